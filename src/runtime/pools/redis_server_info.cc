@@ -20,6 +20,8 @@ constexpr base::Millis kLostWait{200};
 constexpr std::size_t kAskedMax = 8;
 constexpr base::Millis kLineWait{100};
 constexpr std::size_t kServerReplyBytesMax = std::size_t{64} << 20;
+/// A dump without functions has only a version number and a checksum.
+constexpr std::size_t kEmptyFunctionDumpBytes = 10;
 
 }  // namespace
 
@@ -68,6 +70,9 @@ void RedisServerInfo::follow(const std::shared_ptr<const pool::PoolSnapshot>& sn
     if (snapshot->addresses[i].is_set() && !(server.address == snapshot->addresses[i])) {
       server.address = snapshot->addresses[i];
       ask_soon(server, base::Millis(0));
+    } else if (syncs_functions() && server.address.is_set() && server.inquiry == nullptr &&
+               !server.timer.is_armed()) {
+      ask_soon(server, base::Millis(0));  // A reload has turned `sync_functions` on.
     }
   }
   for (const auto& server : before) {
@@ -78,11 +83,16 @@ void RedisServerInfo::follow(const std::shared_ptr<const pool::PoolSnapshot>& sn
 }
 
 void RedisServerInfo::on_failed(const std::string& label) {
-  for (const auto& server : servers_) {
-    if (server->label == label && server->address.is_set() && !server->backoff.is_failing()) {
-      ask_soon(*server, kLostWait);
-    }
+  Server* const server = find(label);
+  if (server != nullptr && server->address.is_set() && !server->backoff.is_failing()) {
+    ask_soon(*server, kLostWait);
   }
+}
+
+RedisServerInfo::Server* RedisServerInfo::find(const std::string& label) const {
+  const auto found =
+      std::ranges::find_if(servers_, [&](const auto& server) { return server->label == label; });
+  return found == servers_.end() ? nullptr : found->get();
 }
 
 void RedisServerInfo::describe(front::RespOptions& options) const {
@@ -134,16 +144,18 @@ void RedisServerInfo::look(Server& server) {
   }
   ++asking_;
   server.is_due = false;
-  ask(server, server, {"INFO", "server"},
+  ask(server, server, {{"INFO", "server"}},
       [this, &server](std::string_view reply) { on_info(server, reply); });
 }
 
 void RedisServerInfo::ask(Server& server, const Server& target,
-                          std::initializer_list<std::string_view> words, Outcome outcome) {
+                          std::initializer_list<Command> commands, Outcome outcome) {
   using backend::CommandConnection;
   const backend::PoolOptions& options = snapshot_->options;
   std::string request;
-  resp::append_request({words.begin(), words.size()}, request);
+  for (const Command& words : commands) {
+    resp::append_request({words.begin(), words.size()}, request);
+  }
   server.outcome = std::move(outcome);
   server.inquiry = std::make_unique<CommandConnection>(
       context_.loop,
@@ -155,8 +167,12 @@ void RedisServerInfo::ask(Server& server, const Server& target,
       {target.address, snapshot_->tls, options.servers[target.index].host,
        backend::redis_greeting(options.redis, resp::Version::Two, options.redis.db_base)});
   server.inquiry->send(request);
-  server.inquiry->expect(1, {}, [&server](backend::Replies replies) {
-    std::exchange(server.outcome, nullptr)(std::string(replies.next()));
+  server.inquiry->expect(commands.size(), {}, [&server](backend::Replies replies) {
+    std::string bytes;
+    for (const std::string_view reply : replies.all) {
+      bytes += reply;
+    }
+    std::exchange(server.outcome, nullptr)(bytes);
   });
 }
 
@@ -200,7 +216,7 @@ void RedisServerInfo::on_info(Server& server, std::string_view reply) {
     copy_functions(server);
     return;
   }
-  ask(server, server, {"COMMAND"},
+  ask(server, server, {{"COMMAND"}},
       [this, &server](std::string_view list) { learn_commands(server, list); });
 }
 
@@ -223,27 +239,67 @@ void RedisServerInfo::learn_commands(Server& server, std::string_view reply) {
   copy_functions(server);
 }
 
+bool RedisServerInfo::needs_functions(const Server& server) const {
+  const bool is_primary = server.index < snapshot_->shard_count() ||
+                          std::ranges::count(snapshot_->spares, server.index) != 0;
+  return syncs_functions() && !server.has_functions && is_primary;
+}
+
 /// Ends the questions to `to`, once it has the functions that it lacks.
 void RedisServerInfo::copy_functions(Server& to) {
-  const auto from = std::ranges::find_if(
-      servers_, [&](const auto& server) { return server.get() != &to && server->has_functions; });
-  // A replica gets its functions from its primary.
-  const bool is_primary = to.index < snapshot_->shard_count();
-  if (!syncs_functions() || to.has_functions || !is_primary || from == servers_.end()) {
+  if (!needs_functions(to)) {
     rest(to);
     return;
   }
-  ask(to, **from, {"FUNCTION", "DUMP"}, [this, &to](std::string_view reply) {
-    if (std::string_view dump; resp::ReplyCursor(reply).text(dump)) {
-      restore_functions(to, dump);
-    } else {
-      rest(to);
+  to.sources.clear();
+  to.has_missed_source = false;
+  for (const bool has_functions : {true, false}) {
+    for (const auto& server : servers_) {
+      if (server.get() != &to && server->has_functions == has_functions) {
+        to.sources.push_back(server->label);
+      }
     }
-  });
+  }
+  ask_next_source(to);
+}
+
+void RedisServerInfo::ask_next_source(Server& to) {
+  while (!to.sources.empty()) {
+    std::string label = std::move(to.sources.front());
+    to.sources.pop_front();
+    if (const Server* const from = find(label)) {
+      // Only an answer on the same connection shows that the source has not restarted.
+      ask(to, *from, {{"INFO", "server"}, {"FUNCTION", "DUMP"}},
+          [this, &to, source = std::move(label)](std::string_view replies) {
+            on_dump(to, source, replies);
+          });
+      return;
+    }
+  }
+  to.has_functions = !to.has_missed_source;  // No server has any. Otherwise the next round tries.
+  rest(to);
+}
+
+void RedisServerInfo::on_dump(Server& to, const std::string& source, std::string_view replies) {
+  Server* const from = find(source);
+  resp::ReplyCursor cursor(replies);
+  std::string_view info;
+  std::string_view dump;
+  if (from == nullptr || !cursor.text(info) || !cursor.text(dump)) {
+    to.has_missed_source = true;
+  } else if (from->has_functions && from->run_id != resp::info_field(info, "run_id")) {
+    from->has_functions = false;
+    ask_soon(*from, base::Millis(0));
+    to.sources.push_back(source);
+  } else if (dump.size() > kEmptyFunctionDumpBytes) {
+    restore_functions(to, dump);
+    return;
+  }
+  ask_next_source(to);
 }
 
 void RedisServerInfo::restore_functions(Server& to, std::string_view dump) {
-  ask(to, to, {"FUNCTION", "RESTORE", dump, "REPLACE"}, [this, &to](std::string_view reply) {
+  ask(to, to, {{"FUNCTION", "RESTORE", dump, "REPLACE"}}, [this, &to](std::string_view reply) {
     to.has_functions = reply == "+OK\r\n";
     if (to.has_functions) {
       if (snapshot_->redis != nullptr) {

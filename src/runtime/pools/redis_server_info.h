@@ -3,7 +3,8 @@
 //
 // It sends INFO server to each server that is new, has moved or has lost a connection. For a
 // version that it has not seen, it also sends COMMAND. With `sync_functions`, it copies another
-// server's functions to a restarted one, with FUNCTION DUMP and FUNCTION RESTORE.
+// server's functions to a restarted one, with FUNCTION DUMP and FUNCTION RESTORE. The source is the
+// first server that has any, and servers that have not restarted themselves come first.
 //
 // It queries a few servers at a time, and retries with backoff. If a server refuses a command, the
 // pool works without that information.
@@ -12,7 +13,9 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -71,7 +74,8 @@ class RedisServerInfo {
   void describe(front::RespOptions& options) const;
 
  private:
-  /// Receives the whole reply, or an empty text if the connection has failed.
+  using Command = std::initializer_list<std::string_view>;
+  /// Receives the whole replies, or an empty text if the connection has failed.
   using Outcome = std::function<void(const std::string& reply)>;
 
   struct Server {
@@ -83,12 +87,14 @@ class RedisServerInfo {
     RedisServerInfo& owner;
     std::string label;
     net::Address address;
-    std::size_t index = 0;       // In the snapshot.
-    ServerVersion version;       // Empty until the server reports it.
-    std::string run_id;          // Changes at every restart.
-    bool is_due = false;         // It is to be queried as soon as possible.
-    bool has_joined = false;     // It joined later, so it may lack functions.
-    bool has_functions = false;  // Its functions may be copied to other servers.
+    std::size_t index = 0;            // In the snapshot.
+    ServerVersion version;            // Empty until the server reports it.
+    std::string run_id;               // Changes at every restart.
+    bool is_due = false;              // It is to be queried as soon as possible.
+    bool has_joined = false;          // It joined later, so it may lack functions.
+    bool has_functions = false;       // It lacks no functions, as far as is known for `run_id`.
+    std::deque<std::string> sources;  // The labels of the servers still to ask for functions.
+    bool has_missed_source = false;   // One of them has not answered.
     backend::Backoff backoff{kRetryMin, kRetryMax};
     net::Timer timer;  // Until the next query.
     std::unique_ptr<backend::CommandConnection> inquiry;
@@ -98,12 +104,17 @@ class RedisServerInfo {
   void ask_soon(Server& server, base::Millis wait);
   void wait_for(Server& server, base::Millis time);
   void look(Server& server);
-  /// Sends one command to `target` on a new connection, which becomes the inquiry of `server`.
-  void ask(Server& server, const Server& target, std::initializer_list<std::string_view> words,
+  /// Sends `commands` to `target` on a new connection, which becomes the inquiry of `server`.
+  void ask(Server& server, const Server& target, std::initializer_list<Command> commands,
            Outcome outcome);
   void on_info(Server& server, std::string_view reply);
   void learn_commands(Server& server, std::string_view reply);
+  Server* find(const std::string& label) const;
+  /// Whether the server lacks functions, and has no primary from which to replicate them.
+  bool needs_functions(const Server& server) const;
   void copy_functions(Server& to);
+  void ask_next_source(Server& to);
+  void on_dump(Server& to, const std::string& source, std::string_view replies);
   void restore_functions(Server& to, std::string_view dump);
   /// Called when `server` has answered all queries.
   void rest(Server& server);

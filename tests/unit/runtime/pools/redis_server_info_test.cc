@@ -1,5 +1,7 @@
 #include "runtime/pools/redis_server_info.h"
 
+#include <algorithm>
+
 #include <gtest/gtest.h>
 
 #include "placement/placement.h"
@@ -34,12 +36,13 @@ struct FakeServer {
     if (is("INFO")) {
       asked += "i";
       peer.send(bulk("# Server\r\nredis_version:" + version + "\r\nrun_id:" + run_id + "\r\n"));
-    } else if (is("COMMAND")) {
+    }
+    if (is("COMMAND")) {
       asked += "c";
       peer.send(commands);
     } else if (is("DUMP")) {
       asked += "d";
-      peer.send(bulk("functions of " + run_id));
+      peer.send(bulk(is_empty ? "ten bytes." : "functions of " + run_id));
     } else if (is("RESTORE")) {
       asked += "r";
       restored = request;
@@ -53,6 +56,7 @@ struct FakeServer {
   std::string commands = "*0\r\n";
   std::string asked;
   std::string restored;
+  bool is_empty = false;  // It has no functions.
 };
 
 class RedisServerInfoTest : public testing::Test {
@@ -207,6 +211,29 @@ TEST_F(RedisServerInfoTest, AServerThatWasStartedAnewGetsThemToo) {
   info_.on_failed(label(first));
   ASSERT_TRUE(rig_.run_until([&] { return !first.restored.empty(); }));
   EXPECT_NE(first.restored.find("functions of b"), std::string::npos);
+}
+
+TEST_F(RedisServerInfoTest, FunctionsComeFromAServerThatHasThemAndHasNotRestarted) {
+  syncs_functions_ = true;
+  FakeServer lost(*rig_.loop);
+  FakeServer unnoticed(*rig_.loop);
+  FakeServer empty(*rig_.loop);
+  FakeServer dead(*rig_.loop);
+  FakeServer intact(*rig_.loop);
+  empty.is_empty = true;
+  intact.run_id = "intact";
+  const std::vector<FakeServer*> servers = {&lost, &unnoticed, &empty, &dead, &intact};
+  follow(servers);
+  ASSERT_TRUE(rig_.run_until([&] {
+    return std::ranges::any_of(servers, [](const FakeServer* one) { return one->asked == "ic"; }) &&
+           std::ranges::none_of(servers, [](const FakeServer* one) { return one->asked.empty(); });
+  }));
+  dead.backend.stop();
+  lost.run_id = unnoticed.run_id = "restarted";
+  info_.on_failed(label(lost));
+  ASSERT_TRUE(
+      rig_.run_until([&] { return !lost.restored.empty() && !unnoticed.restored.empty(); }));
+  EXPECT_NE(lost.restored.find("functions of intact"), std::string::npos);
 }
 
 }  // namespace
