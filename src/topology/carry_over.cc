@@ -77,8 +77,10 @@ Layout without_excluded(Layout layout, const backend::PoolOptions& options) {
     }
     std::erase_if(shard.replicas, [&](const Replica& one) { return is_excluded(one.server); });
   }
-  std::erase_if(layout.spares,
-                [&](const placement::ServerOptions& spare) { return !rules.allows(spare); });
+  for (ServerList* const spares : {&layout.spares, &layout.failed_spares}) {
+    std::erase_if(*spares,
+                  [&](const placement::ServerOptions& spare) { return !rules.allows(spare); });
+  }
   return layout;
 }
 

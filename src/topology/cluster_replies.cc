@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bitset>
+#include <iterator>
 #include <limits>
 #include <map>
 #include <set>
@@ -147,13 +148,15 @@ Result<void> add_shard_entry(ClusterMap& map, const ReplyValue& entry, bool uses
     }
     (item.field("role").text == "replica" ? shard.replicas : primaries).push_back(std::move(*node));
   }
-  // After a failover, the failed primary stays in its shard beside the new one.
-  if (primaries.size() > 1 || shard.slots.empty()) {
-    std::erase_if(primaries, [](const ClusterNode& node) { return node.has_failed; });
-  }
   if (shard.slots.empty()) {
     map.spares.insert(map.spares.end(), primaries.begin(), primaries.end());
     return {};
+  }
+  // After a failover, the failed primary may stay in its shard beside the new one.
+  if (primaries.size() > 1) {
+    const auto has_failed = [](const ClusterNode& node) { return node.has_failed; };
+    std::ranges::copy_if(primaries, std::back_inserter(map.spares), has_failed);
+    std::erase_if(primaries, has_failed);
   }
   if (primaries.size() != 1) {
     return base::Error(base::ErrorCode::Unsupported,
@@ -233,7 +236,9 @@ void add_node_lines(ClusterMap& map, std::string_view lines) {
       listed[replica.id] = &replica;
     }
   }
-  while (!lines.empty() && map.spares.size() <= kClusterNodesMax) {
+  // CLUSTER SLOTS leaves them out. The key is the id of their primary.
+  std::multimap<std::string_view, ClusterNode> failed_replicas;
+  while (!lines.empty() && map.spares.size() + failed_replicas.size() <= kClusterNodesMax) {
     std::string_view line = take_until(lines, '\n');
     std::vector<std::string_view> words;
     while (!line.empty() && words.size() < kNodeLineWords) {
@@ -244,11 +249,23 @@ void add_node_lines(ClusterMap& map, std::string_view lines) {
     }
     const std::string flags = "," + std::string(words[2]) + ",";
     const auto has = [&](std::string_view flag) { return flags.find(flag) != std::string::npos; };
-    if (const auto node = listed.find(words[0]); node != listed.end()) {
-      node->second->has_failed = has(",fail,");
-    } else if (has(",master,") && !has(",fail,") && !has(",handshake,") && !has(",noaddr,")) {
-      ClusterNode& spare = map.spares.emplace_back(node_of_line(words[0], words[1]));
-      spare.endpoint = endpoint_like(map.shards[0].primary, spare);
+    if (const auto known = listed.find(words[0]); known != listed.end()) {
+      known->second->has_failed = has(",fail,");
+      continue;
+    }
+    ClusterNode node = node_of_line(words[0], words[1]);
+    node.endpoint = endpoint_like(map.shards[0].primary, node);
+    node.has_failed = has(",fail,");
+    if (has(",master,") && !has(",handshake,") && !has(",noaddr,")) {
+      map.spares.push_back(std::move(node));
+    } else if (node.has_failed) {
+      failed_replicas.emplace(words[3], std::move(node));
+    }
+  }
+  for (ClusterShard& shard : map.shards) {
+    const auto [first, last] = failed_replicas.equal_range(shard.primary.id);
+    for (auto entry = first; entry != last; ++entry) {
+      shard.replicas.push_back(std::move(entry->second));
     }
   }
 }

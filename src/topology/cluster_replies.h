@@ -49,7 +49,7 @@ struct ClusterShard {
 /// No two shards share a slot or a node.
 struct ClusterMap {
   std::vector<ClusterShard> shards;  // Each has slots. They are ordered by their first slot.
-  std::vector<ClusterNode> spares;   // The primaries without slots that have not failed.
+  std::vector<ClusterNode> spares;   // The primaries without slots, including failed ones.
   std::size_t slot_count = 0;
 };
 

@@ -88,13 +88,18 @@ void add_replicas_and_spares(ClusterView& view, const ClusterMap& map, NodeLocat
     }
     std::ranges::sort(replicas, {}, [](const Replica& replica) { return replica.server.label; });
   }
-  for (const ClusterNode& node : map.spares) {
+  // A node that has taken over the address of a failed one comes first.
+  std::vector<ClusterNode> spares = map.spares;
+  std::ranges::stable_sort(spares, {}, &ClusterNode::has_failed);
+  for (const ClusterNode& node : spares) {
     view.node_ids.insert(node.id);
     if (auto server = locator.other(node, view.left_out)) {
-      view.layout.spares.push_back(std::move(*server));
+      (node.has_failed ? view.layout.failed_spares : view.layout.spares)
+          .push_back(std::move(*server));
     }
   }
   std::ranges::sort(view.layout.spares, {}, &placement::ServerOptions::label);
+  std::ranges::sort(view.layout.failed_spares, {}, &placement::ServerOptions::label);
 }
 
 bool shares_node(const ClusterView& left, const ClusterView& right) {

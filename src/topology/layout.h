@@ -45,6 +45,9 @@ struct Layout {
   std::vector<Shard> shards;
   /// The primaries of a Redis Cluster that own no slot. ASK may point to one of them.
   std::vector<placement::ServerOptions> spares;
+  /// Those that the cluster reports as failed, such as the primary before a failover. They get no
+  /// requests, and are listed so that operators see them.
+  std::vector<placement::ServerOptions> failed_spares{};
 
   friend bool operator==(const Layout&, const Layout&) = default;
 };

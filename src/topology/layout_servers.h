@@ -13,6 +13,7 @@ namespace kvferry::topology {
 /// Returns the known primaries, the replicas and the spares.
 inline std::vector<placement::ServerOptions> servers_of(const Layout& layout) {
   std::vector<placement::ServerOptions> servers = layout.spares;
+  servers.insert(servers.end(), layout.failed_spares.begin(), layout.failed_spares.end());
   for (const Shard& shard : layout.shards) {
     if (!shard.primary.host.empty()) {
       servers.push_back(shard.primary);

@@ -43,6 +43,7 @@ class ReplicaMonitor final : public Source {
   void confirm() override { inner_->confirm(); }
   void on_server_failed(const placement::ServerOptions& server) override;
   SourceMemory memory() const override { return inner_->memory(); }
+  SentinelCount sentinels() const override { return inner_->sentinels(); }
 
  private:
   struct Server {

@@ -41,6 +41,18 @@ SourceMemory SentinelSource::memory() const {
   return memory;
 }
 
+SentinelCount SentinelSource::sentinels() const {
+  SentinelCount count{.known = links_.size()};
+  for (const auto& link : links_) {
+    bool has_report = false;
+    for (std::size_t master = 0; master < masters_.size(); ++master) {
+      has_report = has_report || link->problem(master).empty();
+    }
+    count.down += has_report ? 0 : 1;
+  }
+  return count;
+}
+
 void SentinelSource::add_link(const placement::ServerOptions& server) {
   links_.push_back(
       std::make_unique<SentinelLink>(context_, server, warnings_, [this] { on_change(); }));

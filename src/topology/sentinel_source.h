@@ -36,6 +36,7 @@ class SentinelSource final : public Source {
   void start() override { schedule_.start(); }
   void refresh() override { schedule_.request(); }
   SourceMemory memory() const override;
+  SentinelCount sentinels() const override;
 
  private:
   void add_link(const placement::ServerOptions& server);

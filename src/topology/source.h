@@ -7,6 +7,7 @@
 // Threads: control.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <set>
@@ -27,6 +28,11 @@ namespace kvferry::topology {
 struct SourceMemory {
   std::vector<placement::ServerOptions> sentinels{};  // The discovered ones.
   std::set<std::string> stale_members{};              // The addresses; see GroupSource.
+};
+
+struct SentinelCount {
+  std::uint64_t known = 0;
+  std::uint64_t down = 0;  // Their last query has given no report.
 };
 
 /// The references outlive the source. No callback runs within a call to the source, and none
@@ -62,6 +68,7 @@ class Source {
   /// Reports that a worker has lost or was refused a connection to `server`.
   virtual void on_server_failed(const placement::ServerOptions& /*server*/) { refresh(); }
   virtual SourceMemory memory() const { return {}; }
+  virtual SentinelCount sentinels() const { return {}; }
 };
 
 }  // namespace kvferry::topology

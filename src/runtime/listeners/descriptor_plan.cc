@@ -37,8 +37,10 @@ std::size_t needed_descriptors(const Configuration& configuration, std::size_t w
     files += pool.durable.is_on() ? durable::kOpenFilesMax : 0;
     const std::size_t servers = expected_servers(pool.options);
     per_worker += pool.listeners.size() + servers * pool.options.server_connections;
-    health_checks += pool.options.check_interval.count() != 0 ? servers : 0;
-    if (pool.has_topology() && pool.options.topology.kind != backend::TopologyKind::Dns) {
+    const bool has_replicas =
+        pool.has_topology() && pool.options.topology.kind != backend::TopologyKind::Dns;
+    health_checks += pool.options.check_interval.count() != 0 || has_replicas ? servers : 0;
+    if (has_replicas) {
       // A source asks the servers for their roles, and subscribes to each Sentinel.
       health_checks += servers + 2 * pool.options.topology.sentinels.size();
     }

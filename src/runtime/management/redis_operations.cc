@@ -232,11 +232,13 @@ void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
     if (status != nullptr) {
       const auto age = std::chrono::duration_cast<base::Seconds>(std::chrono::steady_clock::now() -
                                                                  status->fresh_at);
-      fields.insert(fields.end(), {{"shard", std::string(member.shard)},
-                                   {"zone", member.server->zone},
-                                   {"slots", slots_text(member.slots)},
-                                   {"problem", std::string(member.problem)},
-                                   {"age_seconds", std::to_string(age.count())}});
+      fields.insert(fields.end(),
+                    {{"shard", std::string(member.shard)},
+                     {"zone", member.server->zone},
+                     {"slots", slots_text(member.slots)},
+                     {"problem", std::string(member.problem)},
+                     {"age_seconds", std::to_string(age.count())},
+                     {"usable_replicas", std::to_string(usable_replicas(snapshot, i))}});
     }
     write_fields(fields, reply);
   }

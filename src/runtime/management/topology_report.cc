@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 
 #include "admin/json_writer.h"
@@ -12,6 +13,7 @@ namespace kvferry::runtime {
 namespace {
 
 using admin::field;
+using backend::TopologyKind;
 
 std::string_view source_word(const PoolKeeper& keeper) {
   return config::kTopologyWords[static_cast<std::size_t>(keeper.options().topology.kind)];
@@ -22,10 +24,21 @@ struct TopologyView {
   std::string source;
   LayoutStatus status;
   std::uint64_t age_seconds = 0;
-  bool has_slots = false;
+  TopologyKind kind = TopologyKind::Fixed;
   std::uint64_t shards = 0;
   std::uint64_t shards_without_primary = 0;
+  std::uint64_t shards_without_replica = 0;
   std::uint64_t slots_covered = 0;
+  std::uint64_t servers_down = 0;
+  std::uint64_t replicas = 0;
+  std::uint64_t replicas_unusable = 0;
+
+  admin::MetricValue only_in(TopologyKind wanted, std::uint64_t value) const {
+    return kind == wanted ? value : admin::MetricValue();
+  }
+  admin::MetricValue with_replicas(std::uint64_t value) const {
+    return kind != TopologyKind::Dns ? value : admin::MetricValue();
+  }
 };
 
 constexpr auto kTopologyMetrics = admin::metric_table<TopologyView>(
@@ -37,8 +50,26 @@ constexpr auto kTopologyMetrics = admin::metric_table<TopologyView>(
          "Shards; 0 until known"},
         {field<&TopologyView::shards_without_primary>, "shards_without_primary",
          "kvferry_topology_shards_without_primary", "Shards with an unknown primary"},
-        {[](const TopologyView& t) { return t.has_slots ? t.slots_covered : admin::MetricValue(); },
+        {[](const TopologyView& t) { return t.with_replicas(t.shards_without_replica); },
+         "shards_without_replica", "kvferry_topology_shards_without_replica",
+         "Shards without a usable replica"},
+        {[](const TopologyView& t) { return t.only_in(TopologyKind::Cluster, t.slots_covered); },
          "slots_covered", "kvferry_topology_slots_covered", "Owned cluster slots, of 16384"},
+        {field<&TopologyView::servers_down>, "servers_down", "kvferry_topology_servers_down",
+         "Servers that are down, including the former primary after a failover"},
+        {[](const TopologyView& t) { return t.with_replicas(t.replicas); }, "replicas",
+         "kvferry_topology_replicas", "Replicas, usable or not"},
+        {[](const TopologyView& t) { return t.with_replicas(t.replicas_unusable); },
+         "replicas_unusable", "kvferry_topology_replicas_unusable",
+         "Replicas that are down, loading, cut off from their primary or lagging"},
+        {[](const TopologyView& t) {
+           return t.only_in(TopologyKind::Sentinel, t.status.sentinels.known);
+         },
+         "sentinels", "kvferry_topology_sentinels", "Configured and discovered Sentinels"},
+        {[](const TopologyView& t) {
+           return t.only_in(TopologyKind::Sentinel, t.status.sentinels.down);
+         },
+         "sentinels_down", "kvferry_topology_sentinels_down", "Sentinels that give no report"},
         {field<&TopologyView::status, &LayoutStatus::refreshes_ok>, "refreshes_ok",
          "kvferry_topology_refreshes_total", "`ok` and `failed` refreshes", "result=ok"},
         {field<&TopologyView::status, &LayoutStatus::refreshes_failed>, "refreshes_failed",
@@ -59,13 +90,21 @@ void add_topology(const PoolKeeper& keeper, const LayoutStatus& status, base::St
       .source = std::string(source_word(keeper)),
       .status = status,
       .age_seconds = static_cast<std::uint64_t>((now - status.fresh_at) / base::Seconds(1)),
-      .has_slots = keeper.options().topology.kind == backend::TopologyKind::Cluster};
-  if (const auto& layout = keeper.snapshot()->layout; layout != nullptr) {
-    view.shards = layout->shards.size();
-    for (const topology::Shard& shard : layout->shards) {
-      view.shards_without_primary += shard.primary.host.empty() ? 1 : 0;
-      view.slots_covered += slot_count(shard.slots);
-    }
+      .kind = keeper.options().topology.kind};
+  const pool::PoolSnapshot& snapshot = *keeper.snapshot();
+  view.shards = snapshot.shards.size();
+  for (std::size_t i = 0; i < snapshot.shards.size(); ++i) {
+    const topology::Shard& shard = snapshot.layout->shards[i];
+    const std::size_t usable = usable_replicas(snapshot, i);
+    view.shards_without_primary += shard.primary.host.empty() ? 1 : 0;
+    view.shards_without_replica += usable == 0 ? 1 : 0;
+    view.slots_covered += slot_count(shard.slots);
+    view.replicas += shard.replicas.size();
+    view.replicas_unusable += shard.replicas.size() - usable;
+  }
+  for (std::size_t i = 0; i < snapshot.health.size(); ++i) {
+    const bool is_known = !snapshot.options.servers[i].host.empty();
+    view.servers_down += is_known && snapshot.health[i]->is_down() ? 1 : 0;
   }
   model.add(kTopologyMetrics, view, {view.pool});
 }
@@ -86,6 +125,7 @@ void write_topology_servers(admin::JsonWriter& out, const pool::PoolSnapshot& sn
     out.field("zone", member.server->zone);
     out.field("slots", slots_text(member.slots));
     out.field("problem", member.problem);
+    out.field("usable_replicas", std::uint64_t{usable_replicas(snapshot, i)});
     out.close('}');
   }
   out.close(']');

@@ -99,6 +99,7 @@ void LayoutKeeper::on_layout(topology::Layout layout) {
 
 void LayoutKeeper::end_refresh() {
   checked_at_->store(setup_.context.loop.now());
+  status_.sentinels = source_->sentinels();
 }
 
 void LayoutKeeper::on_success() {

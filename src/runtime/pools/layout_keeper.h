@@ -27,6 +27,7 @@ struct LayoutStatus {
   std::uint64_t changes = 0;
   base::SteadyTime fresh_at{};  // The last good refresh, or the creation of the pool before that.
   std::string error;            // Why the latest refresh failed; empty if it succeeded.
+  topology::SentinelCount sentinels;
 };
 
 class LayoutKeeper {

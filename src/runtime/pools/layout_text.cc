@@ -63,6 +63,9 @@ std::vector<LayoutMember> members_of(const topology::Layout& layout) {
   for (const placement::ServerOptions& spare : layout.spares) {
     members.push_back({.server = &spare, .role = "spare"});
   }
+  for (const placement::ServerOptions& spare : layout.failed_spares) {
+    members.push_back({.server = &spare, .role = "spare", .problem = "it has failed"});
+  }
   return members;
 }
 
@@ -76,6 +79,15 @@ std::vector<LayoutMember> members_of(const pool::PoolSnapshot& snapshot) {
     members.push_back({.server = &server, .role = "primary", .shard = server.label});
   }
   return members;
+}
+
+std::size_t usable_replicas(const pool::PoolSnapshot& snapshot, std::size_t server) {
+  if (server >= snapshot.shards.size()) {
+    return 0;
+  }
+  return static_cast<std::size_t>(std::ranges::count_if(
+      snapshot.shards[server].replicas,
+      [&](std::uint32_t replica) { return !snapshot.health[replica]->is_down(); }));
 }
 
 bool place_alike(const topology::Layout& left, const topology::Layout& right) {

@@ -3,6 +3,7 @@
 // Threads: pure functions.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -20,7 +21,7 @@ struct LayoutMember {
   std::string_view role;  // "primary", "replica" or "spare".
   /// The name of its shard, or else the label of the shard's primary. A spare has none.
   std::string_view shard{};
-  std::string_view problem{};  // Why a replica serves no reads.
+  std::string_view problem{};  // Why a replica or a spare serves no reads.
   std::span<const placement::SlotRange> slots{};
 };
 
@@ -28,6 +29,9 @@ struct LayoutMember {
 std::vector<LayoutMember> members_of(const topology::Layout& layout);
 /// Returns one member for each server of `snapshot`. In a fixed list, each is a shard of its own.
 std::vector<LayoutMember> members_of(const pool::PoolSnapshot& snapshot);
+
+/// Returns how many replicas of the server with that index are up and may serve reads.
+std::size_t usable_replicas(const pool::PoolSnapshot& snapshot, std::size_t server);
 
 /// Returns what stands for a named shard in a placement. It has no address, so a failover moves no
 /// key.

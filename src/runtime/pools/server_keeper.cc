@@ -126,13 +126,13 @@ bool ServerKeeper::has_fallen() const {
 void ServerKeeper::await_check() {
   const base::SteadyTime now = context_.loop.now();
   const auto next = watch_.next_check(now);
-  if (!next || server_.host.empty()) {
+  if (server_.host.empty()) {
     return;
   }
-  if (options_.check_interval.count() != 0 || has_fallen()) {
+  if (next && (options_.check_interval.count() != 0 || has_fallen())) {
     context_.loop.timers().arm(timer_, *next);
   } else if (has_replicas()) {
-    context_.loop.timers().arm(timer_, now + kReturnCheckInterval);
+    context_.loop.timers().arm(timer_, now + (next ? kReturnCheckInterval : kIdleCheckInterval));
   }
 }
 

@@ -6,8 +6,8 @@
 //   in use <-- (flushed, where that is wanted) <-- healthy for long enough (backend::ServerWatch)
 //
 // Under `on_down: keep` and `on_return: serve` workers find out by themselves when a server is
-// back; checks only tell them earlier. In a pool with replicas, reads avoid a server that is down,
-// so the keeper checks that server until it is back.
+// back; checks only tell them earlier. In a pool with replicas, some servers get no requests that
+// would show their failure or their return, so the keeper checks them all.
 //
 // A server whose name has no address is down. When a server gets a new address, from DNS or from an
 // AddressSearch, the failures of the old one no longer count against it.
@@ -34,8 +34,9 @@ namespace kvferry::runtime {
 
 class ServerKeeper {
  public:
-  /// The interval between checks of a server that is down, in a pool with replicas and without
-  /// `check_interval`.
+  /// The intervals between checks of a server that is up, and of one that is down, in a pool with
+  /// replicas and without `check_interval`.
+  static constexpr base::Millis kIdleCheckInterval{1000};
   static constexpr base::Millis kReturnCheckInterval{500};
 
   /// The references outlive the keeper.

@@ -89,12 +89,13 @@ TEST(ClusterReplies, AShardMayRepeatItsOwnRanges) {
   EXPECT_EQ(map.shards[0].slots, (Ranges{{0, 6}, {8, 9}}));
 }
 
-TEST(ClusterReplies, AFailedPrimaryStaysOnlyUntilItIsReplaced) {
+TEST(ClusterReplies, AFailedPrimaryBecomesASpareWhenItIsReplaced) {
   const Reply failed = node("a", "master", "fail");
   EXPECT_EQ(shards({shard({0, 5}, {failed, node("b")})})->shards[0].primary.id, "b");
   EXPECT_TRUE(
       shards({shard({0, 5}, {failed, node("b", "replica")})})->shards[0].primary.has_failed);
-  EXPECT_TRUE(shards({shard({}, {failed})})->spares.empty());
+  EXPECT_TRUE(shards({shard({0, 5}, {failed, node("b")})})->spares.at(0).has_failed);
+  EXPECT_TRUE(shards({shard({}, {failed})})->spares.at(0).has_failed);
 }
 
 TEST(ClusterReplies, ThePortFollowsTheConnection) {
@@ -110,10 +111,12 @@ TEST(ClusterReplies, OldServersGiveNullHostsNoIdsAndFailuresInNodes) {
       "b ::1:2@3 master,fail - 0 0 1 connected 6-9\n"
       "c ::1:4@5 master - 0 0 1 connected [6-<-b]\n"
       "d ::1:6@7 handshake - 0 0 0 connected\n"
+      "f ::1:8@9 slave,fail b 0 0 1 disconnected\n"
       "e :0@0 master,noaddr - 0 0 0 disconnected\n";
   const ClusterMap map = parse_cluster_slots(slots, nodes).value();
   EXPECT_EQ(map.shards[0].primary.endpoint, "");
   EXPECT_TRUE(map.shards[1].primary.has_failed);
+  EXPECT_TRUE(map.shards[1].replicas.at(0).has_failed);
   ASSERT_EQ(map.spares.size(), 1U);
   EXPECT_EQ(map.spares[0].ip, "::1");
   EXPECT_EQ(map.spares[0].port, 4);

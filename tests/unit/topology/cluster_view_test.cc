@@ -69,6 +69,16 @@ TEST(ClusterView, UsesEachAddressOnce) {
   EXPECT_EQ(test::error_of(view_of(map)), "two primaries have the address x:7");
 }
 
+TEST(ClusterView, ListsAFailedSpareUnlessItsAddressIsInUse) {
+  ClusterMap map = map_of(node("a", "x"));
+  map.spares = {node("dead", "y"), node("replaced", "z"), node("new", "z")};
+  map.spares[0].has_failed = map.spares[1].has_failed = true;
+  const Layout layout = view_of(map)->layout;
+  ASSERT_EQ(layout.failed_spares.size(), 1U);
+  EXPECT_EQ(layout.failed_spares[0].label, "y:7");
+  EXPECT_EQ(layout.spares.at(0).label, "z:7");
+}
+
 TEST(ClusterView, APrimaryThatHasLostItsAddressIsUnknown) {
   ClusterNode replaced = node("a", "");
   replaced.port = 0;
