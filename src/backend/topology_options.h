@@ -22,8 +22,9 @@ enum class TopologyKind : std::uint8_t {
 
 /// How the primary of a fixed group is found: it is the first server, or the one that reports so.
 enum class RoleSource : std::uint8_t { Config, Probe };
-/// Which address of a cluster node is used if the node announces both.
-enum class PreferAddress : std::uint8_t { Ip, Hostname };
+/// Which address of a cluster node is used if the node announces both. Auto follows the cluster,
+/// unless the configuration uses the IP address of one of its nodes.
+enum class PreferAddress : std::uint8_t { Ip, Hostname, Auto };
 
 /// A primary and its replicas, which form one shard.
 struct ServerGroup {
@@ -53,7 +54,7 @@ struct TopologyOptions {
 
   base::Millis refresh_interval{1000};
   base::Millis refresh_min{100};  // The shortest time between two refreshes.
-  PreferAddress prefer = PreferAddress::Ip;
+  PreferAddress prefer = PreferAddress::Auto;
   std::vector<AddressRule> rewrite;      // The value is the host, or host:port, to connect to.
   std::vector<AddressRule> zones;        // The value is the node's zone.
   std::vector<std::string> allow_nodes;  // Patterns of the nodes that may be used; empty: all.

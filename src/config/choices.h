@@ -48,7 +48,7 @@ inline constexpr std::array<std::string_view, 2> kLaterProtocolWords = {"ring", 
 inline constexpr std::array<std::string_view, 5> kTopologyWords = {"fixed", "dns", "cluster",
                                                                    "sentinel", "groups"};
 inline constexpr std::array<std::string_view, 2> kRoleSourceWords = {"config", "probe"};
-inline constexpr std::array<std::string_view, 2> kPreferWords = {"ip", "hostname"};
+inline constexpr std::array<std::string_view, 3> kPreferWords = {"ip", "hostname", "auto"};
 inline constexpr std::array<std::string_view, 8> kReadWords = {
     "primary", "prefer_primary", "replica",  "prefer_replica",
     "any",     "zone",           "zone_any", "priority"};

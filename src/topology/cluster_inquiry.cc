@@ -59,7 +59,7 @@ base::Result<ClusterView> ClusterInquiry::view_of(const ReplyValue& info,
     return parsed ? map.error() : parsed.error();
   }
   return make_cluster_view(*map, *parsed, connection_.server().host, rules_,
-                           context_.options.topology.prefer);
+                           preferred_address(*map, context_.options, rules_));
 }
 
 void ClusterInquiry::finish(base::Result<ClusterView> view) {

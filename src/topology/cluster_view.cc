@@ -109,6 +109,29 @@ bool shares_node(const ClusterView& left, const ClusterView& right) {
 
 }  // namespace
 
+backend::PreferAddress preferred_address(const ClusterMap& map, const backend::PoolOptions& options,
+                                         const NodeRules& rules) {
+  if (options.topology.prefer != backend::PreferAddress::Auto) {
+    return options.topology.prefer;
+  }
+  bool has_names = false;
+  bool uses_ip = false;
+  const auto look_at = [&](const ClusterNode& node) {
+    // CLUSTER SLOTS gives the IP address separately only if the endpoint is not that address.
+    if (!node.endpoint.empty() && !node.ip.empty() && node.endpoint != node.ip) {
+      has_names = has_names || node.endpoint != "?";
+      uses_ip = uses_ip || rules.mentions(node.ip, node.port) ||
+                std::ranges::count(options.servers, node.ip, &placement::ServerOptions::host) != 0;
+    }
+  };
+  for (const ClusterShard& shard : map.shards) {
+    look_at(shard.primary);
+    std::ranges::for_each(shard.replicas, look_at);
+  }
+  std::ranges::for_each(map.spares, look_at);
+  return has_names && !uses_ip ? backend::PreferAddress::Hostname : backend::PreferAddress::Ip;
+}
+
 base::Result<ClusterView> make_cluster_view(const ClusterMap& map, const ClusterInfo& info,
                                             std::string_view asked_host, const NodeRules& rules,
                                             backend::PreferAddress prefer) {

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backend/options.h"
 #include "backend/topology_options.h"
 #include "base/result.h"
 #include "topology/cluster_replies.h"
@@ -28,6 +29,11 @@ struct ClusterView {
   std::set<std::string> node_ids;
   std::vector<std::string> left_out;  // Why replicas and spares are missing from the layout.
 };
+
+/// Returns the pool's `prefer`, with Auto resolved for `map`. Host names are chosen if the cluster
+/// directs its clients to them, and no seed or pattern of the pool uses a node's IP address.
+backend::PreferAddress preferred_address(const ClusterMap& map, const backend::PoolOptions& options,
+                                         const NodeRules& rules);
 
 /// Fails if the map is empty or partial, or if a primary's address cannot be used. The error is
 /// Unsupported for a partial map.

@@ -101,6 +101,15 @@ bool NodeRules::allows(const placement::ServerOptions& server) const {
          });
 }
 
+bool NodeRules::mentions(std::string_view host, std::uint16_t port) const {
+  const auto matches = [&](const placement::AddressPattern& pattern) {
+    return pattern.matches(host, port);
+  };
+  return std::ranges::any_of(allowed_, matches) ||
+         std::ranges::any_of(rewrites_, matches, &Rule::pattern) ||
+         std::ranges::any_of(zones_, matches, &Rule::pattern);
+}
+
 placement::ServerOptions NodeRules::with_zone(placement::ServerOptions server) const {
   if (server.zone.empty()) {
     server.zone = value_for(zones_, server.host, server.port);

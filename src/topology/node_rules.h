@@ -37,6 +37,8 @@ class NodeRules {
   base::Result<placement::ServerOptions> locate(std::string_view host, std::uint16_t port) const;
   /// Returns true if `allow_nodes` permits a connection to `server`.
   bool allows(const placement::ServerOptions& server) const;
+  /// Returns true if a pattern of any of the three keys matches the address.
+  bool mentions(std::string_view host, std::uint16_t port) const;
   /// Gives a configured server its zone, unless it has one.
   placement::ServerOptions with_zone(placement::ServerOptions server) const;
 

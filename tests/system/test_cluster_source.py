@@ -41,7 +41,7 @@ BAD_ANSWERS = {
     "its map has 8192 of the 16384 assigned slots": lambda low, high: [shard(LOW, high.entry())],
     "it belongs to another cluster": lambda low, high: [shard(ALL, high.entry(id="other"))],
     "a node has the invalid port '70000'": lambda low, high: [shard(ALL, high.entry(port=70000))],
-    "is not in allow_nodes": lambda low, high: [shard(ALL, high.entry(ip="localhost"))],
+    "is not in allow_nodes": lambda low, high: [shard(ALL, high.entry(ip="localhost", endpoint="localhost"))],
     "its reply to CLUSTER SHARDS is not a list": lambda low, high: 7,
     "which is not a reply": lambda low, high: Raw(b"HTTP/1.1 400\r\n"),
 }
@@ -175,6 +175,12 @@ def test_the_pool_follows_a_failover_that_the_nodes_start(kvferry, redis_wire, t
         wait_state(proxy, replica, r"is the primary of \d+ slots")
         wait_reply(client, ("GET", LOW_KEY), b"kept")
         wait_reply(client, ("SET", LOW_KEY, "new"), b"OK")
+
+
+def test_a_cluster_that_is_reachable_only_by_name_needs_no_key(kvferry, redis_wire, tmp_path):
+    config = ["cluster-announce-hostname localhost", "cluster-preferred-endpoint-type hostname", "cluster-announce-ip 127.0.0.2"]
+    with RedisCluster(tmp_path, primaries=1, config=config) as cluster:
+        wait_reply(redis_wire(kvferry(cluster_pool(cluster.nodes)).port()), ("SET", "k", "v"), b"OK")
 
 
 def test_tls_users_and_host_names(kvferry, redis_wire, tmp_path):

@@ -450,8 +450,9 @@ constexpr Key<PoolDraft> kTopologyKeys[] = {
      kTopologyField<&TopologyOptions::refresh_min>},
     {{.name = "prefer",
       .type = ValueType::Enum,
-      .default_text = "ip",
-      .doc = "Address used for a cluster node that announces both.",
+      .default_text = "auto",
+      .doc = "Address used for a cluster node that announces both; `auto` follows the cluster, "
+             "unless the pool lists an IP address of a node.",
       .choices = kPreferWords,
       .scope = Scope::Cluster,
       .lua = InLua::Refused},

@@ -23,7 +23,9 @@ ClusterMap map_of(const ClusterNode& primary, std::uint16_t last_slot = 16383) {
 base::Result<ClusterView> view_of(const ClusterMap& map,
                                   const backend::TopologyOptions& options = {},
                                   const ClusterInfo& info = {}) {
-  return make_cluster_view(map, info, "asked", NodeRules(options), options.prefer);
+  return make_cluster_view(
+      map, info, "asked", NodeRules(options),
+      options.prefer == PreferAddress::Auto ? PreferAddress::Ip : options.prefer);
 }
 
 std::string address(const ClusterNode& primary, PreferAddress prefer = PreferAddress::Ip) {
@@ -41,6 +43,26 @@ TEST(ClusterView, ChoosesAmongTheAddressesOfANode) {
   EXPECT_EQ(address(node("a", "?", "fd00::1"), PreferAddress::Hostname), "[fd00::1]:7");
   EXPECT_EQ(address(node("a", "?")), "node 'a' has no address");
   EXPECT_EQ(address(node("a", "/tmp/x")), "'/tmp/x:7' is not a valid address");
+}
+
+TEST(ClusterView, FollowsTheClusterToHostNamesUnlessThePoolUsesAnAddress) {
+  backend::PoolOptions options;
+  const auto prefers = [&](const ClusterNode& primary) {
+    return preferred_address(map_of(primary), options, NodeRules(options.topology));
+  };
+  const ClusterNode named = node("a", "name", "10.0.0.1", "name");
+  options.servers.emplace_back().host = "192.0.2.1";
+  EXPECT_EQ(prefers(named), PreferAddress::Hostname);
+  EXPECT_EQ(prefers(node("a", "name", "10.0.0.1")), PreferAddress::Hostname);
+  EXPECT_EQ(prefers(node("a", "10.0.0.1", "10.0.0.1", "name")), PreferAddress::Ip);
+  EXPECT_EQ(prefers(node("a", "?", "10.0.0.1")), PreferAddress::Ip);
+  options.topology.allow_nodes = {"10.0.0.0/8"};
+  EXPECT_EQ(prefers(named), PreferAddress::Ip);
+  options.topology.allow_nodes.clear();
+  options.servers[0].host = "10.0.0.1";
+  EXPECT_EQ(prefers(named), PreferAddress::Ip);
+  options.topology.prefer = PreferAddress::Hostname;
+  EXPECT_EQ(prefers(named), PreferAddress::Hostname);
 }
 
 TEST(ClusterView, RewritesThenAllowsAndKeepsTheAnnouncedAddress) {

@@ -41,7 +41,7 @@ TEST(TopologyRules, AClusterHasItsOwnHashOneDatabaseAndASlowerRefresh) {
 }
 
 TEST(TopologyRules, TheDocumentedDefaultsChangeNothing) {
-  EXPECT_EQ(pool_of(kCluster + ", refresh_min: 100ms, prefer: ip, tryagain_timeout: 500ms, "
+  EXPECT_EQ(pool_of(kCluster + ", refresh_min: 100ms, prefer: auto, tryagain_timeout: 500ms, "
                                "clusterdown_wait: 0s, read: primary, read_your_writes: 0s"),
             pool_of(kCluster));
   EXPECT_EQ(pool_of(kGroups + ", role_source: config"), pool_of(kGroups));
