@@ -12,6 +12,7 @@
 
 #include "cli/process/change_user.h"
 #include "cli/process/daemon.h"
+#include "cli/process/heap_trimmer.h"
 #include "cli/process/pid_file.h"
 #include "cli/process/resource_limits.h"
 #include "cli/process/service_manager.h"
@@ -151,6 +152,7 @@ class ServerProcess {
       errors_.flush();
       daemon_.report_started();
     }
+    heap_trimmer_.emplace(server.control_loop());
     watchdog_.emplace(server);
     report_ready(server.log());
   }
@@ -180,6 +182,7 @@ class ServerProcess {
 
   void on_closing() {
     watchdog_.reset();
+    heap_trimmer_.reset();
     signals_.reset();
   }
 
@@ -190,6 +193,7 @@ class ServerProcess {
   StandardError errors_;
   std::optional<PidFile> pid_file_;
   std::unique_ptr<Signals> signals_;
+  std::optional<HeapTrimmer> heap_trimmer_;
   std::optional<Watchdog> watchdog_;
 };
 
