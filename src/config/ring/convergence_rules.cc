@@ -32,10 +32,14 @@ std::string ordering_choices(std::span<const std::string_view> datacenters) {
                      printable(join(datacenters), kListBytesShown));
 }
 
-void check_ordering_name(const Node& name, std::span<const std::string_view> datacenters,
-                         Reader& reader) {
+/// A seed provider may name further datacenters, so the running node checks the name instead.
+/// Gossip adds no datacenter.
+void check_ordering_name(const Node& name, const ring::NodeConfig& node, Reader& reader) {
+  const std::vector<std::string_view> datacenters = datacenters_of(node);
+  const bool may_be_provided =
+      node.seed_provider != ring::SeedProvider::Simple && !name.text.empty();
   const bool is_datacenter = std::ranges::binary_search(datacenters, std::string_view(name.text));
-  if (name.text != ring::kLocalOrdering && !is_datacenter) {
+  if (name.text != ring::kLocalOrdering && !is_datacenter && !may_be_provided) {
     reader.fail(name, "E-range", kOrderingKey,
                 fmt::format("neither this node nor an entry of 'dyn_seeds' is in datacenter '{}'",
                             printable(name.text, kDatacenterBytesShown)),
@@ -65,7 +69,7 @@ std::vector<const Node::Entry*> bucket_orderings(const NodeDraft& draft) {
 void check_ordering(const NodeDraft& draft, Reader& reader) {
   const std::vector<std::string_view> datacenters = datacenters_of(draft.file.node);
   if (const Node::Entry* const entry = draft.node->find(kOrderingKey)) {
-    check_ordering_name(*entry->value, datacenters, reader);
+    check_ordering_name(*entry->value, draft.file.node, reader);
   } else if (datacenters.size() > 1) {
     reader.fail(place_of(draft, "convergence"), "E-missing", kOrderingKey,
                 "'convergence: on' needs 'ordering_datacenter' in a ring of several datacenters",
@@ -73,7 +77,7 @@ void check_ordering(const NodeDraft& draft, Reader& reader) {
                             ordering_choices(datacenters)));
   }
   for (const Node::Entry* const entry : bucket_orderings(draft)) {
-    check_ordering_name(*entry->value, datacenters, reader);
+    check_ordering_name(*entry->value, draft.file.node, reader);
   }
 }
 
@@ -173,6 +177,9 @@ std::vector<IdleKey> idle_convergence_keys(const ring::NodeConfig& node, const P
     keys.push_back({name, "does not apply to the versioned requests of 'convergence: on'",
                     "remove the key; repair_rate limits background copying"});
   }
+  keys.push_back({"dyn_write_timeout",
+                  "does not apply to the versioned requests of 'convergence: on'",
+                  "remove the key; dyn_read_timeout limits both reads and writes"});
   if (store.durable.is_on()) {
     for (const std::string_view name : {"version_db", "version_memory_limit"}) {
       keys.push_back({name, "has no effect with a durable store, which keeps the versions on disk",

@@ -79,11 +79,9 @@ struct NodeConfig {
   SeedProvider seed_provider = SeedProvider::Simple;
   SeedOptions seed_options{};
   std::vector<Seed> seeds{};
-  std::uint16_t peer_port = 0;  // The port of peers that a provider lists without one, or 0.
   bool has_gossip = false;
   bool has_c_nodes = false;  // Limits requests to those that Dynomite's C nodes accept.
   base::Millis gossip_interval{30'000};
-  std::string environment = "aws";
 
   // Requests.
   Consistency read_consistency = Consistency::DcOne;

@@ -161,6 +161,15 @@ TEST_F(ConvergenceRulesTest, SeveralDatacentersNeedOneThatOrders) {
             "W25:ordering_datacenter:9");
 }
 
+TEST_F(ConvergenceRulesTest, ASeedProviderMayNameTheOrderingDatacenter) {
+  const std::string provider = "  dyn_seed_provider: dns_provider\n";
+  for (const char* line : {"  ordering_datacenter: east\n",
+                           "  bucket_types: [{name: a, ordering_datacenter: east}]\n"}) {
+    EXPECT_EQ(findings_on(provider + line), "") << line;
+  }
+  EXPECT_EQ(findings_on(provider + "  ordering_datacenter: ''\n"), "E-range:ordering_datacenter:8");
+}
+
 TEST_F(ConvergenceRulesTest, RefusesAStoreThatMovesOrDropsKeys) {
   const auto pool = [](const std::string& keys) {
     return "own: {protocol: redis, servers: ['a:1', 'b:1'], " + keys + "}\n";
@@ -186,7 +195,7 @@ TEST_F(ConvergenceRulesTest, VersionsNeedADatabaseOfTheirOwn) {
 }
 
 TEST_F(ConvergenceRulesTest, WarnsOfKeysThatDoNotApply) {
-  for (const std::string key : {"conn_msg_rate", "local_peer_connections",
+  for (const std::string key : {"conn_msg_rate", "local_peer_connections", "dyn_write_timeout",
                                 "remote_peer_connections", "version_memory_limit"}) {
     EXPECT_EQ(findings_on("  " + key + ": 2\n"), "W24:" + key + ":7");
   }

@@ -171,9 +171,9 @@ TEST(DynomiteReader, SaysWhatIsWrongAndWhere) {
 }
 
 TEST(DynomiteReader, NamesEachKeyThatHasNoEffect) {
-  for (const char* line :
-       {"  stats_interval: 5\n", "  dyn_connections: 1\n", "  recon_key_file: a\n",
-        "  hint_drain_interval_ms: 1\n", "  log_format: rfc5424\n"}) {
+  for (const char* line : {"  stats_interval: 5\n", "  dyn_connections: 1\n",
+                           "  recon_key_file: a\n", "  hint_drain_interval_ms: 1\n",
+                           "  log_format: rfc5424\n", "  dyn_port: 1\n", "  env: aws\n"}) {
     EXPECT_EQ(problems(with(line)), "N04:7") << line;
   }
   EXPECT_EQ(problems(with("  transport: tcp\n  membership: gossip\n  data_store: memcached\n")),
