@@ -47,7 +47,7 @@ void PeerNetwork::add(const PeerAddress& address) {
   peer.address = address;
   ring::PeerLinkOptions options = address.link;
   options.has_messages = true;
-  options.backoff_max = kReconnectDelayMax;
+  options.unreachable_backoff_max = kUnreachableRetryDelayMax;
   for (const Channel channel : {Channel::Requests, Channel::Repair}) {
     peer.links.at(static_cast<std::size_t>(channel)) = std::make_unique<MessageLink>(
         loop_, calls_, channel == Channel::Requests ? stats_ : repair_stats_, options,
@@ -99,8 +99,9 @@ void PeerNetwork::reset(NodeId peer) {
 void PeerNetwork::run_resets() {
   for (const NodeId id : std::exchange(resets_, {})) {
     if (const auto peer = peers_.find(id); peer != peers_.end()) {
-      stop(peer->second);
-      start(peer->second);
+      for (const auto& link : peer->second.links) {
+        link->connection().abandon("the peer has sent no valid status");
+      }
     }
   }
 }
@@ -110,6 +111,12 @@ void PeerNetwork::reconnect_now(NodeId peer) {
     for (const auto& link : connections->second.links) {
       link->connection().retry_soon();
     }
+  }
+}
+
+void PeerNetwork::retry_all() {
+  for (const auto& [peer, connections] : peers_) {
+    reconnect_now(peer);
   }
 }
 

@@ -15,8 +15,8 @@
 
 namespace kvferry::convergence {
 
-/// A peer that is back should be noticed quickly, even if it cannot reach this node.
-inline constexpr base::Millis kReconnectDelayMax{1'000};
+/// A peer that starts announces itself, but nothing announces the end of a partition.
+inline constexpr base::Millis kUnreachableRetryDelayMax{1'000};
 
 struct PeerAddress {
   NodeId id = 0;
@@ -38,6 +38,8 @@ class PeerNetwork final : public Network {
             ReplyHandler& on_reply) override;
   void reset(NodeId peer) override;
   void reconnect_now(NodeId peer) override;
+  /// Calls reconnect_now() for every peer.
+  void retry_all();
 
  private:
   struct Connections {

@@ -17,6 +17,15 @@ namespace {
 /// A connection that stood for so long is replaced at once.
 constexpr base::Millis kProvenTime{1'000};
 
+/// A peer is late while its oldest unanswered request is older than this.
+constexpr base::Millis kLateReplyAge{100};
+/// An estimate of the memory that the sender of an unanswered request keeps for it.
+constexpr std::size_t kUnansweredRequestBytes = 1024;
+/// A backlog of this size is always allowed.
+constexpr std::size_t kBacklogBytesMin = std::size_t{1} << 20;
+/// A late peer's backlog may take one of this many parts of `memory_limit`.
+constexpr std::size_t kBacklogShares = 8;
+
 /// Nodes ask each other in that version, and its clients can read no other.
 constexpr bool is_version_two(char type) noexcept {
   return type == '$' || type == '+' || type == ':' || type == '*' || type == '-';
@@ -51,6 +60,12 @@ void PeerLink::stop() {
   timer_.cancel();
   phase_ = Phase::Rests;
   fail_waiting();
+}
+
+void PeerLink::abandon(std::string_view reason) {
+  if (phase_ == Phase::Up) {
+    lose(reason);
+  }
 }
 
 void PeerLink::retry_soon() {
@@ -120,7 +135,7 @@ void PeerLink::close_stream() {
 }
 
 /// Gives the connection up, or the attempt, and sees to the next one.
-void PeerLink::lose(std::string_view reason) {
+void PeerLink::lose(std::string_view reason, bool is_unreachable) {
   const bool was_proven = phase_ == Phase::Up && loop_.now() - connected_at_ >= kProvenTime;
   close_stream();
   phase_ = Phase::Down;
@@ -129,7 +144,9 @@ void PeerLink::lose(std::string_view reason) {
     backoff_.on_success();
     wake_at(loop_.now());
   } else {
-    wake_at(loop_.now() + backoff_.on_failure(backend::next_random(random_state_)));
+    const base::Millis delay = backoff_.on_failure(backend::next_random(random_state_));
+    wake_at(loop_.now() +
+            (is_unreachable ? std::min(delay, options_.unreachable_backoff_max) : delay));
   }
   host_.on_peer_lost(*this, reason);
   fail_waiting();
@@ -141,20 +158,37 @@ void PeerLink::fail_waiting() {
     call::Call* const call = waiting_.front().call;
     waiting_.pop_front();
     if (call != nullptr) {
+      --unanswered_count_;
       fail_call(*call, Failure::Lost, options_.is_redis);
     }
   }
 }
 
+bool PeerLink::is_full() {
+  const std::size_t unsent_bytes = stream_->output_bytes();
+  if (waiting_.size() >= options_.waiting_max || unsent_bytes >= options_.output_bytes_max) {
+    return true;
+  }
+  const std::size_t backlog_bytes = unsent_bytes + (unanswered_count_ * kUnansweredRequestBytes);
+  if (backlog_bytes < kBacklogBytesMin) [[likely]] {
+    return false;
+  }
+  const bool is_late = waiting_.empty() || loop_.now() - waiting_.front().sent_at > kLateReplyAge;
+  const base::MemoryBudget& budget = loop_.blocks().budget();
+  const std::size_t limit = budget.limit_bytes();
+  return is_late && limit != 0 &&
+         (backlog_bytes >= limit / kBacklogShares || budget.used_bytes() >= limit - (limit / 4));
+}
+
 std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
                                       std::string_view request, base::Millis time_max) {
-  if (phase_ != Phase::Up || waiting_.size() >= options_.waiting_max ||
-      stream_->output_bytes() >= options_.output_bytes_max) {
+  if (phase_ != Phase::Up || is_full()) {
     return Failure::NotConnected;
   }
   const base::SteadyTime deadline = loop_.now() + time_max;
   const std::uint64_t id = waiting_.next_number();
   waiting_.emplace_back() = {.call = &call, .sent_at = loop_.now(), .deadline = deadline};
+  ++unanswered_count_;
   dnode::FrameHeader header{.id = id, .type = type, .is_same_dc = options_.is_same_dc};
   if (call.origin.trace != 0) [[unlikely]] {
     const std::string_view traceparent =
@@ -248,13 +282,17 @@ void PeerLink::answer(std::uint64_t id, std::string_view reply) {
     stats_.mismatched.add(1);
     return;
   }
+  --unanswered_count_;
   const base::Nanos latency = loop_.now() - waiting->sent_at;
   (options_.is_same_dc ? stats_.local_latency : stats_.remote_latency).record(latency);
   gauge_.note_reply(latency);
   drop_answered();
   stats_.replies.add(1);
   stats_.reply_bytes.add(reply.size());
-  backoff_.on_success();
+  // Any peer answers the greeting, including one whose messages are then rejected.
+  if (!options_.has_messages) {
+    backoff_.on_success();
+  }
   const memcache::ReplyCode code = code_of(reply);
   if (memcache::is_error(code) && is_error_of_node(reply)) [[unlikely]] {
     call::fail(*call, reply, to_call_failure(Failure::Declined));
@@ -284,7 +322,8 @@ void PeerLink::on_end() {
 void PeerLink::on_closed(int error) {
   if (phase_ == Phase::Up || phase_ == Phase::Connecting) {
     is_refused_ = error == ECONNREFUSED;
-    lose(error == 0 ? "closed by the peer" : base::Error::from_errno("lost", error).text());
+    lose(error == 0 ? "closed by the peer" : base::Error::from_errno("lost", error).text(),
+         error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT);
   }
 }
 
@@ -301,7 +340,7 @@ void PeerLink::on_timer() {
       connect();
       return;
     case Phase::Connecting:
-      lose("the connection attempt timed out");
+      lose("the connection attempt timed out", true);
       return;
     case Phase::Up:
       check_deadlines();
@@ -334,6 +373,7 @@ void PeerLink::check_deadlines() {
       continue;
     }
     call::Call& call = *std::exchange(waiting->call, nullptr);
+    --unanswered_count_;
     silent_since_ = silent_since_.value_or(now);
     stats_.timed_out.add(1);
     set_timeouts_in_row(timeouts_in_row_ + 1);

@@ -15,6 +15,9 @@
 // or it reconnects. The caller should then send reads elsewhere, but keep sending writes here, so
 // that a peer that was only slow misses none.
 //
+// The link refuses requests once the backlog of a late peer takes an eighth of `memory_limit`, or
+// three quarters of that limit are in use, so that one peer cannot make the node refuse clients.
+//
 // Source: protocol/dnode; docs/cluster-wire.md.
 // Lifetime: a call must stay alive until it is answered. The host must outlive the link, and must
 // not destroy it inside a callback.
@@ -60,6 +63,8 @@ struct PeerLinkOptions {
   base::Millis confirm_max{5'200};
   base::Millis backoff_min{1'000};
   base::Millis backoff_max{10'000};
+  /// A lower limit for the back-off after an attempt that did not reach the peer's machine.
+  base::Millis unreachable_backoff_max{10'000};
   /// The link closes when a reply is overdue and the peer has sent nothing for this long.
   base::Millis silence_max{10'000};
   std::uint32_t failure_limit = 0;   // Consecutive timeouts that eject the link; 0: never.
@@ -97,6 +102,8 @@ class PeerLink final : public net::StreamHandler {
   void start();
   /// Closes the connection and fails outstanding calls. The link stays idle until start().
   void stop();
+  /// Treats an established connection as lost, so that the next one observes the back-off.
+  void abandon(std::string_view reason);
   /// Reports that the peer may be back. A link that is down tries again now, or backoff_min after
   /// its last attempt, and its back-off starts from the beginning.
   void retry_soon();
@@ -141,7 +148,8 @@ class PeerLink final : public net::StreamHandler {
 
   void connect();
   void close_stream();
-  void lose(std::string_view reason);
+  void lose(std::string_view reason, bool is_unreachable = false);
+  bool is_full();
   void fail_waiting();
   std::size_t deliver(std::string_view bytes);
   void answer(std::uint64_t id, std::string_view reply);
@@ -176,7 +184,8 @@ class PeerLink final : public net::StreamHandler {
   backend::Backoff backoff_;
   net::QueueGauge gauge_;
   std::uint64_t random_state_;
-  std::uint64_t resyncs_ = 0;  // The connection's resyncs that stats_ already includes.
+  std::uint64_t resyncs_ = 0;         // The connection's resyncs that stats_ already includes.
+  std::size_t unanswered_count_ = 0;  // The entries of waiting_ that have a call.
   std::uint32_t timeouts_in_row_ = 0;
   Phase phase_ = Phase::Rests;
   bool is_refused_ = false;

@@ -229,6 +229,32 @@ TEST_P(PeerLinkTest, RefusesMoreThanMayWait) {
   calls.release(*refused.call);
 }
 
+TEST_P(PeerLinkTest, LeavesALatePeerOnlyAShareOfTheMemoryLimit) {
+  constexpr std::size_t kLimitBytes = std::size_t{16} << 20;
+  rig.budget.set_limit(kLimitBytes);
+  connect_raw();
+  // The peer reads this request, but never answers it.
+  send(kGet);
+  rig.run_for(base::Millis(150));
+  const std::string large = request_of(kvferry::test::pattern(kLimitBytes / 8));
+  send(large);
+  Outcome& refused = sink.make();
+  EXPECT_EQ(link->send(*refused.call, FrameType::Request, kGet, kLong), Failure::NotConnected);
+  calls.release(*refused.call);
+  rig.run_until([&] { return raw.received.size() > large.size(); });
+  rig.run_turns(3);
+  send(kGet);
+}
+
+TEST_P(PeerLinkTest, BacksOffAfterANewConnectionIsAbandoned) {
+  raw.listen();
+  connect({.address = raw.address(), .backoff_min = kLong, .backoff_max = kLong});
+  link->abandon("wrong peer");
+  rig.run_for(base::Millis(20));
+  EXPECT_EQ(reasons, std::vector<std::string>{"wrong peer"});
+  EXPECT_EQ(ups, 1);
+}
+
 TEST_P(PeerLinkTest, SpeaksForMemcachedToo) {
   test::Node node(rig, calls, {.is_redis = false});
   connect({.address = node.address(), .is_redis = false});
