@@ -20,6 +20,13 @@ constexpr std::string_view kUnknownOutcomeText =
 constexpr std::string_view kFlushRefusedText =
     "kvferry: a flush needs every node of the ring; `kvferry ring status` shows which one is down";
 
+/// The engine keeps a request as its coordinator, and again as its leader or replica.
+constexpr std::size_t kCopiesPerJob = 2;
+/// An estimate of the engine's state for one job.
+constexpr std::size_t kJobOverheadBytes = 1024;
+/// The budget is charged in steps, so that workers rarely touch its shared counter.
+constexpr std::size_t kChargeStepBytes = std::size_t{64} << 10;
+
 }  // namespace
 
 /// Runs a port's jobs on the first worker, and takes their results back.
@@ -92,11 +99,28 @@ EnginePort::~EnginePort() {
   return_->detach();
 }
 
+std::uint32_t EnginePort::admit(call::Call& call, std::optional<Operation::Kind> kind,
+                                std::size_t request_bytes) {
+  const std::size_t bytes = (kCopiesPerJob * request_bytes) + kJobOverheadBytes;
+  set_held_bytes(held_bytes_ + bytes);
+  return waiting_.put({.call = &call, .kind = kind, .bytes = bytes});
+}
+
+void EnginePort::set_held_bytes(std::size_t bytes) {
+  const std::size_t before = std::exchange(held_bytes_, bytes) / kChargeStepBytes;
+  const std::size_t after = bytes / kChargeStepBytes;
+  if (after > before) {
+    loop_.blocks().budget().charge((after - before) * kChargeStepBytes);
+  } else if (after < before) {
+    loop_.blocks().budget().release((before - after) * kChargeStepBytes);
+  }
+}
+
 void EnginePort::execute(call::Call& call, Operation operation) {
   if (call.origin.trace != 0) [[unlikely]] {
     call::trace_call(call, call::Callee::ConvergenceEngine, {});
   }
-  const std::uint32_t slot = waiting_.put({&call, operation.kind});
+  const std::uint32_t slot = admit(call, operation.kind, operation.command.size());
   if (engine_ == nullptr) {
     enqueue({.slot = slot, .operation = std::move(operation)});
     return;
@@ -107,7 +131,7 @@ void EnginePort::execute(call::Call& call, Operation operation) {
 }
 
 void EnginePort::send(call::Call& call, dnode::FrameType type, std::string_view payload) {
-  const std::uint32_t slot = waiting_.put({.call = &call});
+  const std::uint32_t slot = admit(call, std::nullopt, payload.size());
   const auto message = static_cast<MessageType>(type);
   if (engine_ == nullptr) {
     enqueue({.slot = slot, .message = message, .operation = {.command = std::string(payload)}});
@@ -138,6 +162,7 @@ void EnginePort::flush() {
 
 void EnginePort::finish(std::uint32_t slot, Outcome outcome, std::string_view reply) {
   const Waiting waiting = waiting_.take(slot);
+  set_held_bytes(held_bytes_ - waiting.bytes);
   if (waiting.kind) {
     answer_client(*waiting.call, *waiting.kind, outcome, reply);
   } else {

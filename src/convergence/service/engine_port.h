@@ -3,9 +3,11 @@
 // The first worker calls the engine directly. Any other one collects its jobs until the end of the
 // event-loop iteration, and receives their results in the same way.
 //
+// Memory:  The engine's copies of the outstanding jobs are charged to `memory_limit`.
 // Threads: one worker.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -40,6 +42,7 @@ class EnginePort final : public ring::MessageTarget {
   struct Waiting {
     call::Call* call = nullptr;
     std::optional<Operation::Kind> kind{};  // Not set for a peer's message.
+    std::size_t bytes = 0;
   };
   struct Job {
     std::uint32_t slot = 0;
@@ -48,6 +51,10 @@ class EnginePort final : public ring::MessageTarget {
   };
   class Return;
 
+  /// Returns the slot of a call whose command or payload has `request_bytes`.
+  std::uint32_t admit(call::Call& call, std::optional<Operation::Kind> kind,
+                      std::size_t request_bytes);
+  void set_held_bytes(std::size_t bytes);
   void enqueue(Job job);
   void flush();
   void finish(std::uint32_t slot, OperationResult::Outcome outcome, std::string_view reply);
@@ -61,6 +68,7 @@ class EnginePort final : public ring::MessageTarget {
   std::vector<Job> outbox_;
   std::shared_ptr<Return> return_;
   net::Task flush_task_{net::Task::Callback::to<&EnginePort::flush>(this)};
+  std::size_t held_bytes_ = 0;  // The sum of Waiting::bytes.
   bool is_redis_;
   bool is_shut_ = false;
 };

@@ -1,0 +1,35 @@
+#include "convergence/service/engine_port.h"
+
+#include <cstddef>
+#include <memory>
+#include <string>
+
+#include <gtest/gtest.h>
+
+#include "base/log.h"
+#include "tests/support/loop_rig.h"
+#include "tests/support/recording_sink.h"
+
+namespace kvferry::convergence::engine_port_test {
+namespace {
+
+TEST(EnginePort, ChargesTheMemoryBudgetUntilARequestIsAnswered) {
+  constexpr std::size_t kCommandBytes = std::size_t{4} << 20;
+  test::LoopRig rig(test::kEpoll);
+  call::CallPool calls(rig.budget);
+  test::RecordingSink sink(calls, *rig.loop);
+  const std::unique_ptr<base::Log> log = base::Log::open({}).value();
+  Hub hub(*log, nullptr, 1);
+  EnginePort port(hub, *rig.loop, true);
+  const test::Outcome& outcome = sink.make();
+  const std::size_t before = rig.budget.used_bytes();
+
+  port.execute(*outcome.call, {.keys = {"key"}, .command = std::string(kCommandBytes, 'x')});
+  EXPECT_GE(rig.budget.used_bytes(), before + kCommandBytes);
+  port.shut();
+  EXPECT_TRUE(outcome.is_done);
+  EXPECT_EQ(rig.budget.used_bytes(), before);
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::engine_port_test
