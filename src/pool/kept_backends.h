@@ -1,5 +1,5 @@
 // KeptBackends holds a pool's backends across snapshots. A server that stays in the pool (same
-// host, port and name) keeps its connections, and a removed server drains.
+// host, port and name) keeps its connections, and a removed server drains and is then destroyed.
 //
 // BackendType is backend::Backend or RedisBackend.
 //
@@ -16,6 +16,8 @@
 
 #include "backend/backend.h"
 #include "backend/backoff.h"
+#include "base/delegate.h"
+#include "net/timer.h"
 #include "pool/pool_context.h"
 #include "pool/snapshot.h"
 
@@ -26,16 +28,22 @@ class KeptBackends {
  public:
   using List = std::vector<std::unique_ptr<BackendType>>;
 
+  /// Returns false while a call that has left its backend may still point to it.
+  using MayDestroy = base::Delegate<bool()>;
+
   KeptBackends(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot,
-               backend::RedirectHandler* redirects = nullptr)
-      : context_(context), redirects_(redirects), random_state_(seed_from(context.loop)) {
+               backend::RedirectHandler* redirects = nullptr, MayDestroy may_destroy = {})
+      : context_(context),
+        redirects_(redirects),
+        may_destroy_(may_destroy),
+        random_state_(seed_from(context.loop)),
+        sweep_timer_(net::Timer::Callback::to<&KeptBackends::sweep>(this)) {
     apply(std::move(snapshot));
   }
   KeptBackends(const KeptBackends&) = delete;
   KeptBackends& operator=(const KeptBackends&) = delete;
 
-  /// Applies a new snapshot. Removed backends that have drained are destroyed if `may_destroy`.
-  void apply(std::shared_ptr<const PoolSnapshot> snapshot, bool may_destroy = true) {
+  void apply(std::shared_ptr<const PoolSnapshot> snapshot) {
     List before = std::exchange(backends_, {});
     // The old snapshot must live until no backend refers to its options.
     const std::shared_ptr<const PoolSnapshot> old = std::exchange(snapshot_, std::move(snapshot));
@@ -45,15 +53,13 @@ class KeptBackends {
         backends_.back()->preconnect();
       }
     }
-    std::erase_if(draining_, [&](const Draining& entry) {
-      return may_destroy && entry.backend->is_drained();
-    });
     for (auto& backend : before) {
       if (backend != nullptr) {
         backend->retire();
         draining_.push_back(Draining{.snapshot = old, .backend = std::move(backend)});
       }
     }
+    await_sweep();
   }
 
   /// Drains all backends, because the pool has been removed.
@@ -109,6 +115,22 @@ class KeptBackends {
     std::unique_ptr<BackendType> backend;
   };
 
+  static constexpr base::Millis kSweepInterval{250};
+
+  /// Destroys the removed backends that have drained, and with them their snapshots.
+  void sweep() {
+    if (!may_destroy_ || may_destroy_()) {
+      std::erase_if(draining_, [](const Draining& entry) { return entry.backend->is_drained(); });
+    }
+    await_sweep();
+  }
+
+  void await_sweep() {
+    if (!draining_.empty() && !sweep_timer_.is_armed()) {
+      context_.loop.timers().arm(sweep_timer_, context_.loop.now() + kSweepInterval);
+    }
+  }
+
   static bool is_same_server(const placement::ServerOptions& left,
                              const placement::ServerOptions& right) {
     return left.host == right.host && left.port == right.port && left.name == right.name &&
@@ -149,10 +171,12 @@ class KeptBackends {
 
   PoolContext context_;
   backend::RedirectHandler* redirects_;
+  MayDestroy may_destroy_;
   std::shared_ptr<const PoolSnapshot> snapshot_;
   List backends_;
   std::vector<Draining> draining_;
   std::uint64_t random_state_;
+  net::Timer sweep_timer_;
 };
 
 }  // namespace kvferry::pool

@@ -16,7 +16,8 @@ RedisPool::RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnaps
       redirector_(context,
                   {.kept = kept_, .scripts = scripts_, .reads = reads_, .dispatcher = *this},
                   shared_->counts),
-      kept_(context, std::move(snapshot), &redirector_),
+      kept_(context, std::move(snapshot), &redirector_,
+            KeptBackends<RedisBackend>::MayDestroy::to<&Redirector::is_idle>(&redirector_)),
       placer_(kept_),
       hub_(context, kept_),
       tracking_(
@@ -35,7 +36,7 @@ RedisPool::~RedisPool() = default;
 
 void RedisPool::apply(std::shared_ptr<const PoolSnapshot> snapshot) {
   redirector_.before_snapshot(*snapshot);
-  kept_.apply(std::move(snapshot), redirector_.is_idle());
+  kept_.apply(std::move(snapshot));
   reads_.follow();
   redirector_.after_snapshot();
   hub_.follow();

@@ -66,6 +66,20 @@ TEST_P(RedirectFailoverTest, AReadOfALostReplicaDoesNotHangBehindAPausedLaterRep
   expect_reply(later, value);
 }
 
+TEST_P(RedirectFailoverTest, ANodeThatLeavesDuringARedirectIsDestroyedAfterIt) {
+  publish({0});
+  const std::weak_ptr<backend::BackendStats> left = pool_->backends().front()->shared_stats();
+  Outcome& write = run({"INCR", "a"});
+  expect_received(0, resp({"INCR", "a"}));
+  answer(0, redirect("MOVED", 1));
+  publish({1});
+  expect_received(1, resp({"INCR", "a"}));
+  EXPECT_FALSE(left.expired());
+  reply(1, ":1\r\n");
+  expect_reply(write, ":1\r\n");
+  EXPECT_TRUE(run_until([&] { return left.expired(); }));
+}
+
 TEST_P(RedirectFailoverTest, AReplacedPrimaryGetsNoFurtherByte) {
   options_.topology.kind = TopologyKind::Sentinel;
   publish({0}, {1});
