@@ -72,6 +72,23 @@ def test_a_node_that_starts_before_its_store_does_not_take_the_ring_for_new(tmp_
         ring.wait_serving().wait_stored(values)
 
 
+def test_a_store_that_has_lost_its_versions_does_not_make_the_ring_new(tmp_path):
+    with ConvergingRing(tmp_path, engine_in_turn(1)) as ring:
+        first, second, last = ring.nodes
+        values = filled(ring)
+        for node in ring.nodes:
+            ring.kill(node)
+        with first.store.client() as store:
+            assert store.value("SELECT", 15) == store.value("FLUSHDB") == b"OK"
+        second.store.restart()
+        for node in (first, second):
+            ring.start(node)
+        for node in (first, second):
+            expect_refusal(ring, node)
+        ring.start(last)
+        ring.wait_serving().wait_stored(values)
+
+
 def test_an_empty_node_does_not_follow_a_cache_that_serves_without_versions(tmp_path):
     with ConvergingRing(tmp_path, engine_in_turn(1), kind="durable-redis") as ring:
         cache, second, last = ring.nodes

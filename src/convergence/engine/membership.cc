@@ -21,9 +21,10 @@ bool is_well_formed(const Status& status) {
          state.outgoing.is_well_formed() && is_well_formed(state.roster);
 }
 
-bool has_volatile_store(NodeId id, const Status& status) {
+/// It is false for a node that has never opened its store.
+bool has_persistent_store(NodeId id, const Status& status) {
   return std::ranges::any_of(status.incarnations, [id](const Incarnation& incarnation) {
-    return incarnation.node == id && incarnation.is_volatile;
+    return incarnation.node == id && !incarnation.is_volatile;
   });
 }
 
@@ -38,6 +39,7 @@ void Membership::configure(const RingDescription& description) {
 }
 
 void Membership::on_state_loaded(const NodeState& stored) {
+  was_waiting_ = stored.phase == Phase::Waiting;
   if (stored.phase < Phase::Switched) {
     return;
   }
@@ -282,8 +284,8 @@ void Membership::step() {
   if (may_serve_without_versions()) {
     enter(Phase::Waiting);
   } else if (!std::exchange(was_undecided_, true)) {
-    const std::string cause =
-        node_.state.is_ready() ? "has no stored data" : "cannot read its store";
+    const std::string cause = node_.state.is_ready() ? "finds no record of the ring in its store"
+                                                     : "cannot read its store";
     node_.log(base::LogLevel::Notice,
               "the node " + cause +
                   ", and refuses requests until it has reached a serving member or all members",
@@ -291,21 +293,25 @@ void Membership::step() {
   }
 }
 
-/// A volatile store is empty at every start, so a ring of caches could not restart without one of
-/// its members. The other cases are signs of a ring that has no versions yet. A store that cannot
-/// be read is no such sign, and neither is a cache that waits.
+/// The signs of a ring that has no versions yet are a member without convergence, and a persistent
+/// node that has seen such a sign. Keys without a state are none, because the state may have been
+/// lost. A volatile store is empty at every start, so a ring of caches needs no sign; otherwise it
+/// could not restart without one of its members.
 bool Membership::may_serve_without_versions() const {
-  const bool knows_store = node_.state.is_ready();
-  const StoreOpening& opening = node_.state.opening();
-  if (has_link_in(LinkState::Incapable) ||
-      (knows_store && (opening.is_volatile || opening.has_data))) {
+  if (was_waiting_ || has_link_in(LinkState::Incapable)) {
     return true;
   }
-  return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
+  bool is_ring_of_caches = node_.state.opening().is_volatile;
+  for (const NodeId id : node_.roster.others()) {
     const Status* const status = node_.peers.status(id);
-    return status != nullptr && status->state.phase == Phase::Waiting &&
-           !(knows_store && has_volatile_store(id, *status));
-  });
+    if (status != nullptr && has_persistent_store(id, *status)) {
+      if (status->state.phase == Phase::Waiting) {
+        return true;
+      }
+      is_ring_of_caches = false;
+    }
+  }
+  return is_ring_of_caches;
 }
 
 bool Membership::is_undecided() const {

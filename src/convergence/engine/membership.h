@@ -71,6 +71,7 @@ class Membership {
   std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
   bool is_ring_known_ = true;
   bool has_waited_ = false;
+  bool was_waiting_ = false;  // The stored state has the phase Waiting.
   bool was_undecided_ = false;
   bool has_announced_switch_ = false;
   bool has_checked_clock_ = false;
