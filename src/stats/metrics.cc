@@ -412,11 +412,13 @@ MetricValue store_values(const MetricSources& sources) {
       parts.push_back({std::string(line.name), line.value});
     }
   };
-  if (sources.registry.has_store_listener()) {
-    append(local::store_stat_lines(sources.registry.store_totals(), sources.store.snapshot()));
+  // A ring, a route or a script can use a store that has no listener.
+  const store::StoreStats store = sources.store.snapshot();
+  if (sources.registry.has_store_listener() || store.total_items != 0 || store.curr_items != 0) {
+    append(local::store_stat_lines(sources.registry.store_totals(), store));
   }
   if (const flash::Log* const log = sources.store.config().flash) {
-    append(flash_stat_lines(*log, sources.registry.store_totals(), sources.store.snapshot()));
+    append(flash_stat_lines(*log, sources.registry.store_totals(), store));
   }
   return parts;
 }
