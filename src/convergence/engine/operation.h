@@ -17,7 +17,7 @@ struct Operation {
     Read,
     Overwrite,  // Has one key, does not depend on its old value, and cannot fail for its arguments.
     Update,     // Any other write.
-    Flush,      // Has neither keys nor a command, and its result has no reply.
+    Flush,      // Has neither keys nor a command. Its result has a reply only if a store refuses.
   };
 
   Kind kind = Kind::Read;
@@ -26,7 +26,8 @@ struct Operation {
   /// they are given to the engine. The caller orders all other requests of a client.
   std::vector<std::string> keys{};
   std::string command{};
-  bool runs_alone = false;  // The update must not share a batch, like memcached's `cas`.
+  bool runs_alone = false;   // The update must not share a batch, like memcached's `cas`.
+  bool is_flushall = false;  // The flush is Redis's FLUSHALL, which a store may forbid separately.
 };
 
 struct OperationResult {

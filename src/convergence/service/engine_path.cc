@@ -7,6 +7,7 @@
 #include "convergence/service/memcache_operation.h"
 #include "convergence/service/redis_operation.h"
 #include "fanout/redis_parts.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "ring/replication/failure.h"
 #include "ring/replication/memcache_plan.h"
 #include "ring/replication/nondeterministic.h"
@@ -119,12 +120,21 @@ bool EnginePath::take(call::Call& call, const memcache::Request& request,
   return true;
 }
 
+bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
+  const std::string_view refusal = script_refusal_of(request);
+  if (!refusal.empty()) {
+    ring::reject_redis(call, refusal);
+  }
+  return !refusal.empty();
+}
+
 bool EnginePath::take_flush(call::Call& call, const redis::Request& request) {
   note_scripts(request, hub_.scripts());
   if (!is_versioned() || !is_flush(request)) {
     return false;
   }
-  port_.execute(call, {.kind = Operation::Kind::Flush});
+  port_.execute(call, {.kind = Operation::Kind::Flush,
+                       .is_flushall = request.command.id == redis::Id::Flushall});
   return true;
 }
 

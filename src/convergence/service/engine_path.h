@@ -23,6 +23,7 @@ class EnginePath final : public ring::VersionedPath {
             std::span<const ring::Replica> replicas) override;
   bool take(call::Call& call, const memcache::Request& request, const ring::Quorum::Terms& terms,
             std::span<const ring::Replica> replicas) override;
+  bool take_refused(call::Call& call, const redis::Request& request) override;
   bool take_flush(call::Call& call, const redis::Request& request) override;
   bool take_flush(call::Call& call, const memcache::Request& request) override;
 

@@ -51,7 +51,54 @@ std::optional<TimedSet> timed_set_of(const redis::Request& request) {
   return set;
 }
 
+/// Removes leading blanks and one of `marks` from `text`, and returns whether that mark was there.
+bool take_mark(std::string_view& text, std::string_view marks) {
+  text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n")));
+  const bool is_found = !text.empty() && marks.find(text.front()) != std::string_view::npos;
+  text.remove_prefix(is_found ? 1 : 0);
+  return is_found;
+}
+
+/// `text` is the Lua code that follows the word "call".
+bool calls_other_database(std::string_view text) {
+  constexpr std::string_view kQuotes = "'\"";
+  constexpr std::array<std::string_view, 4> kCommands = {"select", "swapdb", "flushall", "move"};
+  take_mark(text, "(,");
+  if (!take_mark(text, kQuotes)) {
+    return false;
+  }
+  const std::string_view name = text.substr(0, text.find_first_of(kQuotes));
+  if (std::ranges::none_of(kCommands, [name](auto one) { return resp::is_word(name, one); })) {
+    return false;
+  }
+  text.remove_prefix(name.size());
+  take_mark(text, kQuotes);
+  take_mark(text, ",");
+  take_mark(text, kQuotes);
+  const bool names_database_0 = take_mark(text, "0") && take_mark(text, ")'\"");
+  return !(resp::is_word(name, "select") && names_database_0);
+}
+
 }  // namespace
+
+std::string_view script_refusal_of(const redis::Request& request) {
+  const redis::CommandId id = request.command.id;
+  std::string_view script;
+  if ((id == redis::Id::Eval || id == redis::Id::EvalRo) && request.args.size() > 1) {
+    script = request.args[1];
+  } else if (id == redis::Id::ScriptLoad || id == redis::Id::FunctionLoad) {
+    script = request.args.back();
+  }
+  constexpr std::string_view kCall = "call";
+  for (std::size_t at = script.find(kCall); at != std::string_view::npos; at = script.find(kCall)) {
+    script.remove_prefix(at + kCall.size());
+    if (calls_other_database(script)) {
+      return "ERR kvferry: a ring keeps its versions in another database of the store, so a script "
+             "cannot call SELECT, SWAPDB, MOVE or FLUSHALL";
+    }
+  }
+  return {};
+}
 
 bool is_overwrite(const redis::Request& request) {
   const redis::Command& command = request.command;

@@ -26,6 +26,10 @@ std::string overwrite_command(const redis::Request& request, std::int64_t unix_m
 /// nothing otherwise.
 std::string_view refusal_of(const redis::Request& request);
 
+/// Returns the error for a request that runs or loads a script which names a command that could
+/// reach the version database, such as SELECT, and nothing otherwise.
+std::string_view script_refusal_of(const redis::Request& request);
+
 /// Whether the request is FLUSHALL or FLUSHDB, with valid arguments.
 bool is_flush(const redis::Request& request);
 

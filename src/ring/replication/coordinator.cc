@@ -102,6 +102,9 @@ void Coordinator::dispatch(Call& call, const Request& request, const LevelOverri
     send_to_site(site, call, request, plan(request, site, wanted).terms);
     return;
   }
+  if (versioned_ != nullptr && versioned_->take_refused(call, request)) {
+    return;
+  }
   switch (plan_request(request, levels_).reach) {
     case RequestPlan::Reach::Owners:
       send_by_keys(call, request, wanted);

@@ -20,6 +20,8 @@ class VersionedPath {
                     std::span<const Replica> replicas) = 0;
   virtual bool take(call::Call& call, const memcache::Request& request, const Quorum::Terms& terms,
                     std::span<const Replica> replicas) = 0;
+  /// Takes a request that is refused wherever it would run, and answers it with the error.
+  virtual bool take_refused(call::Call& call, const redis::Request& request) = 0;
   /// `request` has no key. It is taken if it empties the stores.
   virtual bool take_flush(call::Call& call, const redis::Request& request) = 0;
   virtual bool take_flush(call::Call& call, const memcache::Request& request) = 0;

@@ -67,6 +67,25 @@ TEST(RedisOperation, TakesOnlyAWellFormedFlush) {
   EXPECT_FALSE(is_flush(RingRequest(read_words("FUNCTION FLUSH")).request()));
 }
 
+TEST(RedisOperation, RefusesAScriptThatNamesAnotherDatabase) {
+  const auto is_refused = [](std::vector<std::string> words) {
+    return !script_refusal_of(RingRequest(std::move(words)).request()).empty();
+  };
+  for (const char* const script :
+       {"redis.call('SELECT', 15)", "redis.call('get', 'k') server.pcall ( \"select\",ARGV[1])",
+        "pcall(redis.call, 'swapdb', 0, 15)", "redis.call('select', 0 + 15)",
+        "redis.call'flushall'"}) {
+    EXPECT_TRUE(is_refused({"EVAL", script, "0"})) << script;
+    EXPECT_TRUE(is_refused({"SCRIPT", "LOAD", script})) << script;
+    EXPECT_TRUE(is_refused({"FUNCTION", "LOAD", "REPLACE", script})) << script;
+  }
+  for (const char* const script :
+       {"return select('#', ...)", "redis.call('set', 'k', 'select')", "redis.call('select', 0)",
+        "redis.call('SELECT', '0')", "call('"}) {
+    EXPECT_FALSE(is_refused({"EVAL", script, "0"})) << script;
+  }
+}
+
 TEST(RedisOperation, SendsAKnownScriptInPlaceOfItsDigest) {
   pool::ScriptCache scripts;
   const std::string call = "EVALSHA " + pool::ScriptDigest::of("return").text() + " 1 k";
