@@ -127,7 +127,11 @@ class Pull : public std::enable_shared_from_this<Pull> {
     result_.versions[asked_[at]] = local.version;
     if (is_purged_at_source(wanted.key, local, fetched)) {
       result_.versions[asked_[at]] = {};
-      node_.replica.erase(wanted.key, local.version, std::move(done));
+      node_.replica.erase(
+          wanted.key, local.version, [this, done = std::move(done)](StoreOutcome outcome) mutable {
+            result_.is_settled = result_.is_settled && outcome == StoreOutcome::Done;
+            done(StoreOutcome{outcome});
+          });
     } else if (!is_better(wanted.key, local, fetched) || !is_trusted(wanted, fetched)) {
       done(StoreOutcome::Done);
     } else if (fetched.outcome == Fetched::Outcome::TooLarge) {
@@ -157,8 +161,11 @@ class Pull : public std::enable_shared_from_this<Pull> {
     if (fetched.item.version != local.version) {
       return fetched.item.version > local.version;
     }
-    const bool fills_gap = fetched.item.is_present() && !local.is_present() &&
-                           options_.cause != RepairCause::AntiEntropy;
+    const bool has_value =
+        fetched.item.is_present() ||
+        (fetched.outcome == Fetched::Outcome::TooLarge && options_.cause == RepairCause::Recovery);
+    const bool fills_gap =
+        has_value && !local.is_present() && options_.cause != RepairCause::AntiEntropy;
     return fills_gap || options_.replaces_equal || node_.replica.is_suspect(key);
   }
 

@@ -17,6 +17,7 @@ void Recovery::force() {
 void Recovery::step() {
   if (node_.state.is_whole()) {
     is_forced_ = false;
+    has_failed_scan_ = false;
     obstacle_.clear();
     return;
   }
@@ -63,11 +64,7 @@ void Recovery::run_step(const RunPtr& run) {
     return;
   }
   if (run->step == run->plan.steps.size()) {
-    if (!run->plan.horizon.is_zero() && may_have_unversioned_keys()) {
-      scan_from(run, {});
-    } else {
-      finish(run);
-    }
+    refill_from(run, node_.state.opening().has_records ? 0 : node_.records.segment_count());
     return;
   }
   const RecoveryPlan::Step& step = run->plan.steps[run->step];
@@ -98,10 +95,48 @@ bool Recovery::may_have_unversioned_keys() const {
   return node_.state.opening().has_data || node_.membership.has_waited();
 }
 
+/// A flush that has left no trace makes every record look like a tombstone. A round cannot notice
+/// that, because it compares only versions.
+void Recovery::refill_from(const RunPtr& run, std::uint32_t first_segment) {
+  if (first_segment >= node_.records.segment_count()) {
+    if (!run->plan.horizon.is_zero() && may_have_unversioned_keys()) {
+      scan_from(run, {});
+    } else {
+      finish(run);
+    }
+    return;
+  }
+  node_.records.list_from(first_segment, [this, run, first_segment](std::vector<Record>* records) {
+    if (records == nullptr || !is_valid(*run)) {
+      fail();
+      return;
+    }
+    std::vector<std::string> keys;
+    for (Record& record : *records) {
+      if (run->plan.places.contains(node_.layout().place_of(record.key))) {
+        keys.push_back(std::move(record.key));
+      }
+    }
+    pull_keys(run, std::move(keys), Choice::WithoutValue,
+              [this, run, first_segment](bool is_settled) {
+                if (is_valid(*run) && (is_settled || run->is_forced)) {
+                  refill_from(run, first_segment + kSegmentsPerStep);
+                } else {
+                  fail();
+                }
+              });
+  });
+}
+
 /// Once the horizon has moved, every live key has a version. A key without one is left from before
 /// this store lost its records, and may have been deleted since.
 void Recovery::scan_from(const RunPtr& run, const std::string& cursor) {
   node_.store.scan(cursor, [this, run](ScanPage&& page) {
+    has_failed_scan_ = page.outcome == StoreOutcome::Rejected;
+    if (has_failed_scan_ && run->is_forced && is_valid(*run)) {
+      finish(run);
+      return;
+    }
     if (page.outcome != StoreOutcome::Done || !is_valid(*run)) {
       fail();
       return;
@@ -111,7 +146,7 @@ void Recovery::scan_from(const RunPtr& run, const std::string& cursor) {
     });
     std::ranges::sort(page.keys);
     page.keys.erase(std::unique(page.keys.begin(), page.keys.end()), page.keys.end());
-    pull_keys(run, std::move(page.keys), true,
+    pull_keys(run, std::move(page.keys), Choice::Unversioned,
               [this, run, next = std::move(page.cursor)](bool is_settled) {
                 if (!is_valid(*run) || (!is_settled && !run->is_forced)) {
                   fail();
@@ -136,33 +171,34 @@ void Recovery::pull_before_use(std::span<const std::string> keys, StepDone done)
     done(false);
     return;
   }
-  pull_keys(last_run_, {keys.begin(), keys.end()}, false, std::move(done));
+  pull_keys(last_run_, {keys.begin(), keys.end()}, Choice::All, std::move(done));
 }
 
-void Recovery::pull_keys(const RunPtr& run, std::vector<std::string> keys, bool only_unversioned,
+void Recovery::pull_keys(const RunPtr& run, std::vector<std::string> keys, Choice choice,
                          StepDone done) {
   if (keys.empty()) {
     done(true);
     return;
   }
   node_.store.inspect(
-      keys, Detail::VersionOnly,
-      [this, run, keys, only_unversioned, done = std::move(done)](Inspection&& found) mutable {
+      keys, choice == Choice::WithoutValue ? Detail::WithExpiry : Detail::VersionOnly,
+      [this, run, keys, choice, done = std::move(done)](Inspection&& found) mutable {
         const auto wanted = std::make_shared<std::vector<Record>>();
         for (std::size_t i = 0; i < found.keys.size(); ++i) {
           const Version& local = found.keys[i].version;
-          if (local.is_zero()) {
-            wanted->push_back({.key = std::move(keys[i])});
-          } else if (!only_unversioned) {
+          if (choice == Choice::WithoutValue ? !found.keys[i].is_present() : local.is_zero()) {
+            wanted->push_back({std::move(keys[i]), local});
+          } else if (choice == Choice::All) {
             wanted->push_back({std::move(keys[i]), {local.stamp, local.count + 1}});
           }
         }
         if (found.outcome == StoreOutcome::Done) {
           pull_from_steps(run, 0, wanted,
-                          only_unversioned ? RepairCause::Recovery : RepairCause::Read,
+                          choice == Choice::All ? RepairCause::Read : RepairCause::Recovery,
                           std::move(done));
         } else {
-          done(false);
+          // A value that cannot be read is damaged, not flushed, and must not hold up the others.
+          done(found.outcome == StoreOutcome::Rejected && choice == Choice::WithoutValue);
         }
       });
 }

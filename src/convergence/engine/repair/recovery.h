@@ -1,7 +1,8 @@
 // Recovery: makes this replica complete for the ranges that it owns, after its store has lost data
 // or the ring has given it new ones.
 //
-//   plan --> a round with each source --> erase stale keys without a version --> vote again
+//   plan --> a round with each source --> refill records that have lost their value
+//        --> erase stale keys without a version --> vote again
 //
 // Threads: one.
 #pragma once
@@ -38,6 +39,9 @@ class Recovery {
   bool is_running() const noexcept { return run_ != nullptr; }
   Progress progress() const;
   const std::string& obstacle() const noexcept { return obstacle_; }
+  bool may_have_unversioned_keys() const;
+  /// Whether the store refused the last attempt to walk its keys.
+  bool has_failed_scan() const noexcept { return has_failed_scan_; }
 
  private:
   struct Run {
@@ -50,15 +54,16 @@ class Recovery {
     bool is_forced = false;
   };
   using RunPtr = std::shared_ptr<Run>;
+  /// Which of the keys that it is given pull_keys() asks for.
+  enum class Choice : std::uint8_t { All, Unversioned, WithoutValue };
 
   void begin(RecoveryPlan plan);
   bool is_valid(const Run& run) const;
   void run_step(const RunPtr& run);
-  bool may_have_unversioned_keys() const;
+  void refill_from(const RunPtr& run, std::uint32_t first_segment);
   void scan_from(const RunPtr& run, const std::string& cursor);
-  /// Pulls `keys` from all their sources. With `only_unversioned`, it skips keys with a version.
-  void pull_keys(const RunPtr& run, std::vector<std::string> keys, bool only_unversioned,
-                 StepDone done);
+  /// Pulls the chosen keys from all their sources.
+  void pull_keys(const RunPtr& run, std::vector<std::string> keys, Choice choice, StepDone done);
   void pull_from_steps(const RunPtr& run, std::size_t step,
                        const std::shared_ptr<const std::vector<Record>>& wanted, RepairCause cause,
                        StepDone done);
@@ -72,6 +77,7 @@ class Recovery {
   RetryTimer retry_;
   std::string obstacle_;
   std::uint64_t runs_ = 0;
+  bool has_failed_scan_ = false;
   bool is_forced_ = false;
 };
 
