@@ -33,6 +33,7 @@ constexpr auto kStateMembers = std::to_array<StateMember>({
     {.key = "near_caches"},
     {.key = "ring", .is_optional = true},
     {.key = "ring_now", .is_optional = true},
+    {.key = "ring_store", .is_optional = true},
 });
 
 void write_json_value(JsonWriter& out, std::string_view key, const MetricValue& value) {

@@ -319,6 +319,7 @@ StoreStats ItemSpace::stats() const noexcept {
   stats.allocated_bytes = (frames_held_ + frames_of_ghost()) * kFrameBytes;
   stats.index_bytes = index_.frame_count() * kFrameBytes;
   stats.index_buckets = index_.bucket_count();
+  stats.generations = generation_;
   return stats;
 }
 

@@ -18,6 +18,7 @@ struct StoreStats {
   std::uint64_t flash_items = 0;    // Those of curr_items whose value is on flash.
   std::uint64_t movable_items = 0;  // Those whose value is in memory and can move to flash.
   std::uint64_t movable_bytes = 0;  // Their memory.
+  std::uint64_t generations = 0;    // Changes with every flush, and with nothing else.
   // Counts since the start or the last reset.
   std::uint64_t total_items = 0;
   std::uint64_t evictions = 0;          // Live items that were removed to free memory.

@@ -20,7 +20,8 @@ constexpr std::size_t kStatusTextColumns = 3;  // These come first; the numbers 
 using StatusRow = std::array<std::string, kStatusColumns>;
 
 bool is_in_order(const convergence::MemberReport& member) {
-  return member.condition == Condition::Serving || member.condition == Condition::Left;
+  return (member.condition == Condition::Serving && !member.refuses_writes) ||
+         member.condition == Condition::Left;
 }
 
 std::string age_cell(const std::optional<double>& seconds) {
@@ -89,6 +90,24 @@ std::string running_jobs_text(const convergence::Report& report) {
   return text;
 }
 
+std::string store_problems_text(const convergence::Report& report) {
+  std::string text;
+  for (const convergence::MemberReport& member : report.members) {
+    if (member.refuses_writes) {
+      text += fmt::format("the store of {} refuses writes: {}\n", printable(member.name),
+                          member.is_self ? printable(report.store.write_refusal)
+                                         : "that node's status has the cause");
+    }
+  }
+  if (report.store.evictions != 0) {
+    text += fmt::format(
+        "warning: this node's store has evicted {} keys; unless the ring is a cache, give the "
+        "store more than {}\n",
+        report.store.evictions, size_text(report.store.limit_bytes));
+  }
+  return text;
+}
+
 }  // namespace
 
 bool is_healthy(const convergence::Report& report) {
@@ -102,6 +121,7 @@ std::string status_text(const convergence::Report& report) {
   text += fmt::format("\n{} (*) is in state {}; the ring is {}.\n", printable(report.name),
                       name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
   text += running_jobs_text(report);
+  text += store_problems_text(report);
   if (report.unrepairable_keys != 0) {
     text += fmt::format(
         "unrepairable keys: {}; see the node's log, then raise repair_value_max or run equal "

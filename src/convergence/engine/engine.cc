@@ -5,6 +5,7 @@
 
 #include "convergence/engine/node.h"
 #include "convergence/engine/reporting.h"
+#include "convergence/engine/requests/flush_path.h"
 #include "convergence/engine/requests/overwrite_path.h"
 #include "convergence/engine/requests/read_path.h"
 
@@ -44,6 +45,9 @@ base::Result<void> leave(Node& node) {
       return refusal("a node can leave only while all members are serving, and " + member.name +
                      " is " + std::string(name_of(member.condition)) +
                      "; wait for it, or remove it if it is gone for good");
+    }
+    if (member.refuses_writes && !member.is_self && member.condition != Condition::Left) {
+      return refusal("the store of " + member.name + " refuses writes, so it could take no keys");
     }
   }
   entry.standing = Standing::Leaving;
@@ -150,7 +154,7 @@ void Engine::execute(Operation operation, OperationHandler done) {
       node.submitter.submit(std::move(operation), {}, std::move(counted));
       break;
     case Operation::Kind::Flush:
-      coordinate_flush(node, std::move(counted));
+      coordinate_flush(node, operation.is_flushall, std::move(counted));
       break;
   }
 }
@@ -177,6 +181,9 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
       node.anti_entropy.request_pass();
       return {};
     case Kind::Scrub:
+      if (!node.state.figures().scan_refusal.empty()) {
+        return refusal(node.state.figures().scan_refusal);
+      }
       node.scrubber.request();
       return {};
     case Kind::Leave:

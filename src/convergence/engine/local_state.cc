@@ -91,6 +91,19 @@ void LocalState::on_store_closed(std::string_view reason) {
   finish(flush_waiters_, false);
 }
 
+void LocalState::on_store_measured(const StoreFigures& figures) {
+  const bool is_changed = figures.write_refusal.empty() != figures_.write_refusal.empty();
+  figures_ = figures;
+  if (!is_changed) {
+    return;
+  }
+  node_.announce();
+  if (!figures.write_refusal.empty() && refusal_throttle_.allows(node_.environment.now())) {
+    node_.log(base::LogLevel::Warning, "the store refuses writes",
+              {{"reason", figures.write_refusal}});
+  }
+}
+
 void LocalState::finish(std::vector<Done>& waiters, bool is_done) {
   for (Done& done : std::exchange(waiters, {})) {
     done(is_done);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/callback.h"
+#include "base/log.h"
 #include "convergence/engine/layout.h"
 #include "convergence/model/messages.h"
 #include "convergence/model/store.h"
@@ -34,6 +35,7 @@ class LocalState final : public StoreListener {
 
   void on_store_opened(StoreOpening opening) override;
   void on_store_closed(std::string_view reason) override;
+  void on_store_measured(const StoreFigures& figures) override;
 
   const NodeState& get() const noexcept { return state_; }
   /// The change is saved soon, with the next save() or at the end of this event-loop iteration.
@@ -46,6 +48,7 @@ class LocalState final : public StoreListener {
   bool is_closed() const noexcept { return stage_ == Stage::Closed; }
   const std::string& closed_reason() const noexcept { return closed_reason_; }
   const StoreOpening& opening() const noexcept { return opening_; }
+  const StoreFigures& figures() const noexcept { return figures_; }
   /// Whether the replica votes for everything that it owns.
   bool is_whole() const { return is_ready() && state_.complete == state_.owned; }
 
@@ -92,6 +95,8 @@ class LocalState final : public StoreListener {
   Node& node_;
   NodeState state_;
   StoreOpening opening_;
+  StoreFigures figures_;
+  base::LogThrottle refusal_throttle_;
   std::string closed_reason_;
   Stage stage_ = Stage::Unknown;
   std::uint64_t generation_ = 0;

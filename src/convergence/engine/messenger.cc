@@ -6,6 +6,7 @@
 #include "convergence/engine/node.h"
 #include "convergence/engine/repair/fetch_service.h"
 #include "convergence/engine/repair/round.h"
+#include "convergence/engine/requests/flush_path.h"
 #include "convergence/engine/requests/follower.h"
 #include "convergence/engine/validation.h"
 
@@ -210,10 +211,7 @@ void Messenger::serve(NodeId /*sender*/, const Inspect& request, Respond<Inspect
 }
 
 void Messenger::serve(NodeId /*sender*/, const Flush& request, Respond<FlushReply> respond) {
-  node_.state.flush(request.epoch, [respond = std::move(respond)](bool is_done) mutable {
-    FlushReply reply{.is_done = is_done};
-    respond(&reply);
-  });
+  serve_flush(node_, request, std::move(respond));
 }
 
 }  // namespace kvferry::convergence

@@ -45,6 +45,11 @@ bool Peers::is_responsive(NodeId id) const {
   return !is_late && has_store(id);
 }
 
+bool Peers::refuses_writes(NodeId id) const {
+  const Status* const known = status(id);
+  return id == node_.self() ? node_.replica.is_full() : known != nullptr && known->is_full;
+}
+
 bool Peers::can_reach(const Range& range, const Demand& demand) const {
   std::uint32_t racks = 0;
   std::uint32_t available = 0;

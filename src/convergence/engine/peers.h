@@ -46,6 +46,8 @@ class Peers {
   bool is_up(NodeId id) const;
   /// Whether the node is up, has its store, and is not late with a Status.
   bool is_responsive(NodeId id) const;
+  /// Whether the node's store is known to be full or read-only, so that it may miss writes.
+  bool refuses_writes(NodeId id) const;
   /// Whether enough owners are up and have their stores.
   bool can_reach(const Range& range, const Demand& demand) const;
   /// Whether the first contact with some member is still in progress.

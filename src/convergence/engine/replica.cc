@@ -100,7 +100,7 @@ void Replica::note_change(const std::string& key, const Version& before, const V
 }
 
 bool Replica::is_full() const {
-  return node_.environment.now() < full_until_;
+  return node_.environment.now() < full_until_ || !node_.state.figures().write_refusal.empty();
 }
 
 void Replica::note_full() {

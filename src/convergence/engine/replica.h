@@ -71,7 +71,7 @@ class Replica {
                 StepDone done);
   void erase(const std::string& key, const Version& before, Store::Done<StoreOutcome> done);
 
-  /// Whether the store has lacked memory within kFullTime, so that another replica should lead.
+  /// Whether the store refuses writes, or has done so within kFullTime.
   bool is_full() const;
   void on_wiped() { suspects_.clear(); }
   /// Forgets old promises and tries to repair suspect keys. It runs once a second.

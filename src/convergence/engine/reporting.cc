@@ -22,7 +22,8 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
   MemberReport report{.name = member.name,
                       .address = member.address,
                       .is_self = id == node.self(),
-                      .hint_bytes = node.hints.bytes(member.name)};
+                      .hint_bytes = node.hints.bytes(member.name),
+                      .refuses_writes = node.peers.refuses_writes(id)};
   const Peer* const peer = node.peers.find(id);
   if (report.is_self) {
     report.condition = condition_of(node);
@@ -81,6 +82,14 @@ std::string obstacle_of(const Node& node, Condition condition) {
     return node.recovery.obstacle() +
            "; bring it back, or accept the loss of what only it has with `force`";
   }
+  const std::string& scan_refusal = node.state.figures().scan_refusal;
+  const bool needs_scan =
+      condition == Condition::Adopting
+          ? node.recovery.may_have_unversioned_keys()
+          : condition == Condition::Recovering && node.recovery.has_failed_scan();
+  if (needs_scan && !scan_refusal.empty()) {
+    return "the node must look for keys without a version, but " + scan_refusal;
+  }
   if (node.puller.unrepairable_count() != 0) {
     return "some keys cannot be copied to this node; its log names them";
   }
@@ -130,7 +139,7 @@ Routing routing_of(const Node& node) {
     const bool is_whole = id == node.self()
                               ? node.state.is_whole()
                               : status != nullptr && status->state.complete == status->state.owned;
-    if (!is_whole || member.entry.standing != Standing::Member) {
+    if (!is_whole || node.peers.refuses_writes(id) || member.entry.standing != Standing::Member) {
       routing.incomplete.push_back(id);
     }
     if (member.entry.standing == Standing::Left) {
@@ -157,7 +166,11 @@ Report report_of(const Node& node) {
                 .scrub = node.scrubber.progress(),
                 .handover = node.handover.progress(),
                 .counters = node.counters,
-                .hints = node.hints.counters()};
+                .hints = node.hints.counters(),
+                .store = node.state.figures()};
+  if (node.replica.is_full() && report.store.write_refusal.empty()) {
+    report.store.write_refusal = "it has just rejected a write; check its memory and size limits";
+  }
   for (const auto& [id, member] : node.roster.all()) {
     report.members.push_back(report_member(node, id, member));
   }

@@ -2,7 +2,8 @@
 //
 // A struct lists its members in a static function fields(), and is encoded as those members in
 // order. Integers and enumerations are little-endian with their own width, and a bool is one byte.
-// A string or vector begins with its length as a base-128 varint.
+// A string or vector begins with its length as a base-128 varint. An optional may only end a
+// message, and takes no byte if it is empty.
 //
 // Errors:  decode() rejects input that is truncated or has bytes left over. It does not check the
 //          range of enumerations.
@@ -13,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -49,6 +51,12 @@ class Encoder {
     put_length(elements.size());
     for (const T& element : elements) {
       put(element);
+    }
+  }
+  template <typename T>
+  void put(const std::optional<T>& tail) {
+    if (tail) {
+      put(*tail);
     }
   }
   template <Composite T>
@@ -104,6 +112,11 @@ class Decoder {
       is_sound = get(elements.emplace_back());
     }
     return is_sound;
+  }
+  template <typename T>
+  bool get(std::optional<T>& tail) {
+    tail.reset();
+    return rest_.empty() || get(tail.emplace());
   }
   template <Composite T>
   bool get(T& value) {

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -55,7 +56,7 @@ struct Status {
   Condition condition = Condition::Starting;
   bool is_store_ready = false;
   bool is_stopping = false;
-  bool is_full = false;  // Its store has recently rejected a write for lack of memory.
+  bool is_full = false;  // Its store refuses writes, because it is full or read-only.
   std::uint64_t records = 0;
   /// The roster is left out if the receiver's last status had the same roster_hash. The ceiling is
   /// the highest ballot that the sender may have promised.
@@ -333,11 +334,14 @@ struct Inspect {
 
 struct FlushReply {
   bool is_done = false;
+  /// Only for the zero epoch. An earlier release leaves it out.
+  std::optional<FlushRefusals> refusals{};
 
-  static auto fields(auto& self) { return std::tie(self.is_done); }
+  static auto fields(auto& self) { return std::tie(self.is_done, self.refusals); }
 };
 
-/// Makes the receiver empty its store and enter a new epoch.
+/// Makes the receiver empty its store and enter a new epoch. The zero epoch changes nothing, and
+/// asks whether the store would allow a flush.
 struct Flush {
   using Reply = FlushReply;
   static constexpr MessageType kType = MessageType::Flush;

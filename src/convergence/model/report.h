@@ -11,6 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "convergence/model/store_figures.h"
+
 namespace kvferry::convergence {
 
 enum class Condition : std::uint8_t {
@@ -95,6 +97,7 @@ struct MemberReport {
   double clock_offset_seconds = 0;  // Its clock minus that of the reporting node.
   std::uint64_t records = 0;
   std::uint64_t hint_bytes = 0;  // That the reporting node keeps for it.
+  bool refuses_writes = false;   // Its store is full or read-only.
 };
 
 struct Report {
@@ -114,6 +117,7 @@ struct Report {
   Progress handover{};
   Counters counters{};
   HintCounters hints{};
+  StoreFigures store{};
 };
 
 struct OperatorCommand {

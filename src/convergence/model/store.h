@@ -12,6 +12,9 @@
 //   on_store_opened(). While the store is closed, every operation fails.
 // - The engine has at most one write(), install() or erase() outstanding for each key.
 //
+// A read-only store stays open, and rejects every change, also erase() and save(). All expiry times
+// follow the ring's clock, whatever time the store itself has.
+//
 // Commands and replies are whole messages in the ring's protocol: RESP2 or memcached's text.
 //
 // Threads: that of the engine.
@@ -27,6 +30,7 @@
 #include <vector>
 
 #include "base/callback.h"
+#include "convergence/model/store_figures.h"
 #include "convergence/model/version.h"
 
 namespace kvferry::convergence {
@@ -101,7 +105,7 @@ struct Written {
   std::vector<std::string> replies{};
   std::size_t rejected_command = 0;
   Version previous{};    // With Done, the version that an overwrite has replaced in its first key.
-  bool is_full = false;  // The store has rejected the write for lack of memory.
+  bool is_full = false;  // The store has rejected the write because it is full or read-only.
   /// Unless is_overwrite: whether each key was present when the commands began. A store may copy
   /// this from Write::before for a key that had no expiry time there.
   std::vector<bool> was_present{};
@@ -124,6 +128,15 @@ struct ScanPage {
   std::string cursor{};  // Empty after the last page.
 };
 
+/// The error replies with which a store would refuse a client's flush; empty where it allows one.
+struct FlushRefusals {
+  StoreOutcome outcome = StoreOutcome::Failed;
+  std::string any{};       // The store cannot wipe().
+  std::string flushall{};  // It forbids Redis's FLUSHALL, which wipe() itself does not need.
+
+  static auto fields(auto& self) { return std::tie(self.any, self.flushall); }
+};
+
 struct StoreOpening {
   /// What save() or wipe() last stored, as far as the store still has it; otherwise empty.
   std::string state{};
@@ -144,6 +157,8 @@ class StoreListener {
   virtual void on_store_opened(StoreOpening opening) = 0;
   /// Also reports each failed attempt to open. The store keeps trying by itself.
   virtual void on_store_closed(std::string_view reason) = 0;
+  /// Runs before each opening, and about once a second while the store is open.
+  virtual void on_store_measured(const StoreFigures& figures) = 0;
 
  protected:
   ~StoreListener() = default;
@@ -188,6 +203,8 @@ class Store {
 
   /// Stores the node's state together with the store's present identity. It works in a full store.
   virtual void save(std::string_view state, Done<StoreOutcome> done) = 0;
+  /// Finds out whether the store would allow wipe() now. It changes nothing.
+  virtual void check_wipe(Done<FlushRefusals> done) = 0;
   /// Removes all data and records, including those of every earlier call, then acts like save().
   virtual void wipe(std::string_view state, Done<StoreOutcome> done) = 0;
 };

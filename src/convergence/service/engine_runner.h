@@ -47,7 +47,10 @@ class EngineRunner final : private EngineHost {
   void drain();
 
  private:
-  void on_routing(const Routing& routing) override { hub_.publish(routing); }
+  void on_routing(const Routing& routing) override {
+    store_->set_clock_correction(routing.clock_correction_ms);
+    hub_.publish(routing);
+  }
   void check_drained();
 
   Hub& hub_;

@@ -60,6 +60,9 @@ class SuspendableStore final : public Store, private StoreListener {
     is_suspended() ? fail(std::move(done), StoreOutcome::Failed)
                    : store_.save(state, noting(state, std::move(done)));
   }
+  void check_wipe(Done<FlushRefusals> done) override {
+    is_suspended() ? fail(std::move(done)) : store_.check_wipe(std::move(done));
+  }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     is_suspended() ? fail(std::move(done), StoreOutcome::Failed)
                    : store_.wipe(state, noting(state, std::move(done)));
@@ -78,6 +81,9 @@ class SuspendableStore final : public Store, private StoreListener {
 
   void on_store_opened(StoreOpening opening) override;
   void on_store_closed(std::string_view reason) override;
+  void on_store_measured(const StoreFigures& figures) override {
+    listener_->on_store_measured(figures);
+  }
 
   Store& store_;
   Environment& environment_;

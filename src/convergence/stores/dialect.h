@@ -16,10 +16,13 @@
 
 namespace kvferry::convergence {
 
+/// memcached takes an exptime up to 30 days as relative.
+inline constexpr std::int64_t kRelativeExptimeMax = std::int64_t{30} * 24 * 3600;
+
 /// What a store has for a key.
 struct Probed {
   Expiry expiry = kAbsent;
-  bool is_expiry_rough = false;  // It was computed from a remaining time in whole seconds.
+  bool is_expiry_rough = false;  // `expiry` is the remaining time, known to whole seconds.
   std::uint32_t flags = 0;
   std::string_view bytes{};  // A view into the replies.
 };

@@ -1,4 +1,5 @@
 // The store of a node that keeps its data in the embedded store.
+#include <functional>
 #include <utility>
 
 #include "convergence/stores/embedded_channel.h"
@@ -9,6 +10,7 @@ namespace kvferry::convergence {
 namespace {
 
 constexpr base::Millis kEmbeddedReopenDelay{50};
+constexpr base::Seconds kEmbeddedCheckInterval{1};
 
 class EmbeddedTableStore final : public TableStore {
  public:
@@ -16,25 +18,24 @@ class EmbeddedTableStore final : public TableStore {
       : TableStore(context,
                    context.options.is_redis ? embedded_redis_dialect() : memcached_dialect()),
         channel_(context.loop, *place.embedded),
-        timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_opening_due>(this)) {
-    update(place, 0);
-  }
+        timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_opening_due>(this)),
+        check_timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_check_due>(this)),
+        measure_(place.measure_embedded),
+        flush_mark_(measure_().flush_mark) {}
 
   void open(StoreListener& listener) override {
     listener_ = &listener;
     context().loop.timers().arm(timer_, context().loop.now());
   }
   void close(std::string_view reason) override {
+    check_timer_.cancel();
     if (!timer_.is_armed()) {
       context().loop.timers().arm(timer_, context().loop.now() + kEmbeddedReopenDelay);
       listener_->on_store_closed(reason);
       channel_.lose_groups();
     }
   }
-  void update(const StorePlace& place, std::size_t /*index*/) override {
-    const std::uint64_t limit = context().options.table_bytes_max;
-    set_table_limit(limit != 0 ? limit : place.embedded_bytes_max);
-  }
+  void update(const StorePlace& /*place*/, std::size_t /*index*/) override { report(measure_()); }
 
   void scan(const std::string& cursor, Done<ScanPage> done) override {
     run({"SCAN", cursor.empty() ? "0" : std::string_view(cursor), "COUNT",
@@ -44,10 +45,18 @@ class EmbeddedTableStore final : public TableStore {
         });
   }
 
+  void check_wipe(Done<FlushRefusals> done) override {
+    channel_.expect(0, {}, [finish = std::move(done)](Replies replies) mutable {
+      finish({.outcome = replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Done});
+    });
+  }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
+    ++wipes_outstanding_;
     run({"FLUSHALL"},
         [this, saved = std::string(state), finish = std::move(done)](Replies replies) mutable {
           on_emptied();
+          --wipes_outstanding_;
+          flush_mark_ = measure_().flush_mark;
           if (!replies.is_lost) {
             on_saved(std::move(saved));
           }
@@ -72,14 +81,43 @@ class EmbeddedTableStore final : public TableStore {
     channel_.send(commands);
     channel_.expect(count + 1, {}, [this](Replies replies) {
       if (!replies.is_lost) {
+        check();
         listener_->on_store_opened(finish_opening(replies.all.back() != ":0\r\n", "embedded"));
       }
     });
   }
 
+  void on_check_due() {
+    if (!check()) {
+      close("the store was flushed; flush only through the ring");
+    }
+  }
+
+  /// Returns whether the store still has its items. Otherwise it clears the table.
+  bool check() {
+    context().loop.timers().arm(check_timer_, context().loop.now() + kEmbeddedCheckInterval);
+    const EmbeddedFigures found = measure_();
+    const bool is_flushed =
+        std::exchange(flush_mark_, found.flush_mark) != found.flush_mark && wipes_outstanding_ == 0;
+    if (is_flushed) {
+      on_emptied();
+    }
+    report(found);
+    return !is_flushed;
+  }
+
+  void report(const EmbeddedFigures& found) {
+    note_own_clock(context());
+    report_figures(*listener_, found.figures, 1);
+  }
+
   StoreListener* listener_ = nullptr;
   EmbeddedChannel channel_;
   net::Timer timer_;
+  net::Timer check_timer_;
+  const std::function<EmbeddedFigures()> measure_;
+  std::uint64_t flush_mark_;
+  unsigned wipes_outstanding_ = 0;
 };
 
 }  // namespace

@@ -1,11 +1,11 @@
 // Source: memcached's protocol.txt.
 #include <algorithm>
-#include <chrono>
 #include <limits>
 
 #include "base/line_end.h"
 #include "convergence/stores/dialect.h"
 #include "convergence/stores/resp_text.h"
+#include "convergence/stores/server_store.h"
 #include "protocol/memcache/base64.h"
 #include "protocol/memcache/meta_flags.h"
 #include "protocol/memcache/number.h"
@@ -22,9 +22,6 @@ using memcache::ReplyCode;
 
 /// No server reaches this CAS value, so it makes the server itself report a failed condition.
 constexpr std::string_view kUnmatchedCas = "18446744073709551615";
-/// memcached takes an exptime up to 30 days as relative.
-constexpr std::int64_t kRelativeExptimeMax = std::int64_t{30} * 24 * 3600;
-constexpr std::int64_t kMillisPerSecond = 1000;
 constexpr std::string_view kBadFormatError = "CLIENT_ERROR bad command line format\r\n";
 
 void append_words(std::string& out, std::initializer_list<std::string_view> pieces) {
@@ -145,8 +142,7 @@ class MemcachedDialect final : public Dialect {
       // An item that expires while the server answers shows a negative or wrapped time.
       std::int32_t seconds = 0;
       memcache::read_number(ttl.substr(1), seconds);
-      const auto now = std::chrono::floor<base::Seconds>(std::chrono::system_clock::now());
-      probed.expiry = (now.time_since_epoch().count() + std::max(seconds, 0)) * kMillisPerSecond;
+      probed.expiry = std::max(seconds, 0) * kMillisPerSecond;
       probed.is_expiry_rough = true;
     }
     if (with_value) {

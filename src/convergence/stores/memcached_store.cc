@@ -1,4 +1,5 @@
 // The store of one memcached server.
+#include <chrono>
 #include <cstdlib>
 #include <utility>
 
@@ -11,20 +12,32 @@
 namespace kvferry::convergence {
 namespace {
 
-/// What `stats` tells about the life of a server's items.
+/// memcached's clock advances once a second, and was rounded at its start.
+constexpr base::Seconds kMemcachedClockError{2};
+
+std::uint64_t stat_number(std::string_view stats, std::string_view name) {
+  return base::leading_number(resp::info_field(stats, name, ' '));
+}
+
+bool is_turned_off(std::string_view settings, std::string_view name) {
+  return resp::info_field(settings, name, ' ') == "no";
+}
+
+/// What `stats` and `stats settings` tell about the life of a server's items.
 struct MemcachedIdentity {
   std::uint64_t pid = 0;
   std::uint64_t uptime = 0;
   std::int64_t started_at = 0;
   std::uint64_t flushes = 0;
+  std::uint64_t flushed_at = 0;  // Unlike `flushes`, it outlasts `stats reset`.
 
-  static MemcachedIdentity in(std::string_view stats) {
-    const std::uint64_t uptime = base::leading_number(resp::info_field(stats, "STAT uptime", ' '));
-    const std::uint64_t time = base::leading_number(resp::info_field(stats, "STAT time", ' '));
-    return {.pid = base::leading_number(resp::info_field(stats, "STAT pid", ' ')),
+  static MemcachedIdentity in(std::string_view stats, std::string_view settings) {
+    const std::uint64_t uptime = stat_number(stats, "STAT uptime");
+    return {.pid = stat_number(stats, "STAT pid"),
             .uptime = uptime,
-            .started_at = static_cast<std::int64_t>(time - uptime),
-            .flushes = base::leading_number(resp::info_field(stats, "STAT cmd_flush", ' '))};
+            .started_at = static_cast<std::int64_t>(stat_number(stats, "STAT time") - uptime),
+            .flushes = stat_number(stats, "STAT cmd_flush"),
+            .flushed_at = stat_number(settings, "STAT oldest")};
   }
 
   /// In a container, a restarted server usually has the same pid.
@@ -52,24 +65,50 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
   }
 
   void scan(const std::string& cursor, Done<ScanPage> done) override {
-    dump_.scan(session_.endpoint(), cursor, std::move(done));
+    if (can_list_keys_) {
+      dump_.scan(session_.endpoint(), cursor, std::move(done));
+      return;
+    }
+    session_.send("stats\r\n");
+    session_.expect(1, {}, [finish = std::move(done)](Replies replies) mutable {
+      if (replies.is_lost) {
+        finish({});
+        return;
+      }
+      const bool is_empty = resp::info_field(replies.next(), "STAT curr_items", ' ') == "0";
+      finish({.outcome = is_empty ? StoreOutcome::Done : StoreOutcome::Rejected});
+    });
+  }
+
+  void check_wipe(Done<FlushRefusals> done) override {
+    session_.send("stats settings\r\n");
+    session_.expect(1, {}, [finish = std::move(done)](Replies replies) mutable {
+      if (replies.is_lost) {
+        finish({});
+        return;
+      }
+      const bool is_forbidden = is_turned_off(replies.next(), "STAT flush_enabled");
+      finish({.outcome = StoreOutcome::Done,
+              .any = is_forbidden ? "CLIENT_ERROR flush_all not allowed\r\n" : ""});
+    });
   }
 
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
-    session_.send("flush_all\r\n");
+    session_.send("flush_all\r\nstats settings\r\n");
     session_.expect(
-        1, {},
+        2, {},
         [this, saved = std::string(state), finish = std::move(done)](Replies replies) mutable {
           if (!replies.is_lost && replies.all.front() == "OK\r\n") {
             ++identity_.flushes;
+            identity_.flushed_at = stat_number(replies.all.back(), "STAT oldest");
             on_emptied();
             on_saved(std::move(saved));
             finish(StoreOutcome::Done);
             return;
           }
           if (!replies.is_lost) {
-            close("the server answered " + quote_reply(replies.next()) +
-                  " to flush_all; start it without -F");
+            close("the ring was flushed, but the server answered " + quote_reply(replies.next()) +
+                  "; to discard its items too, restart it without -F");
           }
           // The counter may not show this flush, and the server may yet execute it.
           on_emptied();
@@ -88,8 +127,10 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
   void on_session_started() override {
     // This comes first, so that `stats` reflects all that the earlier connection did.
     const bool is_previous_dead = session_.is_previous_dead();
-    session_.send("mn\r\nstats\r\n");
-    session_.expect(2, {}, [this, is_previous_dead](Replies replies) {
+    clock_shift().on_reconnected();
+    session_.send("mn\r\n");
+    ask_for_stats();
+    session_.expect(3, {}, [this, is_previous_dead](Replies replies) {
       if (replies.is_lost) {
         return;
       }
@@ -99,17 +140,22 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
               "authentication");
         return;
       }
-      on_identified(replies.all[1], is_previous_dead);
+      on_identified(replies.all[1], replies.all[2], is_previous_dead);
     });
   }
 
-  void on_identified(std::string_view stats, bool is_previous_dead) {
-    const bool is_same_process = MemcachedIdentity::in(stats).is_process_of(identity_);
+  void ask_for_stats() {
+    asked_at_ = std::chrono::steady_clock::now();
+    session_.send("stats\r\nstats settings\r\n");
+  }
+
+  void on_identified(std::string_view stats, std::string_view settings, bool is_previous_dead) {
+    const bool is_same_process = MemcachedIdentity::in(stats, settings).is_process_of(identity_);
     if (is_same_process && (has_unsettled_keys() || has_lost_flush_) && !is_previous_dead) {
       close("the server has not yet closed an earlier connection that may still change items");
       return;
     }
-    adopt_identity(stats);
+    adopt_identity(stats, settings);
     std::string deletes;
     const std::size_t count = append_unsettled_deletes(deletes);
     session_.send(deletes);
@@ -133,34 +179,49 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
   }
 
   /// Returns whether the server still has its items. Otherwise it clears the table.
-  bool adopt_identity(std::string_view stats) {
-    const MemcachedIdentity found = MemcachedIdentity::in(stats);
-    const bool is_same =
-        found.is_process_of(identity_) && !shows_flush(identity_.flushes, found.flushes);
+  bool adopt_identity(std::string_view stats, std::string_view settings) {
+    const MemcachedIdentity found = MemcachedIdentity::in(stats, settings);
+    const bool is_same = found.is_process_of(identity_) &&
+                         !shows_flush(identity_.flushes, found.flushes) &&
+                         found.flushed_at == identity_.flushed_at;
     identity_ = found;
     if (!is_same) {
       on_emptied();
     }
-    const std::uint64_t limit = context().options.table_bytes_max;
-    set_table_limit(
-        limit != 0 ? (limit + server_count_ - 1) / server_count_
-                   : base::leading_number(resp::info_field(stats, "STAT limit_maxbytes", ' ')));
+    measure(stats, settings);
     return is_same;
+  }
+
+  void measure(std::string_view stats, std::string_view settings) {
+    if (const auto time = static_cast<std::uint32_t>(stat_number(stats, "STAT time")); time != 0) {
+      note_clock(context(), time * kMillisPerSecond, kMemcachedClockError + time_since(asked_at_));
+    }
+    can_list_keys_ = !is_turned_off(settings, "STAT dump_enabled") &&
+                     !is_turned_off(settings, "STAT lru_crawler");
+    report_figures(*listener_,
+                   {.items = stat_number(stats, "STAT curr_items"),
+                    .bytes = stat_number(stats, "STAT bytes"),
+                    .limit_bytes = stat_number(stats, "STAT limit_maxbytes"),
+                    .evictions = stat_number(stats, "STAT evictions"),
+                    .scan_refusal = can_list_keys_ ? ""
+                                                   : "memcached does not list its keys; restart it "
+                                                     "without -X and with its LRU crawler"},
+                   server_count_);
   }
 
   void on_check_due() override {
     if (std::exchange(is_checking_, true)) {
       return;
     }
-    session_.send("stats\r\n");
-    session_.expect(1, {}, [this](Replies replies) {
+    ask_for_stats();
+    session_.expect(2, {}, [this](Replies replies) {
       is_checking_ = false;
       if (replies.is_lost) {
         return;
       }
       if (!replies.all[0].starts_with("STAT ")) {
         close("the server answered " + quote_reply(replies.all[0]) + " to stats; see its log");
-      } else if (!adopt_identity(replies.all[0])) {
+      } else if (!adopt_identity(replies.all[0], replies.all[1])) {
         close("the server was flushed; flush only through the ring");
       }
     });
@@ -176,6 +237,8 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
   backend::ServerSession session_;
   MemcachedDump dump_;
   MemcachedIdentity identity_;
+  base::SteadyTime asked_at_{};
+  bool can_list_keys_ = true;
   bool is_checking_ = false;
   bool has_lost_flush_ = false;
 };

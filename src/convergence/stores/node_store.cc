@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "convergence/stores/ring_time.h"
 #include "convergence/stores/saved_state.h"
 #include "convergence/stores/server_group.h"
 
@@ -32,6 +33,14 @@ class PoolStore final : public NodeStore {
     place_ = place;
     if (listener_ != nullptr) {
       context_.loop.defer(place_task_);
+    }
+  }
+  void set_clock_correction(std::int64_t correction_ms) override {
+    if (std::exchange(context_.clock_correction_ms, correction_ms) == correction_ms) {
+      return;
+    }
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      group_->server(i).clock_shift().on_ring_corrected(context_.ring_base_ms());
     }
   }
 
@@ -62,7 +71,7 @@ class PoolStore final : public NodeStore {
       return;
     }
     if (const std::optional<std::size_t> index = group_->common_server(write.keys)) {
-      group_->server(*index).write(write, group_->in_turn(*index, std::move(done)));
+      write_in_ring_time(group_->server(*index), write, group_->in_turn(*index, std::move(done)));
     } else {
       answer_later(
           Written{.outcome = StoreOutcome::Rejected, .replies = {std::string(keys_apart_error())}},
@@ -79,7 +88,8 @@ class PoolStore final : public NodeStore {
       fail_later(std::move(done));
     } else {
       const std::size_t index = group_->layout().server_of(key);
-      group_->server(index).load(key, format, group_->in_turn(index, std::move(done)));
+      load_in_ring_time(group_->server(index), key, format,
+                        group_->in_turn(index, std::move(done)));
     }
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
@@ -87,7 +97,8 @@ class PoolStore final : public NodeStore {
       fail_later(std::move(done));
     } else {
       const std::size_t index = group_->layout().server_of(key);
-      group_->server(index).install(key, item, group_->in_turn(index, std::move(done)));
+      install_in_ring_time(group_->server(index), key, item,
+                           group_->in_turn(index, std::move(done)));
     }
   }
   void erase(const std::string& key, Done<StoreOutcome> done) override {
@@ -117,6 +128,13 @@ class PoolStore final : public NodeStore {
   void save(std::string_view state, Done<StoreOutcome> done) override {
     store(state, false, std::move(done));
   }
+  void check_wipe(Done<FlushRefusals> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      group_->check_wipe(std::move(done));
+    }
+  }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     store(state, true, std::move(done));
   }
@@ -137,11 +155,16 @@ class PoolStore final : public NodeStore {
       is_open = false;
       owner.on_member_closed(index, reason);
     }
+    void on_store_measured(const StoreFigures& found) override {
+      figures = found;
+      owner.on_member_measured();
+    }
 
     PoolStore& owner;
     const std::size_t index;
     bool is_open = false;
     StoreOpening opening;
+    StoreFigures figures;
   };
 
   std::string_view keys_apart_error() const noexcept {
@@ -208,14 +231,37 @@ class PoolStore final : public NodeStore {
     is_closing_members_ = false;
   }
 
+  std::string labelled(std::size_t index, std::string_view text) const {
+    const bool has_label = place_.pool != nullptr && index < place_.pool->options.servers.size();
+    return (has_label ? place_.pool->options.servers[index].label + ": " : "") + std::string(text);
+  }
+
+  void on_member_measured() {
+    StoreFigures sum;
+    bool has_limit = true;
+    for (const std::unique_ptr<Member>& member : members_) {
+      const StoreFigures& part = member->figures;
+      sum.items += part.items;
+      sum.bytes += part.bytes;
+      sum.limit_bytes += part.limit_bytes;
+      sum.evictions += part.evictions;
+      has_limit = has_limit && part.limit_bytes != 0;
+      if (!part.write_refusal.empty()) {
+        sum.write_refusal = labelled(member->index, part.write_refusal);
+      }
+      if (!part.scan_refusal.empty()) {
+        sum.scan_refusal = labelled(member->index, part.scan_refusal);
+      }
+    }
+    sum.limit_bytes = has_limit ? sum.limit_bytes : 0;
+    listener_->on_store_measured(sum);
+  }
+
   void on_member_closed(std::size_t index, std::string_view reason) {
     if (is_closing_members_) {
       return;
     }
-    std::string text(reason);
-    if (place_.pool != nullptr && index < place_.pool->options.servers.size()) {
-      text = place_.pool->options.servers[index].label + ": " + text;
-    }
+    const std::string text = labelled(index, reason);
     if (is_open_) {
       close_members(text);
     } else {
@@ -289,7 +335,7 @@ class PoolStore final : public NodeStore {
     });
   }
 
-  const StoreContext context_;
+  StoreContext context_;
   StorePlace place_;
   StoreListener* listener_ = nullptr;
   std::vector<std::unique_ptr<Member>> members_;

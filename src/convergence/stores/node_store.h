@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "base/log.h"
@@ -19,12 +20,17 @@ class Database;
 
 namespace kvferry::convergence {
 
+struct EmbeddedFigures {
+  StoreFigures figures{};
+  std::uint64_t flush_mark = 0;  // Changes with every flush.
+};
+
 /// Where a node's data is. Exactly one of `pool`, `embedded` and `durable` is set.
 struct StorePlace {
   std::shared_ptr<const pool::PoolSnapshot> pool{};
   /// Speaks both protocols, whichever the ring uses. It outlives the store.
   call::Target* embedded = nullptr;
-  std::uint64_t embedded_bytes_max = 0;  // The embedded store's memory limit.
+  std::function<EmbeddedFigures()> measure_embedded{};  // Set together with `embedded`.
   std::shared_ptr<durable::Database> durable{};
 };
 
@@ -40,6 +46,8 @@ class NodeStore : public Store {
   /// Applies a reloaded configuration or a newly resolved address. If that changes where any key
   /// is, the store closes and opens again.
   virtual void relocate(const StorePlace& place) = 0;
+  /// Sets how far the ring's clock is ahead of this machine's.
+  virtual void set_clock_correction(std::int64_t correction_ms) = 0;
 };
 
 /// `loop`, `calls` and `log` outlive the store.

@@ -44,6 +44,11 @@ class ValueReading {
       count += self.append_step(commands, self.keys_[i], self.entries_[i]);
       extra_time += backend::time_for_bytes(self.entries_[i].memory_bytes);
     }
+    // A value may be far larger than its estimate.
+    if (self.purpose_ != Purpose::Digest && self.entries_.front().step == Step::Content) {
+      extra_time =
+          std::max(extra_time, backend::time_for_bytes(self.link_.context.options.value_bytes_max));
+    }
     self.reads_.query(
         self.keys_, commands, count, extra_time,
         [owned = std::move(reading)](std::span<const Version> versions, Replies replies) mutable {
@@ -57,7 +62,8 @@ class ValueReading {
   Store::Done<Inspection> on_inspected;
 
  private:
-  enum class Step : std::uint8_t { String, Size, Content };
+  /// Size is extrapolated from a few elements. ExactSize visits all of them.
+  enum class Step : std::uint8_t { String, Size, ExactSize, Content };
   struct Entry {
     Step step = Step::String;
     std::string type{};
@@ -81,6 +87,8 @@ class ValueReading {
     append_command(out, {"TYPE", key});
     if (entry.step == Step::Size) {
       append_command(out, {"MEMORY", "USAGE", key});
+    } else if (entry.step == Step::ExactSize) {
+      append_command(out, {"MEMORY", "USAGE", key, "SAMPLES", "0"});
     } else if (reads_stream_entries(entry)) {
       append_command(out, {"XRANGE", key, "-", "+"});
     } else {
@@ -129,7 +137,7 @@ class ValueReading {
       entry.step = Step::String;
       return true;
     }
-    if (entry.step == Step::Size) {
+    if (entry.step == Step::Size || entry.step == Step::ExactSize) {
       return take_size(entry, type, reply);
     }
     const bool is_taken = entry.step == Step::String
@@ -143,13 +151,16 @@ class ValueReading {
 
   bool take_size(Entry& entry, std::string_view type, std::string_view reply) {
     const auto memory_bytes = static_cast<std::uint64_t>(resp::integer_of(reply).value_or(0));
+    entry.memory_bytes = memory_bytes;
     if (link_.context.exceeds_value_limit(memory_bytes / kMemoryPerValueByteMax)) {
+      if (std::exchange(entry.step, Step::ExactSize) == Step::Size) {
+        return false;
+      }
       is_too_large_ = true;
       entry.state.digest = opaque_digest(type, {});
       return true;
     }
     entry.type = type;
-    entry.memory_bytes = memory_bytes;
     entry.step = type == "string" ? Step::String : Step::Content;
     return false;
   }
@@ -260,6 +271,26 @@ std::string commit_command(const RedisLink& link, std::string_view staging, std:
   return out;
 }
 
+/// Appends the commands that build `value` under the key `name`, and returns their number. The last
+/// reply is an array without errors if they succeed. It returns 0 for a malformed value.
+std::size_t append_staging(std::string& out, const RedisLink& link, std::string_view name,
+                           std::string_view key, const Value& value) {
+  const auto encoding = static_cast<Encoding>(value.encoding);
+  if (encoding == Encoding::String || (encoding == Encoding::Dump && link.is_full)) {
+    append_command(out, {"EVAL", kStageSmallerScript, "0", link.data_db_text, link.version_db_text,
+                         name, kStagingLifetimeMs, key,
+                         encoding == Encoding::String ? "SET" : "RESTORE", value.bytes});
+    return 1;
+  }
+  append_command(out, {"MULTI"});
+  out += link.select_versions;
+  append_command(out, {"UNLINK", name});
+  const std::size_t count = append_value_build(out, name, value);
+  append_command(out, {"PEXPIRE", name, kStagingLifetimeMs});
+  append_command(out, {"EXEC"});
+  return count == 0 ? 0 : count + 5;
+}
+
 void on_staged(RedisLink& link, Staging& staging, Replies replies) {
   for (const std::string_view reply : replies.all) {
     if (!outage_advice(reply).empty() || reply.starts_with("-NOPERM")) {
@@ -308,29 +339,24 @@ void digest_redis_keys(RedisLink& link, RedisReads& reads, std::span<const std::
   ValueReading::run(std::move(reading));
 }
 
-void install_redis_collection(RedisLink& link, const std::string& key, const Item& item,
-                              Store::Done<StoreOutcome> done) {
+void install_by_staging(RedisLink& link, const std::string& key, const Item& item,
+                        Store::Done<StoreOutcome> done) {
   std::string name = "kvf:staging:" + std::to_string(hash_bytes(key));
   std::string commands;
-  append_command(commands, {"MULTI"});
-  commands += link.select_versions;
-  append_command(commands, {"UNLINK", name});
-  const std::size_t count = append_value_build(commands, name, item.value);
+  const std::size_t count = append_staging(commands, link, name, key, item.value);
   if (count == 0) {
     link.session.expect(0, {}, [refuse = std::move(done)](Replies replies) mutable {
       refuse(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
     });
     return;
   }
-  append_command(commands, {"PEXPIRE", name, kStagingLifetimeMs});
-  append_command(commands, {"EXEC"});
   std::string commit = commit_command(link, name, key, item);
   Staging staging{.name = std::move(name),
                   .commit = std::move(commit),
                   .wipes = link.wipes,
                   .done = std::move(done)};
   link.session.send(commands);
-  link.session.expect(count + 5, backend::time_for_bytes(kMemoryPerValueByteMax * commands.size()),
+  link.session.expect(count, backend::time_for_bytes(kMemoryPerValueByteMax * commands.size()),
                       [&link, staged = std::move(staging)](Replies replies) mutable {
                         on_staged(link, staged, replies);
                       });

@@ -19,9 +19,10 @@ void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
 void digest_redis_keys(RedisLink& link, RedisReads& reads, std::span<const std::string> keys,
                        Store::Done<Inspection> done);
 
-/// Store::install() for an item that is present and not a string. It builds the value under a
-/// temporary key, so a value that the server refuses leaves the old one in place.
-void install_redis_collection(RedisLink& link, const std::string& key, const Item& item,
-                              Store::Done<StoreOutcome> done);
+/// Store::install() for an item that is present, and is a collection or meets a full server. It
+/// builds the value under a temporary key, so a value that the server refuses leaves the old one in
+/// place.
+void install_by_staging(RedisLink& link, const std::string& key, const Item& item,
+                        Store::Done<StoreOutcome> done);
 
 }  // namespace kvferry::convergence

@@ -1,6 +1,7 @@
 #include "convergence/stores/redis_identity.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -58,9 +59,28 @@ std::string format_in(std::string_view info) {
                         : "valkey " + std::string(valkey);
 }
 
+std::uint64_t info_number(std::string_view info, std::string_view name) {
+  return base::leading_number(resp::info_field(info, name));
+}
+
+std::uint64_t keys_in(std::string_view info, const std::string& database) {
+  return base::leading_number(field_of(resp::info_field(info, "db" + database), "keys=", ','));
+}
+
 void append_identity_reads(std::string& out) {
-  append_command(out, {"INFO", "server", "replication", "memory", "commandstats"});
+  append_command(out,
+                 {"INFO", "server", "replication", "memory", "stats", "commandstats", "keyspace"});
   append_command(out, {"GET", kStateKey});
+}
+
+/// The key never exists, so the command changes nothing. A full or read-only server refuses it.
+void append_write_probe(std::string& out) {
+  append_command(out, {"SET", "kvf:staging", "", "XX"});
+}
+
+std::string forbidden_flush_error(std::string_view command) {
+  return "-ERR kvferry: nothing was flushed, because a store of the ring forbids " +
+         std::string(command) + "\r\n";
 }
 
 /// Nodes that share a server have different version databases, and so different names.
@@ -106,13 +126,12 @@ void RedisIdentity::on_greeted(Replies replies) {
   }
   append_command(commands, {"EVAL", kPermissionScript, "0", kNeededCommands});
   append_identity_reads(commands);
-  append_command(commands, {"DBSIZE"});
-  commands += link_.select_data;
-  append_command(commands, {"DBSIZE"});
-  commands += link_.select_versions;
+  append_command(commands, {"GET", kUnsettledKey});
+  append_write_probe(commands);
+  asked_at_ = std::chrono::steady_clock::now();
   link_.session.send(commands);
-  link_.session.expect(kills + 7, {}, [this, kills](Replies identity) {
-    if (link_.accept(identity)) {
+  link_.session.expect(kills + 5, {}, [this, kills](Replies identity) {
+    if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 4)})) {
       on_identified({.all = identity.all.subspan(kills)});
     }
   });
@@ -134,6 +153,16 @@ void RedisIdentity::on_identified(Replies replies) {
                         " has an unknown format; upgrade kvferry, or empty that database");
     return;
   }
+  std::vector<Record> unsettled;
+  if (decode(resp::bulk_of(replies.next()).value_or(""), unsettled)) {
+    for (Record& record : unsettled) {
+      link_.spoiled_keys.push_back(std::move(record.key));
+    }
+  }
+  has_seen_loss_ = has_seen_loss_ || may_hide_flush(info);
+  if (!measure(info, replies.next())) {
+    return;
+  }
   const RedisState saved =
       unwrap_state<RedisState>(value).value_or(RedisState{.data_db = link_.data_db});
   RedisState found{.run_id = std::string(resp::info_field(info, "run_id")),
@@ -147,16 +176,22 @@ void RedisIdentity::on_identified(Replies replies) {
   found.is_intact = saved.is_intact && saved.run_id == found.run_id && !is_flushed &&
                     !has_seen_loss_ && link_.spoiled_keys.empty();
 
-  const bool has_records = resp::integer_of(replies.next()).value_or(0) > (value.empty() ? 0 : 1);
-  replies.next();
+  const bool has_records = keys_in(info, link_.version_db_text) > (value.empty() ? 0U : 1U);
   opening_ = {.state = saved.state,
               .is_intact = found.is_intact,
               .has_records = has_records && !is_flushed,
-              .has_data = resp::integer_of(replies.next()) != 0,
+              .has_data = keys_ != 0,
               .format = format_in(info)};
   note_eviction(info);
   // Records whose data was flushed would pass for tombstones.
-  settle(std::move(found), has_records && is_flushed);
+  const bool drops_records = has_records && is_flushed;
+  if (link_.write_ban.empty()) {
+    settle(std::move(found), drops_records);
+  } else if (drops_records || !link_.spoiled_keys.empty() || value.empty()) {
+    link_.close_for(link_.write_ban);
+  } else {
+    finish_opening(found, std::string(value), found.is_intact);
+  }
 }
 
 void RedisIdentity::settle(RedisState found, bool drops_records) {
@@ -169,21 +204,58 @@ void RedisIdentity::settle(RedisState found, bool drops_records) {
   }
   std::string removal;
   append_forced_change(removal, link_, spoiled, true);
+  append_command(removal, {"DEL", kUnsettledKey});
   link_.session.send(removal);
   link_.session.expect(
-      2, drops_records ? kRemoveAllTime : base::Seconds(0),
+      3, drops_records ? kRemoveAllTime : base::Seconds(0),
       [this, identity = std::move(found), written = std::move(value)](Replies replies) {
-        if (!link_.accept(replies)) {
-          return;
+        if (link_.accept(replies)) {
+          finish_opening(identity, written, true);
         }
-        run_id_ = identity.run_id;
-        flushes_ = identity.flushes;
-        confirmed_value_ = written;
-        has_seen_loss_ = false;
-        link_.spoiled_keys.clear();
-        link_.session.set_open();
-        on_opened_(opening_);
       });
+}
+
+/// `is_settled` means that the state key, whose content is `value`, shows every known loss.
+void RedisIdentity::finish_opening(const RedisState& found, std::string value, bool is_settled) {
+  run_id_ = found.run_id;
+  flushes_ = found.flushes;
+  confirmed_value_ = std::move(value);
+  has_seen_loss_ = !is_settled;
+  refused_state_.reset();
+  link_.spoiled_keys.clear();
+  link_.session.set_open();
+  on_opened_(opening_);
+}
+
+bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
+  link_.is_full = is_out_of_memory(probe);
+  link_.write_ban = is_write_ban(probe) ? probe : "";
+  keys_ = keys_in(info, link_.data_db_text);
+  commands_ = info_number(info, "total_commands_processed");
+  StoreFigures figures{.items = keys_,
+                       .bytes = info_number(info, "used_memory"),
+                       .limit_bytes = info_number(info, "maxmemory"),
+                       .evictions = info_number(info, "evicted_keys")};
+  if (link_.is_full) {
+    figures.write_refusal = "the server's memory is full; delete keys, or raise maxmemory";
+  } else if (!link_.write_ban.empty()) {
+    figures.write_refusal =
+        "the server answers " + quote_reply(probe) + "; " + std::string(outage_advice(probe));
+  } else if (is_redis_error(probe)) {
+    link_.close_for(probe);
+    return false;
+  }
+  constexpr std::uint64_t kMicrosPerMilli = 1'000;
+  const auto unix_ms =
+      static_cast<std::int64_t>(info_number(info, "server_time_usec") / kMicrosPerMilli);
+  on_measured_(figures, unix_ms, time_since(asked_at_));
+  return true;
+}
+
+bool RedisIdentity::may_hide_flush(std::string_view info) const {
+  const bool has_records = keys_in(info, link_.version_db_text) > 1;
+  return has_records && !resp::info_field(info, "cmdstat_config|resetstat").empty() &&
+         keys_in(info, link_.data_db_text) <= keys_ / 2;
 }
 
 bool RedisIdentity::accept_role(std::string_view info) {
@@ -216,10 +288,12 @@ void RedisIdentity::check() {
   wipes_at_check_ = link_.wipes;
   std::string commands;
   append_identity_reads(commands);
+  append_write_probe(commands);
+  asked_at_ = std::chrono::steady_clock::now();
   link_.session.send(commands);
-  link_.session.expect(2, {}, [this](Replies replies) {
+  link_.session.expect(3, {}, [this](Replies replies) {
     is_checking_ = false;
-    if (link_.accept(replies)) {
+    if (!replies.is_lost && link_.accept({.all = replies.all.first(2)})) {
       on_checked(replies);
     }
   });
@@ -232,8 +306,10 @@ void RedisIdentity::on_checked(Replies replies) {
     return;
   }
   const std::uint64_t flushes = flushes_in(info);
+  const bool was_reset = info_number(info, "total_commands_processed") < commands_;
+  const bool was_read_only = !link_.write_ban.empty();
   if (resp::info_field(info, "run_id") != run_id_ || shows_flush(flushes_, flushes) ||
-      resp::bulk_of(replies.next()) != confirmed_value_) {
+      (was_reset && may_hide_flush(info)) || resp::bulk_of(replies.next()) != confirmed_value_) {
     has_seen_loss_ = true;
     link_.session.close(
         "the server was flushed or has lost the key kvf:state; flush only through the ring");
@@ -241,16 +317,61 @@ void RedisIdentity::on_checked(Replies replies) {
     link_.session.close("the server's eviction settings have changed");
   } else {
     flushes_ = flushes;
+    if (measure(info, replies.next()) && was_read_only && link_.write_ban.empty()) {
+      resume_writes();
+    }
+  }
+}
+
+/// No write may be stored under a state key that is out of date.
+void RedisIdentity::resume_writes() {
+  if (has_seen_loss_) {
+    link_.session.close("the server takes writes again, so the node opens it anew");
+  } else if (const std::optional<std::string> state = std::exchange(refused_state_, {})) {
+    store("save", *state, [](StoreOutcome /*outcome*/) {});
   }
 }
 
 void RedisIdentity::save(std::string_view state, Store::Done<StoreOutcome> done) {
-  store("save", state, std::move(done));
+  if (link_.write_ban.empty()) {
+    store("save", state, std::move(done));
+    return;
+  }
+  refused_state_ = state;
+  link_.session.expect(0, {}, [finish = std::move(done)](Replies replies) mutable {
+    finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
+  });
+}
+
+void RedisIdentity::check_wipe(Store::Done<FlushRefusals> done) {
+  std::string commands;
+  append_command(commands, {"EVAL", kPermissionScript, "0", "FLUSHDB ASYNC,FLUSHALL"});
+  append_write_probe(commands);
+  link_.session.send(commands);
+  link_.session.expect(2, {}, [this, finish = std::move(done)](Replies replies) mutable {
+    if (replies.is_lost || !link_.accept({.all = replies.all.first(1)})) {
+      finish({});
+      return;
+    }
+    const std::string_view denied = resp::bulk_of(replies.next()).value_or("");
+    const std::string_view probe = replies.next();
+    FlushRefusals refusals{
+        .outcome = StoreOutcome::Done,
+        .any = std::string(is_write_ban(probe) ? probe : std::string_view(link_.write_ban))};
+    if (denied.starts_with("FLUSHDB")) {
+      refusals.any = forbidden_flush_error("FLUSHDB");
+    }
+    if (denied.ends_with("FLUSHALL")) {
+      refusals.flushall = forbidden_flush_error("FLUSHALL");
+    }
+    finish(std::move(refusals));
+  });
 }
 
 void RedisIdentity::wipe(std::string_view state, Store::Done<StoreOutcome> done) {
   ++link_.wipes;
   flushes_ += kFlushesPerWipe;
+  keys_ = 0;
   store("wipe", state, std::move(done));
 }
 
@@ -264,8 +385,19 @@ void RedisIdentity::store(std::string_view mode, std::string_view state,
   send_state(mode, value);
   link_.session.expect(
       1, {},
-      [this, is_wipe = mode == "wipe", written = std::move(value),
+      [this, is_wipe = mode == "wipe", written = std::move(value), given = std::string(state),
        finish = std::move(done)](Replies replies) mutable {
+        const std::string_view reply = replies.is_lost ? "" : replies.all.front();
+        if (is_wipe && is_redis_error(reply)) {
+          link_.session.close("the ring was flushed, but the server answered " +
+                              quote_reply(reply) + "; to discard its keys too, allow FLUSHDB");
+        } else if (is_write_ban(reply)) {
+          link_.write_ban = reply;
+          // A later save may already be waiting there.
+          refused_state_ = refused_state_.value_or(std::move(given));
+          finish(StoreOutcome::Rejected);
+          return;
+        }
         if (link_.accept(replies) && replies.next() != ":1\r\n") {
           link_.session.close(
               "the server has lost the key kvf:state; flush only through the ring, and avoid the "

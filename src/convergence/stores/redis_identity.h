@@ -7,12 +7,13 @@
 // 3. Write the state key with that identity, and remove records that can no longer be trusted.
 //
 // The state key is always written by a script that starts with a deletion, which a full server
-// accepts.
+// accepts. A read-only server opens without the third step, unless it has records to remove.
 //
 // Threads: that of the engine.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -25,15 +26,18 @@ namespace kvferry::convergence {
 class RedisIdentity {
  public:
   using OnOpened = base::Delegate<void(StoreOpening)>;
+  /// Also receives the server's clock in Unix milliseconds, and the error of that reading.
+  using OnMeasured = base::Delegate<void(const StoreFigures&, std::int64_t, base::Millis)>;
 
-  RedisIdentity(RedisLink& link, OnOpened on_opened) noexcept
-      : link_(link), on_opened_(on_opened) {}
+  RedisIdentity(RedisLink& link, OnOpened on_opened, OnMeasured on_measured) noexcept
+      : link_(link), on_opened_(on_opened), on_measured_(on_measured) {}
 
   /// Runs the handshake on a new connection.
   void open();
-  /// Closes the store if the server's identity has changed.
+  /// Measures the server, and closes the store if its identity has changed.
   void check();
   void save(std::string_view state, Store::Done<StoreOutcome> done);
+  void check_wipe(Store::Done<FlushRefusals> done);
   void wipe(std::string_view state, Store::Done<StoreOutcome> done);
 
   const std::string& format() const noexcept { return opening_.format; }
@@ -44,20 +48,32 @@ class RedisIdentity {
   void on_checked(Replies replies);
   /// Closes the store and returns false if the server is a replica.
   bool accept_role(std::string_view info);
+  /// Takes in the replies to INFO and to the write probe. Returns false if it closes the store.
+  bool measure(std::string_view info, std::string_view probe);
+  /// Whether the statistics were reset, which erases a flush from them, and most keys are gone.
+  bool may_hide_flush(std::string_view info) const;
   void note_eviction(std::string_view info);
   void settle(RedisState found, bool drops_records);
+  void finish_opening(const RedisState& found, std::string value, bool is_settled);
+  void resume_writes();
   void store(std::string_view mode, std::string_view state, Store::Done<StoreOutcome> done);
   void send_state(std::string_view mode, std::string_view value);
 
   RedisLink& link_;
   const OnOpened on_opened_;
+  const OnMeasured on_measured_;
   StoreOpening opening_;
   /// The identity for which the records are valid, once all commands sent so far have run. The
   /// run_id is empty while only the state key can tell.
   std::string run_id_;
   std::uint64_t flushes_ = 0;
-  std::string confirmed_value_;  // Of the state key.
-  bool has_seen_loss_ = false;   // The state key does not record it yet.
+  std::string confirmed_value_;               // Of the state key.
+  bool has_seen_loss_ = false;                // The state key does not record it yet.
+  std::optional<std::string> refused_state_;  // The last one that a read-only server did not save.
+  base::SteadyTime asked_at_{};
+  // As of the last measurement.
+  std::uint64_t keys_ = 0;
+  std::uint64_t commands_ = 0;
   bool is_checking_ = false;
   std::uint64_t wipes_at_check_ = 0;
   bool has_warned_of_policy_ = false;

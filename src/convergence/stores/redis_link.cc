@@ -92,6 +92,10 @@ std::string_view outage_advice(std::string_view error) noexcept {
   return {};
 }
 
+bool is_write_ban(std::string_view error) noexcept {
+  return error.starts_with("-MISCONF ") || error.starts_with("-NOREPLICAS ");
+}
+
 RedisLink::RedisLink(const StoreContext& store_context, backend::SessionHost& host,
                      const pool::PoolSnapshot& pool, std::size_t index)
     : context(store_context),

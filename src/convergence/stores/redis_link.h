@@ -34,6 +34,12 @@ void append_record_change(std::string& out, std::string_view key, const Version&
 /// present, whatever the command was. Otherwise it returns "".
 std::string_view outage_advice(std::string_view error) noexcept;
 
+/// Whether `error` shows that the server takes no writes at all, although it serves reads.
+bool is_write_ban(std::string_view error) noexcept;
+inline bool is_out_of_memory(std::string_view error) noexcept {
+  return error.starts_with("-OOM ");
+}
+
 /// A record that a failed overwrite has changed, and that is being set back.
 struct RecordCorrection {
   std::uint64_t key_hash = 0;
@@ -64,6 +70,9 @@ struct RedisLink {
 
   /// The calls of wipe() so far. A write that began before one takes no further step after it.
   std::uint64_t wipes = 0;
+  /// The error with which a read-only server refuses writes. While it is set, none is sent.
+  std::string write_ban;
+  bool is_full = false;  // As of the last check or refusal.
   std::vector<RecordCorrection> corrections;
   /// Keys whose data may not match their record. The next opening removes both.
   std::vector<std::string> spoiled_keys;

@@ -32,6 +32,38 @@ if ARGV[1] ~= '' then
 end
 return replies)";
 
+/// Notes the keys that the following commands change outside a transaction. The arguments are the
+/// version database and the encoded keys.
+inline constexpr std::string_view kUnsettledScript = R"(redis.call('SELECT', ARGV[1])
+redis.call('DEL', 'kvf:unsettled')
+return redis.call('SET', 'kvf:unsettled', ARGV[2]))";
+inline constexpr std::string_view kUnsettledKey = "kvf:unsettled";
+
+/// Stages a value in a server that may be full, and returns an array if it may be moved into place.
+/// A full server takes only a value that needs no more memory than the one that it replaces. The
+/// arguments are both databases, the temporary key and its lifetime, the key, the command SET or
+/// RESTORE, and the value.
+inline constexpr std::string_view kStageSmallerScript = R"(redis.call('SELECT', ARGV[2])
+local room = nil
+if type(redis.pcall('SET', 'kvf:staging', '', 'XX')) == 'table' then
+  redis.call('SELECT', ARGV[1])
+  room = redis.call('MEMORY', 'USAGE', ARGV[5], 'SAMPLES', 0)
+  if not room then
+    return 0
+  end
+  redis.call('SELECT', ARGV[2])
+end
+redis.call('UNLINK', ARGV[3])
+if ARGV[6] == 'SET' then
+  redis.call('SET', ARGV[3], ARGV[7], 'PX', ARGV[4])
+else
+  redis.call('RESTORE', ARGV[3], ARGV[4], ARGV[7])
+end
+if room and redis.call('MEMORY', 'USAGE', ARGV[3], 'SAMPLES', 0) - #ARGV[3] > room then
+  return 0
+end
+return {})";
+
 /// Moves a staged value into place with its record. The arguments are both databases, the temporary
 /// key, the key, the expiry or "", the record's hash and its content or "". A transaction would
 /// replace the key even if the temporary key had been evicted.

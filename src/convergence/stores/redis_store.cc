@@ -20,7 +20,8 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
         link_(context, *this, pool, index),
         reads_(link_, flush_),
         writes_(link_, flush_),
-        identity_(link_, RedisIdentity::OnOpened::to<&RedisStore::on_opened>(this)) {}
+        identity_(link_, RedisIdentity::OnOpened::to<&RedisStore::on_opened>(this),
+                  RedisIdentity::OnMeasured::to<&RedisStore::on_measured>(this)) {}
 
   void open(StoreListener& listener) override {
     listener_ = &listener;
@@ -43,7 +44,13 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     reads_.read(keys, command, std::move(done));
   }
   void write(const Write& write, Done<Written> done) override {
-    writes_.write(write, std::move(done));
+    if (link_.write_ban.empty()) {
+      writes_.write(write, std::move(done));
+    } else {
+      reject(
+          Written{.outcome = StoreOutcome::Rejected, .replies = {link_.write_ban}, .is_full = true},
+          std::move(done));
+    }
   }
   std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view reply) const override {
@@ -54,8 +61,11 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     load_redis_item(link_, reads_, key, format == identity_.format(), std::move(done));
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
-    if (item.is_present() && static_cast<Encoding>(item.value.encoding) != Encoding::String) {
-      install_redis_collection(link_, key, item, std::move(done));
+    const bool is_string = static_cast<Encoding>(item.value.encoding) == Encoding::String;
+    if (!link_.write_ban.empty()) {
+      reject(StoreOutcome::Rejected, std::move(done));
+    } else if (item.is_present() && (!is_string || link_.is_full)) {
+      install_by_staging(link_, key, item, std::move(done));
     } else {
       writes_.install(key, item, std::move(done));
     }
@@ -84,19 +94,37 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     flush();
     identity_.save(state, std::move(done));
   }
+  void check_wipe(Done<FlushRefusals> done) override { identity_.check_wipe(std::move(done)); }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     flush();
     identity_.wipe(state, std::move(done));
   }
 
  private:
-  void on_session_started() override { identity_.open(); }
+  void on_session_started() override {
+    clock_shift().on_reconnected();
+    identity_.open();
+  }
   void on_check_due() override { identity_.check(); }
   void on_session_closed(std::string_view reason) override {
     flush();  // What has been collected fails with the connection.
     listener_->on_store_closed(reason);
   }
   void on_opened(StoreOpening opening) { listener_->on_store_opened(std::move(opening)); }
+  void on_measured(const StoreFigures& figures, std::int64_t unix_ms, base::Millis error) {
+    if (unix_ms != 0) {
+      note_clock(link_.context, unix_ms, error);
+    }
+    listener_->on_store_measured(figures);
+  }
+
+  template <typename Result>
+  void reject(Result rejection, Done<Result> done) {
+    link_.session.expect(
+        0, {}, [result = std::move(rejection), finish = std::move(done)](Replies replies) mutable {
+          finish(replies.is_lost ? Result{StoreOutcome::Failed} : std::move(result));
+        });
+  }
 
   void flush() {
     reads_.flush();

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "convergence/model/codec.h"
 #include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/resp_text.h"
+#include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -20,7 +22,8 @@ constexpr std::string_view kOvertakenError =
 Written rejected_write(std::string_view error, std::size_t command) {
   return {.outcome = StoreOutcome::Rejected,
           .replies = {std::string(error)},
-          .rejected_command = command};
+          .rejected_command = command,
+          .is_full = is_out_of_memory(error) || is_write_ban(error)};
 }
 
 /// EXEC reports a cause that arose after the commands were queued inside its own error.
@@ -59,6 +62,15 @@ void RedisWrites::Change::finish(Written written) {
 void RedisWrites::Batch::add_key(std::string_view name, const KeyState& before, bool is_probed) {
   keys.push_back({.name = {names.size(), name.size()}, .before = before, .is_probed = is_probed});
   names += name;
+}
+
+std::vector<Record> RedisWrites::Batch::new_records() const {
+  std::vector<Record> records;
+  records.reserve(keys.size());
+  for (const ChangedKey& key : keys) {
+    records.push_back({std::string(name_of(key)), changes.front().version});
+  }
+  return records;
 }
 
 std::unique_ptr<RedisWrites::Batch> RedisWrites::Batch::extract(Change& change) const {
@@ -284,9 +296,17 @@ void RedisWrites::complete(const Batch& batch, Change& change, Replies replies) 
 
 void RedisWrites::on_aborted(Batch& batch, Replies replies) {
   const auto is_outage = [](std::string_view reply) { return !outage_advice(reply).empty(); };
-  if (const auto outage = std::ranges::find_if(replies.all, is_outage);
-      outage != replies.all.end()) {
-    link_.close_for(*outage);
+  const auto outage = std::ranges::find_if(replies.all, is_outage);
+  const std::string cause = outage == replies.all.end() ? "" : cause_of_abort(*outage);
+  if (is_write_ban(cause)) {
+    link_.write_ban = cause;
+    for (Change& change : batch.changes) {
+      change.finish(link_.session.is_open() ? rejected_write(cause, 0) : Written{});
+    }
+    return;
+  }
+  if (!cause.empty()) {
+    link_.close_for(cause);
   } else if (!replies.all.back().starts_with("-EXECABORT")) {
     // MULTI itself was refused, so the commands ran one by one.
     for (const Change& change : batch.changes) {
@@ -318,13 +338,18 @@ void RedisWrites::on_refused(Batch& batch, Replies replies) {
   const bool is_of_command =
       position >= first_command && position < first_command + change.command_count;
   const std::string error = cause_of_abort(*first_error);
-  const bool is_full = error.starts_with("-OOM ");
+  const bool is_full = is_out_of_memory(error);
+  link_.is_full = link_.is_full || is_full;
   if (is_full && change.is_removal && (change.wipes == link_.wipes || change.version.is_zero())) {
     force_removal(batch.extract(change));
+  } else if (is_full && change.kind == Kind::Update && change.wipes == link_.wipes) {
+    if (const std::optional<std::size_t> growing = find_growing_command(batch)) {
+      change.finish(rejected_write(error, *growing));
+    } else {
+      send_without_transaction(batch.extract(change));
+    }
   } else if (is_full || (is_of_command && change.kind != Kind::Install)) {
-    Written written = rejected_write(error, is_of_command ? position - first_command : 0);
-    written.is_full = is_full;
-    change.finish(std::move(written));
+    change.finish(rejected_write(error, is_of_command ? position - first_command : 0));
   } else {
     link_.close_for(error);
     change.finish({});
@@ -332,12 +357,8 @@ void RedisWrites::on_refused(Batch& batch, Replies replies) {
 }
 
 void RedisWrites::force_removal(std::unique_ptr<Batch> batch) {
-  std::vector<Record> records;
-  for (const ChangedKey& key : batch->keys) {
-    records.push_back({std::string(batch->name_of(key)), batch->changes.front().version});
-  }
   std::string script;
-  append_forced_change(script, link_, records, true);
+  append_forced_change(script, link_, batch->new_records(), true);
   link_.session.send(script);
   link_.session.expect(1, {}, [this, sent = std::move(batch)](Replies replies) {
     Change& change = sent->changes.front();
@@ -353,6 +374,74 @@ void RedisWrites::force_removal(std::unique_ptr<Batch> batch) {
       complete(*sent, change, {.all = std::span(results).first(1)});
     }
   });
+}
+
+std::optional<std::size_t> RedisWrites::find_growing_command(const Batch& batch) {
+  const Change& change = batch.changes.front();
+  // Adoption has no commands, and would add a record for every key.
+  const auto is_unversioned = [](const ChangedKey& key) { return key.before.version.is_zero(); };
+  if (change.command_count == 0 && std::ranges::any_of(batch.keys, is_unversioned)) {
+    return 0;
+  }
+  resp::ReplyCursor commands(batch.commands);
+  for (std::size_t i = 0; i < change.probe_count; ++i) {
+    commands.skip();
+  }
+  for (std::size_t i = 0; i < change.command_count; ++i) {
+    std::string_view bytes;
+    if (!commands.value(bytes) || !resp::split_words(bytes, results_) || results_.empty()) {
+      return i;
+    }
+    const redis::Resolution found = redis::resolve(results_);
+    if (found.state != redis::Resolution::State::Known ||
+        (found.command->flags & redis::kDenyOom) != 0) {
+      return i;
+    }
+  }
+  return std::nullopt;
+}
+
+void RedisWrites::send_without_transaction(std::unique_ptr<Batch> batch) {
+  const std::vector<Record> records = batch->new_records();
+  std::string commands;
+  append_command(commands, {"EVAL", kUnsettledScript, "0", link_.version_db_text, encode(records)});
+  commands += link_.select_data + batch->commands + link_.select_versions;
+  append_forced_change(commands, link_, records, false);
+  append_command(commands, {"DEL", kUnsettledKey});
+  link_.session.send(commands);
+  const std::size_t count = batch->changes.front().reply_count() + 5;
+  link_.session.expect(count, {}, [this, sent = std::move(batch)](Replies replies) {
+    on_ran_without_transaction(*sent, replies);
+  });
+}
+
+void RedisWrites::on_ran_without_transaction(Batch& batch, Replies replies) {
+  Change& change = batch.changes.front();
+  if (replies.is_lost) {
+    change.finish({});
+    return;
+  }
+  const std::span<const std::string_view> own = replies.all.subspan(2, change.reply_count());
+  const std::span<const std::string_view> tail = replies.all.last(3);
+  std::vector<std::string_view> records;
+  if (!link_.accept({.all = replies.all.first(2)}) || !link_.accept({.all = tail}) ||
+      !resp::split_array(tail[1], records) || records.size() != 1 + batch.keys.size()) {
+    // A server that refused the first command and the last has refused all of them.
+    if (!is_redis_error(replies.all.front()) || !is_redis_error(tail.back())) {
+      spoil(batch, change);
+    }
+    link_.close_for(tail[1]);
+    change.finish({});
+    return;
+  }
+  check_records(batch, change, std::span(records).subspan(1));
+  // Only the server can tell whether a script needs memory, and it does so before the first write.
+  const auto results = own.subspan(change.probe_count, change.command_count);
+  if (!results.empty() && std::ranges::all_of(results, is_out_of_memory)) {
+    restore_records(batch.extract(change), results.front());
+  } else {
+    complete(batch, change, {.all = own});
+  }
 }
 
 // A transaction does not roll back, so the records are new although the command failed. Until the

@@ -5,7 +5,12 @@
 // An HGET precedes the transaction for each overwrite whose previous version is unknown.
 //
 // If the server refuses the transaction, each write is sent again alone. A removal that a full
-// server still refuses then runs as a script, which may allocate memory once it has deleted.
+// server still refuses then runs as a script, which may allocate memory once it has deleted. An
+// update that needs no memory runs without a transaction:
+//
+//   SET kvf:unsettled, SELECT data, every command, SELECT versions, HSET of every record, DEL
+//
+// If the connection ends halfway, the next opening finds that key, and removes the keys it names.
 //
 // Threads: that of the engine.
 #pragma once
@@ -13,6 +18,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -84,6 +90,8 @@ class RedisWrites {
       return std::string_view(names).substr(key.name.begin, key.name.size);
     }
     void add_key(std::string_view name, const KeyState& before, bool is_probed);
+    /// Returns the records of the only change.
+    std::vector<Record> new_records() const;
     /// Moves `change` into a batch of its own.
     std::unique_ptr<Batch> extract(Change& change) const;
   };
@@ -102,6 +110,10 @@ class RedisWrites {
                      std::span<const std::string_view> replies);
   void complete(const Batch& batch, Change& change, Replies replies);
   void force_removal(std::unique_ptr<Batch> batch);
+  /// Returns the first command of the only change that a full server refuses, if there is one.
+  std::optional<std::size_t> find_growing_command(const Batch& batch);
+  void send_without_transaction(std::unique_ptr<Batch> batch);
+  void on_ran_without_transaction(Batch& batch, Replies replies);
   void restore_records(std::unique_ptr<Batch> batch, std::string_view error);
   void spoil(const Batch& batch, const Change& change);
 

@@ -6,6 +6,7 @@
 
 #include "base/number_text.h"
 #include "convergence/stores/resp_text.h"
+#include "convergence/stores/ring_time.h"
 
 namespace kvferry::convergence {
 
@@ -55,7 +56,7 @@ ServerGroup::Gathering<Result> ServerGroup::gather(std::size_t server_count, Res
 
 void ServerGroup::inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) {
   if (const std::optional<std::size_t> index = common_server(keys)) {
-    servers_[*index]->inspect(keys, detail, in_turn(*index, std::move(done)));
+    inspect_in_ring_time(*servers_[*index], keys, detail, in_turn(*index, std::move(done)));
     return;
   }
   std::vector<std::vector<std::size_t>> positions(servers_.size());
@@ -77,17 +78,17 @@ void ServerGroup::inspect(std::span<const std::string> keys, Detail detail, Done
     if (own_keys.empty()) {
       continue;
     }
-    servers_[index]->inspect(
-        own_keys, detail, [this, index, whole, own = std::move(positions[index])](Inspection part) {
-          whole.result->outcome = std::max(whole.result->outcome, part.outcome);
-          if (!part.reply.empty()) {
-            whole.result->reply = std::move(part.reply);
-          }
-          for (std::size_t i = 0; i < part.keys.size(); ++i) {
-            whole.result->keys[own[i]] = part.keys[i];
-          }
-          order_.on_arrival(index, whole.operation);
-        });
+    inspect_in_ring_time(*servers_[index], own_keys, detail,
+                         [this, index, whole, own = std::move(positions[index])](Inspection part) {
+                           whole.result->outcome = std::max(whole.result->outcome, part.outcome);
+                           if (!part.reply.empty()) {
+                             whole.result->reply = std::move(part.reply);
+                           }
+                           for (std::size_t i = 0; i < part.keys.size(); ++i) {
+                             whole.result->keys[own[i]] = part.keys[i];
+                           }
+                           order_.on_arrival(index, whole.operation);
+                         });
   }
 }
 
@@ -124,6 +125,20 @@ void ServerGroup::scan(const std::string& cursor, Done<ScanPage> done) {
                           }
                           finish(std::move(page));
                         });
+}
+
+void ServerGroup::check_wipe(Done<FlushRefusals> done) {
+  const Gathering<FlushRefusals> whole =
+      gather(servers_.size(), FlushRefusals{.outcome = StoreOutcome::Done}, std::move(done));
+  for (std::size_t index = 0; index < servers_.size(); ++index) {
+    servers_[index]->check_wipe([this, index, whole](const FlushRefusals& part) {
+      FlushRefusals& all = *whole.result;
+      all.outcome = std::max(all.outcome, part.outcome);
+      all.any = all.any.empty() ? part.any : all.any;
+      all.flushall = all.flushall.empty() ? part.flushall : all.flushall;
+      order_.on_arrival(index, whole.operation);
+    });
+  }
 }
 
 void ServerGroup::save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done) {

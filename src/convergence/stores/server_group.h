@@ -53,6 +53,7 @@ class ServerGroup {
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done);
   void list(std::uint32_t segment, Done<Listing> done);
   void scan(const std::string& cursor, Done<ScanPage> done);
+  void check_wipe(Done<FlushRefusals> done);
   /// Calls save() or wipe() on each server with its element of `states`.
   void save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done);
 

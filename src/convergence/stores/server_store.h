@@ -1,20 +1,31 @@
 // ServerStore: the Store of one server, or of the embedded store, as a part of a node's store.
 //
-// It keeps the contract of Store, except that its operations may be called only while it is open.
+// It keeps the contract of Store, except that its operations may be called only while it is open,
+// and that its expiry times follow the server's own clock (see ring_time.h).
 //
 // Threads: that of the engine.
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string_view>
 
 #include "backend/server_session.h"
 #include "convergence/stores/channel.h"
+#include "convergence/stores/clock_shift.h"
 #include "convergence/stores/node_store.h"
 
 namespace kvferry::convergence {
+
+inline constexpr std::int64_t kMillisPerSecond = 1'000;
+
+template <typename Clock>
+std::int64_t millis_on() noexcept {
+  return std::chrono::floor<base::Millis>(Clock::now().time_since_epoch()).count();
+}
 
 /// What every part of a node's store is made with.
 struct StoreContext {
@@ -22,7 +33,15 @@ struct StoreContext {
   call::CallPool& calls;
   base::Log& log;
   NodeStoreOptions options{};
+  std::int64_t clock_correction_ms = 0;  // The ring's clock minus this machine's.
 
+  std::int64_t ring_unix_ms() const noexcept {
+    return millis_on<std::chrono::system_clock>() + clock_correction_ms;
+  }
+  /// See ClockShift.
+  std::int64_t ring_base_ms() const noexcept {
+    return ring_unix_ms() - millis_on<std::chrono::steady_clock>();
+  }
   bool exceeds_value_limit(std::uint64_t bytes) const noexcept {
     return options.value_bytes_max != 0 && bytes > options.value_bytes_max;
   }
@@ -47,7 +66,29 @@ class ServerStore : public Store {
   virtual void close(std::string_view reason) = 0;
   /// Applies new settings that move no key. This part is server number `index` of `place`.
   virtual void update(const StorePlace& place, std::size_t index) = 0;
+
+  ClockShift& clock_shift() noexcept { return clock_shift_; }
+
+ protected:
+  /// Notes that the server's clock shows `unix_ms` now, give or take `error`.
+  void note_clock(const StoreContext& context, std::int64_t unix_ms, base::Millis error) noexcept {
+    clock_shift_.on_store_reading(
+        {.base_ms = unix_ms - millis_on<std::chrono::steady_clock>(), .error = error},
+        context.ring_base_ms());
+  }
+  /// The same for a store in this process.
+  void note_own_clock(const StoreContext& context) noexcept {
+    note_clock(context, millis_on<std::chrono::system_clock>(), {});
+  }
+
+ private:
+  ClockShift clock_shift_;
 };
+
+/// Returns the time for which a reply has been outstanding, which bounds the age of its content.
+inline base::Millis time_since(base::SteadyTime sent_at) noexcept {
+  return std::chrono::ceil<base::Millis>(std::chrono::steady_clock::now() - sent_at);
+}
 
 inline backend::SessionSetup session_setup(const pool::PoolSnapshot& pool, std::size_t index) {
   const backend::PoolOptions& options = pool.options;

@@ -20,7 +20,22 @@ std::uint32_t expiry_seconds_of(Expiry expiry) noexcept {
       std::clamp<std::int64_t>(expiry / 1000, 0, std::numeric_limits<std::uint32_t>::max()));
 }
 
+bool reports_full_store(std::string_view reply) noexcept {
+  return reply.starts_with("-OOM ") || reply.starts_with("SERVER_ERROR out of memory");
+}
+
 }  // namespace
+
+void TableStore::report_figures(StoreListener& listener, StoreFigures figures,
+                                std::size_t server_count) {
+  const std::uint64_t limit = context_.options.table_bytes_max;
+  table_bytes_max_ = limit != 0 ? (limit + server_count - 1) / server_count : figures.limit_bytes;
+  const std::size_t entry_bytes_max = VersionTable::cost_of(std::string(kTableKeyBytesMax, ' '));
+  if (table_bytes_max_ != 0 && table_.bytes() + entry_bytes_max > table_bytes_max_) {
+    figures.write_refusal = "the version table is full; raise version_memory_limit";
+  }
+  listener.on_store_measured(figures);
+}
 
 TableStore::PendingPtr TableStore::acquire(std::span<const std::string> keys) {
   PendingPtr pending;
@@ -77,6 +92,10 @@ Probed TableStore::take_probe(std::string_view key, bool with_value, Replies& re
           " when asked for an item; convergence needs memcached 1.6.18 or later");
     replies.is_lost = true;
     return {};
+  }
+  if (probed->is_expiry_rough) {
+    const std::int64_t now = (context_.ring_unix_ms() / kMillisPerSecond) + clock_shift().seconds();
+    probed->expiry += now * kMillisPerSecond;
   }
   // The known expiry wins over a rough one, so that copying an item never extends its life.
   std::optional<TableEntry> entry = probed->is_expiry_rough ? table_.find(key) : std::nullopt;
@@ -263,7 +282,9 @@ Written TableStore::apply_write(const Pending& pending, Replies replies) {
     if (pending.keys.size() > 1) {
       discard_items(pending.keys);
     }
-    return {.outcome = StoreOutcome::Rejected, .replies = {std::string(replies.all.front())}};
+    return {.outcome = StoreOutcome::Rejected,
+            .replies = {std::string(replies.all.front())},
+            .is_full = reports_full_store(replies.all.front())};
   }
   Written written{.outcome = StoreOutcome::Done};
   for (std::size_t i = 0; i < pending.was_present.size(); ++i) {

@@ -43,8 +43,9 @@ class TableStore : public ServerStore {
   virtual StoreChannel& channel() noexcept = 0;
 
   const StoreContext& context() const noexcept { return context_; }
-  /// Sets the cap on the table; 0 means none.
-  void set_table_limit(std::uint64_t bytes) noexcept { table_bytes_max_ = bytes; }
+  /// Sets the cap on the table, which is `version_memory_limit` shared among `server_count` servers
+  /// or else the store's own limit, and passes the figures on.
+  void report_figures(StoreListener& listener, StoreFigures figures, std::size_t server_count);
   /// Appends a deletion for each item that a lost write may have changed, and returns their number.
   std::size_t append_unsettled_deletes(std::string& out) const;
   bool has_unsettled_keys() const noexcept { return !unsettled_keys_.empty(); }

@@ -68,6 +68,15 @@ void visit_fields(Visitor& visit, convergence::HintCounters& hints) {
 }
 
 template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::StoreFigures& store) {
+  visit("items", store.items);
+  visit("bytes", store.bytes);
+  visit("limit_bytes", store.limit_bytes);
+  visit("evictions", store.evictions);
+  visit("write_refusal", store.write_refusal);
+}
+
+template <typename Visitor>
 void visit_fields(Visitor& visit, MemberReport& member) {
   visit("name", member.name);
   visit("address", member.address);
@@ -78,6 +87,7 @@ void visit_fields(Visitor& visit, MemberReport& member) {
   visit("clock_offset_seconds", member.clock_offset_seconds);
   visit("records", member.records);
   visit("hint_bytes", member.hint_bytes);
+  visit.if_present("refuses_writes", member.refuses_writes);
 }
 
 template <typename Visitor>
@@ -97,6 +107,7 @@ void visit_fields(Visitor& visit, Report& report) {
   visit("handover", report.handover);
   visit("counters", report.counters);
   visit("hints", report.hints);
+  visit.if_present("store", report.store);
 }
 
 /// Appends members to the JSON object that is open at the end of a string.
@@ -110,6 +121,10 @@ class ReportWriter {
     base::append_json_string(out_, name);
     out_ += ':';
     write(value);
+  }
+  template <typename Value>
+  void if_present(std::string_view name, Value& value) {
+    (*this)(name, value);
   }
 
  private:
@@ -158,6 +173,13 @@ class ReportReader {
     const auto found = object_.find(std::string(name));
     if ((found == object_.end() || !read(*found, value)) && bad_member_.empty()) {
       bad_member_ = name;
+    }
+  }
+  /// Reads a member that the reports of an earlier release lack.
+  template <typename Value>
+  void if_present(std::string_view name, Value& value) {
+    if (object_.contains(std::string(name))) {
+      (*this)(name, value);
     }
   }
 

@@ -17,6 +17,7 @@ using convergence::Counters;
 using convergence::MemberReport;
 using convergence::Progress;
 using convergence::Report;
+using convergence::StoreFigures;
 
 template <bool IsGauge>
 MetricValue ring_figures(const RingTotals& totals) {
@@ -101,6 +102,24 @@ constexpr auto kPeerMetrics = metric_table<MemberReport>(
         {field<&MemberReport::hint_bytes>, "", "kvferry_ring_hint_bytes", "Size of pending hints"},
         {field<&MemberReport::clock_offset_seconds>, "", "kvferry_ring_clock_offset_seconds",
          "Peer's clock minus this node's"},
+        {field<&MemberReport::refuses_writes>, "", "kvferry_ring_peer_refuses_writes",
+         "1 while the peer's store is full or read-only"},
+    });
+
+constexpr auto kRingStoreMetrics = metric_table<StoreFigures>(
+    {.section = "Ring convergence", .key = "ring_store"},
+    {
+        {field<&StoreFigures::items>, "items", "kvferry_ring_store_items",
+         "Keys in this node's store"},
+        {field<&StoreFigures::bytes>, "bytes", "kvferry_ring_store_bytes",
+         "The store's memory, or the files of a durable store"},
+        {field<&StoreFigures::limit_bytes>, "limit_bytes", "kvferry_ring_store_limit_bytes",
+         "The limit of that size; 0 if there is none"},
+        {field<&StoreFigures::evictions>, "evictions", "kvferry_ring_store_evictions_total",
+         "Keys that the store has evicted, which this replica has lost"},
+        {[](const StoreFigures& store) { return !store.write_refusal.empty(); }, "refuses_writes",
+         "kvferry_ring_store_refuses_writes", "1 while the store is full or read-only"},
+        {field<&StoreFigures::write_refusal>, "write_refusal"},
     });
 
 MetricValue convergence_states(const Report& report) {
@@ -233,13 +252,15 @@ void add_convergence_metrics(const Report& report, admin::MetricsModel& model) {
       model.add(kPeerMetrics, member, {member.name});
     }
   }
+  model.add(kRingStoreMetrics, report.store);
   model.add(kConvergenceMetrics, report);
   model.add(kConvergenceCounters, report.counters);
 }
 
 void describe_metrics(admin::MetricsModel& model) {
   model.describe(kRingMetrics, kRingConnectionMetrics, kMissedWriteMetrics, kMissedNodeMetrics,
-                 kSeedMetrics, kPeerMetrics, kConvergenceMetrics, kConvergenceCounters);
+                 kSeedMetrics, kPeerMetrics, kRingStoreMetrics, kConvergenceMetrics,
+                 kConvergenceCounters);
 }
 
 }  // namespace kvferry::ring

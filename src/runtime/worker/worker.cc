@@ -37,6 +37,15 @@ constexpr base::Millis kDrainCheck{10};
 /// long to go.
 constexpr base::Millis kLastTurns{1000};
 
+convergence::EmbeddedFigures measure_for_ring(store::Store& items) {
+  const store::StoreStats stats = items.snapshot();
+  return {.figures = {.items = stats.curr_items - stats.hidden_items,
+                      .bytes = stats.bytes + stats.index_bytes,
+                      .limit_bytes = stats.limit_maxbytes,
+                      .evictions = stats.evictions},
+          .flush_mark = stats.generations};
+}
+
 /// A script may ask so many servers in turn when its requests fail at the end.
 constexpr int kScriptTriesMax = 1000;
 
@@ -295,7 +304,8 @@ void Worker::take_over_pools(const Plan& plan) {
     } else if (pool != plan.pools.end()) {
       place = {.pool = *pool};
     } else {
-      place = {.embedded = &store, .embedded_bytes_max = setup_.store->limit_bytes()};
+      place = {.embedded = &store,
+               .measure_embedded = [items = setup_.store] { return measure_for_ring(*items); }};
     }
     room_->node.apply(context, {.target = store, .protocol = node->protocol}, place);
   }

@@ -45,6 +45,12 @@ class Printer {
     }
     text_ += ']';
   }
+  template <typename T>
+  void put(const std::optional<T>& tail) {
+    if (tail) {
+      put(*tail);
+    }
+  }
   template <Composite T>
   void put(const T& value) {
     text_ += '(';

@@ -402,6 +402,10 @@ void FakeStore::save(std::string_view state, Done<StoreOutcome> done) {
   });
 }
 
+void FakeStore::check_wipe(Done<FlushRefusals> done) {
+  submit(0, {}, std::move(done), [] { return FlushRefusals{.outcome = StoreOutcome::Done}; });
+}
+
 void FakeStore::wipe(std::string_view state, Done<StoreOutcome> done) {
   submit(kAllStripes, {}, std::move(done), [this, state = std::string(state)] {
     run_.trace(server_.name + " WIPES its store");

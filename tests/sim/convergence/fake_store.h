@@ -79,6 +79,7 @@ class FakeStore final : public Store {
   void list(std::uint32_t segment, Done<Listing> done) override;
   void scan(const std::string& cursor, Done<ScanPage> done) override;
   void save(std::string_view state, Done<StoreOutcome> done) override;
+  void check_wipe(Done<FlushRefusals> done) override;
   void wipe(std::string_view state, Done<StoreOutcome> done) override;
 
  private:

@@ -96,10 +96,18 @@ TEST_P(ConvergenceScript, ABackupThatIsRestoredOnAllStoresIsKept) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+bool starts_epoch(const Transmission& message) {
+  Decoder decoder(message.payload);
+  Envelope envelope;
+  Flush flush;
+  return is_request(message, MessageType::Flush) && decoder.get(envelope) && decoder.get(flush) &&
+         !flush.epoch.is_zero();
+}
+
 TEST_P(ConvergenceScript, AFlushThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
   Stage stage(GetParam());
   stage.hook = [](Transmission& message) {
-    message.breaks_connection = message.type == MessageType::Flush;
+    message.breaks_connection = starts_epoch(message);
     message.delay += Millis(message.type == MessageType::Digests ? 200 : 0);
   };
   stage.simulation.cluster().restart_store(*stage.second, {});

@@ -81,7 +81,9 @@ bool Scrubber::is_valid() const {
 void Scrubber::scan_next() {
   node_.store.scan(cursor_, [this](ScanPage&& page) {
     if (page.outcome != StoreOutcome::Done) {
-      end(false);
+      // A store that forbids the walk needs none to be adopted, if all its keys have a version.
+      end(is_valid() && !node_.state.figures().scan_refusal.empty() &&
+          !node_.state.get().has_adopted && !node_.recovery.may_have_unversioned_keys());
       return;
     }
     page_ = std::move(page.keys);

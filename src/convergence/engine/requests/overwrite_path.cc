@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "convergence/engine/join.h"
 #include "convergence/engine/node.h"
 #include "convergence/engine/requests/client_request.h"
 
@@ -173,47 +172,10 @@ class Overwrite final : public ClientRequest {
   bool is_in_grace_ = false;
 };
 
-class FlushAll final : public ClientRequest {
- public:
-  FlushAll(Node& node, OperationHandler done)
-      : ClientRequest(node, ring::Consistency::DcEachSafeQuorum, std::move(done)) {}
-
- private:
-  void attempt() override {
-    std::vector<NodeId> members(node_.roster.others().begin(), node_.roster.others().end());
-    members.push_back(node_.self());
-    if (!std::ranges::all_of(members,
-                             [this](NodeId id) { return node_.peers.is_responsive(id); })) {
-      answer(may_have_run_ ? Outcome::Unknown : Outcome::NotExecuted);
-      return;
-    }
-    may_have_run_ = true;
-    // A member refuses an epoch below its own, which may already hold acknowledged writes.
-    const auto join = Join::start([this, self = shared_from_this()](bool is_done) {
-      if (is_done || !retry()) {
-        answer(is_done ? Outcome::Done : Outcome::Unknown);
-      }
-    });
-    const Flush request{.epoch = node_.clock.next()};
-    for (const NodeId member : members) {
-      node_.messenger.call(member, request, [step = join->branch()](const FlushReply* reply) {
-        step(reply != nullptr && reply->is_done);
-      });
-    }
-    join->close();
-  }
-
-  bool may_have_run_ = false;
-};
-
 }  // namespace
 
 void coordinate_overwrite(Node& node, Operation operation, OperationHandler done) {
   std::make_shared<Overwrite>(node, std::move(operation), std::move(done))->run();
-}
-
-void coordinate_flush(Node& node, OperationHandler done) {
-  std::make_shared<FlushAll>(node, std::move(done))->run();
 }
 
 }  // namespace kvferry::convergence

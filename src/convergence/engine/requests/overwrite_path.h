@@ -1,4 +1,4 @@
-// The coordinator's side of writes that do not depend on the old value: overwrites and flushes.
+// The coordinator's side of writes that do not depend on the old value.
 //
 // An overwrite takes a stamp and goes straight to all replicas. If too few of them vote, a leader
 // runs it again under a ballot.
@@ -19,7 +19,5 @@ inline constexpr unsigned kRestampsMax = 3;
 inline constexpr base::Millis kLedRecently{1'000};
 
 void coordinate_overwrite(Node& node, Operation operation, OperationHandler done);
-/// Refuses unless every member is up.
-void coordinate_flush(Node& node, OperationHandler done);
 
 }  // namespace kvferry::convergence

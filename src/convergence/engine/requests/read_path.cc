@@ -25,15 +25,21 @@ class NearestRead final : public ClientRequest {
 
  private:
   void attempt() override {
-    range_ = &layout_->range_of(request_.keys.front());
+    owners_.clear();
+    for (const Owner& owner : layout_->range_of(request_.keys.front()).owners) {
+      owners_.push_back(owner.id);
+    }
+    // A replica that refuses writes falls ever further behind, so it is asked last.
+    std::ranges::stable_partition(owners_,
+                                  [this](NodeId id) { return !node_.peers.refuses_writes(id); });
     next_ = 0;
     is_anyone_down_ = false;
     ask_next();
   }
 
   void ask_next() {
-    for (; next_ < range_->owners.size(); ++next_) {
-      const NodeId owner = range_->owners[next_].id;
+    for (; next_ < owners_.size(); ++next_) {
+      const NodeId owner = owners_[next_];
       if (node_.peers.is_responsive(owner)) {
         ++next_;
         node_.messenger.call(owner, request_, [this, self = shared_from_this()](ReadReply* reply) {
@@ -67,7 +73,7 @@ class NearestRead final : public ClientRequest {
   }
 
   Read request_;
-  const Range* range_ = nullptr;
+  std::vector<NodeId> owners_;
   std::size_t next_ = 0;
   std::string last_resort_;
   bool has_hit_ = false;

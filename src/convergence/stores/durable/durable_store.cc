@@ -22,6 +22,8 @@ constexpr base::Millis kDurableTick{1'000};
 constexpr base::Millis kDamagedReopenDelay{60'000};
 /// The store closes after this many ticks in which no job has finished, which bounds its queue.
 constexpr unsigned kStalledTicksMax = 10;
+constexpr std::string_view kDurableWriteRefusal =
+    "the durable store's disk is full or has failed; see the node's log";
 
 template <typename T>
 std::vector<T> owned(std::span<const T> elements) {
@@ -104,6 +106,12 @@ class DurableStore final : public ServerStore {
   void save(std::string_view state, Done<StoreOutcome> done) override {
     state_ = state;
     store_state(false, std::move(done));
+  }
+  void check_wipe(Done<FlushRefusals> done) override {
+    inspect({}, Detail::VersionOnly, [this, finish = std::move(done)](Inspection&& found) mutable {
+      finish({.outcome = found.outcome,
+              .any = database_->is_writable() ? "" : error_reply(kDurableWriteRefusal)});
+    });
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     state_ = state;
@@ -234,6 +242,7 @@ class DurableStore final : public ServerStore {
       return;
     }
     tick_after(kDurableTick);
+    measure();
     const bool is_stalled = !jobs_.is_idle() && jobs_.finished_count() == finished_at_tick_;
     finished_at_tick_ = jobs_.finished_count();
     stalled_ticks_ = is_stalled ? stalled_ticks_ + 1 : 0;
@@ -243,6 +252,15 @@ class DurableStore final : public ServerStore {
       // Even an empty job checks the trust record.
       inspect({}, Detail::VersionOnly, [](Inspection&& /*found*/) {});
     }
+  }
+
+  void measure() {
+    note_own_clock(context_);
+    const durable::Figures figures = database_->figures();
+    listener_->on_store_measured(
+        {.items = figures.items,
+         .bytes = figures.disk_bytes,
+         .write_refusal = std::string(figures.is_writable ? "" : kDurableWriteRefusal)});
   }
 
   void begin_opening() {
@@ -268,6 +286,7 @@ class DurableStore final : public ServerStore {
     stage_ = Stage::Open;
     stalled_ticks_ = 0;
     tick_after(kDurableTick);
+    measure();
     listener_->on_store_opened(*std::move(opening));
   }
 

@@ -51,6 +51,16 @@ TEST(RingStatus, IsHealthyOnlyIfNothingNeedsAttention) {
   EXPECT_FALSE(is_healthy({}));
 }
 
+TEST(RingStatus, NamesStoresThatRefuseWritesOrEvict) {
+  Report report = healthy_report();
+  report.store = {.limit_bytes = 2048, .evictions = 268};
+  EXPECT_TRUE(is_healthy(report));
+  EXPECT_THAT(status_text(report), testing::HasSubstr("has evicted 268 keys"));
+  report.members[1].refuses_writes = true;
+  EXPECT_FALSE(is_healthy(report));
+  EXPECT_THAT(status_text(report), testing::HasSubstr("the store of dc1/b/0 refuses writes"));
+}
+
 TEST(RingStatus, ShowsNoRecoveryBeforeItCanBegin) {
   Report report = ring::make_report_sample();
   report.condition = Condition::Waiting;

@@ -317,6 +317,19 @@ TEST_P(Servers, ItsOwnWipeAndAResetOfStatisticsLeaveAStoreIntact) {
   EXPECT_EQ(node.state_of("k").version, version(1));
 }
 
+TEST_P(Servers, AResetOfStatisticsDoesNotHideAFlush) {
+  for (const bool is_connected : {true, false}) {
+    StoreRig node(GetParam());
+    node.start();
+    node.install(key_on(node, 0), string_item(version(1), "x"));
+    node.save("state");
+    node.servers[0]->ask(GetParam().is_redis ? "FLUSHDB\r\nCONFIG RESETSTAT\r\n"
+                                             : "flush_all\r\nstats reset\r\n");
+    is_connected ? node.await_reopening() : reconnect(node);
+    EXPECT_FALSE(node.opening.is_intact) << is_connected;
+  }
+}
+
 TEST_P(Servers, ARestartedServerIsNotIntactUntilTheNextSave) {
   StoreRig node(GetParam());
   node.start();

@@ -311,7 +311,7 @@ TEST_P(RedisStore, TellsTheOperatorWhyItCannotOpen) {
   node.create();
   server.ask("ACL SETUSER default -move -restore\r\n");
   node.await_reason("cannot run RESTORE, MOVE;");
-  server.ask("ACL SETUSER default +@all\r\nCONFIG SET min-replicas-to-write 1\r\n");
+  server.ask("CONFIG SET min-replicas-to-write 1\r\nACL SETUSER default +@all\r\n");
   node.await_reason("lower min-replicas-to-write");
   // The primary is a listener of this test that never answers.
   SilentPrimary primary;
@@ -340,7 +340,7 @@ TEST_P(RedisStore, ABusyServerClosesTheStoreButAScriptThatSaysSoDoesNot) {
   close(fd);
 }
 
-TEST_P(RedisStore, StaysClosedWhileTheServerCannotPersist) {
+TEST_P(RedisStore, StaysOpenWhileTheServerCannotPersist) {
   StoreRig node(rig::kRedis, {"--save", "3600 1", "--dbfilename", "blocked"});
   node.start();
   const rig::ServerProcess& server = *node.servers[0];
@@ -350,11 +350,11 @@ TEST_P(RedisStore, StaysClosedWhileTheServerCannotPersist) {
   while (server.ask("INFO persistence\r\n").find("bgsave_status:err") == std::string::npos) {
     node.run_for(base::Millis(10));
   }
-  EXPECT_EQ(node.install("k", string_item(version(1), "x")), kFailed);
-  node.reason.clear();
-  node.await_reason("repair its persistence");
-  server.ask("CONFIG SET stop-writes-on-bgsave-error no\r\n");
-  node.await_reopening();
+  const Written refused = node.overwrite({"k"}, version(1), node.set("k", "x"));
+  EXPECT_THAT(refused.replies, ElementsAre(StartsWith("-MISCONF ")));
+  EXPECT_TRUE(refused.is_full);
+  EXPECT_EQ(node.state_of("k").version, Version{});
+  EXPECT_EQ(node.reason, "");
 }
 
 TEST_P(RedisStore, WorksWithTheDocumentedPermissions) {

@@ -119,7 +119,13 @@ class StoreRig : public StoreListener, public test::LoopRig {
       return {.durable = database};
     }
     if (kind.server_count == 0) {
-      return {.embedded = &embedded, .embedded_bytes_max = store::kLimitBytesDefault};
+      return {.embedded = &embedded, .measure_embedded = [this] {
+                const store::StoreStats stats = items.snapshot();
+                return EmbeddedFigures{.figures = {.items = stats.curr_items,
+                                                   .bytes = stats.bytes,
+                                                   .limit_bytes = stats.limit_maxbytes},
+                                       .flush_mark = stats.generations};
+              }};
     }
     auto snapshot = std::make_shared<pool::PoolSnapshot>();
     snapshot->options = pool;
@@ -158,6 +164,7 @@ class StoreRig : public StoreListener, public test::LoopRig {
     is_open = false;
     reason = why;
   }
+  void on_store_measured(const StoreFigures& found) override { figures = found; }
 
   template <typename Result>
   Result await(Awaited<Result>& awaited) {
@@ -234,6 +241,9 @@ class StoreRig : public StoreListener, public test::LoopRig {
   StoreOutcome save(const std::string& state) {
     return run<StoreOutcome>([&](auto done) { store->save(state, std::move(done)); });
   }
+  FlushRefusals check_wipe() {
+    return run<FlushRefusals>([&](auto done) { store->check_wipe(std::move(done)); });
+  }
   StoreOutcome wipe(const std::string& state) {
     return run<StoreOutcome>([&](auto done) { store->wipe(state, std::move(done)); });
   }
@@ -273,6 +283,7 @@ class StoreRig : public StoreListener, public test::LoopRig {
   bool is_open = false;
   int openings = 0;
   StoreOpening opening;
+  StoreFigures figures;
   std::string reason;
 };
 

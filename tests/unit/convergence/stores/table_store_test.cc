@@ -86,13 +86,26 @@ TEST_P(Dump, APausedWalkBlocksNoKey) {
   EXPECT_EQ(node.inspect(keys, Detail::WithExpiry).outcome, kDone);
 }
 
-TEST_P(Dump, IsRejectedWithAWarningIfTheServerForbidsIt) {
+TEST_P(Dump, IsRejectedIfTheServerForbidsItUnlessItIsEmpty) {
   StoreRig node(GetParam(), {"-X"});
   node.start();
+  EXPECT_THAT(node.figures.scan_refusal, HasSubstr("without -X"));
+  EXPECT_TRUE(node.scan_all().empty());
+  node.install("k", string_item(version(1), "x"));
   EXPECT_EQ(node.run<ScanPage>([&](auto done) { node.store->scan("", std::move(done)); }).outcome,
             kRejected);
-  node.log->flush();
-  EXPECT_THAT(node.log_text, HasSubstr("without -X"));
+}
+
+TEST(EmbeddedTable, NoticesAFlushBehindTheRing) {
+  StoreRig node(rig::kEmbeddedRedis);
+  node.start();
+  node.wipe("state");
+  node.install("k", string_item(version(1), "x"));
+  node.items.flush(base::kNever,
+                   base::Instant{static_cast<std::uint32_t>(rig::seconds_ahead(0) / 1000)});
+  node.await_reopening();
+  EXPECT_FALSE(node.opening.is_intact);
+  EXPECT_EQ(node.state_of("k").version, Version{});
 }
 
 using Cas = rig::StoreTest;

@@ -33,7 +33,7 @@ TEST(ConvergenceJson, NamesTheStateOfEachMember) {
   EXPECT_THAT(json, HasSubstr(R"({"name":"dc1/b/0","address":"10.0.0.2:8101","self":false,)"
                               R"("state":"serving","behind_seconds":7.250,)"
                               R"("synced_age_seconds":4.500,"clock_offset_seconds":-0.125,)"
-                              R"("records":102,"hint_bytes":0})"));
+                              R"("records":102,"hint_bytes":0,"refuses_writes":false})"));
   EXPECT_THAT(json, HasSubstr(R"("state":"down","behind_seconds":null)"));
   EXPECT_THAT(json, HasSubstr(R"("recovery":{"running":true,"done":25,"total":100,"runs":4})"));
   EXPECT_THAT(json, HasSubstr(R"("repaired_keys":{"write":301,"read":302,"hint":303,)"));
@@ -51,6 +51,12 @@ TEST(ConvergenceJson, ReadsWhatItWrites) {
 TEST(ConvergenceJson, IgnoresUnknownMembers) {
   EXPECT_EQ(rewritten(sample_with(R"("name")", R"("later":[{}],"name")")),
             compose_report_json(make_report_sample()));
+}
+
+TEST(ConvergenceJson, ReadsAReportWithoutTheFiguresOfStores) {
+  const std::string whole = compose_report_json(make_report_sample());
+  EXPECT_EQ(rewritten(sample_with(R"("store")", R"("other")")), whole);
+  EXPECT_EQ(rewritten(sample_with(R"("refuses_writes")", R"("other")")), whole);
 }
 
 TEST(ConvergenceJson, NamesTheMemberThatIsWrong) {

@@ -1,0 +1,117 @@
+#include "convergence/engine/requests/flush_path.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "convergence/engine/join.h"
+#include "convergence/engine/node.h"
+#include "convergence/engine/requests/client_request.h"
+
+namespace kvferry::convergence {
+namespace {
+
+class RingFlush final : public ClientRequest {
+ public:
+  RingFlush(Node& node, bool is_flushall, OperationHandler done)
+      : ClientRequest(node, ring::Consistency::DcEachSafeQuorum, std::move(done)),
+        is_flushall_(is_flushall) {}
+
+ private:
+  void attempt() override {
+    members_.assign(node_.roster.others().begin(), node_.roster.others().end());
+    members_.push_back(node_.self());
+    if (!std::ranges::all_of(members_,
+                             [this](NodeId id) { return node_.peers.is_responsive(id); })) {
+      give_up();
+    } else if (may_have_run_) {
+      flush();
+    } else {
+      check();
+    }
+  }
+
+  void check() {
+    const auto join = Join::start([this, self = shared_from_this()](bool is_answered) {
+      if (!refusal_.empty()) {
+        answer(OperationResult::Outcome::Done, std::move(refusal_));
+      } else if (is_answered) {
+        flush();
+      } else if (!retry()) {
+        give_up();
+      }
+    });
+    for (const NodeId member : members_) {
+      node_.messenger.call(member, Flush{}, [this, step = join->branch()](const FlushReply* reply) {
+        if (reply != nullptr && reply->refusals && refusal_.empty()) {
+          const FlushRefusals& refusals = *reply->refusals;
+          refusal_ = is_flushall_ && !refusals.flushall.empty() ? refusals.flushall : refusals.any;
+        }
+        step(reply != nullptr);
+      });
+    }
+    join->close();
+  }
+
+  void flush() {
+    may_have_run_ = true;
+    // A member refuses an epoch below its own, which may already hold acknowledged writes.
+    const auto join = Join::start([this, self = shared_from_this()](bool is_done) {
+      if (is_done) {
+        answer(OperationResult::Outcome::Done);
+      } else if (!retry()) {
+        give_up();
+      }
+    });
+    const Flush request{.epoch = node_.clock.next()};
+    for (const NodeId member : members_) {
+      node_.messenger.call(member, request, [step = join->branch()](const FlushReply* reply) {
+        step(reply != nullptr && reply->is_done);
+      });
+    }
+    join->close();
+  }
+
+  void give_up() {
+    answer(may_have_run_ ? OperationResult::Outcome::Unknown
+                         : OperationResult::Outcome::NotExecuted);
+  }
+
+  const bool is_flushall_;
+  std::vector<NodeId> members_;
+  std::string refusal_;
+  bool may_have_run_ = false;
+};
+
+}  // namespace
+
+void coordinate_flush(Node& node, bool is_flushall, OperationHandler done) {
+  std::make_shared<RingFlush>(node, is_flushall, std::move(done))->run();
+}
+
+void serve_flush(Node& node, const Flush& request, Respond<FlushReply> respond) {
+  auto proceed = [&node, epoch = request.epoch,
+                  respond = std::move(respond)](FlushRefusals&& refusals) mutable {
+    if (epoch.is_zero()) {
+      const bool is_known = refusals.outcome == StoreOutcome::Done;
+      FlushReply reply{.refusals = std::move(refusals)};
+      respond(is_known ? &reply : nullptr);
+    } else if (!refusals.any.empty()) {
+      respond(nullptr);  // A coordinator of an earlier release does not ask first.
+    } else {
+      node.state.flush(epoch, [finish = std::move(respond)](bool is_done) mutable {
+        FlushReply reply{.is_done = is_done};
+        finish(&reply);
+      });
+    }
+  };
+  if (node.state.is_unknown() || node.state.is_closed()) {
+    proceed({});
+  } else {
+    node.store.check_wipe(std::move(proceed));
+  }
+}
+
+}  // namespace kvferry::convergence

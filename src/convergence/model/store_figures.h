@@ -1,0 +1,22 @@
+// StoreFigures: what a node last measured of its store.
+//
+// Threads: plain values.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace kvferry::convergence {
+
+struct StoreFigures {
+  std::uint64_t items = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t limit_bytes = 0;  // 0 if the store has no limit.
+  std::uint64_t evictions = 0;    // By the store's own count, which its restart resets.
+  /// Why the store refuses some or all writes; empty if it takes them.
+  std::string write_refusal{};
+  /// Why the store cannot list its keys, and what an operator can do; empty if it can.
+  std::string scan_refusal{};
+};
+
+}  // namespace kvferry::convergence

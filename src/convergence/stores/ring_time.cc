@@ -1,0 +1,171 @@
+#include "convergence/stores/ring_time.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <utility>
+#include <vector>
+
+#include "base/line_end.h"
+#include "convergence/stores/dialect.h"
+#include "protocol/memcache/number.h"
+#include "protocol/memcache/token_walker.h"
+#include "protocol/resp/integer.h"
+#include "protocol/resp/reply_cursor.h"
+#include "protocol/resp/request_writer.h"
+#include "protocol/resp/words.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A later time stays as it is, because shifting it could overflow.
+constexpr std::int64_t kShiftedTimeMax = std::numeric_limits<std::int64_t>::max() / 2;
+
+std::int64_t shifted_time(std::int64_t time, std::int64_t shift) noexcept {
+  return time < 0 || time > kShiftedTimeMax ? time : std::max<std::int64_t>(time + shift, 1);
+}
+
+Expiry shifted_expiry(Expiry expiry, std::int64_t seconds) noexcept {
+  return shifted_time(expiry, seconds * kMillisPerSecond);
+}
+
+/// Returns how many units of word `at` make a second if it is an absolute time, and otherwise 0.
+std::int64_t absolute_time_unit(std::span<const std::string_view> words, std::size_t at) {
+  const auto is = [words](std::size_t index, std::string_view name) {
+    return resp::is_word(words[index], name);
+  };
+  const bool is_option = (is(0, "set") && at > 3) || (is(0, "getex") && at > 2);
+  if (is_option ? is(at - 1, "exat") : at == 2 && (is(0, "expireat") || is(0, "hexpireat"))) {
+    return 1;
+  }
+  if (is_option ? is(at - 1, "pxat") : at == 2 && (is(0, "pexpireat") || is(0, "hpexpireat"))) {
+    return kMillisPerSecond;
+  }
+  return 0;
+}
+
+std::string shifted_redis_command(std::string_view command, std::int64_t seconds) {
+  std::vector<std::string_view> words;
+  if (!resp::split_words(command, words)) {
+    return std::string(command);
+  }
+  for (std::size_t at = 2; at < words.size(); ++at) {
+    const std::int64_t unit = absolute_time_unit(words, at);
+    if (std::int64_t time = 0; unit != 0 && resp::read_integer(words[at], time) && time > 0) {
+      const std::string shifted = std::to_string(shifted_time(time, seconds * unit));
+      words[at] = shifted;
+      std::string out;
+      resp::append_request(words, out);
+      return out;
+    }
+  }
+  return std::string(command);
+}
+
+/// Returns the exptime in word number `at` of the memcached command `name`, or "".
+std::string_view exptime_in(std::string_view name, std::size_t at, std::string_view word) {
+  constexpr std::array<std::string_view, 4> kStorageCommands = {"set", "add", "replace", "cas"};
+  if (name == "mg" || name == "ms" || name == "ma" || name == "md") {
+    return at > 1 && (word.starts_with('T') || word.starts_with('N')) ? word.substr(1) : "";
+  }
+  const bool is_exptime = (at == 1 && (name == "gat" || name == "gats")) ||
+                          (at == 2 && name == "touch") ||
+                          (at == 3 && std::ranges::count(kStorageCommands, name) != 0);
+  return is_exptime ? word : "";
+}
+
+std::string shifted_memcached_command(std::string_view command, std::int64_t seconds) {
+  memcache::TokenWalker words(base::without_line_end(command.substr(0, command.find('\n') + 1)));
+  const std::string_view name = words.next();
+  std::string out;
+  std::size_t copied = 0;
+  std::size_t at = 1;
+  for (std::string_view word = words.next(); !word.empty(); word = words.next(), ++at) {
+    const std::string_view exptime = exptime_in(name, at, word);
+    std::int32_t time = 0;
+    if (!exptime.empty() && memcache::read_number(exptime, time) && time > kRelativeExptimeMax) {
+      const auto begin = static_cast<std::size_t>(exptime.data() - command.data());
+      out += command.substr(copied, begin - copied);
+      out += std::to_string(std::clamp<std::int64_t>(time + seconds, kRelativeExptimeMax + 1,
+                                                     std::numeric_limits<std::int32_t>::max()));
+      copied = begin + exptime.size();
+    }
+  }
+  out += command.substr(copied);
+  return out;
+}
+
+}  // namespace
+
+std::string with_shifted_expiry(std::string_view command, std::int64_t seconds) {
+  return command.starts_with('*') ? shifted_redis_command(command, seconds)
+                                  : shifted_memcached_command(command, seconds);
+}
+
+void inspect_in_ring_time(ServerStore& server, std::span<const std::string> keys, Detail detail,
+                          Store::Done<Inspection> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.inspect(keys, detail, std::move(done));
+    return;
+  }
+  server.inspect(keys, detail, [seconds, finish = std::move(done)](Inspection&& found) mutable {
+    for (KeyState& state : found.keys) {
+      state.expiry = shifted_expiry(state.expiry, -seconds);
+    }
+    finish(std::move(found));
+  });
+}
+
+void write_in_ring_time(ServerStore& server, const Write& write, Store::Done<Written> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.write(write, std::move(done));
+    return;
+  }
+  std::vector<std::string> commands;
+  commands.reserve(write.commands.size());
+  for (const std::string& command : write.commands) {
+    commands.push_back(with_shifted_expiry(command, seconds));
+  }
+  std::vector<Expiry> set_expiry(write.set_expiry.begin(), write.set_expiry.end());
+  for (Expiry& expiry : set_expiry) {
+    expiry = shifted_expiry(expiry, seconds);
+  }
+  Write shifted = write;
+  shifted.commands = commands;
+  shifted.set_expiry = set_expiry;
+  server.write(shifted, [seconds, finish = std::move(done)](Written&& written) mutable {
+    for (Expiry& expiry : written.expiry) {
+      expiry = shifted_expiry(expiry, -seconds);
+    }
+    finish(std::move(written));
+  });
+}
+
+void load_in_ring_time(ServerStore& server, const std::string& key, std::string_view format,
+                       Store::Done<Loaded> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.load(key, format, std::move(done));
+    return;
+  }
+  server.load(key, format, [seconds, finish = std::move(done)](Loaded&& loaded) mutable {
+    loaded.item.expiry = shifted_expiry(loaded.item.expiry, -seconds);
+    finish(std::move(loaded));
+  });
+}
+
+void install_in_ring_time(ServerStore& server, const std::string& key, const Item& item,
+                          Store::Done<StoreOutcome> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0 || item.expiry < 0) [[likely]] {
+    server.install(key, item, std::move(done));
+    return;
+  }
+  Item shifted = item;
+  shifted.expiry = shifted_expiry(item.expiry, seconds);
+  server.install(key, shifted, std::move(done));
+}
+
+}  // namespace kvferry::convergence
