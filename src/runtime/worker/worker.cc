@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/object_pool.h"
 #include "observe/sampler.h"
 #include "pool/redis/redis_pool.h"
 #include "runtime/stores/listener_commands.h"
@@ -507,6 +508,7 @@ void Worker::keep_house() {
   if (room_->scripts != nullptr) {
     room_->scripts->keep_house();
   }
+  base::trim_object_pools();
   room_->durable.trim();
   room_->calls.trim();
   room_->sessions.trim();
