@@ -311,14 +311,9 @@ bool Coordinator::choose(const Site& site, const Quorum::Terms& terms) {
 }
 
 RingCall& Coordinator::take_ring_call() {
-  if (free_.empty()) {
-    all_.push_back(std::make_unique<RingCall>(static_cast<RingCallHome&>(*this)));
-    free_.push_back(all_.back().get());
-  }
-  RingCall& ring_call = *free_.back();
-  free_.pop_back();
-  if (!free_.empty()) {
-    base::prefetch(free_.back(), sizeof(RingCall));  // Requests come in rows.
+  RingCall& ring_call = ring_calls_.take_or_make(static_cast<RingCallHome&>(*this));
+  if (!ring_calls_.free().empty()) {
+    base::prefetch(ring_calls_.free().back(), sizeof(RingCall));  // Requests come in rows.
   }
   ++live_;
   return ring_call;
@@ -333,7 +328,7 @@ void Coordinator::on_over(RingCall& call, const Quorum* quorum) {
     counts_.missed_writes += quorum->missed().size();
     counts_.divergent_replies += quorum->divergent_count();
   }
-  free_.push_back(&call);
+  ring_calls_.put_back(call);
   --live_;
 }
 

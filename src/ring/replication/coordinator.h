@@ -24,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/object_pool.h"
 #include "call/call.h"
 #include "call/target.h"
 #include "protocol/redis_commands/key_places.h"
@@ -182,8 +183,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   std::shared_ptr<const Ring> shadow_;
   ScanCursors cursors_{view_.ring(), ScanCursors::Form::Tagged};
   std::shared_ptr<PendingReads> pending_reads_ = std::make_shared<PendingReads>();
-  std::vector<std::unique_ptr<RingCall>> all_;  // Grows to the peak number in use.
-  std::vector<RingCall*> free_;
+  base::ObjectPool<RingCall> ring_calls_;
   std::size_t live_ = 0;
   CasQueue cas_queue_{calls_, [this]() -> RingCall& { return take_ring_call(); }};
   PopQueue pop_queue_{*this, calls_};
