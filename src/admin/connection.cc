@@ -5,13 +5,19 @@
 #include "base/check.h"
 
 namespace kvferry::admin {
+namespace {
+
+constexpr base::Millis kResponsePollInterval{10};
+
+}  // namespace
 
 AdminServer::Connection::Connection(AdminServer& server, net::StreamPtr stream,
                                     const net::Address& peer)
     : server_(server),
       stream_(std::move(stream)),
       peer_(peer),
-      deadline_(net::Timer::Callback::to<&Connection::on_idle>(this)) {
+      deadline_(net::Timer::Callback::to<&Connection::on_idle>(this)),
+      poll_timer_(net::Timer::Callback::to<&Connection::on_poll>(this)) {
   stream_->set_handler(*this);
   stream_->set_drain_notice(kAdminOutputBytesMax);
   push_deadline();
@@ -55,6 +61,19 @@ void AdminServer::Connection::on_drained() {
   }
 }
 
+void AdminServer::Connection::on_poll() {
+  push_deadline();
+  http::Response response;
+  if (!complete_(response)) {
+    server_.loop_.timers().arm(poll_timer_, server_.loop_.now() + kResponsePollInterval);
+    return;
+  }
+  complete_ = nullptr;
+  send(std::move(response), pending_framing_);
+  phase_ = Phase::Waiting;
+  on_drained();
+}
+
 void AdminServer::Connection::answer_requests() {
   while (phase_ == Phase::Reading) {
     send_body();
@@ -95,6 +114,14 @@ bool AdminServer::Connection::answer_next() {
 }
 
 void AdminServer::Connection::send(http::Response response, const http::ResponseFraming& framing) {
+  if (response.complete) {
+    complete_ = std::move(response.complete);
+    pending_framing_ = framing;
+    phase_ = Phase::Pending;
+    stream_->pause_reading();
+    server_.loop_.timers().arm(poll_timer_, server_.loop_.now() + kResponsePollInterval);
+    return;
+  }
   std::string head;
   http::compose_response(
       head, response,

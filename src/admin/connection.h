@@ -4,11 +4,14 @@
 //      |                                          |
 //      +--- error, close requested, end of input -+--> Closing (sends the rest, reads nothing)
 //
+// A connection is Pending, and reads nothing, until a handler's response is complete.
+//
 // Only AdminServer uses this class.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -28,9 +31,10 @@ class AdminServer::Connection final : public net::StreamHandler {
   void on_drained() override;
 
  private:
-  enum class Phase : std::uint8_t { Reading, Waiting, Closing };
+  enum class Phase : std::uint8_t { Reading, Pending, Waiting, Closing };
 
   void on_idle() { server_.forget(*this); }
+  void on_poll();
   void answer_requests();
   /// Returns false if the next request is not complete yet.
   bool answer_next();
@@ -44,6 +48,9 @@ class AdminServer::Connection final : public net::StreamHandler {
   net::StreamPtr stream_;
   net::Address peer_;
   net::Timer deadline_;
+  net::Timer poll_timer_;
+  std::function<bool(http::Response&)> complete_;  // It is set while the connection is Pending.
+  http::ResponseFraming pending_framing_;
   http::RequestParser parser_;
   std::string input_;  // Unanswered input: at most one request and one receive.
   std::string body_;   // The body of the current response, until all of it is queued.

@@ -4,6 +4,7 @@
 // Threads:   The functions are pure.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -17,6 +18,9 @@ struct Response {
   std::string body = {};
   /// Further headers. They are not escaped, so they must not contain line ends.
   std::vector<std::pair<std::string, std::string>> fields = {};
+  /// If this is set, the response is not known yet. The server calls the function from time to
+  /// time, until it has filled in its argument and returned true.
+  std::function<bool(Response&)> complete = {};
 };
 
 /// The properties of the request that affect how its response is sent.

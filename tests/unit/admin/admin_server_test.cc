@@ -352,5 +352,30 @@ TEST(AdminToken, ComparesWhole) {
   EXPECT_FALSE(is_same_token("a", ""));
 }
 
+TEST_P(AdminServerTest, APendingResponseDelaysOnlyItsOwnConnection) {
+  start();
+  bool is_asked = false;
+  bool is_ready = false;
+  server_->add_route("GET", "/slow", [&](const http::Request&) {
+    is_asked = true;
+    return http::Response{.complete = [&is_ready](http::Response& response) {
+      response.body = "at last\n";
+      return is_ready;
+    }};
+  });
+  Recorder client;
+  connect(client, server_->address());
+  client.stream->write(
+      "GET /slow HTTP/1.1\r\nHost: a\r\n\r\n"
+      "GET /healthz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+  ASSERT_TRUE(run_until([&] { return is_asked; }));
+  EXPECT_TRUE(ask("GET /healthz").ends_with("ok\n"));
+  EXPECT_EQ(client.data, "");
+  is_ready = true;
+  ASSERT_TRUE(run_until([&] { return client.ends + client.closes > 0; }));
+  EXPECT_EQ(count_of(client.data, "at last\nHTTP/1.1 200"), 1U);
+  EXPECT_TRUE(client.data.ends_with("ok\n"));
+}
+
 }  // namespace
 }  // namespace kvferry::admin::admin_server_test
