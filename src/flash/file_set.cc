@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file_sync.h"
 #include "flash/format.h"
 
 namespace kvferry::flash {
@@ -29,10 +30,18 @@ bool is_same_file(int first, int second) noexcept {
          one.st_ino == other.st_ino;
 }
 
+/// A power failure during a file's creation can leave zeros in place of its magic bytes.
+bool is_blank_file(int descriptor) noexcept {
+  std::array<char, kMagic.size()> magic{};
+  const std::uint64_t size = size_of_file(descriptor);
+  return size == 0 || (size == magic.size() && read_fully({descriptor, 0}, magic).error == 0 &&
+                       std::ranges::all_of(magic, [](char byte) { return byte == 0; }));
+}
+
 bool has_other_contents(int descriptor) noexcept {
   std::array<char, kMagic.size()> magic{};
-  return size_of_file(descriptor) != 0 && (read_fully({descriptor, 0}, magic).error != 0 ||
-                                           std::string_view(magic.data(), magic.size()) != kMagic);
+  return !is_blank_file(descriptor) && (read_fully({descriptor, 0}, magic).error != 0 ||
+                                        std::string_view(magic.data(), magic.size()) != kMagic);
 }
 
 /// Returns 0 or an errno value.
@@ -127,7 +136,7 @@ base::Result<void> FileSet::open() {
 }
 
 base::Result<void> FileSet::mark_if_empty(const File& file) const {
-  if (size_of_file(file.descriptor) != 0) {
+  if (!is_blank_file(file.descriptor)) {
     return {};
   }
   // The magic bytes reach the disk before the file grows, so that a start after a crash accepts it.
@@ -325,6 +334,17 @@ base::Result<void> FileSet::write_back(const Location& location, std::size_t byt
   return sync_range(
       path_of(location), extent_of(location), bytes,
       SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+}
+
+base::Result<void> FileSet::sync() const {
+  for (const File& file : files_) {
+    const int error =
+        fdatasync(file.descriptor) == 0 ? base::sync_parent_directory(file.path) : errno;
+    if (error != 0) {
+      return base::Error::from_errno("cannot synchronise the flash file " + file.path, error);
+    }
+  }
+  return {};
 }
 
 }  // namespace kvferry::flash

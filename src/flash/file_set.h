@@ -67,6 +67,8 @@ class FileSet {
   base::Result<void> check_write_back() const;
   /// Sends the cached `bytes` at `location` to the disk, and waits for the result.
   base::Result<void> write_back(const Location& location, std::size_t bytes) const;
+  /// Makes the files and their names survive a power failure.
+  base::Result<void> sync() const;
 
  private:
   struct File {

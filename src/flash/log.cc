@@ -94,6 +94,14 @@ void Log::retire() {
   parts_->writer.retire();
 }
 
+void Log::sync() {
+  const LogOptions& options = parts_->disk.options();
+  if (const base::Result<void> synced = parts_->disk.files().sync(); !synced && options.on_notice) {
+    options.on_notice(Severity::Error,
+                      synced.error().text() + "; its values may be misses after the next start");
+  }
+}
+
 Tuning Log::tuning() const {
   return parts_->writer.tuning();
 }
@@ -103,7 +111,9 @@ void Log::set_tuning(const Tuning& tuning) {
 }
 
 LogStats Log::stats() const {
-  return parts_->disk.stats();
+  LogStats result = parts_->disk.stats();
+  result.is_stalled = parts_->writer.is_stalled();
+  return result;
 }
 
 std::vector<PageStats> Log::page_stats() const {
@@ -133,6 +143,14 @@ void Log::wake() noexcept {
 
 bool Log::is_writable() const noexcept {
   return !parts_->writer.is_paused() && !parts_->disk.is_failing() && !parts_->writer.is_stalled();
+}
+
+std::uint64_t Log::progress() const noexcept {
+  return parts_->disk.counts().objects_written.load(std::memory_order_relaxed);
+}
+
+void Log::report_stall() noexcept {
+  parts_->writer.report_stall();
 }
 
 bool Log::is_current(const Location& location) const noexcept {

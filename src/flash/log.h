@@ -3,15 +3,15 @@
 // Give the log to each store in store::StoreConfig::flash, and make one Reader for each worker.
 //
 //   start:    open() -> make the stores -> load the snapshot -> resume()
-//   stop:     pause() -> save the snapshot -> destroy readers and stores, then the log
+//   stop:     pause() -> save the snapshot -> sync() -> destroy readers, stores and the log
 //   upgrade:  old process:  pause() -> send the snapshot -> retire(), or resume() after a failure
 //             new process:  open() with waits_for_lock -> load the snapshot -> commit -> resume()
 //
 // Lifetime: The log outlives its stores and its readers.
 // Errors:   After open(), disk errors go to LogOptions::on_notice, once for each outage. Values
 //           then stay in memory, and the log tries again until a write succeeds.
-// Threads:  Any. open(), pause(), retire() and begin_adoption() wait for the disk, so workers must
-//           not call them.
+// Threads:  Any. open(), pause(), sync(), retire() and begin_adoption() wait for the disk, so
+//           workers must not call them.
 #pragma once
 
 #include <cstddef>
@@ -43,6 +43,8 @@ class Log {
   void resume();
   /// Stops all writing for good, and releases the files' locks. Reads go on.
   void retire();
+  /// Makes the written values survive a power failure. An error goes to LogOptions::on_notice.
+  void sync();
 
   Tuning tuning() const;
   void set_tuning(const Tuning& tuning);
@@ -58,8 +60,13 @@ class Log {
   void detach(Owner& owner);
   /// Makes the writer thread ask the owners for values soon.
   void wake() noexcept;
-  /// Returns false while the log is paused, retired or failing.
+  /// Returns false while the log is paused, retired, failing or stalled.
   bool is_writable() const noexcept;
+  /// Returns a number that changes whenever values have been written.
+  std::uint64_t progress() const noexcept;
+  /// Reports that a write has waited in vain for progress(). The log counts as stalled until the
+  /// writer thread ends a round.
+  void report_stall() noexcept;
   /// Returns false if the page of `location` has been dropped or reused.
   bool is_current(const Location& location) const noexcept;
   /// Returns a number that changes whenever entries that were in use stop being current.

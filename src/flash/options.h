@@ -69,6 +69,7 @@ struct LogStats {
   std::uint64_t bytes_fragmented = 0;  // Bytes of closed pages that no item refers to.
   std::uint64_t io_queue = 0;          // Reads that were started and have not ended.
   bool is_failing = false;             // The last write failed.
+  bool is_stalled = false;             // No value gets to the disk, so writes evict items.
   // Counts since the start.
   std::uint64_t page_allocs = 0;
   std::uint64_t page_evictions = 0;

@@ -38,8 +38,10 @@ class Writer {
   void retire();
   void wake() noexcept;
   bool is_paused() const noexcept { return pauses_.load() > 0; }
-  /// Returns whether the owners keep refusing what is written, so that rounds are slowed down.
+  /// Returns whether a round hangs, or the owners keep refusing what is written. Rounds are then
+  /// slowed down.
   bool is_stalled() const noexcept { return is_stalled_.load(std::memory_order_relaxed); }
+  void report_stall() noexcept { is_stalled_.store(true, std::memory_order_relaxed); }
   Tuning tuning() const;
   void set_tuning(const Tuning& tuning);
   bool begin_adoption(std::uint64_t identity);

@@ -70,7 +70,8 @@ std::vector<local::StatLine> flash_stat_lines(const flash::Log& log,
           {"extstore_io_queue", stats.io_queue},
           {"extstore_read_errors", stats.read_errors},
           {"extstore_write_errors", stats.write_errors},
-          {"extstore_failing", stats.is_failing ? 1U : 0U}};
+          {"extstore_failing", stats.is_failing ? 1U : 0U},
+          {"extstore_stalled", stats.is_stalled ? 1U : 0U}};
 }
 
 void append_memory_pressure(const store::StoreStats& store, std::string& out) {

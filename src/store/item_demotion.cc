@@ -6,6 +6,7 @@
 
 #include "flash/log.h"
 #include "store/item_space.h"
+#include "store/overdraft.h"
 
 namespace kvferry::store {
 
@@ -59,6 +60,22 @@ std::size_t ItemSpace::headroom_frames() const noexcept {
   return std::clamp(frames_max_ / kFramesPerHeadroom, kHeadroomFramesMin, kHeadroomFramesMax);
 }
 
+std::size_t ItemSpace::spare_frames() const noexcept {
+  return frames_reserved() + headroom_frames() / 4;
+}
+
+void ItemSpace::overdraw() noexcept {
+  while (frames_available() <= spare_frames() && frames_held_ < kSegmentsMax &&
+         can_expect_demotion() && Overdraft::take_frame()) {
+    void* const frame = frames_.acquire();
+    if (frame == nullptr) {
+      return;
+    }
+    ++frames_held_;
+    keep_frame(frame);
+  }
+}
+
 bool ItemSpace::has_movable_share(std::size_t divisor) const noexcept {
   return queue(QueueName::Movable).live_bytes > frames_max_ * kFrameBytes / divisor;
 }
@@ -66,8 +83,7 @@ bool ItemSpace::has_movable_share(std::size_t divisor) const noexcept {
 std::size_t ItemSpace::bytes_to_demote() const noexcept {
   const std::size_t headroom = headroom_frames();
   const std::size_t target = frames_reserved() + demand_frames_ + headroom;
-  // This counts the frames above a lowered limit too.
-  const std::size_t used = frames_held_ - free_count_;
+  const std::size_t used = frames_used();
   if (used + target <= frames_max_ + headroom / 4 || !has_movable_share(kDemotionStartDivisor)) {
     return 0;
   }
@@ -91,8 +107,7 @@ bool ItemSpace::should_wait(std::uint64_t value_bytes) noexcept {
   const std::size_t frames =
       std::min<std::uint64_t>(2 * (value_bytes / kFrameBytes + 1), frames_max_ / 3);
   demand_frames_ = std::max(demand_frames_, frames);
-  return frames_available() < frames_reserved() + frames + headroom_frames() / 4 &&
-         can_expect_demotion();
+  return frames_used() + frames + spare_frames() > frames_max_ && can_expect_demotion();
 }
 
 bool ItemSpace::compact_before_demotion(base::Instant now) noexcept {

@@ -43,6 +43,7 @@ std::size_t ItemSpace::frames_available() const noexcept {
 void* ItemSpace::try_acquire_frame(Purpose purpose) noexcept {
   if (log_ != nullptr && purpose == Purpose::Growth) {
     request_demotion();
+    overdraw();
   }
   if (frames_available() <= (purpose == Purpose::Moving ? 0 : frames_reserved())) {
     return nullptr;
@@ -266,9 +267,14 @@ void ItemSpace::shrink(base::Instant now) noexcept {
   Walk walk;
   std::size_t returned = 0;
   while (frames_held_ > frames_max_ && returned < kShrinkFramesMax) {
+    // Without spare frames, the stubs of the values that move would evict items.
+    if (can_expect_demotion() && free_count_ <= spare_frames()) {
+      free_low_ = free_count_;
+      return;
+    }
     if (return_free_frame()) {
       ++returned;
-    } else if (can_expect_demotion() || !reclaim(walk, now)) {
+    } else if (!reclaim(walk, now)) {
       break;
     }
   }

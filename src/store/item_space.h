@@ -124,6 +124,7 @@ class ItemSpace {
   void set_flash(flash::Log& log, std::uint64_t value_bytes_min) noexcept;
   /// See Store::should_wait().
   bool should_wait(std::uint64_t value_bytes) noexcept;
+  bool is_overdrawn() const noexcept { return frames_used() > frames_max_; }
   /// Compacts one segment if memory is short. Returns whether it did.
   bool compact_before_demotion(base::Instant now) noexcept;
   /// Starts a search at the oldest movable value. Only one search may run at a time.
@@ -170,6 +171,8 @@ class ItemSpace {
   std::size_t frames_of_ghost() const noexcept {
     return (ghost_.size_bytes() + kFrameBytes / 2) / kFrameBytes;
   }
+  /// This includes the frames above the limit.
+  std::size_t frames_used() const noexcept { return frames_held_ - free_count_; }
   std::size_t frames_reserved() const noexcept;
   std::size_t frames_available() const noexcept;
   void* try_acquire_frame(Purpose purpose) noexcept;
@@ -196,6 +199,10 @@ class ItemSpace {
   void release_stub(const Record& stub) noexcept;
   void release_all_stubs() noexcept;
   std::size_t headroom_frames() const noexcept;
+  /// Returns the frames that stay available for stubs and for requests that never wait.
+  std::size_t spare_frames() const noexcept;
+  /// Refills the spare frames from this thread's Overdraft.
+  void overdraw() noexcept;
   bool has_movable_share(std::size_t divisor) const noexcept;
   std::size_t bytes_to_demote() const noexcept;
   bool can_expect_demotion() const noexcept;

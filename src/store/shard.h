@@ -106,6 +106,7 @@ class alignas(64) Shard {
 
   void set_flash(flash::Log& log, std::uint64_t value_bytes_min);
   bool should_wait(std::uint64_t value_bytes);
+  bool is_overdrawn();
   std::optional<flash::Entry> locate(const Key& key, base::Instant now);
   /// Works like read(), but takes the value of a stub from this thread's loan.
   ReadResult read_or_borrow(const Key& key, const ReadOptions& options, base::Instant now,

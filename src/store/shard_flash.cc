@@ -40,6 +40,11 @@ bool Shard::should_wait(std::uint64_t value_bytes) {
   return space_.should_wait(value_bytes);
 }
 
+bool Shard::is_overdrawn() {
+  const ShardGuard guard(lock_);
+  return space_.is_overdrawn();
+}
+
 std::optional<flash::Entry> Shard::locate(const Key& key, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);

@@ -118,6 +118,8 @@ class Store {
   /// about to free memory. The caller should delay the write (flash::Reader::notify_on_room()), but
   /// only up to a deadline, because a disk can hang. It returns false without a writable log.
   bool should_wait(const Key& key, std::uint64_t value_bytes);
+  /// Returns whether the shard of `key` uses more memory than its limit; see overdraft.h.
+  bool is_overdrawn(const Key& key);
   /// Adds a stub from a snapshot. `item` has its metadata. Returns false if there is no memory or
   /// the log refuses the entry.
   bool adopt(const ItemView& item, const flash::Entry& entry, base::Instant now);

@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kFreeFlashRequestsMax = 16;
 /// A queue reads ahead for no more requests than this.
 constexpr std::size_t kReadAheadRequestsMax = flash::kReadsMax;
-/// A write that has waited this long for memory takes the disk for stalled, and evicts items.
+/// If the log writes nothing for this long while a write waits for memory, it counts as stalled.
 constexpr base::Millis kRoomWaitMax{2000};
 
 }  // namespace
@@ -199,6 +199,7 @@ void FlashGate::Queue::note(FlashRequest::Wait wait) {
   }
   if (!timer_.is_armed() &&
       (is_for_room || (wait == FlashRequest::Wait::Sink && has_late_request_))) {
+    log_progress_ = gate_.log().progress();
     gate_.loop_.timers().arm(
         timer_, gate_.loop_.now() + (is_for_room ? kRoomWaitMax : call::kReorderedWait));
   }
@@ -226,8 +227,10 @@ void FlashGate::Queue::on_timer() {
     requests_.front().report_blocking();
     return;
   }
-  const flash::Log& log = *gate_.context_.store.memcache_server().store().config().flash;
-  gate_.context_.stalled_at = log.stats().objects_written;
+  if (gate_.log().progress() == log_progress_) {
+    gate_.log().report_stall();
+  }
+  requests_.front().end_patience();
   advance();
 }
 

@@ -7,6 +7,7 @@
 // Threads:  One worker.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string_view>
@@ -82,6 +83,7 @@ class FlashGate final : public call::Target {
     FlashRequest::Wait wait_ = FlashRequest::Wait::Nothing;  // That of the first request.
     net::Timer timer_;
     net::Task task_;
+    std::uint64_t log_progress_ = 0;  // When the timer was armed.
     bool has_late_request_ = false;
   };
 
@@ -90,6 +92,7 @@ class FlashGate final : public call::Target {
   RequestPtr take_request();
   void put_back(RequestPtr request);
   void on_room();
+  flash::Log& log() { return *context_.store.memcache_server().store().config().flash; }
 
   net::Loop& loop_;
   FlashContext context_;

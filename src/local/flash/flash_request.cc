@@ -13,6 +13,7 @@
 #include "protocol/redis_commands/key_spec.h"
 #include "request/key_effect.h"
 #include "request/redis_answers.h"
+#include "store/overdraft.h"
 
 namespace kvferry::local {
 namespace {
@@ -151,41 +152,55 @@ FlashRequest::Wait FlashRequest::run() {
   if (memcache::is_retrieval(held_.memcache().command)) {
     return run_retrieval();
   }
-  if (lacks_room()) {
+  // A value that streamed into the store would take its memory long after the check for room.
+  if (!held_.memcache().has_complete_value &&
+      held_.memcache().value_bytes <= items().config().flash->value_bytes_max()) {
+    return Wait::Body;
+  }
+  const Room room = find_room();
+  if (room == Room::Later) {
     return Wait::Room;
   }
+  const store::Overdraft overdraft(room == Room::Granted ? overdraft_bytes() : 0);
   return is_redis() ? run_redis() : run_memcache();
 }
 
-bool FlashRequest::lacks_room() {
+FlashRequest::Room FlashRequest::find_room() {
   if (!is_redis()) {
     request::KeyBuffer buffer;
-    return memcache::has_value(held_.memcache().command) &&
-           must_wait_for(request::plain_key(held_.memcache(), buffer),
-                         held_.memcache().value_bytes);
+    return memcache::has_value(held_.memcache().command)
+               ? find_room_for(request::plain_key(held_.memcache(), buffer),
+                               held_.memcache().value_bytes)
+               : Room::Without;
   }
   const request::RedisAsk ask = held_.redis();
   const std::span<const std::string_view> keys = context_.keys.growing(ask);
-  return std::ranges::any_of(keys, [&](std::string_view key) {
-    return must_wait_for(key, ask.bytes().size() / keys.size());
-  });
+  for (const std::string_view key : keys) {
+    if (const Room room = find_room_for(key, ask.bytes().size() / keys.size());
+        room != Room::Granted) {
+      return room;
+    }
+  }
+  return keys.empty() ? Room::Without : Room::Granted;
 }
 
-bool FlashRequest::must_wait_for(std::string_view key, std::uint64_t value_bytes) {
+FlashRequest::Room FlashRequest::find_room_for(std::string_view key, std::uint64_t value_bytes) {
   if (key.empty() || key.size() > store::kKeyBytesMax ||
       !items().should_wait(store::Key(key), value_bytes)) {
-    return false;
+    return Room::Granted;
   }
   // Waiting writes hold their values, and sessions refuse requests at the memory limit.
   const std::size_t limit = context_.budget.limit_bytes();
-  if (limit != 0 && context_.budget.used_bytes() > limit / 2) {
-    return false;
+  const bool may_wait = limit == 0 || context_.budget.used_bytes() <= limit / 2;
+  if (!(may_wait && progress_.is_patient) && !items().is_overdrawn(store::Key(key))) {
+    return Room::Granted;
   }
-  if (context_.stalled_at &&
-      *context_.stalled_at != items().config().flash->stats().objects_written) {
-    context_.stalled_at.reset();
-  }
-  return !context_.stalled_at;
+  return may_wait ? Room::Later : Room::Without;
+}
+
+/// Commands such as SETRANGE and COPY store far more than their own size.
+std::size_t FlashRequest::overdraft_bytes() const {
+  return held_.copied_bytes() + redis_value_bytes_max(context_.budget);
 }
 
 FlashRequest::Wait FlashRequest::run_memcache() {

@@ -13,7 +13,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -60,9 +59,6 @@ struct FlashContext {
   FlashReads& reads;
   base::MemoryBudget& budget;
   RedisKeyFinder keys{};
-  /// Set when a write has given up waiting for memory, to the log's count of written values. No
-  /// write waits until that count has changed.
-  std::optional<std::uint64_t> stalled_at{};
   bool refuses_queued_writes = false;
 };
 
@@ -100,6 +96,9 @@ class FlashRequest final : private call::ReplySink,
   /// Starts to read the values that the request will need, within `bytes_max`. Only the first call
   /// has an effect.
   void read_ahead(std::size_t bytes_max);
+  /// Makes a write wait only for shards that are above their limit. A write of many keys might
+  /// otherwise never find room in all its shards at once.
+  void end_patience() noexcept { progress_.is_patient = false; }
   /// Fails the request, because the server is ending.
   void abort();
   void reset();
@@ -110,6 +109,12 @@ class FlashRequest final : private call::ReplySink,
   std::size_t memory_bytes() const { return sizeof(*this) + held_.copied_bytes(); }
 
  private:
+  enum class Room : std::uint8_t {
+    Granted,  // The write runs with a store::Overdraft.
+    Without,  // The request needs no memory, or has to evict items.
+    Later,
+  };
+
   bool is_redis() const noexcept { return held_.is_redis(); }
   bool is_write() const;
   store::Store& items() { return context_.store.memcache_server().store(); }
@@ -119,8 +124,9 @@ class FlashRequest final : private call::ReplySink,
   Wait run_retrieval();
   Wait run_redis();
   void send_redis(call::Call& call);
-  bool lacks_room();
-  bool must_wait_for(std::string_view key, std::uint64_t value_bytes);
+  Room find_room();
+  Room find_room_for(std::string_view key, std::uint64_t value_bytes);
+  std::size_t overdraft_bytes() const;
   void read_keys_ahead(std::size_t bytes_max);
   void finish_with(std::string_view error, memcache::ReplyCode code, call::Failure failure = {});
   Wait deliver();
@@ -143,6 +149,7 @@ class FlashRequest final : private call::ReplySink,
     bool has_run = false;    // `reply_` holds all the rest of the reply.
     bool has_begun = false;  // The sink has received a part.
     bool is_paused = false;
+    bool is_patient = true;
     memcache::ReplyCode code{};
     call::Failure failure{};
   };

@@ -107,6 +107,13 @@ TEST(FlashLog, AFileThatACrashLeftWithoutAHeaderIsAccepted) {
   EXPECT_EQ(error_of(options), "");
 }
 
+TEST(FlashLog, AFileWhoseMagicBytesAPowerFailureLeftAsZerosIsAccepted) {
+  const test::TempFolder folder;
+  folder.write("f", std::string(kMagic.size(), '\0'));
+  EXPECT_EQ(error_of(options_of(folder.file("f"))), "");
+  EXPECT_EQ(error_of(options_of(folder.file("f"))), "");
+}
+
 TEST(FlashLog, AFileWithOtherContentsIsOverwrittenOnRequestWithOneWarning) {
   const test::TempFolder folder;
   folder.write("f", "items of memcached");

@@ -1,0 +1,30 @@
+// Overdraft lets one request exceed the store's memory limit instead of evicting items.
+//
+// A request runs in one step, so it cannot wait for the flash log halfway through. While an
+// overdraft exists, a full shard takes further frames for this thread's writes, provided that the
+// log is about to free memory. Store::should_wait() then holds later writes back until the shard is
+// within its limit again.
+//
+// Threads: An overdraft belongs to the thread that creates it, and the innermost one applies.
+#pragma once
+
+#include <cstddef>
+
+namespace kvferry::store {
+
+class Overdraft {
+ public:
+  /// Allows `bytes_max` in all shards together.
+  explicit Overdraft(std::size_t bytes_max) noexcept;
+  Overdraft(const Overdraft&) = delete;
+  Overdraft& operator=(const Overdraft&) = delete;
+  ~Overdraft();
+
+  /// Deducts one frame from this thread's overdraft. Returns false if none is left.
+  static bool take_frame() noexcept;
+
+ private:
+  std::size_t outer_frames_;
+};
+
+}  // namespace kvferry::store
