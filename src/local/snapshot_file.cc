@@ -1,6 +1,5 @@
 #include "local/snapshot_file.h"
 
-#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -12,6 +11,8 @@
 #include <vector>
 
 #include "base/fd.h"
+#include "base/file_sync.h"
+#include "flash/log.h"
 #include "store/snapshot_reader.h"
 #include "store/snapshot_saver.h"
 
@@ -100,17 +101,6 @@ class WithoutSizeSignal {
   sigset_t masked_{};
   sigset_t before_{};
 };
-
-std::string snapshot_folder_of(const std::string& path) {
-  const std::size_t slash = path.rfind('/');
-  return slash == std::string::npos ? "." : path.substr(0, std::max<std::size_t>(slash, 1));
-}
-
-/// Makes a rename last through a crash of the machine.
-int sync_folder(const std::string& path) {
-  const base::Fd folder(open(snapshot_folder_of(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return folder.is_set() && fsync(folder.get()) == 0 ? 0 : errno;
-}
 
 int open_new(const std::string& path) {
   static_cast<void>(unlink(path.c_str()));  // Of a writer that was killed.
@@ -222,6 +212,9 @@ base::Result<void> retire_snapshot(const std::string& path, bool was_read) {
   if (std::rename(path.c_str(), retired.c_str()) != 0) {
     return error_of(path, "cannot be renamed to " + retired, errno);
   }
+  // A power failure must not bring back a snapshot that lacks later changes. An error must not fail
+  // the start, because the next one would not find the file.
+  static_cast<void>(base::sync_parent_directory(path));
   return {};
 }
 
@@ -249,8 +242,12 @@ base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Sto
     static_cast<void>(unlink(fresh.c_str()));
     return written;
   }
-  if (const int error_number = sync_folder(path); error_number != 0) {
+  if (const int error_number = base::sync_parent_directory(path); error_number != 0) {
     return error_of(path, "its directory cannot be synchronised", error_number);
+  }
+  // This may take long, so it comes last: a kill must not cost the snapshot.
+  if (flash::Log* const log = store.config().flash; log != nullptr) {
+    log->sync();
   }
   return written;
 }

@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file_sync.h"
+
 namespace kvferry::config {
 
 base::Result<void> write_text_file(const std::string& path, std::string_view text) {
@@ -28,6 +30,9 @@ base::Result<void> write_text_file(const std::string& path, std::string_view tex
   }
   if (error_number == 0 && std::rename(fresh.c_str(), path.c_str()) != 0) {
     error_number = errno;
+  }
+  if (error_number == 0) {
+    error_number = base::sync_parent_directory(path);
   }
   if (error_number != 0) {
     static_cast<void>(::unlink(fresh.c_str()));
