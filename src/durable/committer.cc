@@ -25,6 +25,10 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   if (commit.calls_fsync) {
     directory.note_commit(commit.state.commit_number);
   }
+  for (const KeyRange& range : commit.reclaimed) {
+    // If the disk is at fault, the next commit fails too and reports it.
+    [[maybe_unused]] const base::Result<void> dropped = commit.engine->drop_files(range);
+  }
   const std::lock_guard lock(shared.mutex);
   Figures& figures = shared.figures;
   figures.items = commit.state.items;
@@ -85,10 +89,6 @@ void Committer::run() {
     if (!commit_.error) {
       finish_jobs(commit_.jobs);
       commit_.jobs.clear();
-      for (const KeyRange& range : commit_.reclaimed) {
-        // If the disk is at fault, the next commit fails too and reports it.
-        [[maybe_unused]] const base::Result<void> reclaimed = commit_.engine->reclaim(range);
-      }
     }
     {
       const std::lock_guard lock(shared_.mutex);

@@ -101,17 +101,28 @@ void Database::close() {
   refuse_as_closed(shared_->inbox);
 }
 
-base::Result<std::string> Database::back_up() {
-  if (!is_open()) {
-    return base::Error(base::ErrorCode::Refused, "the durable store is not open");
+base::Result<void> Database::close_result() const {
+  const std::lock_guard lock(shared_->mutex);
+  if (const std::optional<base::Error>& error = shared_->close_error) {
+    return base::Error(error->code(), "durable store " + path() +
+                                          ": cannot write while it closes: " + error->text());
   }
-  std::future<base::Result<std::string>> outcome;
+  return {};
+}
+
+std::future<base::Result<std::string>> Database::back_up() {
+  BackupPromise promise;
+  std::future<base::Result<std::string>> outcome = promise.get_future();
+  if (!is_open()) {
+    promise.set_value(base::Error(base::ErrorCode::Refused, "the durable store is not open"));
+    return outcome;
+  }
   {
     const std::lock_guard lock(shared_->mutex);
-    outcome = shared_->wanted_backup.emplace().get_future();
+    shared_->wanted_backups.push_back(std::move(promise));
   }
   shared_->wakes_executor.notify_one();
-  return outcome.get();
+  return outcome;
 }
 
 void Database::enqueue(const std::shared_ptr<Port>& port, std::vector<std::unique_ptr<Job>>& jobs) {
@@ -146,13 +157,14 @@ std::size_t Database::item_bytes_max() const noexcept {
 }
 
 bool Database::is_writable() const noexcept {
-  return shared_->is_writable;
+  return shared_->is_writable && !shared_->refuses_new_data;
 }
 
 Figures Database::figures() const {
   const std::lock_guard lock(shared_->mutex);
   Figures figures = shared_->figures;
   figures.is_writable = is_writable();
+  figures.is_damaged = shared_->is_damaged;
   figures.memory_limit_bytes = shared_->options.memory_bytes;
   return figures;
 }

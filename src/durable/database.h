@@ -4,7 +4,8 @@
 //      \------------------+-----close()---> Closed
 //
 // Jobs queue up while the database is Waiting, and are refused once it is Closed. After a write
-// error an open database refuses writes, serves reads, and tries to resume once a second.
+// error an open database refuses writes, serves reads, and tries to resume once a second. When its
+// volume is nearly full, it refuses only the writes that store values.
 //
 // Threads: open(), is_open(), release(), close() and back_up() belong to one controlling thread,
 //          and may block it. Any thread may call the others. The database's own threads receive no
@@ -14,6 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <thread>
@@ -33,10 +35,13 @@ struct Shared;
 /// The state and the counters of a durable database at one moment.
 struct Figures {
   bool is_writable = false;
+  bool is_full = false;     // The volume has no room for new data.
+  bool is_damaged = false;  // A read, a compaction or a backup has met damaged data.
   std::uint64_t items = 0;
   std::uint64_t expiring_items = 0;
   std::uint64_t item_bytes = 0;  // Keys and values, before compression.
   std::uint64_t disk_bytes = 0;  // The files of the directory, without its backups.
+  std::uint64_t room_bytes = 0;  // By how much the files may still grow.
   std::uint64_t memory_limit_bytes = 0;
 
   // These count from the start of the process.
@@ -89,16 +94,19 @@ class Database {
   void release();
   /// Releases the directory for good.
   void close();
-  /// Writes a consistent copy of all committed data to a new directory below `backups/`, and
-  /// returns its path. The copy shares unchanged files with the database through hard links.
-  base::Result<std::string> back_up();
+  /// Fails if the last release could not bring all committed data to the disk.
+  base::Result<void> close_result() const;
+  /// Starts a consistent copy of all committed data in a new directory below `backups/`. The result
+  /// is its path, once all its data has been verified. The copy shares unchanged files with the
+  /// database through hard links.
+  std::future<base::Result<std::string>> back_up();
 
   void set_policy(const Policy& policy);
   Policy policy() const;
   const std::string& path() const noexcept;
   std::size_t item_bytes_max() const noexcept;
   bool is_open() const noexcept;
-  /// Returns whether the database is open and accepts writes.
+  /// Returns whether the database is open and accepts all kinds of writes.
   bool is_writable() const noexcept;
   Figures figures() const;
   /// Restarts `commands` and `stored_items` of the figures from zero.

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <system_error>
 #include <unistd.h>
 #include <utility>
@@ -33,6 +34,11 @@ constexpr std::size_t kMarkerBytesMax = 4096;
 /// Each backup keeps files alive that compaction would delete, so their number is limited.
 constexpr std::size_t kBackupsMax = 4;
 constexpr std::size_t kCommitDigits = 20;
+constexpr std::size_t kSectorBytes = 512;
+/// The zeros at the end of a manifest are sought in this much of it.
+constexpr std::size_t kManifestTailBytes = std::size_t{1} << 20;
+/// This stands in for the free space of a file system that does not report it.
+constexpr std::uint64_t kUnknownFreeBytes = std::uint64_t{1} << 50;
 constexpr mode_t kPrivateDirectoryMode = 0700;
 constexpr mode_t kPrivateFileMode = 0600;
 
@@ -201,8 +207,38 @@ base::Result<void> Directory::finish_creation() {
   return {};
 }
 
-std::string Directory::data_path() const {
-  return (fs::path(path_) / kDataName).string();
+std::string Directory::data_path_of(const std::string& path) {
+  return (fs::path(path) / kDataName).string();
+}
+
+bool Directory::retry_with_trimmed_manifest(const std::function<bool()>& open_database) const {
+  const auto current = base::read_text_file(data_path() + "/CURRENT", kMarkerBytesMax);
+  if (!current) {
+    return false;
+  }
+  const std::string path = data_path() + "/" + current->substr(0, current->find('\n'));
+  const net::Fd file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
+  struct stat status{};
+  if (!file.is_set() || ::fstat(file.get(), &status) != 0) {
+    return false;
+  }
+  const auto size = static_cast<std::size_t>(status.st_size);
+  std::string tail(std::min(size, kManifestTailBytes), '\0');
+  const std::size_t tail_at = size - tail.size();
+  if (::pread(file.get(), tail.data(), tail.size(), static_cast<off_t>(tail_at)) !=
+      std::ssize(tail)) {
+    return false;
+  }
+  const std::size_t zeros_at = tail_at + (tail.find_last_not_of('\0') + 1);
+  const std::size_t end = (zeros_at + kSectorBytes - 1) / kSectorBytes * kSectorBytes;
+  if (end >= size || ::ftruncate(file.get(), static_cast<off_t>(end)) != 0) {
+    return false;
+  }
+  if (open_database()) {
+    return true;
+  }
+  [[maybe_unused]] const int restored = ::ftruncate(file.get(), status.st_size);
+  return false;
 }
 
 base::Result<void> Directory::check_last_commit(std::uint64_t commit_number) const {
@@ -246,16 +282,24 @@ bool Directory::has_room(std::size_t bytes) const {
          ::write(probe.get(), "\n", 1) == 1 && ::fsync(probe.get()) == 0;
 }
 
-std::uint64_t Directory::data_bytes() const {
-  std::uint64_t total = 0;
+DiskUsage Directory::usage() const {
+  DiskUsage found;
   std::error_code error;
   for (fs::directory_iterator entry(data_path(), error);
        !error && entry != fs::directory_iterator(); entry.increment(error)) {
     std::error_code vanished;
     const std::uintmax_t bytes = entry->file_size(vanished);
-    total += vanished ? 0 : bytes;
+    if (!vanished) {
+      found.directory_bytes += bytes;
+      found.log_bytes += entry->path().extension() == ".log" ? bytes : 0;
+      found.largest_file_bytes = std::max<std::uint64_t>(found.largest_file_bytes, bytes);
+    }
   }
-  return total;
+  struct statvfs volume{};
+  const bool is_known = ::fstatvfs(lock_.get(), &volume) == 0 && volume.f_blocks != 0;
+  found.free_bytes = is_known ? volume.f_bavail * volume.f_frsize : kUnknownFreeBytes;
+  found.free_bytes = std::min(found.free_bytes, kUnknownFreeBytes);
+  return found;
 }
 
 base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms) const {

@@ -10,10 +10,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "base/result.h"
+#include "durable/space_account.h"
 #include "net/socket.h"
 
 namespace kvferry::durable {
@@ -31,7 +33,13 @@ class Directory {
   /// Returns true until finish_creation() has succeeded once for this directory.
   bool is_new() const noexcept { return is_new_; }
   base::Result<void> finish_creation();
-  std::string data_path() const;
+  std::string data_path() const { return data_path_of(path_); }
+  static std::string data_path_of(const std::string& path);
+
+  /// A power failure can leave zeros in place of the last sectors of RocksDB's manifest. If it ends
+  /// in such, this cuts them off and returns what `open_database` returns. The zeros are restored
+  /// if that is false.
+  bool retry_with_trimmed_manifest(const std::function<bool()>& open_database) const;
 
   /// Fails if a commit after `commit_number` is known to have been on disk.
   base::Result<void> check_last_commit(std::uint64_t commit_number) const;
@@ -42,7 +50,8 @@ class Directory {
 
   /// Returns whether a file of `bytes` can be written and synchronised now.
   bool has_room(std::size_t bytes) const;
-  std::uint64_t data_bytes() const;
+  /// Leaves DiskUsage::table_bytes to the caller.
+  DiskUsage usage() const;
   /// Returns the path of the new copy, which is named after `now_ms`.
   base::Result<std::string> back_up(Engine& engine, std::int64_t now_ms) const;
 

@@ -1,8 +1,11 @@
 #include "durable/engine.h"
 
+#include <chrono>
 #include <fmt/format.h>
 #include <utility>
 
+#include "base/check.h"
+#include "base/number_text.h"
 #include "durable/rocksdb_api.h"
 
 namespace kvferry::durable {
@@ -27,15 +30,15 @@ void disable_thread_counters(const RocksApi& api) {
 }
 
 std::string options_text(const Engine::Options& options) {
-  // Recovery accepts a log whose last record is incomplete, and no other damage. Indexes and
-  // filters are partitioned and cached, so that memory does not grow with the data. Insertion hints
-  // must stay off, because RocksDB 7 loses keys when it combines them with range deletions.
+  // Indexes and filters are partitioned and cached, so that memory does not grow with the data.
+  // Insertion hints must stay off, because RocksDB 7 loses keys when it combines them with range
+  // deletions. Preallocation is off, because it takes space that a SpaceAccount does not see.
   return fmt::format(
-      "create_if_missing={};paranoid_checks=true;wal_recovery_mode=kTolerateCorruptedTailRecords;"
+      "create_if_missing={};paranoid_checks=true;wal_recovery_mode={};"
+      "disable_auto_compactions={};allow_fallocate=false;"
       "max_open_files={};table_cache_numshardbits=2;max_file_opening_threads=1;"
       "max_background_jobs=2;max_bgerror_resume_count=0;bytes_per_sync=1048576;"
       "stats_dump_period_sec=0;stats_persist_period_sec=0;max_manifest_file_size=67108864;"
-      "manifest_preallocation_size=65536;"
       "allow_concurrent_memtable_write=false;write_buffer_size={};max_write_buffer_number={};"
       "memtable_whole_key_filtering=true;memtable_prefix_bloom_size_ratio=0.02;"
       "level_compaction_dynamic_level_bytes=true;target_file_size_multiplier=2;"
@@ -44,11 +47,18 @@ std::string options_text(const Engine::Options& options) {
       "filter_policy=bloomfilter:10:false;format_version=5;index_type=kTwoLevelIndexSearch;"
       "partition_filters=true;cache_index_and_filter_blocks=true;"
       "pin_l0_filter_and_index_blocks_in_cache=true}}",
-      options.mode == Engine::Mode::Create, kOpenFilesMax, options.write_buffer_bytes,
+      options.mode == Engine::Mode::Create,
+      options.mode == Engine::Mode::Strict ? "kAbsoluteConsistency" : "kPointInTimeRecovery",
+      !options.compacts_by_itself, options.open_files_max, options.write_buffer_bytes,
       Engine::kWriteBuffers, options.block_cache_bytes);
 }
 
 }  // namespace
+
+bool is_damage(std::string_view error_text) noexcept {
+  return error_text.find("Corruption: ") != std::string_view::npos ||
+         error_text.find("While pread ") != std::string_view::npos;
+}
 
 Batch::Batch(const RocksApi& api) : api_(api), handle_(api.writebatch_create()) {}
 
@@ -89,7 +99,7 @@ base::Result<std::unique_ptr<Engine>> Engine::open(const Options& options) {
   api.options_set_info_log(chosen.get(), api.null_logger);
   rocksdb_t* handle = nullptr;
   if (message == nullptr) {
-    handle = options.mode == Mode::ReadOnly
+    handle = options.mode == Mode::ReadOnly || options.mode == Mode::Strict
                  ? api.open_for_read_only(chosen.get(), options.path.c_str(), 0, &message)
                  : api.open(chosen.get(), options.path.c_str(), &message);
   }
@@ -103,6 +113,12 @@ Engine::Engine(const RocksApi& api, rocksdb_t* handle)
     : api_(api), handle_(handle), read_options_(api.readoptions_create()) {}
 
 Engine::~Engine() {
+  if (compaction_.valid()) {
+    // The first call ends the rewriting, and the second a wait for a flush.
+    api_.disable_manual_compaction(handle_);
+    api_.cancel_all_background_work(handle_, 0);
+    compaction_.wait();
+  }
   api_.readoptions_destroy(read_options_);
   api_.close(handle_);
 }
@@ -171,18 +187,11 @@ base::Result<void> Engine::flush() {
   return result_of(api_, message);
 }
 
-base::Result<void> Engine::reclaim(const KeyRange& range) {
+base::Result<void> Engine::drop_files(const KeyRange& range) {
   char* message = nullptr;
   api_.delete_file_in_range(handle_, range.begin.data(), range.begin.size(), range.end.data(),
                             range.end.size(), &message);
-  // A compaction drops the other keys only if their tombstone is in a table file.
-  base::Result<void> result = message == nullptr ? flush() : result_of(api_, message);
-  if (result) {
-    api_.suggest_compact_range(handle_, range.begin.data(), range.begin.size(), range.end.data(),
-                               range.end.size(), &message);
-    result = result_of(api_, message);
-  }
-  return result;
+  return result_of(api_, message);
 }
 
 base::Result<void> Engine::checkpoint(const std::string& path) {
@@ -193,6 +202,30 @@ base::Result<void> Engine::checkpoint(const std::string& path) {
     api_.checkpoint_create(maker.get(), path.c_str(), 0, &message);
   }
   return result_of(api_, message);
+}
+
+void Engine::start_compaction() {
+  KVF_CHECK(!is_compacting());
+  compaction_ = std::async(std::launch::async, [this] {
+    constexpr unsigned char kRewriteLastLevelOnce = 3;  // RocksDB's kForceOptimized.
+    const RocksPtr<rocksdb_compactoptions_t> options(api_.compactoptions_create(),
+                                                     api_.compactoptions_destroy);
+    api_.compactoptions_set_bottommost_level_compaction(options.get(), kRewriteLastLevelOnce);
+    api_.compactoptions_set_exclusive_manual_compaction(options.get(), 0);
+    api_.compact_range_opt(handle_, options.get(), nullptr, 0, nullptr, 0);
+  });
+}
+
+bool Engine::is_compacting() const {
+  return compaction_.valid() &&
+         compaction_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
+}
+
+std::uint64_t Engine::property(const char* name) const {
+  char* const text = api_.property_value(handle_, name);
+  const std::uint64_t value = text == nullptr ? 0 : base::leading_number(text);
+  api_.free(text);
+  return value;
 }
 
 }  // namespace kvferry::durable

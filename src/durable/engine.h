@@ -1,12 +1,13 @@
 // Engine: an open RocksDB database, as an ordered map of bytes with atomic batches.
 //
-// Threads: any number may use an engine. RocksDB's own threads inherit the signal mask of the
-//          thread that opens it.
+// Threads: any number may use an engine, but only one its two functions for compactions. RocksDB's
+//          own threads inherit the signal mask of the thread that opens it.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -35,6 +36,9 @@ struct KeyRange {
 /// Returns false to stop. The views are valid only during the call.
 using PairVisitor = std::function<bool(std::string_view key, std::string_view value)>;
 
+/// Returns whether an engine's error means that stored bytes are wrong or unreadable.
+bool is_damage(std::string_view error_text) noexcept;
+
 class Batch {
  public:
   explicit Batch(const RocksApi& api);
@@ -56,12 +60,21 @@ class Batch {
 
 class Engine {
  public:
-  enum class Mode : std::uint8_t { Create, ReadWrite, ReadOnly };
+  /// All modes but Strict replay the log up to its first incomplete or damaged record. The modes
+  /// that write then discard the rest.
+  enum class Mode : std::uint8_t {
+    Create,
+    ReadWrite,
+    ReadOnly,
+    Strict,  // It only reads, and fails at such a record.
+  };
   struct Options {
     std::string path{};
     Mode mode = Mode::ReadWrite;
     std::size_t write_buffer_bytes = 0;  // Of each of kWriteBuffers.
     std::size_t block_cache_bytes = 0;
+    std::size_t open_files_max = kOpenFilesMax;
+    bool compacts_by_itself = true;
   };
   static constexpr std::size_t kWriteBuffers = 3;
 
@@ -81,17 +94,29 @@ class Engine {
   base::Result<void> sync();
   /// Moves the write buffers to table files, so that the next open() has no log to replay.
   base::Result<void> flush();
-  /// Starts to free the disk space of a range that has been removed.
-  base::Result<void> reclaim(const KeyRange& range);
+  /// Deletes the compacted files that lie wholly within a range that has been removed.
+  base::Result<void> drop_files(const KeyRange& range);
   /// Creates `path` as a consistent copy of the database.
   base::Result<void> checkpoint(const std::string& path);
+
+  /// Starts to rewrite all files without their dead data. It has succeeded if it ends without
+  /// background_failures(). REQUIRES: is_compacting() is false.
+  void start_compaction();
+  bool is_compacting() const;
+  /// Counts the flushes and compactions that have failed since open().
+  std::uint64_t background_failures() const { return property("rocksdb.background-errors"); }
+  std::uint64_t table_bytes() const { return property("rocksdb.live-sst-files-size"); }
+  std::uint64_t unmerged_tables() const { return property("rocksdb.num-files-at-level0"); }
 
  private:
   Engine(const RocksApi& api, rocksdb_t* handle);
 
+  std::uint64_t property(const char* name) const;
+
   const RocksApi& api_;
   rocksdb_t* handle_;
   rocksdb_readoptions_t* read_options_;
+  std::future<void> compaction_;
 };
 
 }  // namespace kvferry::durable

@@ -15,6 +15,7 @@ constexpr std::size_t kGroupBytesMax = std::size_t{4} << 20;
 /// The executor reads the clock again after this many jobs.
 constexpr std::size_t kJobsPerClockReading = 16;
 
+constexpr base::Millis kRoomPollInterval{2};
 constexpr base::Millis kSweepInterval{100};
 constexpr std::size_t kSweepKeys = 256;
 /// This is also the interval of Fsync::EverySecond.
@@ -50,7 +51,9 @@ Executor::Executor(Shared& shared, std::unique_ptr<Storage> storage)
       storage_(std::move(storage)),
       overlay_(shared.options.memory_bytes / kMemoryShares * kOverlayShares),
       workspace_(overlay_, shared.options.item_bytes_max),
-      committer_(storage_->directory(), shared) {
+      committer_(storage_->directory(), shared),
+      upkeep_(shared, *storage_),
+      backups_(shared) {
   const State& state = storage_->committed();
   overlay_.set_engine(storage_->engine());
   workspace_.reset(state);
@@ -59,12 +62,11 @@ Executor::Executor(Shared& shared, std::unique_ptr<Storage> storage)
   if (const std::optional<base::Error>& error = storage_->start_error()) {
     refuse_writes(*error);
   }
-  const std::uint64_t disk_bytes = storage_->directory().data_bytes();
   const std::lock_guard lock(shared_.mutex);
+  shared_.close_error.reset();
   shared_.figures.items = state.items;
   shared_.figures.expiring_items = state.expiring_items;
   shared_.figures.item_bytes = state.item_bytes;
-  shared_.figures.disk_bytes = disk_bytes;
 }
 
 void Executor::run() {
@@ -72,8 +74,7 @@ void Executor::run() {
     wait_for_work();
     if (committer_.is_done()) {
       settle_commit();
-      back_up_if_wanted();
-      start_commit();
+      use_idle_committer();
     }
     run_jobs();
     const base::SteadyTime now = std::chrono::steady_clock::now();
@@ -85,32 +86,33 @@ void Executor::run() {
       keep_house(now);
     }
     if (committer_.is_idle()) {
-      back_up_if_wanted();
-      start_commit();
+      use_idle_committer();
     }
   }
   finish();
 }
 
 bool Executor::can_run_jobs() const {
-  return group_.size() < kGroupJobsMax &&
+  return !unmet_demand_ && group_.size() < kGroupJobsMax &&
          (overlay_.growth_bytes() < kGroupBytesMax || refusal_ != nullptr);
 }
 
 void Executor::wait_for_work() {
+  const base::SteadyTime end =
+      unmet_demand_ ? std::chrono::steady_clock::now() + kRoomPollInterval : next_sweep_;
   {
     std::unique_lock lock(shared_.mutex);
-    shared_.wakes_executor.wait_until(lock, next_sweep_, [this] {
+    shared_.wakes_executor.wait_until(lock, end, [this] {
       const bool has_jobs = !waiting_.empty() || (!is_stopping_ && !shared_.inbox.empty());
       return (has_jobs && can_run_jobs()) || committer_.is_done() ||
-             shared_.should_stop != is_stopping_ ||
-             shared_.wanted_backup.has_value() != wants_backup_;
+             shared_.should_stop != is_stopping_ || !shared_.wanted_backups.empty();
     });
     // Jobs that arrive after the request to stop wait for the next open().
     if (!std::exchange(is_stopping_, shared_.should_stop)) {
       arrived_.swap(shared_.inbox);
     }
-    wants_backup_ = shared_.wanted_backup.has_value();
+    std::ranges::move(shared_.wanted_backups, std::back_inserter(wanted_backups_));
+    shared_.wanted_backups.clear();
     workspace_.set_policy(shared_.policy);
   }
   std::ranges::move(arrived_, std::back_inserter(waiting_));
@@ -118,6 +120,13 @@ void Executor::wait_for_work() {
 }
 
 void Executor::run_jobs() {
+  if (unmet_demand_) {
+    if (refusal_ == nullptr && upkeep_.admit(*unmet_demand_) == Admission::Later) {
+      may_purge_ = true;
+      return;
+    }
+    unmet_demand_.reset();
+  }
   std::int64_t now_ms = 0;
   for (std::size_t count = 0; !waiting_.empty() && can_run_jobs() && !committer_.is_done();
        ++count) {
@@ -125,30 +134,48 @@ void Executor::run_jobs() {
       now_ms = shared_.options.now_ms();
       apply_due_flush(now_ms);
     }
-    QueuedJob& queued = group_.emplace_back(std::move(waiting_.front()));
-    waiting_.pop_front();
-    if (queued.verdict.status == JobStatus::Done) {
-      run_job(queued, now_ms);
+    QueuedJob& queued = waiting_.front();
+    if (queued.verdict.status != JobStatus::Done || run_job(queued, now_ms)) {
+      group_.push_back(std::move(queued));
+      waiting_.pop_front();
     }
   }
 }
 
-void Executor::run_job(QueuedJob& queued, std::int64_t now_ms) {
+bool Executor::run_job(QueuedJob& queued, std::int64_t now_ms) {
   workspace_.begin_job(now_ms);
   queued.job->run(workspace_);
+  if (const Keyspace::JobEffect& effect = workspace_.effect();
+      effect.has_written && effect.fault == Fault::None) {
+    const Admission admission = upkeep_.admit(effect.demand);
+    if (admission == Admission::Later) {
+      unmet_demand_ = effect.demand;
+      workspace_.roll_back();
+      workspace_.end_job();
+      return false;
+    }
+    if (admission == Admission::Refused) {
+      workspace_.fail(Fault::NoRoom);
+    }
+  }
   queued.has_written = end_job(queued.verdict);
   unpublished_.refused_jobs += queued.verdict.status == JobStatus::Done ? 0U : 1U;
+  return true;
 }
 
 bool Executor::end_job(Verdict& verdict) {
   const Keyspace::JobEffect effect = workspace_.end_job();
   group_has_writes_ = group_has_writes_ || effect.has_written;
   needs_fsync_ = needs_fsync_ || (effect.needs_fsync && effect.fault == Fault::None);
+  upkeep_.account().note_written(effect.demand);
   switch (effect.fault) {
     case Fault::None:
       break;
     case Fault::NotWritable:
       verdict = {JobStatus::Refused, refusal_};
+      break;
+    case Fault::NoRoom:
+      verdict = {JobStatus::Refused, upkeep_.refusal()};
       break;
     case Fault::TooLarge:
       verdict = {JobStatus::Refused,
@@ -159,6 +186,9 @@ bool Executor::end_job(Verdict& verdict) {
       verdict = {JobStatus::Refused,
                  shared_text("the durable store cannot read this data; see the server's log")};
       ++unpublished_.read_errors;
+      if (is_damage(workspace_.fault_detail())) {
+        note_damage(shared_, workspace_.fault_detail());
+      }
       if (read_error_throttle_.allows(std::chrono::steady_clock::now())) {
         shared_.log.write(base::LogLevel::Error, "durable",
                           "cannot read stored data; check the disk, and restore a backup",
@@ -188,7 +218,7 @@ void Executor::sweep_expired() {
   }
   const std::int64_t now_ms = shared_.options.now_ms();
   apply_due_flush(now_ms);
-  if (workspace_.state().expiring_items == 0) {
+  if (workspace_.state().expiring_items == 0 || upkeep_.admit({}) == Admission::Later) {
     return;
   }
   Verdict verdict;
@@ -209,23 +239,8 @@ void Executor::keep_house(base::SteadyTime now) {
   if (refusal_ != nullptr && now >= next_resume_) {
     try_to_resume();
   }
-  const std::uint64_t disk_bytes = storage_->directory().data_bytes();
-  const std::lock_guard lock(shared_.mutex);
-  shared_.figures.disk_bytes = disk_bytes;
-}
-
-/// The committer must be idle, so that the copy cannot hold a batch that is about to fail.
-void Executor::back_up_if_wanted() {
-  if (!std::exchange(wants_backup_, false)) {
-    return;
-  }
-  base::Result<std::string> result =
-      refusal_ != nullptr
-          ? base::Error(base::ErrorCode::Refused, *refusal_)
-          : storage_->directory().back_up(*storage_->engine(), shared_.options.now_ms());
-  const std::lock_guard lock(shared_.mutex);
-  if (auto promise = std::exchange(shared_.wanted_backup, std::nullopt)) {
-    promise->set_value(std::move(result));
+  if (upkeep_.tick(now, refusal_ == nullptr)) {
+    group_has_writes_ = true;  // The commit receives the cause of the failure.
   }
 }
 
@@ -266,6 +281,25 @@ std::vector<KeyRange> Executor::take_dead_epochs() {
   return ranges;
 }
 
+void Executor::use_idle_committer() {
+  if (upkeep_.needs_new_engine() && refusal_ == nullptr) {
+    const base::Result<void> opened = storage_->reopen();
+    adopt_engine();
+    if (!opened) {
+      undo_groups(opened.error(), {});
+    }
+  }
+  for (BackupPromise& promise : wanted_backups_) {
+    if (refusal_ != nullptr) {
+      promise.set_value(base::Error(base::ErrorCode::Refused, *refusal_));
+    } else {
+      backups_.start(*storage_, std::move(promise));
+    }
+  }
+  wanted_backups_.clear();
+  start_commit();
+}
+
 void Executor::start_commit() {
   publish_counts();
   std::vector<KeyRange> dead;
@@ -299,22 +333,34 @@ void Executor::start_commit() {
   has_unsynced_commits_ = !commit.calls_fsync;
   commit.jobs.swap(group_);
   group_.reserve(commit.jobs.size());
+  upkeep_.account().begin_commit();
   committer_.start(std::move(commit));
 }
 
 void Executor::settle_commit() {
   Commit commit = committer_.take();
-  if (!commit.error) {
-    storage_->set_committed(commit.state);
+  if (storage_->repeat_after_damage(commit)) {
+    adopt_engine();
+  }
+  if (commit.error) {
+    undo_groups(*commit.error, std::move(commit.jobs));
     return;
   }
-  refuse_writes(*commit.error);
+  finish_jobs(commit.jobs);  // Only a repeated commit still has its jobs.
+  storage_->set_committed(commit.state);
+  upkeep_.account().end_commit();
+}
+
+/// Drops all uncommitted changes, and refuses writes.
+void Executor::undo_groups(const base::Error& error, std::vector<QueuedJob> failed_jobs) {
+  refuse_writes(error);
+  upkeep_.account().drop_pending();
   overlay_.revert();
   workspace_.reset(storage_->committed());
   group_has_writes_ = false;
-  const Verdict failed{JobStatus::Failed,
-                       shared_text("the durable store could not write to its disk (" +
-                                   cause_of(*commit.error) + ")")};
+  const Verdict failed{
+      JobStatus::Failed,
+      shared_text("the durable store could not write to its disk (" + cause_of(error) + ")")};
   const auto put_back = [this](std::vector<QueuedJob>& jobs, const Verdict& for_writers) {
     for (std::size_t i = jobs.size(); i-- > 0;) {
       QueuedJob& queued = waiting_.emplace_front(std::move(jobs[i]));
@@ -326,7 +372,12 @@ void Executor::settle_commit() {
     jobs.clear();
   };
   put_back(group_, {JobStatus::Refused, refusal_});
-  put_back(commit.jobs, failed);
+  put_back(failed_jobs, failed);
+}
+
+void Executor::adopt_engine() {
+  overlay_.set_engine(storage_->engine());
+  upkeep_.on_new_engine();
 }
 
 void Executor::refuse_writes(const base::Error& error) {
@@ -347,10 +398,10 @@ void Executor::try_to_resume() {
     return;
   }
   base::Result<void> step = storage_->reopen();
-  overlay_.set_engine(storage_->engine());
   if (step) {
     step = storage_->commit_now(&overlay_, storage_->committed());
   }
+  adopt_engine();
   if (!step) {
     refuse_writes(step.error());
     next_resume_ = std::chrono::steady_clock::now() + kReopenInterval;
@@ -371,11 +422,13 @@ void Executor::finish() {
     try_to_resume();
   }
   shared_.is_writable = false;
-  if (const base::Result<void> finished =
-          refusal_ == nullptr ? storage_->finish() : base::Result<void>();
-      !finished) {
+  const base::Result<void> finished =
+      refusal_ == nullptr ? storage_->finish() : base::Error(base::ErrorCode::System, *refusal_);
+  if (!finished) {
     shared_.log.write(base::LogLevel::Error, "durable", "cannot write while it closes",
                       {{"path", shared_.options.path}, {"error", finished.error().text()}});
+    const std::lock_guard lock(shared_.mutex);
+    shared_.close_error = finished.error();
   }
 }
 

@@ -4,7 +4,8 @@
 //
 //   Writable --a commit fails--> Refusing --the disk has room, and a new engine commits--> Writable
 //
-// When a commit fails, the jobs of both groups that have written fail, and the others run again.
+// When a commit fails, the jobs of both groups that have written fail, and the others run again. A
+// job that has to wait for disk space is undone, and runs again before all later ones.
 //
 // Threads: the database's, from construction to destruction.
 #pragma once
@@ -12,15 +13,18 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "durable/backups.h"
 #include "durable/committer.h"
 #include "durable/overlay.h"
 #include "durable/shared.h"
 #include "durable/storage.h"
+#include "durable/upkeep.h"
 #include "durable/workspace.h"
 
 namespace kvferry::durable {
@@ -37,18 +41,21 @@ class Executor {
   void wait_for_work();
   bool can_run_jobs() const;
   void run_jobs();
-  void run_job(QueuedJob& queued, std::int64_t now_ms);
+  /// Returns false if the job has to wait for disk space.
+  bool run_job(QueuedJob& queued, std::int64_t now_ms);
   /// Returns whether the job has written.
   bool end_job(Verdict& verdict);
   void apply_due_flush(std::int64_t now_ms);
   void sweep_expired();
   void keep_house(base::SteadyTime now);
-  void back_up_if_wanted();
   void publish_counts();
 
+  void use_idle_committer();
   void start_commit();
   std::vector<KeyRange> take_dead_epochs();
   void settle_commit();
+  void undo_groups(const base::Error& error, std::vector<QueuedJob> failed_jobs);
+  void adopt_engine();
   void refuse_writes(const base::Error& error);
   void try_to_resume();
   void finish();
@@ -58,12 +65,15 @@ class Executor {
   Overlay overlay_;
   Workspace workspace_;
   Committer committer_;
+  Upkeep upkeep_;
+  Backups backups_;
 
   std::vector<QueuedJob> arrived_;
   std::deque<QueuedJob> waiting_;
-  std::vector<QueuedJob> group_;  // These have run since the last commit began.
+  std::vector<QueuedJob> group_;             // These have run since the last commit began.
+  std::optional<WriteDemand> unmet_demand_;  // That of the first waiting job.
+  std::vector<BackupPromise> wanted_backups_;
   bool is_stopping_ = false;
-  bool wants_backup_ = false;
   bool group_has_writes_ = false;
   bool needs_fsync_ = false;
   bool has_unsynced_commits_ = false;

@@ -20,7 +20,8 @@ class Transaction;
 enum class JobStatus : std::uint8_t {
   Done,
   /// The job changed nothing, and what it has read is void. Either it tried to write while the
-  /// database refuses writes, or it met data that cannot be read, or the database is closed.
+  /// database refuses writes or has no room, or it met data that cannot be read, or the database is
+  /// closed.
   Refused,
   /// The commit of the job's changes failed. No job will see them, unless the process ends before
   /// the database accepts writes again: then the next process may find all of them.
@@ -38,8 +39,8 @@ class Job {
   virtual ~Job() = default;
 
   /// Runs on the database's thread. A job that has changed nothing runs again if it may have seen
-  /// changes whose commit failed, so run() must replace its earlier results. A refused job may not
-  /// have run at all.
+  /// changes whose commit failed, and so does a job that was undone to wait for disk space. run()
+  /// must therefore replace its earlier results. A refused job may not have run at all.
   virtual void run(Transaction& transaction) = 0;
   /// Runs on the client's thread, never within submit(). It may submit jobs, or destroy the client.
   virtual void finish(const JobOutcome& outcome) = 0;

@@ -12,6 +12,10 @@ namespace {
 
 /// A sweep ends when it has rewritten this much.
 constexpr std::size_t kSweepBytesMax = std::size_t{4} << 20;
+/// The log needs at most this much for a commit with its state, and for one change besides its
+/// bytes.
+constexpr std::size_t kCommitOverheadBytes = 128;
+constexpr std::size_t kChangeOverheadBytes = 16;
 constexpr std::size_t kValueBufferBytesKept = std::size_t{2} << 20;
 
 bool is_valid_key(std::string_view key) {
@@ -65,6 +69,7 @@ void Keyspace::roll_back() {
   overlay_.roll_back();
   state_ = state_before_;
   effect_.has_written = false;
+  effect_.demand = {};
 }
 
 bool Keyspace::begin_write() {
@@ -74,8 +79,15 @@ bool Keyspace::begin_write() {
              kJobBytesMax + kLargestItemsPerJob * item_bytes_max_) {
     fail(Fault::TooLarge);
   }
-  effect_.has_written = true;
+  effect_.demand.bytes += std::exchange(effect_.has_written, true) ? 0 : kCommitOverheadBytes;
   return !has_fault();
+}
+
+void Keyspace::change(std::string_view key, Overlay::Value value) {
+  effect_.demand.bytes += kChangeOverheadBytes + key.size() + (value ? value->size() : 0);
+  effect_.demand.adds_data =
+      state_.items > state_before_.items || state_.item_bytes > state_before_.item_bytes;
+  overlay_.set(key, value);
 }
 
 Overlay::Value Keyspace::read(std::string_view key) {
@@ -121,7 +133,7 @@ std::optional<Item> Keyspace::find_item(std::string_view key) {
 void Keyspace::set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay::Value value) {
   encode_key(Space::Expiries, state_.item_epoch, {static_cast<std::uint64_t>(due_ms), key},
              other_key_);
-  overlay_.set(other_key_, value);
+  change(other_key_, value);
   if (value && other_key_ < sweep_from_) {
     sweep_from_ = other_key_;
   }
@@ -142,11 +154,12 @@ void Keyspace::replace(std::string_view key, const Item* item) {
     state_.item_bytes -= key.size() + old->item.value.size();
   }
   if (item != nullptr) {
+    effect_.demand.stores_value = true;
     ++state_.items;
     state_.item_bytes += key.size() + item->value.size();
     encode_item({.item = *item, .due_ms = due_ms}, value_);
   }
-  overlay_.set(item_key_, item != nullptr ? Overlay::Value(value_) : std::nullopt);
+  change(item_key_, item != nullptr ? Overlay::Value(value_) : std::nullopt);
   if (old_due_ms != due_ms && old_due_ms != 0) {
     --state_.expiring_items;
     set_expiry_key(old_due_ms, key, std::nullopt);
@@ -348,14 +361,15 @@ std::optional<std::string_view> Keyspace::find_record(std::string_view key) {
 
 void Keyspace::put_record(std::string_view key, std::string_view value) {
   if (begin_write()) {
-    overlay_.set(record_key(key), value);
+    change(record_key(key), value);
     state_.has_records = true;
   }
 }
 
 void Keyspace::remove_record(std::string_view key) {
   if (begin_write()) {
-    overlay_.set(record_key(key), std::nullopt);
+    change(record_key(key), std::nullopt);
+    effect_.demand.removed_record_bytes += kChangeOverheadBytes + key.size();
   }
 }
 

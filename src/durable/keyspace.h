@@ -18,6 +18,7 @@
 
 #include "durable/layout.h"
 #include "durable/overlay.h"
+#include "durable/space_account.h"
 #include "durable/transaction.h"
 
 namespace kvferry::durable {
@@ -27,7 +28,7 @@ inline constexpr std::size_t kJobBytesMax = std::size_t{256} << 20;
 inline constexpr std::size_t kLargestItemsPerJob = 3;
 
 /// Why a job must be refused.
-enum class Fault : std::uint8_t { None, NotWritable, Unreadable, TooLarge };
+enum class Fault : std::uint8_t { None, NotWritable, NoRoom, Unreadable, TooLarge };
 
 /// A key as it was when a client began to watch it.
 struct WatchedKey {
@@ -51,8 +52,11 @@ class Keyspace : public Transaction {
     Fault fault = Fault::None;  // With a fault, the job has been rolled back.
     bool has_written = false;
     bool needs_fsync = false;
+    WriteDemand demand{};
   };
   void begin_job(std::int64_t now_ms);
+  /// Returns what the job has done so far.
+  const JobEffect& effect() const noexcept { return effect_; }
   JobEffect end_job();
   /// Makes the job fail, unless it has a fault already.
   void fail(Fault fault, std::string_view detail = {});
@@ -104,6 +108,7 @@ class Keyspace : public Transaction {
     return item.expiry_ms != 0 && item.expiry_ms <= now_ms_;
   }
   bool begin_write();
+  void change(std::string_view key, Overlay::Value value);
   Overlay::Value read(std::string_view key);
   void scan(const KeyRange& range, const PairVisitor& visit);
   std::optional<StoredItem> load(std::string_view key);

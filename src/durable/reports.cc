@@ -19,7 +19,10 @@ ReportRows disk_rows(const Database& database, const Figures& figures) {
   const auto policy = static_cast<std::size_t>(database.policy().fsync);
   return {{"durable_fsync", std::string(kPolicyNames.at(policy))},
           {"durable_writable", figures.is_writable ? "1" : "0"},
+          {"durable_full", figures.is_full ? "1" : "0"},
+          {"durable_damaged", figures.is_damaged ? "1" : "0"},
           {"durable_disk_bytes", std::to_string(figures.disk_bytes)},
+          {"durable_room_bytes", std::to_string(figures.room_bytes)},
           {"durable_commits", std::to_string(figures.commits)},
           {"durable_fsyncs", std::to_string(figures.fsyncs)},
           {"durable_write_errors", std::to_string(figures.write_errors)},

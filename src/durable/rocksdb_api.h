@@ -12,16 +12,20 @@
 
 // clang-format off
 #define KVF_ROCKSDB_FUNCTIONS(X)                                                                  \
-  X(checkpoint_create) X(checkpoint_object_create) X(checkpoint_object_destroy)                   \
-  X(close) X(create_iterator) X(delete_file_in_range) X(flush) X(flush_wal)                       \
+  X(cancel_all_background_work)                                                                   \
+  X(checkpoint_create) X(checkpoint_object_create) X(checkpoint_object_destroy) X(close)          \
+  X(compact_range_opt) X(compactoptions_create) X(compactoptions_destroy)                         \
+  X(compactoptions_set_bottommost_level_compaction)                                               \
+  X(compactoptions_set_exclusive_manual_compaction)                                               \
+  X(create_iterator) X(delete_file_in_range) X(disable_manual_compaction) X(flush) X(flush_wal)   \
   X(flushoptions_create) X(flushoptions_destroy) X(free)                                          \
   X(get_options_from_string) X(get_pinned)                                                        \
   X(iter_destroy) X(iter_get_error) X(iter_key) X(iter_next) X(iter_seek) X(iter_valid)           \
   X(iter_value) X(open) X(open_for_read_only) X(options_create) X(options_destroy)                \
   X(options_set_info_log)                                                                         \
-  X(pinnableslice_destroy) X(pinnableslice_value)                                                 \
+  X(pinnableslice_destroy) X(pinnableslice_value) X(property_value)                               \
   X(readoptions_create) X(readoptions_destroy) X(readoptions_set_fill_cache)                      \
-  X(readoptions_set_iterate_upper_bound) X(set_perf_level) X(suggest_compact_range) X(write)      \
+  X(readoptions_set_iterate_upper_bound) X(set_perf_level) X(write)                               \
   X(writebatch_create) X(writebatch_data) X(writebatch_delete) X(writebatch_delete_range)         \
   X(writebatch_destroy) X(writebatch_put)                                                         \
   X(writeoptions_create) X(writeoptions_destroy) X(writeoptions_set_sync)

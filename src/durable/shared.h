@@ -19,6 +19,8 @@
 
 namespace kvferry::durable {
 
+using BackupPromise = std::promise<base::Result<std::string>>;
+
 struct Shared {
   Shared(DatabaseOptions given, base::Log& given_log)
       : options(std::move(given)), log(given_log), policy(options.policy) {}
@@ -26,12 +28,15 @@ struct Shared {
   const DatabaseOptions options;
   base::Log& log;
   std::atomic<bool> is_writable{false};
+  std::atomic<bool> refuses_new_data{false};
+  std::atomic<bool> is_damaged{false};
 
   std::mutex mutex;
   std::condition_variable wakes_executor;
   std::vector<QueuedJob> inbox;
   Policy policy;
-  std::optional<std::promise<base::Result<std::string>>> wanted_backup;
+  std::vector<BackupPromise> wanted_backups;
+  std::optional<base::Error> close_error;
   bool should_stop = false;
   bool is_closed = false;
   Figures figures;

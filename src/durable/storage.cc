@@ -1,5 +1,6 @@
 #include "durable/storage.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -11,6 +12,8 @@ namespace {
 constexpr std::size_t kBlockCacheShares = kMemoryShares - kOverlayShares - Engine::kWriteBuffers;
 /// After a crash, clients may have seen CAS values of commits that were lost, but not this many.
 constexpr std::uint64_t kCasSkippedAfterCrash = std::uint64_t{1} << 32;
+/// Opening an engine writes its logs as tables, and needs this much besides.
+constexpr std::size_t kReopenExtraBytes = std::size_t{1} << 20;
 
 base::Error damaged_database(const base::Error& error) {
   const bool is_damaged =
@@ -20,6 +23,15 @@ base::Error damaged_database(const base::Error& error) {
 }
 
 }  // namespace
+
+void note_damage(Shared& shared, std::string_view error_text) {
+  if (!shared.is_damaged.exchange(true)) {
+    shared.log.write(base::LogLevel::Error, "durable",
+                     "its data is damaged, so commands that need the damaged part fail; check the "
+                     "disk, and restore a backup",
+                     {{"path", shared.options.path}, {"error", error_text}});
+  }
+}
 
 base::Result<std::unique_ptr<Storage>> Storage::open(Shared& shared) {
   if (auto loaded = load_rocksdb(); !loaded) {
@@ -42,7 +54,8 @@ base::Result<void> Storage::open_engine(Engine::Mode mode) {
   auto opened = Engine::open({.path = directory_->data_path(),
                               .mode = mode,
                               .write_buffer_bytes = share_bytes,
-                              .block_cache_bytes = kBlockCacheShares * share_bytes});
+                              .block_cache_bytes = kBlockCacheShares * share_bytes,
+                              .compacts_by_itself = !shared_.is_damaged});
   if (!opened) {
     return std::move(opened).error();
   }
@@ -64,8 +77,35 @@ base::Result<State> Storage::read_state() const {
   return state.value_or(State{});
 }
 
+/// A power failure may have damaged what followed the last fsync, and only that may be dropped.
+/// This finds out before an engine that writes discards the end of the log for good.
+base::Result<void> Storage::inspect() {
+  const base::Result<void> whole = open_engine(Engine::Mode::Strict);
+  const auto open_for_reading = [this] { return open_engine(Engine::Mode::ReadOnly).has_value(); };
+  if (!whole &&
+      !(is_damage(whole.error().text()) &&
+        (open_for_reading() || directory_->retry_with_trimmed_manifest(open_for_reading)))) {
+    return damaged_database(whole.error());
+  }
+  auto state = read_state();
+  if (!state) {
+    return std::move(state).error();
+  }
+  base::Result<void> checked = directory_->check_last_commit(state->commit_number);
+  if (checked && !whole) {
+    shared_.log.write(base::LogLevel::Warning, "durable",
+                      "the end of its log is incomplete, as after a power failure; writes that "
+                      "were not synchronised may be lost",
+                      {{"path", shared_.options.path}, {"error", whole.error().text()}});
+  }
+  return checked;
+}
+
 base::Result<void> Storage::start() {
   const bool is_new = directory_->is_new();
+  if (auto inspected = is_new ? base::Result<void>() : inspect(); !inspected) {
+    return inspected;
+  }
   base::Result<void> writable =
       open_engine(is_new ? Engine::Mode::Create : Engine::Mode::ReadWrite);
   if (!writable && (is_new || has_room() || !open_engine(Engine::Mode::ReadOnly))) {
@@ -74,9 +114,6 @@ base::Result<void> Storage::start() {
   auto state = read_state();
   if (!state) {
     return std::move(state).error();
-  }
-  if (auto checked = directory_->check_last_commit(state->commit_number); !checked) {
-    return checked;
   }
   committed_ = *state;
   committed_.last_cas += committed_.is_closed ? 0 : kCasSkippedAfterCrash;
@@ -113,6 +150,7 @@ base::Result<void> Storage::commit_now(Overlay* overlay, State state) {
   Commit commit = prepare(overlay, state);
   commit.calls_fsync = true;
   write_commit(commit, *directory_, shared_);
+  repeat_after_damage(commit);
   if (commit.error) {
     return *std::move(commit.error);
   }
@@ -120,8 +158,25 @@ base::Result<void> Storage::commit_now(Overlay* overlay, State state) {
   return {};
 }
 
+/// After a compaction has failed, RocksDB refuses every batch before it writes any of it.
+bool Storage::repeat_after_damage(Commit& commit) {
+  if (!commit.error || !is_damage(commit.error->text())) {
+    return false;
+  }
+  note_damage(shared_, commit.error->text());
+  if (base::Result<void> opened = reopen(); !opened) {
+    commit.error = std::move(opened).error();
+    return true;
+  }
+  commit.engine = engine_.get();
+  commit.error.reset();
+  write_commit(commit, *directory_, shared_);
+  return true;
+}
+
 bool Storage::has_room() const {
-  return directory_->has_room(shared_.options.memory_bytes / kMemoryShares);
+  return directory_->has_room(std::min(shared_.options.memory_bytes / kMemoryShares,
+                                       directory_->usage().log_bytes + kReopenExtraBytes));
 }
 
 base::Result<void> Storage::reopen() {
@@ -148,7 +203,12 @@ base::Result<void> Storage::finish() {
   if (auto written = commit_now(nullptr, state); !written) {
     return written;
   }
-  return engine_->flush();
+  // The log holds everything, so the flush only speeds up the next start. After a failed compaction
+  // it could wait for ever.
+  if (engine_->background_failures() == 0) {
+    [[maybe_unused]] const base::Result<void> flushed = engine_->flush();
+  }
+  return {};
 }
 
 }  // namespace kvferry::durable

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "base/result.h"
@@ -21,6 +22,9 @@ namespace kvferry::durable {
 /// DatabaseOptions::memory_bytes is divided into this many shares. Each write buffer gets one.
 inline constexpr std::size_t kMemoryShares = 8;
 inline constexpr std::size_t kOverlayShares = 2;
+
+/// Marks the database as damaged, and logs that once. Any thread may call it.
+void note_damage(Shared& shared, std::string_view error_text);
 
 class Storage {
  public:
@@ -39,11 +43,14 @@ class Storage {
   /// Returns a commit of the changes in `overlay`, if that is set, and of `state`, whose commit
   /// number it advances.
   Commit prepare(Overlay* overlay, State& state) const;
-  /// Commits on the calling thread, with fsync.
+  /// Commits on the calling thread, with fsync. It may replace the engine.
   base::Result<void> commit_now(Overlay* overlay, State state);
-  /// Returns whether the disk has room for a write buffer.
+  /// If `commit` has failed only because a compaction has met damaged data, this replaces the
+  /// engine and writes the commit again. Returns whether the engine was replaced.
+  bool repeat_after_damage(Commit& commit);
+  /// Returns whether the disk has room for what reopen() writes.
   bool has_room() const;
-  /// Replaces an engine that has had a write error. If that fails, the engine only reads.
+  /// Replaces an engine that has had a failure. If that fails, the engine only reads.
   base::Result<void> reopen();
   /// Records an orderly close, and leaves no log to replay.
   base::Result<void> finish();
@@ -54,6 +61,7 @@ class Storage {
 
   base::Result<void> open_engine(Engine::Mode mode);
   base::Result<void> start();
+  base::Result<void> inspect();
   base::Result<State> read_state() const;
 
   Shared& shared_;

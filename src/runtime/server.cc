@@ -208,7 +208,7 @@ base::Result<void> Server::run() {
   base::Result<void> saved = store_.save_snapshot();
   log().write(base::LogLevel::Notice, "app", "ended");
   log().flush();
-  return saved;
+  return saved ? durable_.close_result() : saved;
 }
 
 void Server::request_reload() {

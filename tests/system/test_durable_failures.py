@@ -184,16 +184,13 @@ def test_a_failing_disk_refuses_writes_and_serves_reads_until_it_works_again(sta
         assert_holds(client, held)
 
 
-def test_a_full_disk_refuses_writes_and_serves_reads_until_it_has_room(start, tmp_path):
-    (tmp_path / "data").mkdir()
-    prefix = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o size=16m none "$0" && exec "$@"', tmp_path / "data"]
-    if os.spawnvp(os.P_WAIT, "unshare", [*map(str, prefix), "true"]) != 0:
-        pytest.skip("no private tmpfs can be mounted here")
-    admin = AdminPort()
-    server = start(admin.settings, prefix=prefix)
-    ballast = Path("/proc/%d/root%s/data/ballast" % (server.process.pid, tmp_path))
-    ballast.write_bytes(bytes(shutil.disk_usage(ballast.parent).free - (2 << 20)))
-    check_outage(server, admin, "No space left on device", ballast.unlink)
+def test_a_stop_that_cannot_synchronise_the_store_fails(start):
+    server = start(durable_fsync="no")
+    with connect(server) as client:
+        assert client.value("SET", "key", "x" * 50_000) == b"OK"
+    resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (50_000, resource.RLIM_INFINITY))
+    assert server.process.terminate() == 1
+    assert "cannot write while it closes" in server.log()
 
 
 def test_a_store_starts_for_reading_on_a_disk_that_takes_no_writes(start):
@@ -235,8 +232,77 @@ def test_a_flipped_bit_in_a_table_is_an_error_for_its_keys_only(start, tmp_path)
     server.wait_log("cannot read stored data.*checksum mismatch", PATIENCE_SECONDS)
 
 
+def damaged_store(start, tmp_path, more=""):
+    """Returns a server in whose only table the key "damaged" is unreadable."""
+    server, value = start(), random.Random(1).randbytes(5000)
+    with connect(server) as client:
+        assert client.value("SET", "damaged", value) == b"OK"
+        assert pipeline(client, [("SET", "sound:%d" % number, "v" * 5000) for number in range(20)]) == [b"OK"] * 20
+    server.stop()
+    table, = (file for file in (tmp_path / "data/data").glob("*.sst") if value[50:70] in file.read_bytes())
+    flip_bit(table, value[50:70])
+    return start(more, durable_fsync="no")
+
+
+def test_other_keys_stay_writable_when_a_compaction_meets_a_damaged_block(start, tmp_path):
+    server, chosen, values = damaged_store(start, tmp_path), random.Random(2), []
+    with connect(server) as client:
+        def write_until_noticed():
+            values.append(chosen.randbytes(500_000))
+            assert client.value("SET", len(values), values[-1]) == b"OK"
+            return info(client)["durable_damaged"] == "1"
+        wait_for(write_until_noticed, PATIENCE_SECONDS, "a compaction fails")
+        for _ in range(20):
+            write_until_noticed()
+        assert all(client.value("GET", number) == value for number, value in enumerate(values, 1))
+        assert "cannot read this data" in str(client.value("GET", "damaged"))
+        assert info(client)["durable_write_errors"] == "0"
+    server.wait_log("its data is damaged.*restore a backup", PATIENCE_SECONDS)
+
+
+def test_a_backup_reports_damage_and_leaves_no_copy(start, tmp_path):
+    admin = AdminPort()
+    damaged_store(start, tmp_path, admin.settings)
+    status, _, text = admin.request("backup?pool=data", "POST")
+    assert status == 409 and "data is damaged" in text
+    assert os.listdir(tmp_path / "data/backups") == []
+    assert 'kvferry_durable_damaged{pool="data"} 1' in admin.request("metrics")[2]
+
+
+def zero_block(file: Path, offset: int):
+    with file.open("r+b") as content:
+        content.seek(offset)
+        content.write(bytes(min(4096, file.stat().st_size - offset)))
+
+
+def tear_manifest(log: Path):
+    """Appends the head of a record whose other sectors were never written."""
+    with (log.parent / (log.parent / "CURRENT").read_text().strip()).open("ab") as manifest:
+        manifest.write(b"\x01\x02\x03\x04" + (2000).to_bytes(2, "little") + b"\x01" + bytes(2000))
+
+
+@pytest.mark.parametrize("damage", [
+    lambda log: os.truncate(log, log.stat().st_size - 700),
+    lambda log: zero_block(log, log.stat().st_size - 300),
+    lambda log: zero_block(log, 8192),
+    tear_manifest], ids=["cut", "zeros-at-the-end", "hole", "manifest"])
+def test_a_power_failure_loses_only_the_last_unsynchronised_writes(start, tmp_path, damage):
+    server = start(durable_fsync="no")
+    with connect(server) as client:
+        assert all(client.value("SET", number, "v" * 500) == b"OK" for number in range(100))
+    server.process.kill()
+    damage(max((tmp_path / "data/data").glob("*.log")))
+    server = start()
+    with connect(server) as client:
+        count = client.value("DBSIZE")
+        assert count >= 10
+        assert client.value("MGET", *range(100)) == [b"v" * 500] * count + [None] * (100 - count)
+        assert client.value("SET", "after", "v") == b"OK"
+    server.wait_log("the end of its log is incomplete")
+
+
 @pytest.mark.parametrize("damage, message", [
-    (lambda log: flip_bit(log, b"second"), "restore the directory from a backup"),
+    (lambda log: flip_bit(log, b"second"), "has lost acknowledged writes"),
     (lambda log: os.truncate(log, log.stat().st_size - 5), "has lost acknowledged writes"),
     (lambda log: shutil.rmtree(log.parent), "restore the directory from a backup")], ids=["flipped", "truncated", "deleted"])
 def test_a_damaged_log_fails_the_start(start, tmp_path, damage, message):
@@ -245,7 +311,9 @@ def test_a_damaged_log_fails_the_start(start, tmp_path, damage, message):
         assert [client.value("SET", key, "v") for key in ("first", "second", "third")] == [b"OK"] * 3
     server.process.kill()
     damage(max((tmp_path / "data/data").glob("*.log")))
+    before = {file: file.read_bytes() for file in (tmp_path / "data/data").glob("*")}
     assert message in start_error(tmp_path)
+    assert {file: file.read_bytes() for file in (tmp_path / "data/data").glob("*")} == before
 
 
 @pytest.mark.parametrize("name, content, message", [
@@ -284,6 +352,7 @@ def test_a_store_whose_directory_was_deleted_acknowledges_no_write(start, tmp_pa
         assert isinstance(client.value("SET", "key", "new"), ReplyError)
         assert client.value("GET", "key") == b"old"
     server.wait_log("files have been deleted")
+    assert server.process.terminate() == 1
 
 
 def test_a_directory_in_use_fails_the_start_and_its_threads_take_no_signals(start, tmp_path):

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <future>
 #include <optional>
 #include <system_error>
 #include <thread>
@@ -49,11 +50,15 @@ http::Response make_backup(const DurablePlans& databases, const http::Request& r
   if (found == databases.end()) {
     return {.status = 404, .body = "no pool of this name has a durable store\n"};
   }
-  const base::Result<std::string> path = found->second->back_up();
-  if (!path) {
-    return {.status = 409, .body = "no backup was made: " + path.error().text() + "\n"};
-  }
-  return {.body = *path + "\n"};
+  return {.complete = [outcome = found->second->back_up().share()](http::Response& response) {
+    if (outcome.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
+      return false;
+    }
+    const base::Result<std::string>& path = outcome.get();
+    response.status = path ? 200 : 409;
+    response.body = (path ? *path : "no backup was made: " + path.error().text()) + "\n";
+    return true;
+  }};
 }
 
 }  // namespace
@@ -174,6 +179,15 @@ void DurableStores::close() {
   for (const auto& [directory, known] : known_) {
     known.database->close();
   }
+}
+
+base::Result<void> DurableStores::close_result() const {
+  for (const auto& [directory, known] : known_) {
+    if (base::Result<void> closed = known.database->close_result(); !closed) {
+      return closed;
+    }
+  }
+  return {};
 }
 
 void add_backup_route(admin::AdminServer& server, const DurableStores& stores) {

@@ -43,6 +43,8 @@ class DurableStores {
   void maintain();
   /// Closes all databases for good.
   void close();
+  /// Fails if a database could not bring all its data to the disk when it was closed.
+  base::Result<void> close_result() const;
 
  private:
   struct Known {

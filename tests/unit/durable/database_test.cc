@@ -1,6 +1,8 @@
 #include "durable/database.h"
 
 #include <atomic>
+#include <filesystem>
+#include <fstream>
 #include <functional>
 #include <map>
 #include <memory>
@@ -13,6 +15,7 @@
 #include <gtest/gtest.h>
 
 #include "durable/client.h"
+#include "durable/upkeep.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/temp_folder.h"
 
@@ -261,6 +264,34 @@ TEST_F(DatabaseTest, AReadThatSawAFailedCommitRunsAgain) {
   EXPECT_TRUE(database->is_writable());
   run(read);
   EXPECT_EQ(seen.back(), 3U);
+}
+
+TEST_F(DatabaseTest, ADamagedStoreRefusesValuesOnlyWhenItsNewTablesAreTooMany) {
+  const std::string value(60'000, 'v');
+  run([&](Transaction& transaction) { transaction.put_record("damaged", value); });
+  database->release();
+  for (const auto& file : std::filesystem::directory_iterator(folder.file("db/data"))) {
+    if (file.path().extension() == ".sst") {
+      std::fstream(file.path(), std::ios::in | std::ios::out | std::ios::binary).put('\x7f');
+    }
+  }
+  // The state shares a table with the record, but not a block.
+  ASSERT_TRUE(database->open());
+  EXPECT_EQ(run([](Transaction& transaction) { transaction.find_record("damaged"); }),
+            JobStatus::Refused);
+  EXPECT_TRUE(database->figures().is_damaged);
+  std::size_t stored = 0;
+  const Work put = [&](Transaction& transaction) {
+    transaction.put_item(std::to_string(stored), {.value = value});
+  };
+  // Each release writes a table.
+  while (run(put) == JobStatus::Done) {
+    ASSERT_LT(++stored, 2 * kUnmergedTablesMax);
+    reopen();
+  }
+  EXPECT_GT(stored, kUnmergedTablesMax / 2);
+  EXPECT_FALSE(database->is_writable());
+  EXPECT_EQ(run([](Transaction& transaction) { transaction.remove_item("0"); }), JobStatus::Done);
 }
 
 }  // namespace
