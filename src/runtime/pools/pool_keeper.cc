@@ -236,6 +236,9 @@ void PoolKeeper::follow_layout(bool is_urgent) {
       servers_.push_back(
           ServerKeeper::make({context_, options_, tls_}, std::move(server), nullptr).value());
       added.push_back(servers_.back().get());
+      if (!before.empty()) {
+        added.back()->mark_as_joining();
+      }
     }
   }
   before.clear();
@@ -272,7 +275,7 @@ std::vector<bool> PoolKeeper::find_live_shards(std::size_t shard_count) const {
   std::vector<bool> is_live(shard_count);
   for (std::size_t i = 0; i < shard_count; ++i) {
     const ServerKeeper& primary = *servers_[i];
-    if (options_.topology.kind == backend::TopologyKind::Dns && !primary.address().is_set()) {
+    if (options_.topology.kind == backend::TopologyKind::Dns && primary.is_absent()) {
       continue;  // A new SRV target takes over its keys once its own name is resolved.
     }
     is_live[i] =

@@ -38,6 +38,11 @@ base::Result<net::Address> fixed_address_of(const placement::ServerOptions& serv
   return net::Address::from_ip(server.host, server.port);
 }
 
+/// The target of an SRV record is an absolute name (RFC 2782), so no search list applies to it.
+std::string name_to_resolve(const placement::ServerOptions& server) {
+  return server.discovery == placement::Discovery::Services ? server.host + "." : server.host;
+}
+
 }  // namespace
 
 ServerKeeper::ServerKeeper(const Pool& pool, placement::ServerOptions server)
@@ -69,7 +74,7 @@ base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
     return std::move(address).error();
   } else {
     keeper->dns_ = std::make_unique<net::DnsTracker>(
-        pool.context.loop, pool.context.resolver, kept.host, kept.port,
+        pool.context.loop, pool.context.resolver, name_to_resolve(kept), kept.port,
         [named = keeper.get()](const auto& answer) { named->on_resolved(answer); });
   }
   return keeper;
@@ -84,6 +89,7 @@ void ServerKeeper::take_over(const ServerKeeper& before) {
   take_address(before);
   health_ = before.health_;
   watch_ = before.watch_;
+  may_be_absent_ = before.may_be_absent_;
   ejections_ = before.ejections_;
   ejected_at_ = before.ejected_at_;
 }
@@ -142,6 +148,11 @@ void ServerKeeper::on_resolved(const base::Result<net::Resolution>& answer) {
         base::LogLevel::Warning, "pool", "cannot resolve the name of a backend",
         {{"pool", options_.name}, {"backend", server_.label}, {"error", answer.error().text()}});
     if (!address_.is_set()) {
+      if (answer.error().code() == base::ErrorCode::NotFound &&
+          options_.topology.kind == backend::TopologyKind::Dns &&
+          !std::exchange(may_be_absent_, true)) {
+        context_.publish_soon();
+      }
       health_->set_down();
       on_down();
     }

@@ -57,6 +57,8 @@ class ServerKeeper {
 
   /// Uses the address of `other`, the same server in another pool, until its own lookup ends.
   void take_address(const ServerKeeper& other);
+  /// The server is new to a pool that already places keys.
+  void mark_as_joining() { may_be_absent_ = true; }
   /// Starts the name lookup and the health checks.
   void start();
   /// Returns true if `other` has the same host, port and name.
@@ -70,6 +72,9 @@ class ServerKeeper {
   const std::shared_ptr<backend::BackendHealth>& health() const { return health_; }
   /// Returns true while the first lookup of the server's name has no outcome.
   bool is_resolving() const;
+  /// Returns true if the server has no address, and either is new to a running pool or has a name
+  /// that does not exist. A lookup that merely fails does not make a server absent.
+  bool is_absent() const { return may_be_absent_ && !address_.is_set(); }
   bool is_taken_out() const { return health_->order() != backend::BackendHealth::Order::None; }
   /// Returns true from an ejection until the server is back.
   bool has_fallen() const;
@@ -118,6 +123,7 @@ class ServerKeeper {
   std::unique_ptr<backend::AddressSearch> search_;
   std::unique_ptr<backend::Probe> prober_;
   std::unique_ptr<backend::Probe> flusher_;
+  bool may_be_absent_ = false;
   std::uint64_t ejections_ = 0;
   base::WallTime ejected_at_{};
 };
