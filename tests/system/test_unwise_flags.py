@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.kvferry import pool, program, store
+from support.kvferry import pool, program, run, store
 from support.ports import free_port
 from support.process import Process, wait_for
 
@@ -30,6 +30,13 @@ def test_flags_that_a_configuration_makes_idle_are_named(kvferry):
     server = kvferry(pool("main", [free_port()]), "--memory", "256mb", "--listen", "127.0.0.1:0")
     server.wait_log("--listen has no effect")
     server.wait_log("memory'? has no effect")
+
+
+def test_explain_names_what_it_ignores_beside_a_file_of_keys(tmp_path):
+    (tmp_path / "a.yml").write_text(pool("main", [1], 2))
+    (tmp_path / "keys").write_text("a\n")
+    done = run("explain", "-c", tmp_path / "a.yml", "--keys", tmp_path / "keys", "--tsv")
+    assert done.returncode == 0 and "no effect beside --keys" in done.stderr
 
 
 def test_a_file_that_a_later_one_replaces_is_named(tmp_path, cleanup):

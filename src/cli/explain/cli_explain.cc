@@ -284,6 +284,10 @@ int run_explain(const std::vector<std::string>& arguments) {
   if (options.keys.empty() && !options.keys_from_input && options.spread_file.empty()) {
     return explain_usage_error("no keys given");
   }
+  if (!options.spread_file.empty() &&
+      (!options.keys.empty() || options.keys_from_input || options.tsv)) {
+    fmt::print(stderr, "kvferry explain: --tsv, - and other keys have no effect beside --keys\n");
+  }
   return run_explain(options, stdin, stdout, stderr);
 }
 
