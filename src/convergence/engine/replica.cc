@@ -53,7 +53,7 @@ Stamp Replica::bound(const std::string& key, const Version& version) const {
     bound = std::max(bound, node_.state.get().horizon);
   }
   const auto promise = promises_.find(key);
-  return promise == promises_.end() ? bound : std::max(bound, promise->second);
+  return promise == promises_.end() ? bound : std::max(bound, promise->second.ballot);
 }
 
 Stamp Replica::bound(std::span<const std::string> keys, std::span<const KeyState> states) const {
@@ -76,11 +76,21 @@ bool Replica::is_above_horizon(const Stamp& stamp) const {
   return stamp > horizon || horizon.is_zero() || !node_.settings.has(Safeguard::Horizon);
 }
 
-void Replica::promise(std::span<const std::string> keys, const Stamp& ballot) {
-  for (const std::string& key : keys) {
-    Stamp& promised = promises_[key];
-    promised = std::max(promised, ballot);
+Stamp Replica::promise(std::span<const std::string> keys, std::span<const KeyState> states,
+                       const Stamp& ballot) {
+  Stamp highest = node_.state.floor();
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    Promise& promised = promises_[keys[i]];
+    const Version& version = states[i].version;
+    const Stamp accepted = version.count == 0 ? Stamp{} : version.stamp;
+    Stamp rival;
+    for (const Stamp& earlier : {accepted, promised.ballot, promised.rival}) {
+      rival = earlier.origin == ballot.origin ? rival : std::max(rival, earlier);
+    }
+    promised = {.ballot = std::max(promised.ballot, ballot), .rival = rival};
+    highest = std::max(highest, rival);
   }
+  return highest;
 }
 
 void Replica::mark_suspect(std::span<const std::string> keys) {
@@ -90,9 +100,13 @@ void Replica::mark_suspect(std::span<const std::string> keys) {
 void Replica::note_change(const std::string& key, const Version& before, const Version& after) {
   node_.records.note(key, before, after);
   node_.puller.on_written(key, after);
-  if (const auto promise = promises_.find(key);
-      promise != promises_.end() && promise->second <= after.stamp) {
-    promises_.erase(promise);
+  if (after.count != 0) {
+    const auto promise = promises_.find(key);
+    if (promise != promises_.end() && promise->second.ballot <= after.stamp) {
+      promises_.erase(promise);
+    }
+  } else if (before.count != 0 && !after.is_zero()) {
+    promises_.try_emplace(key, Promise{.ballot = before.stamp});
   }
   if (!suspects_.empty()) {
     suspects_.erase(key);
@@ -178,10 +192,11 @@ void Replica::erase_if(const std::string& key, base::Callback<bool(const KeyStat
 void Replica::tick() {
   const Stamp oldest = Stamp::at(node_.clock.next().unix_ms() - kPromiseAgeMax.count());
   std::erase_if(promises_, [&](const auto& promise) {
-    if (promise.second < oldest) {
-      node_.state.raise_floor(promise.second);
+    const Stamp& ballot = promise.second.ballot;
+    if (ballot < oldest) {
+      node_.state.raise_floor(ballot);
     }
-    return promise.second < oldest;
+    return ballot < oldest;
   });
   if (suspects_.empty() || !node_.state.is_ready() || std::exchange(is_repairing_suspects_, true)) {
     return;

@@ -22,7 +22,7 @@ namespace kvferry::convergence {
 
 struct Node;
 
-/// A promise that no write has followed is folded into the floor after this time.
+/// A promise that no update has followed is folded into the floor after this time.
 inline constexpr base::Millis kPromiseAgeMax{10'000};
 
 inline constexpr base::Millis kFullTime{5'000};
@@ -55,7 +55,10 @@ class Replica {
   bool permits_ballot(const Stamp& ballot, const Stamp& bound) const;
   /// Whether a write with this stamp is recent enough to be applied at all.
   bool is_above_horizon(const Stamp& stamp) const;
-  void promise(std::span<const std::string> keys, const Stamp& ballot);
+  /// Returns an upper bound of the ballots that the replica has promised to other leaders for these
+  /// keys, or has accepted from them, since it last stored an update of this ballot's leader.
+  Stamp promise(std::span<const std::string> keys, std::span<const KeyState> states,
+                const Stamp& ballot);
 
   /// A suspect key's content may differ from what its version stands for, because a command had
   /// another effect here than at the leader. The replica neither votes for it nor serves it.
@@ -78,12 +81,18 @@ class Replica {
   void tick();
 
  private:
+  struct Promise {
+    Stamp ballot{};
+    Stamp rival{};  // The highest earlier ballot of another leader.
+  };
+
   void note_full();
   void note_change(const std::string& key, const Version& before, const Version& after);
 
   Node& node_;
   KeyLocks locks_;
-  std::unordered_map<std::string, Stamp> promises_;  // Only those above the key's version.
+  /// A key's version stands for the promises up to its stamp, unless it is that of an overwrite.
+  std::unordered_map<std::string, Promise> promises_;
   std::unordered_set<std::string> suspects_;
   base::SteadyTime full_until_{};
   bool is_repairing_suspects_ = false;

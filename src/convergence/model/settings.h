@@ -26,6 +26,7 @@ enum class Safeguard : std::uint8_t {
   BallotAboveAbandoned,
   BallotAboveHorizon,
   VersionCheckAfterPull,
+  RivalCheck,
   PurgeDelay,
 };
 

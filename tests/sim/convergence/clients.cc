@@ -163,6 +163,9 @@ void Clients::finish(Request& request, const OperationResult& result) {
         run_.fail(label_of(request) + " has the reply " + describe(value));
       }
     }
+    if (shows_values && request.kind == Operation::Kind::Update && is_durable) {
+      check_single_execution(request, keys[i], value);
+    }
     if (shows_values && request.scope != 0) {
       history_.observe(keys[i], {.observer = label_of(request),
                                  .value = value,
@@ -170,6 +173,23 @@ void Clients::finish(Request& request, const OperationResult& result) {
                                  .began = request.began,
                                  .ended = now});
     }
+  }
+}
+
+/// An element that follows different elements in two replies was appended twice, and updates have
+/// built on both executions. The value alone does not show that, if an overwrite came in between.
+void Clients::check_single_execution(const Request& update, const std::string& key,
+                                     const Elements& reply) {
+  if (cluster_.layout().settings.options.ordering_datacenter == ring::kLocalOrdering) {
+    return;
+  }
+  Element before = 0;
+  for (const Element element : reply) {
+    if (predecessors_.try_emplace({key, element}, before).first->second != before) {
+      run_.fail(label_of(update) + " has the reply " + describe(reply) + ", but write " +
+                std::to_string(element) + " has already been applied to another value");
+    }
+    before = element;
   }
 }
 

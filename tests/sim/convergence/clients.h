@@ -3,8 +3,10 @@
 
 #include <cstddef>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/convergence/cluster.h"
@@ -43,12 +45,15 @@ class Clients {
   void choose_scope(Request& request);
   void record(const Request& request);
   void finish(Request& request, const OperationResult& result);
+  void check_single_execution(const Request& update, const std::string& key, const Elements& reply);
 
   Run& run_;
   Cluster& cluster_;
   History& history_;
   std::vector<std::string> keys_;
   std::deque<Request> requests_;
+  /// For each key and element in the reply to an update, the element before it, or 0.
+  std::map<std::pair<std::string, Element>, Element> predecessors_;
 };
 
 }  // namespace kvferry::convergence::sim

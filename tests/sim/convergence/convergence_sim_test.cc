@@ -98,7 +98,7 @@ struct Removal {
   }
 };
 
-constexpr std::array<Removal, 12> kRemovals = {{
+constexpr std::array<Removal, 13> kRemovals = {{
     {"PullAfterPrepare", Safeguard::PullAfterPrepare},
     {"VoteBound", Safeguard::VoteBound},
     {"Floor", Safeguard::Floor, 3979},
@@ -110,6 +110,7 @@ constexpr std::array<Removal, 12> kRemovals = {{
     {"BallotAboveAbandoned", Safeguard::BallotAboveAbandoned, 1, run_abandoned_stamp},
     {"BallotAboveHorizon", Safeguard::BallotAboveHorizon, 1, run_ballot_at_horizon},
     {"VersionCheckAfterPull", Safeguard::VersionCheckAfterPull, 1, run_source_loses_data},
+    {"RivalCheck", Safeguard::RivalCheck, 1, run_paused_leader},
     {"PurgeDelay", Safeguard::PurgeDelay, 1, run_read_across_purge},
 }};
 static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::PurgeDelay));

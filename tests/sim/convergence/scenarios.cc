@@ -97,6 +97,29 @@ std::string run_source_loses_data(std::uint64_t seed, Safeguard removed) {
   return stage.finish();
 }
 
+std::string run_paused_leader(std::uint64_t seed, Safeguard removed) {
+  constexpr Millis kPause{1'500};
+  Settings settings = fast_settings();
+  settings.local_timeout = Millis(1'000);
+  settings.remote_timeout = Millis(4'000);
+  settings.purge_delay = Millis(5'000);
+  Stage stage(seed, removed, settings);
+  bool is_frozen = false;
+  stage.hook = [&](const Transmission& message) {
+    if (is_request(message, MessageType::Accept) && !std::exchange(is_frozen, true)) {
+      stage.run.world().after(
+          {}, [&] { stage.simulation.faults().inject(Fault::Freeze, *stage.leader, kPause); });
+    }
+  };
+  stage.simulation.clients().send(*stage.leader, {.kind = Kind::Append, .keys = {stage.key}},
+                                  ring::Consistency::DcQuorum);
+  stage.run.world().run_for(3 * settings.status_interval);
+  stage.complete(*stage.second, Kind::Append);
+  stage.complete(*stage.second, Kind::Delete);
+  stage.run.world().run_for(kPause);
+  return stage.finish();
+}
+
 std::string run_read_across_purge(std::uint64_t seed, Safeguard removed) {
   Settings settings = fast_settings();
   settings.local_timeout = settings.remote_timeout = Millis(4'000);

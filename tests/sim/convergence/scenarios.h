@@ -18,6 +18,9 @@ std::string run_abandoned_stamp(std::uint64_t seed, Safeguard removed);
 std::string run_ballot_at_horizon(std::uint64_t seed, Safeguard removed);
 /// A replica loses its data between its promise and the leader's pull.
 std::string run_source_loses_data(std::uint64_t seed, Safeguard removed);
+/// A leader freezes after its followers have accepted an update. Another leader builds on that
+/// update, and the key is then deleted. The first leader must not run the update again.
+std::string run_paused_leader(std::uint64_t seed, Safeguard removed);
 /// A read has a stale replica's reply, and reaches the other replicas much later.
 std::string run_read_across_purge(std::uint64_t seed, Safeguard removed);
 

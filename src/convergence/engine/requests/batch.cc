@@ -132,10 +132,13 @@ void Batch::on_prepared(Prepared prepared) {
   }
   const Version own = *executed_as_;
   const Version& highest = base_.front().version;
-  const bool was_overwritten = keys_.size() == 1 && highest.count == 0 && highest > own;
+  const bool may_have_successor =
+      prepared.rival > own.stamp && node_.settings.has(Safeguard::RivalCheck);
+  const bool was_discarded =
+      keys_.size() == 1 && highest.count == 0 && highest > own && !may_have_successor;
   if (std::ranges::all_of(base_, [&](const KeyState& state) { return state.version == own; })) {
     execute(false);
-  } else if (was_overwritten || are_overwrites_ || replies_.empty() ||
+  } else if (was_discarded || are_overwrites_ || replies_.empty() ||
              !node_.settings.has(Safeguard::ReexecutionLimit)) {
     execute(true);
   } else {
@@ -273,6 +276,9 @@ void Batch::finish(SubmitReply::Outcome outcome) {
     next = end;
     client.respond(&reply);
   }
+  // An accept to a silent follower keeps the batch alive until it times out.
+  commands_.clear();
+  replies_.clear();
   std::exchange(on_end_, {})();
 }
 

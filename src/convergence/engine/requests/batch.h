@@ -4,8 +4,11 @@
 // the highest version that it then finds decides:
 //
 //   its own                      propose that state under the new ballot, without executing
-//   a higher one with count 0    an overwrite has replaced the first execution, so execute again
+//   a higher one with count 0    an overwrite has replaced the first execution, so execute again,
+//                                unless another leader has prepared since and may have built on it
 //   any other                    the outcome is unknown
+//
+// A batch of overwrites alone is always executed again, as their coordinator's Put may have been.
 //
 // Lifetime: the callbacks in flight own the batch.
 // Threads:  one.

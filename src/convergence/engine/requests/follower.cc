@@ -36,6 +36,7 @@ class PutOperation final : public LockedOperation {
     reply_.previous = states_.front().version;
     if (version <= reply_.previous || !node_.replica.is_above_horizon(request_.stamp)) {
       reply_.is_stored = version <= reply_.previous;
+      node_.counters.conflicts += version < reply_.previous ? 1U : 0U;
       finish(vote(!node_.settings.has(Safeguard::VoteBound)));
       return;
     }
@@ -151,10 +152,11 @@ class PrepareOperation final : public LockedOperation {
     } else if (detail_ != Detail::WithDigest && std::ranges::any_of(states_, is_unversioned)) {
       inspect(Detail::WithDigest);
     } else {
-      node_.replica.promise(keys_, request_.ballot);
-      node_.state.secure_promise(request_.ballot, [this, self = shared_from_this()](bool is_safe) {
-        finish(is_safe ? vote(true) : Vote{});
-      });
+      const Stamp rival = node_.replica.promise(keys_, states_, request_.ballot);
+      node_.state.secure_promise(request_.ballot,
+                                 [this, self = shared_from_this(), rival](bool is_safe) {
+                                   finish(is_safe ? vote(true, rival) : Vote{});
+                                 });
     }
   }
 
@@ -190,6 +192,8 @@ class AcceptOperation final : public LockedOperation {
   void proceed() override {
     const Stamp& ballot = request_.version.stamp;
     const bool is_wanted = !is_stored() && node_.replica.is_above_horizon(ballot);
+    const auto is_from_rival = [&](const KeyState& state) { return state.version.stamp > ballot; };
+    node_.counters.conflicts += std::ranges::any_of(states_, is_from_rival) ? 1U : 0U;
     if (is_wanted && can_replay()) {
       replay();
     } else if (is_wanted && node_.replica.permits_ballot(ballot, bound())) {

@@ -17,7 +17,8 @@ inline constexpr base::Millis kExpiryMargin{100};
 /// Applies an overwrite that is newer than the key, and votes if it is also above the bound.
 void serve_put(Node& node, Put request, Respond<PutReply> respond);
 void serve_read(Node& node, Read request, Respond<ReadReply> respond);
-/// Promises to vote for nothing below the ballot, and reports the keys' versions.
+/// Promises to vote for nothing below the ballot, and reports the keys' versions. The bound of a
+/// granted vote is the result of Replica::promise().
 void serve_prepare(Node& node, Prepare request, Respond<PrepareReply> respond);
 /// Runs the leader's commands if the keys are in the leader's state, and pulls them otherwise.
 void serve_accept(Node& node, NodeId leader, Accept request, Respond<AcceptReply> respond);

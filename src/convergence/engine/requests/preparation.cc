@@ -51,6 +51,7 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
             reply != nullptr && !poll->is_over() && reply->keys.size() == request_.keys.size();
         if (is_sound && reply->vote.is_granted()) {
           states_[i] = std::move(reply->keys);
+          note_rival(range_.owners[i], reply->vote.bound);
         } else if (is_sound) {
           witnessed_.push_back(std::move(reply->keys));
         }
@@ -60,6 +61,13 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
   }
 
  private:
+  /// A replica that does not keep track of rivals reports the new ballot instead.
+  void note_rival(const Owner& owner, const Stamp& rival) {
+    if (owner.datacenter == range_.local_datacenter() && rival != request_.ballot) {
+      result_.rival = std::max(result_.rival, rival);
+    }
+  }
+
   /// Returns the promising owner with the best state: the highest version, then present, then the
   /// most common content, then the first rack.
   std::size_t best_owner(std::size_t key) const {

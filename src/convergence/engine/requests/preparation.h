@@ -18,6 +18,8 @@ struct Prepared {
   std::vector<KeyState> base{};
   /// Whether some replica has a key without a version, or other content at its highest version.
   bool needs_version = false;
+  /// The highest ballot of another leader that a promising replica in this datacenter has seen.
+  Stamp rival{};
   std::vector<NodeId> promisers{};  // Only set if the request has asked for digests.
 };
 
