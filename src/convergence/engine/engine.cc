@@ -198,6 +198,10 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
   if (condition_of(node) != Condition::Recovering) {
     return refusal("this node is not recovering");
   }
+  // A node that its peers do not know would count as complete without having copied anything.
+  if (const std::string cause = node.membership.disagreement(); !cause.empty()) {
+    return refusal("forcing the recovery cannot help: " + cause);
+  }
   node.recovery.force();
   return {};
 }

@@ -162,6 +162,7 @@ Status Membership::on_status(NodeId sender, Status status) {
     if (node_.peers.at(sender).link != LinkState::Up) {
       node_.network.reconnect_now(sender);
     }
+    node_.peers.at(sender).has_connected = true;
     absorb(sender, std::move(status));
   }
   return compose(sender);
@@ -176,7 +177,7 @@ Status Membership::compose(NodeId receiver) {
                 .ring_hash = node_.layout().hash(),
                 .condition = condition_of(node_),
                 .is_store_ready = local.is_ready(),
-                .is_stopping = is_stopping_,
+                .is_stopping = avoids_leading(),
                 .is_full = node_.replica.is_full(),
                 .records = node_.records.count(),
                 .state = local.get(),
@@ -274,6 +275,7 @@ void Membership::step() {
     node_.clock.check(std::move(bases));
   }
   step_phase();
+  step_arrival(is_overdue);
   step_departure();
   const bool has_no_hope =
       !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
@@ -316,6 +318,19 @@ bool Membership::may_serve_without_versions() const {
 
 bool Membership::is_undecided() const {
   return was_undecided_ && node_.state.get().phase == Phase::Starting;
+}
+
+/// Peers reconnect to a returning leader at different times, and the late ones would meanwhile use
+/// its deputy. Two leaders can leave an update's outcome unknown, so all peers are told at once.
+void Membership::step_arrival(bool is_overdue) {
+  const auto is_awaited = [this](NodeId id) {
+    const Peer& peer = node_.peers.at(id);
+    return !peer.has_connected && (peer.link == LinkState::Untried || peer.link == LinkState::Up);
+  };
+  if (is_arriving_ && (is_overdue || std::ranges::none_of(node_.roster.others(), is_awaited))) {
+    is_arriving_ = false;
+    node_.announce();
+  }
 }
 
 /// A node that stopped before the others knew would stay their member, and hold back every purge.
@@ -389,9 +404,24 @@ void Membership::enter(Phase phase) {
   }
 }
 
-std::string Membership::obstacle() const {
+std::string Membership::disagreement() const {
   if (!is_ring_known_) {
     return "the seed provider has not named the ring's members yet";
+  }
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (status != nullptr && status->ring_hash != node_.layout().hash()) {
+      return node_.name(id) +
+             " knows other members than this node; compare their seeds, and add a new node to "
+             "those of all members";
+    }
+  }
+  return {};
+}
+
+std::string Membership::obstacle() const {
+  if (std::string cause = disagreement(); !cause.empty()) {
+    return cause;
   }
   for (const NodeId id : node_.roster.others()) {
     const Status* const status = node_.peers.status(id);
@@ -400,9 +430,6 @@ std::string Membership::obstacle() const {
     }
     if (status == nullptr) {
       return node_.name(id) + " cannot be reached, or has other ring settings";
-    }
-    if (status->ring_hash != node_.layout().hash()) {
-      return node_.name(id) + " knows other members than this node; compare their seeds";
     }
   }
   return {};

@@ -37,7 +37,8 @@ class Membership {
   base::Result<void> amend(const RosterEntry& entry);
 
   void drain();
-  bool is_stopping() const noexcept { return is_stopping_; }
+  /// Whether the node is stopping, or has just started and some peer has not connected to it yet.
+  bool avoids_leading() const noexcept { return is_stopping_ || is_arriving_; }
   bool has_announced_drain() const;
   /// Whether the other members know that this node has left, so that it may be stopped.
   bool is_departure_known() const noexcept { return is_departure_known_; }
@@ -50,6 +51,8 @@ class Membership {
   void assume_new_ring() { enter(Phase::Waiting); }
   /// Explains why the ring does not use versions yet, or is empty.
   std::string obstacle() const;
+  /// Explains why this node and the others do not agree on the members, or is empty.
+  std::string disagreement() const;
 
  private:
   void exchange(NodeId id);
@@ -59,6 +62,7 @@ class Membership {
   void apply(const base::Result<Roster::Change>& change);
   void check_own_incarnation();
 
+  void step_arrival(bool is_overdue);
   void step_departure();
   void step_phase();
   bool are_all_peers_in(Phase phase) const;
@@ -75,6 +79,7 @@ class Membership {
   bool was_undecided_ = false;
   bool has_announced_switch_ = false;
   bool has_checked_clock_ = false;
+  bool is_arriving_ = true;
   bool is_stopping_ = false;
   bool is_departure_known_ = false;
 };

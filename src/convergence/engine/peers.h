@@ -26,6 +26,7 @@ struct Peer {
   std::optional<base::SteadyTime> asked_at{};   // Set while a Status is outstanding.
   Stamp last_synced{};                          // From its last status, kept while it is down.
   bool must_ask_again = false;
+  bool has_connected = false;  // It has sent this process a Status of its own accord.
   bool knows_of_drain = false;
   bool is_local = false;  // It is in this node's datacenter.
 };

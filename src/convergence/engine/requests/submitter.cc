@@ -74,16 +74,17 @@ class Submitter::Submission : public std::enable_shared_from_this<Submission> {
     return is_common ? datacenter : std::nullopt;
   }
 
-  /// Replicas that vote come first. A node that is full or about to stop leads only as a last
-  /// resort.
+  /// Replicas that vote come first. A node that is full, starting or about to stop leads only as a
+  /// last resort.
   std::optional<NodeId> choose_leader(const Range& range, std::uint32_t datacenter) const {
     const std::uint64_t place = node_.layout().place_of(request_.keys.front());
     const auto unfitness = [&](NodeId id) {
       const Status* const status = node_.peers.status(id);
       const NodeState& state = status == nullptr ? node_.state.get() : status->state;
       return std::pair(!state.complete.contains(place),
-                       status == nullptr ? node_.membership.is_stopping() || node_.replica.is_full()
-                                         : status->is_stopping || status->is_full);
+                       status == nullptr
+                           ? node_.membership.avoids_leading() || node_.replica.is_full()
+                           : status->is_stopping || status->is_full);
     };
     std::vector<NodeId> candidates;
     for (const Owner& owner : range.leaders) {
