@@ -229,6 +229,77 @@ TEST_P(ConvergenceScript, AnUpdateAvoidsALeaderThatMissedTheLastQuorum) {
   }
 }
 
+TEST_P(ConvergenceScript, AnUpdateThatAnOverwriteHasOvertakenRunsAgain) {
+  Stage stage(GetParam());
+  stage.hook = [](Transmission& message) {
+    message.delay += Millis(is_request(message, MessageType::Accept) ? 60 : 0);
+  };
+  const Clients::Request* const update = stage.simulation.clients().send(
+      *stage.leader, {.kind = Kind::Append, .keys = {stage.key}}, ring::Consistency::DcQuorum);
+  stage.run.world().run_for(Millis(20));
+  stage.complete(*stage.second, Kind::Set);
+  EXPECT_EQ(stage.finish(), "");
+  EXPECT_TRUE(update->has_succeeded());
+}
+
+TEST_P(ConvergenceScript, AReturningLeaderWaitsUntilAllPeersHaveConnected) {
+  Stage stage(GetParam());
+  Cluster& cluster = stage.simulation.cluster();
+  const std::size_t leader = stage.leader->address.machine;
+  const std::size_t late = stage.third->address.machine;
+  cluster.kill(*stage.leader);
+  cluster.fabric().block(Fabric::Barrier::Connections, late, leader);
+  cluster.start(*stage.leader);
+  stage.run.world().run_for(Millis(300));
+  bool has_led = false;
+  stage.hook = [&](const Transmission& message) {
+    has_led = has_led || (is_request(message, MessageType::Submit) && message.to == leader);
+  };
+  stage.complete(*stage.second, Kind::Append);
+  EXPECT_FALSE(has_led);
+  cluster.fabric().unblock(Fabric::Barrier::Connections, late, leader);
+  stage.run.world().run_for(Millis(300));
+  stage.complete(*stage.second, Kind::Append);
+  EXPECT_TRUE(has_led);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(ConvergenceScript, OnlyOverwritesThatCrossEachOtherCountAsConflicts) {
+  Stage stage(GetParam());
+  const auto conflicts = [&] {
+    stage.run.world().run_for(Millis(60));
+    std::uint64_t sum = 0;
+    for (const Machine* const machine : stage.simulation.cluster().members()) {
+      sum += machine->engine()->report().counters.conflicts;
+    }
+    return sum;
+  };
+  for (Machine* const machine : {stage.second, stage.third}) {
+    stage.complete(*machine, Kind::Set, Command::kKeepExpiry, ring::Consistency::DcOne);
+    EXPECT_EQ(conflicts(), 0U);
+  }
+  stage.hook = [](Transmission& message) {
+    message.delay += Millis(is_request(message, MessageType::Put) ? 30 : 0);
+  };
+  for (Machine* const machine : {stage.second, stage.third}) {
+    stage.complete(*machine, Kind::Set, Command::kKeepExpiry, ring::Consistency::DcOne);
+  }
+  EXPECT_GE(conflicts(), 1U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(ConvergenceScript, AnOverwriteWithoutAQuorumCountsAsAWrite) {
+  Stage stage(GetParam());
+  Cluster& cluster = stage.simulation.cluster();
+  cluster.kill(*stage.second);
+  cluster.kill(*stage.third);
+  stage.run.world().run_for(Millis(20));
+  stage.complete(*stage.leader, Kind::Set);
+  const Counters counters = stage.leader->engine()->report().counters;
+  EXPECT_EQ(counters.writes_without_quorum, 1U);
+  EXPECT_EQ(counters.direct_overwrites, 1U);
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, ConvergenceScript, ::testing::Values(1U, 2U, 3U));
 
 }  // namespace

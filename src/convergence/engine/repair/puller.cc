@@ -187,8 +187,8 @@ class Pull : public std::enable_shared_from_this<Pull> {
 
   void install(std::size_t at, const Version& before, Store::Done<StoreOutcome> done) {
     const Item& item = reply_.items[at].item;
-    const bool is_conflict = options_.cause != RepairCause::Write && !before.is_zero() &&
-                             before.stamp > reply_.synced && before.stamp != item.version.stamp;
+    const bool is_conflict =
+        !before.is_zero() && before.stamp > reply_.synced && before.stamp != item.version.stamp;
     node_.replica.install(
         key_at(at).front(), before, item,
         [this, at, is_conflict, done = std::move(done)](StoreOutcome outcome) mutable {

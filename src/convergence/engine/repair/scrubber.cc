@@ -144,8 +144,12 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
       continue;
     }
     if (own[i].version.is_zero()) {
-      node_.counters.adopted_keys +=
-          own[i].is_present() && suspects->insert(keys[i]).second ? 1U : 0U;
+      if (own[i].is_present()) {
+        reconcile(keys[i], [this, step = compared->branch()](bool is_done) {
+          node_.counters.adopted_keys += is_done ? 1U : 0U;
+          step(is_done);
+        });
+      }
       continue;
     }
     for (const Owner& owner : std::span(node_.layout().range_of(keys[i]).owners).subspan(1)) {

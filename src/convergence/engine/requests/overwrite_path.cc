@@ -31,6 +31,7 @@ class Overwrite final : public ClientRequest {
     if (is_dc_one() ? std::ranges::none_of(range_->owners, is_responsive)
                     : !node_.peers.can_reach(*range_, needed)) {
       may_have_run_ ? answer(Outcome::Unknown) : give_up_unreachable();
+      node_.counters.direct_overwrites += is_answered() ? 1U : 0U;
       return;
     }
     if (!is_dc_one() && node_.submitter.is_contended(request_.key)) {
@@ -41,6 +42,7 @@ class Overwrite final : public ClientRequest {
     tally_.emplace(*range_, needed, node_.settings.has(Safeguard::EqualViews));
     best_ = {};
     is_decided_ = false;
+    is_sending_ = true;
     for (std::size_t i = 0; i < range_->owners.size(); ++i) {
       const NodeId owner = range_->owners[i].id;
       node_.messenger.call(owner, request_,
@@ -52,6 +54,20 @@ class Overwrite final : public ClientRequest {
                              }
                            });
     }
+    is_sending_ = false;
+    free_command();
+  }
+
+  /// A Put to a silent replica keeps this object alive until it times out.
+  void free_command() {
+    if (is_answered() && !is_sending_) {
+      std::string().swap(request_.command);
+    }
+  }
+
+  void finish(Outcome outcome, std::string reply) {
+    answer(outcome, std::move(reply));
+    free_command();
   }
 
   /// Does what every reply calls for, even one that comes after the decision.
@@ -131,7 +147,7 @@ class Overwrite final : public ClientRequest {
         request_.stamp.unix_ms() - best_.previous.stamp.unix_ms() < kLedRecently.count()) {
       node_.submitter.note_leader_activity(*range_, request_.key);
     }
-    answer(Outcome::Done, std::move(best_.reply));
+    finish(Outcome::Done, std::move(best_.reply));
   }
 
   void fall_back(const Tally& tally) {
@@ -139,7 +155,8 @@ class Overwrite final : public ClientRequest {
     if (tally.has_refusal()) {
       node_.submitter.mark_contended(request_.key);
     } else if (!best_.is_stored && !best_.reply.empty()) {
-      answer(Outcome::Done, std::move(best_.reply));  // The store's own error.
+      ++node_.counters.direct_overwrites;
+      finish(Outcome::Done, std::move(best_.reply));  // The store's own error.
       return;
     }
     if (tally.has_view_mismatch()) {
@@ -158,7 +175,7 @@ class Overwrite final : public ClientRequest {
         request_.stamp, [this, self = shared_from_this()](OperationResult&& result) {
           const bool is_unknown =
               result.outcome == Outcome::NotExecuted && !request_.stamp.is_zero();
-          answer(is_unknown ? Outcome::Unknown : result.outcome, std::move(result.reply));
+          finish(is_unknown ? Outcome::Unknown : result.outcome, std::move(result.reply));
         });
   }
 
@@ -170,6 +187,7 @@ class Overwrite final : public ClientRequest {
   bool may_have_run_ = false;
   bool is_decided_ = false;
   bool is_in_grace_ = false;
+  bool is_sending_ = false;
 };
 
 }  // namespace

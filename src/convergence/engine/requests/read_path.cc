@@ -136,6 +136,10 @@ class QuorumRead final : public ClientRequest {
     if (tally.is_complete() && node_.hint_sender.repairs_reads()) {
       repair();
     }
+    // A Read to a silent replica keeps this object alive until it times out.
+    for (std::size_t i = 0; is_answered() && i < replies_.size(); ++i) {
+      std::string().swap(replies_[i].reply);
+    }
   }
 
   bool is_sound_vote(const ReadReply* reply) const {
