@@ -98,17 +98,15 @@ void RingService::on_peer_arrived() {
   }
 }
 
-/// A node that waits for its peers to turn convergence on is ready, or a rolling restart that turns
-/// it on could never go past the first node.
+ring::Availability RingService::availability(
+    const ring::RingDetails& links, const std::optional<convergence::Report>& engine) const {
+  return ring::availability_of(*node_->plan(), engine ? &*engine : nullptr, links.reachable,
+                               node_->nonexistent_peers());
+}
+
 std::string_view RingService::unready_state() const {
-  using convergence::Condition;
-  if (convergence_ == nullptr) {
-    return {};
-  }
-  const Condition state = report().condition;
-  const bool is_ready =
-      state == Condition::Serving || state == Condition::Adopting || state == Condition::Waiting;
-  return is_ready ? std::string_view() : convergence::name_of(state);
+  return node_ == nullptr ? std::string_view()
+                          : availability(details(), convergence_report()).why_unready;
 }
 
 bool RingService::is_discovering() const {
@@ -137,7 +135,9 @@ void RingService::add_metrics_to(admin::MetricsModel& model) const {
   if (node_ == nullptr) {
     return;
   }
+  const std::optional<convergence::Report> engine = convergence_report();
   ring::RingTotals totals{.details = details()};
+  totals.availability = availability(totals.details, engine);
   for (std::size_t i = 0; i < totals.figures.size(); ++i) {
     totals.figures.at(i) = node_->sum(static_cast<ring::RingFigure>(i));
   }
@@ -145,8 +145,8 @@ void RingService::add_metrics_to(admin::MetricsModel& model) const {
   if (const ring::Provider* const provider = node_->seed_provider()) {
     ring::add_seed_metrics(*provider, model);
   }
-  if (convergence_ != nullptr) {
-    ring::add_convergence_metrics(report(), model);
+  if (engine) {
+    ring::add_convergence_metrics(*engine, model);
   }
 }
 

@@ -17,6 +17,7 @@
 #include "base/result.h"
 #include "convergence/service/hub.h"
 #include "ring/membership/node_config.h"
+#include "ring/node/availability.h"
 #include "ring/node/convergence_console.h"
 #include "ring/node/node_keeper.h"
 #include "runtime/control_context.h"
@@ -64,7 +65,7 @@ class RingService final : private ring::ConvergenceControl {
   std::optional<convergence::Report> convergence_report() const {
     return convergence_ == nullptr ? std::nullopt : std::optional(report());
   }
-  /// Returns the node's state if that makes it unfit for new clients, and otherwise nothing.
+  /// Returns what makes the node unfit for new clients, or nothing.
   std::string_view unready_state() const;
   /// Returns true until the node knows the ring's members and has an address for each peer.
   bool is_discovering() const;
@@ -75,6 +76,8 @@ class RingService final : private ring::ConvergenceControl {
  private:
   base::Result<std::shared_ptr<convergence::Hub>> open_convergence(const ring::NodeConfig& node);
   void publish();
+  ring::Availability availability(const ring::RingDetails& links,
+                                  const std::optional<convergence::Report>& engine) const;
 
   // ring::ConvergenceControl
   convergence::Report report() const override { return convergence_->report(); }

@@ -11,7 +11,7 @@ import yaml
 
 from support import namespaces
 from support.kvferry import ROOT, program
-from support.name_server import ResolverFiles
+from support.name_server import NameServer, ResolverFiles
 from support.process import Process, wait_for
 from support.redis import RedisWire
 from support.wire import Wire
@@ -118,6 +118,19 @@ def test_the_sidecar_proxies_to_its_pool(cluster):
         wait_for(lambda: all(client.ask_line(b"set k%d 0 0 1\r\nv\r\n" % number) == b"STORED\r\n" for number in range(20)),
                  WAIT_SECONDS, "both backends store keys")
     assert pod.process.terminate() == 0
+
+
+def test_the_ring_forms_when_each_pod_starts_only_after_the_previous_one_is_ready(cluster):
+    with cluster.hosts[3].entered():
+        dns = NameServer(cluster.hosts[3].address)
+    cluster.cleanup.add(dns.stop)
+    cluster.names.use(dns)
+    objects = manifest("ring.yaml")
+    for number in range(objects["StatefulSet", "kvferry"]["spec"]["replicas"]):
+        cluster.publish({f"kvferry-{each}.kvferry-peers": cluster.hosts[each] for each in range(number + 1)})
+        pod = Pod(cluster, cluster.hosts[number], objects, ("StatefulSet", "kvferry"), f"kvferry-{number}")
+        wait_for(lambda: pod.passes("readinessProbe"), WAIT_SECONDS, "the pod is ready")
+    wait_for(lambda: pod.redis("SET", "k", "v") == b"+OK\r\n", WAIT_SECONDS, "the ring serves")
 
 
 def test_the_ring_forms_and_refills_a_pod_that_returns_at_another_address(cluster):

@@ -66,6 +66,7 @@ class Layout {
   const Range* common_range(std::span<const std::string> keys) const;
   std::span<const Range> ranges() const noexcept { return ranges_; }
 
+  const ring::Ring& ring() const noexcept { return *ring_; }
   std::span<const ring::Ring::Datacenter> datacenters() const { return ring_->datacenters(); }
   std::uint32_t rack_count(std::uint32_t datacenter) const {
     return datacenters()[datacenter].rack_count;

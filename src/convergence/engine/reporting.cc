@@ -53,6 +53,54 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
   return report;
 }
 
+ring::ReplicaHealth health_of(const Node& node, NodeId id, std::uint32_t rack_count) {
+  const bool is_self = id == node.self();
+  const Status* const status = node.peers.in_step(id);
+  if (is_self ? !node.state.is_ready() : status == nullptr || !node.peers.is_responsive(id)) {
+    return ring::ReplicaHealth::Missing;
+  }
+  const NodeState& state = is_self ? node.state.get() : status->state;
+  if (state.complete != state.owned && rack_count > kPullBeforeUseRacksMax) {
+    return ring::ReplicaHealth::Missing;
+  }
+  return node.peers.refuses_writes(id) ? ring::ReplicaHealth::ReadOnly
+                                       : ring::ReplicaHealth::Working;
+}
+
+std::vector<ring::ReplicaCount> replicas_of(const Node& node) {
+  if (node.state.get().phase < Phase::Switched) {
+    return {};
+  }
+  const ring::Ring& members = node.layout().ring();
+  std::vector<ring::ReplicaHealth> health;
+  for (std::uint32_t i = 0; i < members.nodes().size(); ++i) {
+    const std::uint32_t datacenter = members.racks()[members.rack_of(i)].datacenter;
+    health.push_back(
+        health_of(node, id_of(members.nodes()[i]), node.layout().rack_count(datacenter)));
+  }
+  return ring::count_replicas(members, health);
+}
+
+/// Names a member that reports that it serves, but that the ring cannot count on.
+std::string peer_obstacle(const Node& node) {
+  for (const NodeId id : node.roster.others()) {
+    const Status* const status = node.peers.status(id);
+    if (status == nullptr || status->condition != Condition::Serving) {
+      continue;
+    }
+    if (!node.peers.is_responsive(id)) {
+      return node.name(id) + " has stopped answering; check its machine and the network";
+    }
+    if (status->is_stopping) {
+      return node.name(id) + " is starting or stopping; wait for it";
+    }
+    if (node.peers.in_step(id) == nullptr) {
+      return node.name(id) + " has not caught up with a flush or a change of members; wait for it";
+    }
+  }
+  return {};
+}
+
 std::string ordering_obstacle(const Node& node) {
   const std::string& name = node.settings.options.ordering_datacenter;
   const auto datacenters = node.layout().datacenters();
@@ -60,9 +108,15 @@ std::string ordering_obstacle(const Node& node) {
     return "updates fail because the ring has several datacenters; set ordering_datacenter on all "
            "nodes";
   }
-  if (!name.empty() && name != ring::kLocalOrdering &&
-      std::ranges::count(datacenters, name, &ring::Ring::Datacenter::name) == 0) {
-    return "updates fail because the ordering_datacenter " + name + " has no member";
+  std::vector<std::string> names = {name};
+  for (const ring::BucketType& bucket : node.buckets.all()) {
+    names.push_back(bucket.ordering_datacenter);
+  }
+  for (const std::string& one : names) {
+    if (!one.empty() && one != ring::kLocalOrdering &&
+        std::ranges::count(datacenters, one, &ring::Ring::Datacenter::name) == 0) {
+      return "updates fail because the ordering_datacenter " + one + " has no member";
+    }
   }
   return {};
 }
@@ -70,6 +124,12 @@ std::string ordering_obstacle(const Node& node) {
 std::string obstacle_of(const Node& node, Condition condition) {
   if (condition == Condition::StoreDown) {
     return "the store cannot be used: " + node.state.closed_reason();
+  }
+  // The advice to use `force` is wrong for a node that its peers do not know.
+  const bool is_held_up = node.membership.is_undecided() ||
+                          (condition == Condition::Recovering && !node.recovery.obstacle().empty());
+  if (is_held_up && !node.membership.disagreement().empty()) {
+    return node.membership.disagreement();
   }
   if (node.membership.is_undecided()) {
     return node.membership.obstacle() +
@@ -99,7 +159,11 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (node.roster.has_left()) {
     return "the keys are handed over, but some member has not yet learned that this node has left";
   }
-  return node.handover.obstacle().empty() ? ordering_obstacle(node) : node.handover.obstacle();
+  if (!node.handover.obstacle().empty()) {
+    return node.handover.obstacle();
+  }
+  const std::string ordering = ordering_obstacle(node);
+  return ordering.empty() && condition == Condition::Serving ? peer_obstacle(node) : ordering;
 }
 
 }  // namespace
@@ -171,6 +235,8 @@ Report report_of(const Node& node) {
   if (node.replica.is_full() && report.store.write_refusal.empty()) {
     report.store.write_refusal = "it has just rejected a write; check its memory and size limits";
   }
+  report.refuses_requests = node.membership.is_undecided();
+  report.replicas = replicas_of(node);
   for (const auto& [id, member] : node.roster.all()) {
     report.members.push_back(report_member(node, id, member));
   }

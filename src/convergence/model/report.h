@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "convergence/model/store_figures.h"
+#include "ring/topology/replica_counts.h"
 
 namespace kvferry::convergence {
 
@@ -59,8 +60,8 @@ struct Counters {
   std::uint64_t purged = 0;
   std::uint64_t store_resets = 0;
   std::uint64_t content_mismatches = 0;
-  /// Versions that a pull replaced before its source had seen them in a round: an upper bound of
-  /// the writes that lost to a concurrent one.
+  /// Writes that arrived after a newer one, and versions that a pull replaced before its source had
+  /// seen them in a round. Either may have lost to a concurrent write.
   std::uint64_t conflicts = 0;
   std::uint64_t adopted_keys = 0;
   std::uint64_t malformed_messages = 0;
@@ -118,6 +119,10 @@ struct Report {
   Counters counters{};
   HintCounters hints{};
   StoreFigures store{};
+
+  // The report's JSON omits the following.
+  bool refuses_requests = false;               // As in Routing.
+  std::vector<ring::ReplicaCount> replicas{};  // Empty until requests are versioned.
 };
 
 struct OperatorCommand {

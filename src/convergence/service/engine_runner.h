@@ -43,6 +43,7 @@ class EngineRunner final : private EngineHost {
   Environment& environment() noexcept { return environment_; }
   void follow(const EnginePlan& plan);
   void relocate(const StorePlace& place) { store_->relocate(place); }
+  void retry_peers() { network_.retry_all(); }
   /// Tells the peers that the node stops, and calls Hub::set_drained() when they know.
   void drain();
 

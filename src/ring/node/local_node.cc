@@ -301,6 +301,9 @@ void LocalNode::retry_peers() {
   for (const std::shared_ptr<Peer>& peer : peers_) {
     peer->node->retry_soon();
   }
+  if (convergence_ != nullptr && convergence_->runner() != nullptr) {
+    convergence_->runner()->retry_peers();
+  }
 }
 
 std::vector<std::string> LocalNode::contacts() const {
@@ -401,6 +404,13 @@ void LocalNode::report_peers(RingFigures& figures) const {
   RingDetails details{.missed = missed_};
   details.local_latency.add(stats_.local_latency);
   details.remote_latency.add(stats_.remote_latency);
+  const RingEpoch& epoch = *epochs_.back();
+  for (std::size_t member = 0; member < epoch.peers.size(); ++member) {
+    const std::shared_ptr<Peer>& peer = epoch.peers[member];
+    if (peer != nullptr && peer->node->read_failure() == Failure::None) {
+      details.reachable.emplace(epoch.plan->places[member].host, epoch.plan->places[member].port);
+    }
+  }
   figures.set_details(std::move(details));
   using enum RingFigure;
   figures.set(PeerConnects, stats_.connects.get());

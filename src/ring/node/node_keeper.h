@@ -99,6 +99,8 @@ class NodeKeeper {
   const std::shared_ptr<RingFigures>& figures(std::size_t index) const { return figures_[index]; }
   /// Returns the sum over all workers.
   std::uint64_t sum(RingFigure figure) const;
+  /// Returns the peers whose names have never had an address, and do not exist according to DNS.
+  PeerSet nonexistent_peers() const;
   /// Returns null for `simple_provider`.
   const Provider* seed_provider() const noexcept { return provider_.get(); }
   /// Hands over the listening socket of worker `index`, once. Returns -1 if there is no peer port.
@@ -121,6 +123,7 @@ class NodeKeeper {
     net::Address address;                            // Not set until the first answer.
     std::vector<net::Address> addresses;             // Those of the last answer.
     std::unique_ptr<backend::AddressSearch> search;  // Null until a connection fails.
+    bool is_nonexistent = false;                     // According to the last answer.
   };
 
   /// A node that has lost its token. Workers have no link to it, so the keeper sends it gossip.

@@ -36,6 +36,7 @@ net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t por
 }
 
 void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& answer) {
+  name.is_nonexistent = !answer && answer.error().code() == base::ErrorCode::NotFound;
   if (!answer) {
     context_.log.write(base::LogLevel::Warning, "ring", "cannot resolve the name of a node",
                        {{"node", name.dns.host()}, {"error", answer.error().text()}});
@@ -45,6 +46,16 @@ void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& an
   if (net::update_address(name.address, *answer)) {
     renew_address(name);
   }
+}
+
+PeerSet NodeKeeper::nonexistent_peers() const {
+  PeerSet peers;
+  for (const std::unique_ptr<Name>& name : names_) {
+    if (name->is_nonexistent && !name->address.is_set()) {
+      peers.emplace(name->dns.host(), name->dns.port());
+    }
+  }
+  return peers;
 }
 
 void NodeKeeper::on_peer_failed(const PeerPlace& peer) {

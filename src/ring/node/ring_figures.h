@@ -8,6 +8,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
+#include <set>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -70,11 +72,15 @@ constexpr bool is_of_now(RingFigure figure) noexcept {
   return figure >= RingFigure::PeerLinks;
 }
 
+/// Peers, each by the host and the port of its PeerPlace.
+using PeerSet = std::set<std::pair<std::string, std::uint16_t>>;
+
 /// The metrics that are not single numbers.
 struct RingDetails {
   MissedWrites missed{};
   base::HistogramSum local_latency{};  // As in PeerStats.
   base::HistogramSum remote_latency{};
+  PeerSet reachable{};  // The peers that take a worker's requests, and are not ejected.
 };
 
 class RingFigures {
@@ -95,6 +101,7 @@ class RingFigures {
     sum.missed.add(details_.missed);
     sum.local_latency.add(details_.local_latency);
     sum.remote_latency.add(details_.remote_latency);
+    sum.reachable.insert(details_.reachable.begin(), details_.reachable.end());
   }
 
  private:

@@ -36,6 +36,24 @@ MetricValue peer_latencies(const RingTotals& totals) {
       {"remote", std::make_shared<base::HistogramSum>(totals.details.remote_latency)}};
 }
 
+MetricValue spare_replicas(const RingTotals& totals) {
+  const Availability& now = totals.availability;
+  MetricParts parts{{"read", static_cast<double>(now.spare_for_reads)},
+                    {"write", static_cast<double>(now.spare_for_writes)}};
+  if (now.spare_for_updates) {
+    parts.push_back({"update", static_cast<double>(*now.spare_for_updates)});
+  }
+  return parts;
+}
+
+MetricValue missing_replicas(const RingTotals& totals) {
+  MetricParts parts;
+  for (const ReplicaCount& count : totals.availability.replicas) {
+    parts.push_back({count.datacenter, std::uint64_t{count.racks - count.writable_min}});
+  }
+  return parts;
+}
+
 constexpr auto kRingMetrics = metric_table<RingTotals>(
     {.section = "Ring", .key = "ring"},
     {{ring_figures<false>, admin::kEachPart, "kvferry_ring_events_total",
@@ -43,15 +61,20 @@ constexpr auto kRingMetrics = metric_table<RingTotals>(
      {peer_latencies, "", "kvferry_ring_peer_duration_seconds",
       "Latency of `local` and `remote` peers", "datacenter"}});
 
-constexpr auto kRingConnectionMetrics =
-    metric_table<RingTotals>({.section = "Ring", .key = "ring_now"},
-                             {{ring_figures<true>, admin::kEachPart, "kvferry_ring_connections",
-                               "Outgoing `peer_links` and incoming `peer_sessions`", "kind"}});
+constexpr auto kRingConnectionMetrics = metric_table<RingTotals>(
+    {.section = "Ring", .key = "ring_now"},
+    {{ring_figures<true>, admin::kEachPart, "kvferry_ring_connections",
+      "Outgoing `peer_links` and incoming `peer_sessions`", "kind"},
+     {spare_replicas, "spare_replicas", "kvferry_ring_spare_replicas",
+      "Further failures that every `read`, `write` or `update` would survive; -1 while some fail",
+      "request"},
+     {missing_replicas, "missing_replicas", "kvferry_ring_missing_replicas",
+      "Replicas that cannot confirm a write, for the keys that have the fewest", "datacenter"}});
 
 constexpr auto kMissedWriteMetrics = metric_table<std::uint64_t>(
     {.section = "Ring", .key = "missed_writes", .labels = "node, command, reason, scope"},
     {{[](std::uint64_t count) { return count; }, "count", "kvferry_ring_missed_writes_total",
-      "Writes that a node has not acknowledged"}});
+      "Unversioned writes that a node has not acknowledged"}});
 
 MetricValue missed_write_times(const MissedWrites::OfNode& missed) {
   const auto unix_seconds = [](base::SteadyTime time) {
@@ -98,7 +121,7 @@ constexpr auto kPeerMetrics = metric_table<MemberReport>(
         {[](const MemberReport& peer) { return if_known(peer.synced_age_seconds); }, "",
          "kvferry_ring_synced_age_seconds", "Time since the last complete repair round began"},
         {[](const MemberReport& peer) { return peer.condition != convergence::Condition::Down; },
-         "", "kvferry_ring_peer_up", "1 while the peer is reachable"},
+         "", "kvferry_ring_peer_up", "0 while a member is unreachable"},
         {field<&MemberReport::hint_bytes>, "", "kvferry_ring_hint_bytes", "Size of pending hints"},
         {field<&MemberReport::clock_offset_seconds>, "", "kvferry_ring_clock_offset_seconds",
          "Peer's clock minus this node's"},
@@ -207,7 +230,7 @@ constexpr auto kConvergenceCounters = metric_table<Counters>(
         {field<&Counters::unknown_outcomes>, "", "kvferry_ring_unknown_outcomes_total",
          "Failed writes that may still take effect"},
         {field<&Counters::conflicts>, "", "kvferry_ring_conflicts_total",
-         "Upper bound of writes lost to concurrent writes"},
+         "Writes that may have lost to a concurrent one, as each replica sees them"},
         {repaired_keys, "", "kvferry_ring_repaired_keys_total",
          "Keys received for a `write`, `read`, `hint`, `anti_entropy`, `recovery`, `scrub` or "
          "`handover`",
@@ -223,7 +246,7 @@ constexpr auto kConvergenceCounters = metric_table<Counters>(
         {field<&Counters::content_mismatches>, "", "kvferry_ring_content_mismatches_total",
          "Keys whose replicas differed at one version"},
         {field<&Counters::adopted_keys>, "", "kvferry_ring_adopted_keys_total",
-         "Unversioned keys given a version"},
+         "Unversioned keys that this node's scrubs have adopted"},
         {field<&Counters::malformed_messages>, "", "kvferry_ring_malformed_messages_total",
          "Undecodable convergence messages"},
     });

@@ -9,14 +9,16 @@
 #include "admin/metrics_model.h"
 #include "convergence/model/report.h"
 #include "ring/discovery/provider.h"
+#include "ring/node/availability.h"
 #include "ring/node/ring_figures.h"
 
 namespace kvferry::ring {
 
-/// The sums of all workers' RingFigures.
+/// The sums of all workers' RingFigures, and the node's availability.
 struct RingTotals {
   std::array<std::uint64_t, kRingFigureNames.size()> figures{};
   RingDetails details{};
+  Availability availability{};
 };
 
 void add_ring_metrics(const RingTotals& totals, admin::MetricsModel& model);

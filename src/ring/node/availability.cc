@@ -1,0 +1,148 @@
+#include "ring/node/availability.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <span>
+#include <string>
+
+namespace kvferry::ring {
+namespace {
+
+using ReplicaField = std::uint32_t ReplicaCount::*;
+
+constexpr std::string_view kNoQuorumState = "no_quorum";
+
+std::uint32_t replicas_needed(Consistency level, std::uint32_t racks) {
+  return level == Consistency::DcOne ? 1 : (racks / 2) + 1;
+}
+
+int spare_of(std::uint32_t available, std::uint32_t needed) {
+  return available < needed ? kRequestsFail : static_cast<int>(available - needed);
+}
+
+/// A node that was the last one of its datacenter, and has left, uses another.
+const ReplicaCount& local_count(const NodePlan& plan, std::span<const ReplicaCount> counts) {
+  const auto own = std::ranges::find(counts, plan.config.datacenter, &ReplicaCount::datacenter);
+  return own == counts.end() ? counts.front() : *own;
+}
+
+int spare_at(Consistency level, ReplicaField available, const NodePlan& plan,
+             std::span<const ReplicaCount> counts) {
+  const auto spare_in = [&](const ReplicaCount& count) {
+    return spare_of(count.*available, replicas_needed(level, count.racks));
+  };
+  return spare_in(level == Consistency::DcEachSafeQuorum
+                      ? *std::ranges::min_element(counts, {}, spare_in)
+                      : local_count(plan, counts));
+}
+
+int spare_in_ordering_datacenter(const NodePlan& plan, std::span<const ReplicaCount> counts) {
+  const std::string& name = plan.config.convergence.ordering_datacenter;
+  const bool is_local = name == kLocalOrdering || (name.empty() && counts.size() == 1);
+  const auto count = std::ranges::find(
+      counts, is_local ? local_count(plan, counts).datacenter : name, &ReplicaCount::datacenter);
+  if (count == counts.end()) {
+    return kRequestsFail;
+  }
+  const Consistency level = plan.levels.write;
+  return spare_of(count->writable_min, level == Consistency::DcOne
+                                           ? (count->racks + 1) / 2
+                                           : replicas_needed(level, count->racks));
+}
+
+/// Returns the health of each node of the ring, as far as the workers' links show it.
+std::vector<ReplicaHealth> link_health(const NodePlan& plan, const PeerSet& reachable) {
+  std::vector<ReplicaHealth> health;
+  for (std::uint32_t node = 0; node < plan.places.size(); ++node) {
+    const PeerPlace& place = plan.places[node];
+    const bool works = node == plan.whole.self ? plan.state == NodeState::Normal
+                                               : reachable.contains({place.host, place.port});
+    health.push_back(works ? ReplicaHealth::Working : ReplicaHealth::Missing);
+  }
+  return health;
+}
+
+/// Returns the spare replicas of requests that only the own rack may answer.
+int spare_in_own_rack(const NodePlan& plan, std::span<const ReplicaHealth> health) {
+  const Ring& members = *plan.whole.ring;
+  for (std::uint32_t node = 0; node < health.size(); ++node) {
+    if (health[node] == ReplicaHealth::Missing &&
+        members.rack_of(node) == members.rack_of(plan.whole.self)) {
+      return kRequestsFail;
+    }
+  }
+  return 0;
+}
+
+bool awaits_ordered_start(const NodePlan& plan, const PeerSet& reachable,
+                          const PeerSet& nonexistent) {
+  const NodeAddress& own = plan.config.peer_address();
+  PeerSet successors;
+  bool follows_own_seed = false;
+  for (const Seed& seed : plan.config.seeds) {
+    if (follows_own_seed && nonexistent.contains({seed.host, seed.port})) {
+      successors.emplace(seed.host, seed.port);
+    }
+    follows_own_seed = follows_own_seed || (seed.host == own.host && seed.port == own.port);
+  }
+  for (std::uint32_t node = 0; node < plan.places.size(); ++node) {
+    const PeerSet::value_type peer(plan.places[node].host, plan.places[node].port);
+    if (node != plan.whole.self && !reachable.contains(peer) && !successors.contains(peer)) {
+      return false;
+    }
+  }
+  return !successors.empty();
+}
+
+/// A node that waits for its peers to turn convergence on can be ready, or a rolling restart that
+/// turns it on could never go past the first node. It may be empty, so it needs a majority at any
+/// level.
+std::string_view unready_state_of(const NodePlan& plan, const convergence::Report* report,
+                                  const ReplicaCount& local, bool is_starting_in_order) {
+  using enum convergence::Condition;
+  if (!plan.is_member() || (report == nullptr && plan.state != NodeState::Normal)) {
+    return dnode::name_of(plan.state);
+  }
+  const convergence::Condition state = report == nullptr ? Serving : report->condition;
+  const bool may_serve = state == Serving || state == Adopting || state == Waiting;
+  if (is_starting_in_order && (may_serve || state == Recovering)) {
+    return {};
+  }
+  if (!may_serve || (report != nullptr && report->refuses_requests)) {
+    return convergence::name_of(state);
+  }
+  const Consistency level =
+      state == Waiting ? Consistency::DcQuorum : std::max(plan.levels.read, plan.levels.write);
+  return local.readable_max < replicas_needed(level, local.racks) ? kNoQuorumState
+                                                                  : std::string_view();
+}
+
+}  // namespace
+
+Availability availability_of(const NodePlan& plan, const convergence::Report* report,
+                             const PeerSet& reachable, const PeerSet& nonexistent) {
+  const bool is_versioned = report != nullptr && !report->replicas.empty();
+  const std::vector<ReplicaHealth> links = link_health(plan, reachable);
+  Availability result{.replicas = is_versioned ? report->replicas
+                                               : count_replicas(*plan.whole.ring, links)};
+  const std::span<const ReplicaCount> counts = result.replicas;
+  result.why_unready = unready_state_of(plan, report, local_count(plan, counts),
+                                        awaits_ordered_start(plan, reachable, nonexistent));
+  if (!plan.is_member() || (report != nullptr && report->refuses_requests)) {
+    return result;
+  }
+  const Levels& levels = plan.levels;
+  result.spare_for_reads = levels.read == Consistency::DcOne && !levels.fails_over
+                               ? spare_in_own_rack(plan, links)
+                               : spare_at(levels.read, &ReplicaCount::readable_min, plan, counts);
+  result.spare_for_writes = levels.write == Consistency::DcOne && !is_versioned
+                                ? spare_in_own_rack(plan, links)
+                                : spare_at(levels.write, &ReplicaCount::writable_min, plan, counts);
+  if (is_versioned) {
+    result.spare_for_updates =
+        std::min(result.spare_for_writes, spare_in_ordering_datacenter(plan, counts));
+  }
+  return result;
+}
+
+}  // namespace kvferry::ring
