@@ -67,6 +67,7 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   allocated_bytes += other.allocated_bytes;
   index_bytes += other.index_bytes;
   index_buckets += other.index_buckets;
+  generations += other.generations;
   flash_items += other.flash_items;
   movable_items += other.movable_items;
   movable_bytes += other.movable_bytes;

@@ -174,7 +174,7 @@ void EnginePort::finish(std::uint32_t slot, Outcome outcome, std::string_view re
 void EnginePort::answer_client(call::Call& call, Operation::Kind kind, Outcome outcome,
                                std::string_view reply) const {
   const bool is_flush = kind == Operation::Kind::Flush;
-  if (outcome == Outcome::Done && is_flush) {
+  if (outcome == Outcome::Done && is_flush && reply.empty()) {
     call::answer(call, is_redis_ ? "+OK\r\n" : "OK\r\n", memcache::ReplyCode::Ok);
   } else if (outcome == Outcome::Done && reply.size() >= 2) {
     call::answer(

@@ -109,8 +109,9 @@ class DurableStore final : public ServerStore {
   }
   void check_wipe(Done<FlushRefusals> done) override {
     inspect({}, Detail::VersionOnly, [this, finish = std::move(done)](Inspection&& found) mutable {
-      finish({.outcome = found.outcome,
-              .any = database_->is_writable() ? "" : error_reply(kDurableWriteRefusal)});
+      const durable::Figures figures = database_->figures();
+      const bool can_clear = figures.is_writable || figures.is_full;
+      finish({.outcome = found.outcome, .any = can_clear ? "" : error_reply(kDurableWriteRefusal)});
     });
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
@@ -260,6 +261,7 @@ class DurableStore final : public ServerStore {
     listener_->on_store_measured(
         {.items = figures.items,
          .bytes = figures.disk_bytes,
+         .limit_bytes = figures.disk_bytes + figures.room_bytes,
          .write_refusal = std::string(figures.is_writable ? "" : kDurableWriteRefusal)});
   }
 
