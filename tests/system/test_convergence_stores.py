@@ -83,7 +83,8 @@ def test_full_stores_are_drained_and_reported(tmp_path):
         assert client.value("RPUSH", "queue", "missed") == 10
 
         configure(ring.nodes, "CONFIG", "SET", "maxmemory", 1)
-        ring.wait(lambda: all(member["refuses_writes"] for node in ring.nodes for member in ring.report(node)["members"]), "all know")
+        for node in ring.nodes:
+            ring.wait(lambda: all(member["refuses_writes"] for member in ring.report(node)["members"]), "the node knows")
         assert "OOM" in str(client.value("RPUSH", "queue", "refused"))
         assert [client.value("LPOP", "queue") for _ in range(9)] == [b"%d" % number * 1000 for number in range(9)]
         assert ring.wait_equal() == {"queue": ([b"missed"], -1)}
