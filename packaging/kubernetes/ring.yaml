@@ -94,7 +94,7 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: peer, containerPort: 8101}
             - {name: admin, containerPort: 9115}
-          # A node is not ready while it recovers, so a rolling update waits for each replica.
+          # A node is not ready while it recovers or lacks a quorum, so a rolling update waits for each replica.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 2
