@@ -48,6 +48,14 @@ void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSe
   }
 }
 
+request::RouteRequest& RouteRun::side_request() {
+  if (side_request_ == nullptr) {
+    side_request_ = std::make_unique<request::RouteRequest>();
+  }
+  side_request_->reset();
+  return *side_request_;
+}
+
 void RouteRun::keep(std::size_t bytes) {
   if (bytes != 0) {
     kept_bytes_ += bytes;

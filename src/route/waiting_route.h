@@ -44,6 +44,8 @@ class RouteRun final : private ContextHost {
   void enqueue_all();
   Context& context() { return context_; }
   request::RouteRequest& request() { return request_; }
+  /// Returns a second, empty request, which the route may compose and send beside the client's.
+  request::RouteRequest& side_request();
   std::uint32_t child_count() const { return context_.handle_count(); }
   /// Returns true if `child` has replied with neither an error nor a miss.
   bool is_hit(std::uint32_t child) const {
@@ -95,7 +97,8 @@ class RouteRun final : private ContextHost {
   WaitingRoute& route_;
   request::RouteRequest request_;
   Context context_;
-  call::Call* call_ = nullptr;  // Null once it is answered.
+  std::unique_ptr<request::RouteRequest> side_request_;  // Made at its first use, then reused.
+  call::Call* call_ = nullptr;                           // Null once it is answered.
   std::size_t kept_bytes_ = 0;  // The size of the request's value and of the replies.
   std::uint64_t serial_ = 0;    // Identifies the current request.
 };

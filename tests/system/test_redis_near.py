@@ -62,6 +62,28 @@ def test_ttl_bounds_the_age_of_a_reply(kvferry, server, direct, redis_wire):
     wait_for(lambda: client.value("GET", "k") == b"new", SECONDS, "the old reply has expired")
 
 
+@pytest.mark.parametrize("mode", ["ttl", "tracked"])
+def test_no_reply_outlives_its_key(kvferry, redis_server, redis_wire, mode):
+    server = redis_server("--enable-debug-command", "yes")
+    client = redis_wire(kvferry(config(server, mode)).port(), seconds=SECONDS)
+    with server.client(seconds=SECONDS) as direct:
+        direct.value("DEBUG", "SET-ACTIVE-EXPIRE", 0)  # So the server reports nothing until the key is read again.
+        direct.value("SET", "lasting", "v", "EX", 2 ** 40)
+        wait_cached(client, direct, b"v", "GET", "lasting")
+        direct.value("SET", "k", "v", "PX", 300)
+        assert {client.value("GET", "k") for _ in range(3)} <= {b"v", None}
+        wait_for(lambda: client.value("GET", "k") is None, SECONDS, "the reply has expired with its key")
+
+
+def test_only_ttl_mode_caches_keys_whose_expiry_is_hidden(kvferry, server, direct, redis_wire):
+    direct.value("ACL", "SETUSER", "default", "-pttl")
+    wait_cached(redis_wire(kvferry(config(server, "ttl")).port(), seconds=SECONDS), direct, None, "GET", "k")
+    client = redis_wire(kvferry(config(server)).port(), seconds=SECONDS)
+    direct.value("CONFIG", "RESETSTAT")
+    assert [client.value("GET", "k") for _ in range(50)] == [None] * 50
+    assert b"cmdstat_get:calls=50," in direct.value("INFO", "commandstats")
+
+
 @pytest.mark.parametrize("how", ["another route", "reload"])
 def test_a_reply_is_judged_by_the_ttl_of_the_cache_that_serves_it(kvferry, server, direct, redis_wire, how):
     port, short_port = free_port(), free_port()

@@ -21,15 +21,26 @@ struct CachedReply {
   std::string_view question;  // It identifies the read: its bytes, protocol version and database.
   std::string_view reply;
   base::SteadyTime read_at;  // Near caches that share an entry each apply their own `ttl`.
+  base::SteadyTime expires_at = base::SteadyTime::max();  // The key does not expire earlier.
 };
 
-/// Returns the reply to `question` if `entry` has one that was read after `cutoff`.
-std::optional<std::string_view> find_cached_reply(std::string_view entry, std::string_view question,
-                                                  base::SteadyTime cutoff);
+/// A reply is fresh at `now` if it is younger than `ttl` and its key has not expired.
+struct Freshness {
+  base::SteadyTime now;
+  base::Millis ttl;
 
-/// Sets `out` to an entry with `added`, and with those replies of `entry` that were read after
-/// `cutoff` and fit in `bytes_max`.
-void add_cached_reply(std::string_view entry, const CachedReply& added, base::SteadyTime cutoff,
+  bool holds_for(const CachedReply& cached) const {
+    return cached.read_at > now - ttl && now < cached.expires_at;
+  }
+};
+
+/// Returns the reply to `question` if `entry` has one that is fresh.
+std::optional<std::string_view> find_cached_reply(std::string_view entry, std::string_view question,
+                                                  Freshness freshness);
+
+/// Sets `out` to an entry with `added`, and with those replies of `entry` that are fresh
+/// and fit in `bytes_max`.
+void add_cached_reply(std::string_view entry, const CachedReply& added, Freshness freshness,
                       std::size_t bytes_max, std::string& out);
 
 }  // namespace kvferry::route

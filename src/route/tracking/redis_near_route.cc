@@ -1,9 +1,12 @@
 #include "route/tracking/redis_near_route.h"
 
+#include <algorithm>
+#include <array>
 #include <functional>
 #include <utility>
 
 #include "base/check.h"
+#include "base/number_text.h"
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_traits.h"
 #include "route/tracking/cached_replies.h"
@@ -12,6 +15,19 @@
 namespace kvferry::route {
 
 namespace {
+
+// Both handles of a run lead to the one child, and the lower one is sent first.
+constexpr std::uint32_t kExpiryHandle = 0;
+constexpr std::uint32_t kRequestHandle = 1;
+
+/// A later expiry counts as this one, which is beyond every `ttl` and cannot overflow the clock.
+constexpr base::Millis kExpiryMax = std::chrono::hours(24);
+
+RouteSetup with_child_twice(RouteSetup setup) {
+  const RouteChild child = setup.children.front();
+  setup.children.assign(2, child);
+  return setup;
+}
 
 request::RedisAsk ask_of(RouteRun& run) {
   const request::RouteCommand* const command = run.request().redis();
@@ -24,7 +40,7 @@ request::RedisAsk ask_of(RouteRun& run) {
 RedisNearRoute::RedisNearRoute(const RouteSetup& setup, local::NearStore store,
                                const local::StoreTarget& clock, const NearOptions& options,
                                std::shared_ptr<RouteSources> sources)
-    : WaitingRoute(setup),
+    : WaitingRoute(with_child_twice(setup)),
       entries_(std::make_shared<RedisNearEntries>(NearCopies(std::move(store), clock, options),
                                                   sources != nullptr)),
       ttl_(options.ttl),
@@ -72,8 +88,16 @@ void RedisNearRoute::start(RouteRun& run) {
   } else if (ask.request != nullptr && answer_or_reserve(run, *ask.request)) {
     return;
   }
-  run.enqueue(0);
-  if (run.context().wait_for(0, std::nullopt)) {
+  run.enqueue(kRequestHandle);
+  std::uint32_t replies = 1;
+  if (run.mark != NearCopies::kNoToken && ask.request != nullptr) {
+    request::RouteRequest& expiry = run.side_request();
+    expiry.begin_command().assign(std::array{std::string_view("PTTL"), ask.request->args[1]},
+                                  ask.session());
+    run.context().enqueue(kExpiryHandle, expiry);
+    ++replies;
+  }
+  if (run.context().wait_until(replies, WaitMode::Any, std::nullopt)) {
     on_wait_over(run);
   }
 }
@@ -88,7 +112,7 @@ bool RedisNearRoute::answer_or_reserve(RouteRun& run, const redis::Request& requ
   }
   if (found.item) {
     if (const auto reply =
-            find_cached_reply(found.item->value, question_of(request), loop().now() - ttl_)) {
+            find_cached_reply(found.item->value, question_of(request), {loop().now(), ttl_})) {
       host().count(RouteEvent::Hit);
       run.answer_text(*reply, call::redis_reply_code((*reply)[0], (*reply)[1]));
       return true;
@@ -114,22 +138,38 @@ void RedisNearRoute::on_wait_over(RouteRun& run) {
   } else if (ask.request != nullptr && run.mark != NearCopies::kNoToken) {
     fill(run, *ask.request);
   }
-  run.answer_with(0);
+  run.answer_with(kRequestHandle);
+}
+
+/// Returns a time before which the key of a read does not expire, or nothing if that is unknown.
+std::optional<base::SteadyTime> RedisNearRoute::expiry_of(RouteRun& run) const {
+  const request::RouteReply& reply = run.context().reply(kExpiryHandle);
+  const std::string_view bytes = reply.bytes();
+  if (!bytes.starts_with(':')) {
+    // The child lacks PTTL or forbids it. Only `mode: ttl` allows an outdated reply.
+    const bool is_refused = reply.is_complete() && !reply.failure() && sources_ == nullptr;
+    return is_refused ? std::optional(base::SteadyTime::max()) : std::nullopt;
+  }
+  const base::Millis left(base::leading_number<std::int64_t>(bytes.substr(1)));
+  return left.count() < 0 ? base::SteadyTime::max() : run.begun + std::min(left, kExpiryMax);
 }
 
 void RedisNearRoute::fill(RouteRun& run, const redis::Request& request) {
   NearCopies& copies = entries_->copies();
-  const request::RouteReply& reply = run.context().reply(0);
-  if (!reply.is_complete() || reply.origin() != call::ReplyOrigin::Answerer || !run.is_ok(0) ||
-      reply.bytes().size() > copies.value_bytes_max()) {
+  const request::RouteReply& reply = run.context().reply(kRequestHandle);
+  const std::optional<base::SteadyTime> expiry = expiry_of(run);
+  if (!expiry || !reply.is_complete() || reply.origin() != call::ReplyOrigin::Answerer ||
+      !run.is_ok(kRequestHandle) || reply.bytes().size() > copies.value_bytes_max()) {
     return;
   }
   // If the entry is no longer the reserved one, its token differs and nothing is stored.
   const std::string_view name = entries_->name_of(request.args[1]);
   const NearCopies::Found found = copies.look_up(name, loop().now());
-  const CachedReply added{
-      .question = question_of(request), .reply = reply.bytes(), .read_at = run.begun};
-  add_cached_reply(found.item ? found.item->value : std::string_view(), added, loop().now() - ttl_,
+  const CachedReply added{.question = question_of(request),
+                          .reply = reply.bytes(),
+                          .read_at = run.begun,
+                          .expires_at = *expiry};
+  add_cached_reply(found.item ? found.item->value : std::string_view(), added, {loop().now(), ttl_},
                    copies.value_bytes_max(), entry_);
   copies.fill(name, run.mark, NearItem{.value = entry_}, run.begun);
   if (entry_.capacity() > kNearBufferBytesKept) {

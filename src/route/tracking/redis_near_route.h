@@ -1,9 +1,11 @@
 // RedisNearRoute: the near cache for Redis clients. It keeps the replies to reads of one key whose
 // result depends on nothing but that key, such as GET and HGETALL.
 //
-// A reply is served for `ttl` at most. A write through the route removes the key's replies before
-// it is sent and again when it is answered. With `mode: tracked` the servers' reports remove them
-// too, and nothing is kept of a key that cannot be watched.
+// A reply is served for `ttl` at most, and not beyond the expiry of its key. A server reports an
+// expiry only when it deletes the key, which can take minutes, so PTTL precedes each read. A write
+// through the route removes the key's replies before it is sent and again when it is answered. With
+// `mode: tracked` the servers' reports remove them too, and nothing is kept of a key that cannot be
+// watched.
 //
 // Threads: one worker; the entries are those of all workers.
 #pragma once
@@ -12,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -56,6 +59,7 @@ class RedisNearRoute final : public WaitingRoute, private call::ChangeListener {
   bool is_cacheable(const request::RedisAsk& ask);
   bool answer_or_reserve(RouteRun& run, const redis::Request& request);
   bool watch(std::string_view key);
+  std::optional<base::SteadyTime> expiry_of(RouteRun& run) const;
   void fill(RouteRun& run, const redis::Request& request);
   void note_write(const request::RedisAsk& ask, WriteStep step);
   void note_write(const redis::Request& request, WriteStep step);
