@@ -134,6 +134,16 @@ def test_monitor_shows_the_same_lines_as_a_servers(ports, redis_wire):
     assert ours == theirs
 
 
+@pytest.mark.parametrize("queued, end", [("NOSUCH x", "EXEC"), ("GET", "EXEC"), ("GET x", "DISCARD")])
+def test_monitor_omits_the_commands_of_a_transaction_that_does_not_run(ports, redis_wire, queued, end):
+    for port in ports:
+        monitor, client = redis_wire(port), redis_wire(port)
+        monitor.ask(b"*1\r\n$7\r\nMONITOR\r\n", b"+OK\r\n")
+        for line in ("MULTI", "SET y 1", queued, end):
+            client.command(*line.split())
+        assert [LINE.fullmatch(monitor.receive_line())[2] for _ in range(2)] == [b'"MULTI"', b'"%s"' % end.encode()]
+
+
 def test_monitor_shows_requests_of_all_workers_to_a_library(proxy, redis_wire):
     library = redis.Redis(port=proxy.port())
     with library.monitor() as monitor:

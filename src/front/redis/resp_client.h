@@ -160,13 +160,12 @@ class RespClient final : public RespConnection {
   // CLIENT PAUSE and MONITOR: resp_console.cc.
   bool waits_for_pause(const resp::RequestRun& run);
   void monitor(resp::ReplyWriter& reply);
-  void report(const redis::Command& command, Args args) const;
 
   // Commands that involve several parts: resp_connection_commands.cc.
   void reset(resp::ReplyWriter& reply);
   void select(Args args, resp::ReplyWriter& reply);
   void multi(resp::ReplyWriter& reply);
-  void exec(resp::ReplyWriter& reply);
+  void exec(Args args, resp::ReplyWriter& reply);
   bool prepare_login();
   void hello(Args args, resp::ReplyWriter& reply);
   void end_hello(resp::Version version, const std::optional<std::string>& name, std::string& text);

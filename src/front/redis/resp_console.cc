@@ -85,13 +85,4 @@ std::string RespClient::take_monitored() {
   return lines;
 }
 
-/// Sends a request to the MONITOR clients. The commands of a transaction appear when EXEC runs.
-void RespClient::report(const Command& command, Args args) const {
-  const RequestLog log = request_log();
-  if (command.id == Id::Exec && is_in_multi()) {
-    log.monitor_transaction(transaction_->block());
-  }
-  log.monitor(command, args);
-}
-
 }  // namespace kvferry::front

@@ -108,8 +108,8 @@ void RespClient::run(const Command& command, Args args, std::string_view bytes) 
     reject(command, refusal_of(command, options()));
     return;
   }
-  if (is_monitored() && !was_put_off_) [[unlikely]] {
-    report(command, args);
+  if (is_monitored() && !was_put_off_ && command.id != Id::Exec) [[unlikely]] {
+    request_log().monitor(command, args);
   }
   if (is_ours && !is_hooked && command.id != Id::Watch) [[unlikely]] {
     answer_here(command, args);
@@ -337,7 +337,7 @@ bool RespClient::run_state_command(const Command& command, Args args, resp::Repl
       transaction().discard(reply);
       return true;
     case Id::Exec:
-      exec(reply);
+      exec(args, reply);
       return true;
     case Id::Hello:
       hello(args, reply);
