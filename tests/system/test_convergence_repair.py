@@ -12,7 +12,7 @@ from support.converging_ring import STORES, ConvergingRing, Reader, contents_of,
 from support.dnode_peer import PeerConnection
 from support.dnode_recordings import write_ring_key
 from support.dnode_wire import Frame, header
-from support.history import Workload
+from support.history import COMMANDS, Workload
 from support.process import wait_for
 from support.redis import ReplyError, bulk, request
 from support.ring import engine_in_turn
@@ -317,27 +317,44 @@ def test_a_reload_moves_a_node_to_a_new_store_which_it_fills(start_ring, redis_s
         ring.wait_serving()
 
 
+def restart_under_load(ring, restarting, entries, commands):
+    """Restarts a node while eight clients use the nodes `entries`, and returns their workload."""
+    with ring.strings(restarting) as client:
+        assert client.flush()
+    with Workload(ring, [(node, "DC_QUORUM") for node in entries * (8 // len(entries))], commands=commands) as workload:
+        workload.wait_acknowledged(20)
+        ring.terminate(restarting)
+        ring.start(restarting)
+        ring.wait_serving()
+        workload.wait_acknowledged(20)
+    return workload
+
+
 @pytest.mark.parametrize("kind", ["redis", "embedded-redis"])
-def test_a_rolling_restart_causes_no_errors_on_the_other_nodes(start_ring, kind):
-    """The embedded store has no lists and hashes, so its clients only count."""
+def test_a_rolling_restart_causes_no_errors_for_keys_that_one_other_node_updates(start_ring, kind):
+    """A node sends a key's updates to one leader at a time. The embedded store has no lists and hashes."""
     ring = start_ring(kind=kind)
-    commands = {"commands": [("counter", "INCR"), ("register", "SET"), ("register", "GET")]} if kind != "redis" else {}
-    for restarting in ring.nodes:
-        others = [node for node in ring.nodes if node is not restarting]
-        with ring.strings(restarting) as client:
-            assert client.flush()
-        with Workload(ring, [(node, "DC_QUORUM") for node in others * 4], **commands) as workload:
-            workload.wait_acknowledged(20)
-            ring.terminate(restarting)
-            ring.start(restarting)
-            ring.wait_serving()
-            workload.wait_acknowledged(20)
+    kinds_of_keys = ("counter", "register") + (("log", "queue", "hash") if kind == "redis" else ())
+    commands = [each for each in COMMANDS if each[0] in kinds_of_keys]
+    for position, restarting in enumerate(ring.nodes):
+        workload = restart_under_load(ring, restarting, [ring.nodes[position - 1]], commands)
         assert [(each.command, each.reply) for each in workload.failures()] == []
         if kind == "redis":
             workload.check(ring.wait_equal())
         else:
             with ring.strings(restarting) as client:
                 workload.check({each.key: (client.get(each.key), -1) for each in workload.requests})
+
+
+def test_a_rolling_restart_can_fail_only_writes_of_keys_that_are_being_updated(start_ring):
+    """Two nodes learn of a new leader at different times, so two leaders can compete for a moment."""
+    ring = start_ring()
+    for restarting in ring.nodes:
+        workload = restart_under_load(ring, restarting, [node for node in ring.nodes if node is not restarting], COMMANDS)
+        for failure in workload.failures():
+            assert failure.command != "GET" and not failure.key.startswith("register:"), failure
+            assert "may or may not take effect" in str(failure.reply), failure
+        workload.check(ring.wait_equal())
 
 
 @pytest.mark.parametrize("is_damaged", [False, True], ids=["intact", "damaged"])
