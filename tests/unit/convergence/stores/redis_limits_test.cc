@@ -1,5 +1,4 @@
 // A Redis store whose server is full, read-only or forbids commands.
-#include "convergence/model/codec.h"
 #include "tests/unit/convergence/stores/store_rig.h"
 
 namespace kvferry::convergence::redis_limits_test {
@@ -59,8 +58,9 @@ TEST_P(RedisLimits, AnUpdateThatWasCutOffIsRemovedWithItsKey) {
   node.start();
   node.save("state");
   node.install("k", string_item(version(1), "x"));
-  node.servers[0]->ask("SELECT 15\r\n" +
-                       words({"SET", "kvf:unsettled", encode(std::vector<Record>{{.key = "k"}})}));
+  // Format 1: one record, whose key has one byte, and whose version has 16.
+  const std::string records = "\x01\x01k" + std::string(16, '\x07');
+  node.servers[0]->ask("SELECT 15\r\n" + words({"SET", "kvf:unsettled", records}));
   node.start();
   EXPECT_FALSE(node.opening.is_intact);
   EXPECT_EQ(node.state_of("k").version, Version{});
