@@ -13,6 +13,7 @@
 #include "cli/memcached/memcached_tls.h"
 #include "config/keys/flash_keys.h"
 #include "config/routes/lua_reader.h"
+#include "config/syntax/scalar.h"
 #include "stats/version.h"
 
 namespace kvferry::cli {
@@ -41,25 +42,14 @@ std::string_view without_blanks(char letter, std::string_view value) {
   return value;
 }
 
-/// Reads a size such as "64", "64m" or "2GB". A number without a suffix counts in `unit`.
+/// Reads a size such as "64", "64m" or "1.5Gi". A number without a suffix counts in `unit`.
 std::optional<std::uint64_t> read_size(std::string_view text, std::uint64_t unit) {
-  if (text.size() > 2 && (text.back() | 0x20) == 'b' && text[text.size() - 2] > '9') {
-    text.remove_suffix(1);
-  }
-  if (text.empty()) {
+  const config::WholeNumber size = config::parse_bytes(text, static_cast<std::int64_t>(unit));
+  const auto bytes = static_cast<std::uint64_t>(size.value);  // A negative size becomes too large.
+  if (size.state != config::WholeNumber::State::Good || bytes > kMegabytesMax * kMegabyte) {
     return std::nullopt;
   }
-  const std::string_view suffixes = "kmg";
-  const std::size_t power = suffixes.find(static_cast<char>(text.back() | 0x20));
-  if (power != std::string_view::npos) {
-    unit = std::uint64_t{1} << (10 * (power + 1));
-    text.remove_suffix(1);
-  }
-  std::uint64_t number = 0;
-  if (!base::read_number(text, number) || number > kMegabytesMax * kMegabyte / unit) {
-    return std::nullopt;
-  }
-  return number * unit;
+  return bytes;
 }
 
 // Each option has a line with its long form, because scripts look for the names.

@@ -218,6 +218,12 @@ TEST(MemcachedCommandLine, WarnsOfEachWordThatHasNoEffect) {
   }
 }
 
+TEST(MemcachedCommandLine, ReadsSizesAsAConfigurationDoes) {
+  EXPECT_EQ(accepted({"-m", "1Gi"}).memory_bytes, 1024U << 20);
+  EXPECT_EQ(accepted({"-m", "1.5gb"}).memory_bytes, 1536U << 20);
+  EXPECT_EQ(accepted({"-I", "512KiB"}).item_bytes_max, 512U << 10);
+}
+
 TEST(MemcachedCommandLine, ReadsValuesAsLenientlyAsMemcached) {
   const MemcachedOptions options =
       accepted({"-m 128MB", "-p 7 \r", "-u memcache", "--verbose=1", "-D", "ab"});
@@ -259,6 +265,7 @@ TEST(MemcachedCommandLine, RefusesAndSaysWhy) {
       {{"-c", "0"}, "-c must be a number"},
       {{"-m", "0"}, "-m must be megabytes"},
       {{"-m", "x"}, "-m must be megabytes"},
+      {{"-m", "-1"}, "-m must be megabytes"},
       {{"-m", "99999999999999999999"}, "-m must be megabytes"},
       {{"-I", "1023"}, "-I must be a size from 1k to 1024m"},
       {{"-I", "1025m"}, "-I must be a size from 1k to 1024m"},
