@@ -75,7 +75,9 @@ class StartCheck {
     const std::string& user = model_.process.run_as;
     // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet.
     if (!user.empty() && getpwnam(user.c_str()) == nullptr) {
-      predict_failure({"run_as"}, fmt::format("there is no user '{}'", user));
+      // The key has no effect for other users, so it must not fail their check before a reload.
+      add(geteuid() == 0 ? absence_ : Severity::Warning, "W48", {"run_as"},
+          fmt::format("a start as root on this machine would fail: there is no user '{}'", user));
     }
   }
 

@@ -1,8 +1,11 @@
 """`check` names plausible mistakes in files and scripts, and the passwords that it recommends keep clients out."""
 
+import os
+import subprocess
+
 import pytest
 
-from support.kvferry import run
+from support.kvferry import program, run
 from support.ports import free_port
 
 STORE = "cache: {protocol: store, listen: '127.0.0.1:22121'%s}\n"
@@ -27,13 +30,23 @@ def check_script(folder, script):
     (STORE % "" + "kvferry: {store: {snapshot: DIR/kvferry.flash, flash: {path: DIR, size: 1g}}}", "also the path of"),
     (STORE % "" + "kvferry: {store: {snapshot: DIR}}", "is a directory; name a file"),
     (STORE % "" + "kvferry: {log: {file: DIR}}", "is a directory; name a file"),
-    (STORE % "" + "kvferry: {run_as: no-such-user}", "there is no user 'no-such-user'"),
 ], ids=lambda value: value[:24])
 def test_what_would_fail_on_this_machine_is_a_warning_and_a_strict_error(config, words, tmp_path):
     config = config.replace("DIR", str(tmp_path))
     done = check(tmp_path, config)
     assert done.returncode == 0 and words in done.stderr, done.stderr
     assert check(tmp_path, config, "--strict").returncode == 1
+
+
+@pytest.mark.parametrize("user", sorted({os.geteuid(), os.geteuid() or 65534}))
+def test_an_unknown_run_as_user_is_a_strict_error_only_for_root(user, tmp_path):
+    """The package's unit runs this check as its own user before a reload, and the key has no effect there."""
+    (tmp_path / "a.yml").write_text(STORE % "" + "kvferry: {run_as: no-such-user}")
+    tmp_path.chmod(0o755)
+    with open(program(), "rb") as executable:  # The other user may be unable to enter its folder.
+        done = subprocess.run(["/proc/self/fd/%d" % executable.fileno(), "check", "--strict", "a.yml"], user=user, cwd=tmp_path,
+                              pass_fds=[executable.fileno()], capture_output=True, text=True, check=False)
+    assert done.returncode == (1 if user == 0 else 0) and "there is no user 'no-such-user'" in done.stderr, done.stderr
 
 
 def test_check_names_cache_settings_beside_a_durable_store(tmp_path):
