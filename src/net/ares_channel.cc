@@ -68,6 +68,15 @@ base::Result<Resolution> resolution_of(const ares_addrinfo& info, std::uint16_t 
   return resolution;
 }
 
+bool is_in_hosts_file(ares_channel channel, const std::string& name) {
+  hostent* entry = nullptr;
+  if (ares_gethostbyname_file(channel, name.c_str(), AF_UNSPEC, &entry) != ARES_SUCCESS) {
+    return false;
+  }
+  ares_free_hostent(entry);
+  return true;
+}
+
 void on_ares_response(void* callback_pointer, int status, int /*timeouts*/, unsigned char* response,
                       int size) {
   const std::unique_ptr<AresChannel::ResponseCallback> callback(
@@ -130,13 +139,8 @@ std::string AresChannel::spelling_for_hosts_file(const std::string& host) const 
   if (!host.ends_with('.')) {
     return host;
   }
-  std::string bare = host.substr(0, host.size() - 1);
-  hostent* entry = nullptr;
-  if (ares_gethostbyname_file(channel_, bare.c_str(), AF_UNSPEC, &entry) != ARES_SUCCESS) {
-    return host;
-  }
-  ares_free_hostent(entry);
-  return bare;
+  const std::string bare = host.substr(0, host.size() - 1);
+  return is_in_hosts_file(channel_, bare) ? bare : host;
 }
 
 void AresChannel::find_host(const std::string& host, std::uint16_t port, HostCallback callback) {
@@ -177,8 +181,11 @@ void AresChannel::on_host(void* query_pointer, int status, int /*timeouts*/, are
     ended->callback(std::move(resolution).error());
     return;
   }
+  // A late answer is also from the hosts file if the system consults that file after DNS.
+  const bool has_records = is_from_dns && info->name != nullptr &&
+                           !is_in_hosts_file(ended->channel.channel_, ended->host);
   ended->callback(Host{.resolution = std::move(resolution).value(),
-                       .full_name = is_from_dns && info->name != nullptr ? info->name : ""});
+                       .full_name = has_records ? info->name : ""});
 }
 
 void AresChannel::on_socket_state(void* self, ares_socket_t fd, int readable, int writable) {

@@ -89,6 +89,13 @@ def test_a_name_server_that_fails_every_aaaa_query_is_usable(site):
     assert not site.topology()["error"]
 
 
+def test_a_name_may_be_in_a_hosts_file_that_is_read_after_dns(site):
+    site.files.resolv_conf.write_text("nameserver %s\nlookup bind file\n" % site.dns.host)
+    site.files.hosts.write_text("127.0.1.2 cache.test\n")
+    site.start_proxy("dns+cache.test:%d" % PORT)
+    site.wait_addresses(["127.0.1.2:%d" % PORT])
+
+
 def test_srv_targets_are_absolute_names_that_the_hosts_file_may_have(site):
     site.dns.others["cache.test", TYPE_SRV] = [srv_data("a.test", PORT), srv_data("b.test", PORT)]
     site.dns.addresses.update({"a.test": (1, ["127.0.1.1"]), "a.test.corp.test": (1, ["127.0.9.9"])})
