@@ -201,6 +201,7 @@ class ServerProcess {
 
 int serve(ServeOptions options) {
   reserve_standard_streams();
+  Signals::disarm();  // This also protects the process that waits for a detached child.
   Daemon daemon;
   runtime::TakeoverOptions& upgrade = options.server.takeover;
   if (!options.is_daemon) {
@@ -220,7 +221,6 @@ int serve(ServeOptions options) {
       std::_Exit(*parent_status);  // The child waits for this exit, so no handler may delay it.
     }
   }
-  Signals::disarm();
   return ServerProcess(std::move(options), daemon).run();
 }
 

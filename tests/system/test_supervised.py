@@ -5,6 +5,7 @@ import os
 import pwd
 import signal
 import socket
+import subprocess
 import tempfile
 import urllib.error
 import urllib.request
@@ -111,6 +112,42 @@ def test_an_upgrade_is_refused_if_systemd_would_stop_the_service_with_the_old_pr
     kvferry(store() + "kvferry: {takeover_socket: %s}\n" % path, prefix=["sh", "-c", 'SYSTEMD_EXEC_PID=$$ exec "$@"', "sh"])
     done = run("upgrade", path)
     assert done.returncode == 1 and "set Type=notify" in done.stderr
+
+
+def test_a_signal_to_every_process_of_the_program_does_not_fail_an_upgrade(kvferry, manager, monkeypatch):
+    """Log rotation with pkill also reaches the process that waits for the detached successor."""
+    monkeypatch.setenv("KVFERRY_TEST_HOOKS", "1")
+    monkeypatch.setenv("KVFERRY_TAKEOVER_STOP", "end")
+    listener = manager()
+    server = kvferry(store() + "kvferry: {takeover_socket: %s.takeover, takeover_timeout: 30s}\n" % listener.name)
+    server.process.child.send_signal(signal.SIGUSR2)
+    waiting = int(server.wait_log(r"started a successor.*pid=(\d+)", WAIT_SECONDS)[1])
+    successor = int(wait_for(Path(f"/proc/{waiting}/task/{waiting}/children").read_text, WAIT_SECONDS, "the successor detaches"))
+    wait_for(lambda: "T (stopped)" in Path(f"/proc/{successor}/status").read_text(), WAIT_SECONDS, "it is about to commit")
+    try:
+        os.kill(waiting, signal.SIGUSR1)
+        os.kill(successor, signal.SIGCONT)
+        assert server.process.child.wait(WAIT_SECONDS) == 0
+    finally:
+        os.kill(successor, signal.SIGKILL)
+
+
+@needs_root
+@pytest.mark.parametrize("is_main", [True, False], ids=["its child", "an orphan"])
+def test_an_upgrade_is_refused_only_for_the_child_that_a_containers_init_waits_for(is_main, cleanup, manager, monkeypatch, tmp_path):
+    path = manager().name + ".takeover"
+    monkeypatch.delenv("NOTIFY_SOCKET")
+    namespace = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    if subprocess.run([*namespace, "true"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("no PID namespace with its own /proc can be made here")
+    (tmp_path / "tini").symlink_to("/bin/sh")
+    (tmp_path / "a.yml").write_text(store() + "kvferry: {takeover_socket: %s, takeover_timeout: 30s}\n" % path)
+    script = ("" if is_main else "sleep infinity & ") + '"$@" & wait'
+    container = Process([*namespace, tmp_path / "tini", "-c", script, "tini", program(), "-c", tmp_path / "a.yml"], tmp_path / "log")
+    cleanup.add(container.kill)
+    wait_for(lambda: "configuration applied" in container.output() and os.path.exists(path), WAIT_SECONDS, "kvferry has started")
+    done = run("upgrade", path)
+    assert ("replace the container" in done.stderr, done.returncode) == (is_main, int(is_main)), done.stderr
 
 
 def test_a_repeated_sigterm_does_not_cost_the_snapshot(kvferry, wire, tmp_path):

@@ -48,7 +48,10 @@ PidFile::~PidFile() {
 }
 
 void PidFile::hand_over(pid_t successor) {
-  write_id(successor);
+  // A process in another PID namespace has the id 0 here, which `kill` takes for its own group.
+  if (successor > 0) {
+    write_id(successor);
+  }
   path_.clear();
 }
 

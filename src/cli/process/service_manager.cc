@@ -36,10 +36,17 @@ bool has_variable(const char* name) {
   return std::getenv(name) != nullptr;  // NOLINT(concurrency-mt-unsafe): never changed
 }
 
+/// An init also adopts orphans, but the kernel lists its own child first.
+bool is_first_child_of_init() {
+  const std::string children = read_proc_file(1, "task/1/children");
+  return getppid() == 1 &&
+         (children.empty() || children.starts_with(std::to_string(getpid()) + " "));
+}
+
 bool is_main_process_of_container() {
   return getpid() == 1 ||
-         (getppid() == 1 &&
-          std::ranges::find(kContainerInits, read_proc_file(1, "comm")) != kContainerInits.end());
+         (std::ranges::find(kContainerInits, read_proc_file(1, "comm")) != kContainerInits.end() &&
+          is_first_child_of_init());
 }
 
 std::optional<std::int64_t> number_in_variable(const char* name) {

@@ -36,6 +36,15 @@ TEST(PidFile, NamesTheSuccessorAfterAnUpgrade) {
   EXPECT_EQ(std::filesystem::file_size(path), 2U);
 }
 
+TEST(PidFile, DoesNotNameASuccessorWhoseIdIsUnknown) {
+  const test::TempFolder folder;
+  PidFile file(folder.file("pid"));
+  file.hand_over(0);
+  pid_t pid = 0;
+  std::ifstream(folder.file("pid")) >> pid;
+  EXPECT_EQ(pid, getpid());
+}
+
 TEST(PidFile, IsNotReservedThroughALink) {
   const test::TempFolder folder;
   std::filesystem::create_symlink(folder.file("other"), folder.file("pid"));
