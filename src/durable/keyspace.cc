@@ -43,6 +43,7 @@ void Keyspace::begin_job(std::int64_t now_ms) {
   state_before_ = state_;
   overlay_.set_save_point();
   growth_before_bytes_ = overlay_.growth_bytes();
+  stored_items_before_ = stored_items_;
   effect_ = {};
   change_hook_.reset();
 }
@@ -51,6 +52,7 @@ Keyspace::JobEffect Keyspace::end_job() {
   if (has_fault()) {
     roll_back();
   }
+  counted_changes_.clear();
   if (value_.capacity() > kValueBufferBytesKept) {
     std::string().swap(value_);
     std::string().swap(plain_value_);
@@ -68,8 +70,14 @@ void Keyspace::fail(Fault fault, std::string_view detail) {
 void Keyspace::roll_back() {
   overlay_.roll_back();
   state_ = state_before_;
+  stored_items_ = stored_items_before_;
   effect_.has_written = false;
   effect_.demand = {};
+  // Otherwise a transaction that runs again would be aborted by its own first run.
+  for (const std::shared_ptr<std::uint64_t>& changes : counted_changes_) {
+    --*changes;
+  }
+  counted_changes_.clear();
 }
 
 bool Keyspace::begin_write() {
@@ -207,8 +215,9 @@ void Keyspace::note_change(std::string_view key) {
     return;
   }
   if (const auto found = watched_.find(key); found != watched_.end()) {
-    if (const std::shared_ptr<std::uint64_t> changes = found->second.lock()) {
+    if (std::shared_ptr<std::uint64_t> changes = found->second.lock()) {
       ++*changes;
+      counted_changes_.push_back(std::move(changes));
     }
   }
   report_change(key);

@@ -132,6 +132,8 @@ class Keyspace : public Transaction {
   std::int64_t now_ms_ = 0;
   State state_before_;
   std::size_t growth_before_bytes_ = 0;
+  std::uint64_t stored_items_before_ = 0;
+  std::vector<std::shared_ptr<std::uint64_t>> counted_changes_;  // One for each increment.
   JobEffect effect_;
   std::string fault_detail_;
   std::optional<ChangeHook> change_hook_;

@@ -15,6 +15,7 @@
 #include <gtest/gtest.h>
 
 #include "durable/client.h"
+#include "durable/keyspace.h"
 #include "durable/upkeep.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/temp_folder.h"
@@ -264,6 +265,25 @@ TEST_F(DatabaseTest, AReadThatSawAFailedCommitRunsAgain) {
   EXPECT_TRUE(database->is_writable());
   run(read);
   EXPECT_EQ(seen.back(), 3U);
+}
+
+TEST_F(DatabaseTest, AnUndoneWriteDoesNotChangeAWatchedKey) {
+  WatchedKey watched;
+  run([&](Transaction& transaction) { watched = static_cast<Keyspace&>(transaction).watch("k"); });
+  for (const bool is_undone : {true, false}) {
+    run([&](Transaction& transaction) {
+      transaction.put_item("k", {.value = "v"});
+      transaction.remove_item("k");
+      if (is_undone) {
+        transaction.roll_back();
+      }
+    });
+    run([&](Transaction& transaction) {
+      Keyspace& keyspace = static_cast<Keyspace&>(transaction);
+      EXPECT_EQ(keyspace.has_changed(watched), !is_undone);
+      EXPECT_EQ(keyspace.stored_items(), is_undone ? 0U : 1U);
+    });
+  }
 }
 
 TEST_F(DatabaseTest, ADamagedStoreRefusesValuesOnlyWhenItsNewTablesAreTooMany) {
