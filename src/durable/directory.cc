@@ -287,12 +287,13 @@ DiskUsage Directory::usage() const {
   std::error_code error;
   for (fs::directory_iterator entry(data_path(), error);
        !error && entry != fs::directory_iterator(); entry.increment(error)) {
-    std::error_code vanished;
-    const std::uintmax_t bytes = entry->file_size(vanished);
-    if (!vanished) {
+    struct stat status{};
+    if (::stat(entry->path().c_str(), &status) == 0) {
+      const auto bytes = static_cast<std::uint64_t>(status.st_size);
       found.directory_bytes += bytes;
       found.log_bytes += entry->path().extension() == ".log" ? bytes : 0;
-      found.largest_file_bytes = std::max<std::uint64_t>(found.largest_file_bytes, bytes);
+      found.largest_file_bytes = std::max(found.largest_file_bytes, bytes);
+      found.linked_bytes += status.st_nlink > 1 ? bytes : 0;
     }
   }
   struct statvfs volume{};

@@ -28,6 +28,10 @@ std::uint64_t excess_of(std::uint64_t bytes, std::uint64_t bound) {
   return bytes - std::min(bytes, bound);
 }
 
+std::uint64_t limit_for(std::uint64_t usable_bytes, std::uint64_t step_bytes) {
+  return std::max(usable_bytes / 2, excess_of(usable_bytes, step_bytes));
+}
+
 std::uint64_t share_of(std::uint64_t bytes, std::uint64_t part, std::uint64_t whole) {
   const double share = whole == 0 ? 0 : static_cast<double>(part) / static_cast<double>(whole);
   return static_cast<std::uint64_t>(static_cast<double>(bytes) * share);
@@ -41,10 +45,11 @@ void SpaceAccount::measure(const DiskUsage& usage, std::uint64_t live_bytes) {
       kCompactionStepBytes + kCompactionExtraFiles * usage.largest_file_bytes;
   free_bytes_ = usage.free_bytes;
   stored_bytes_ = usage.table_bytes + usage.log_bytes;
-  compaction_bytes_ = std::min(stored_bytes_, step_bytes);
+  compaction_bytes_ = std::min(stored_bytes_, step_bytes + usage.linked_bytes);
   slack_bytes_ = std::min(capacity / kCapacityPerSlack, kSlackBytesMax);
   const std::uint64_t usable = capacity - slack_bytes_;
-  limit_bytes_ = std::max(usable / 2, excess_of(usable, step_bytes));
+  limit_bytes_ = limit_for(usable, step_bytes);
+  linked_cost_bytes_ = limit_bytes_ - limit_for(excess_of(usable, usage.linked_bytes), step_bytes);
   if (std::cmp_greater_equal(room_bytes(), awaited_room_bytes_)) {
     awaited_room_bytes_ = 0;
   }
@@ -97,11 +102,11 @@ void SpaceAccount::end_commit() noexcept {
 }
 
 bool SpaceAccount::wants_compaction(bool is_urgent) const noexcept {
-  const std::uint64_t dead_bytes = stored_bytes_ - expected_bytes_;
+  const std::uint64_t gain_bytes = excess_of(stored_bytes_ - expected_bytes_, linked_cost_bytes_);
   const bool is_tight = is_urgent || std::cmp_less(room_bytes(), slack_bytes_);
   const std::uint64_t rate_bytes = std::max(this_second_bytes_, last_second_bytes_);
-  return (is_tight && dead_bytes > slack_bytes_ / kSlackPerGain) ||
-         dead_bytes > std::max({expected_bytes_ / kLivePerDead, kDeadBytesMin,
+  return (is_tight && gain_bytes > slack_bytes_ / kSlackPerGain) ||
+         gain_bytes > std::max({expected_bytes_ / kLivePerDead, kDeadBytesMin,
                                 rate_bytes * kDeadSecondsMin});
 }
 

@@ -23,6 +23,7 @@ struct DiskUsage {
   std::uint64_t log_bytes = 0;
   std::uint64_t table_bytes = 0;  // Without the output of a running compaction.
   std::uint64_t largest_file_bytes = 0;
+  std::uint64_t linked_bytes = 0;  // Files that a backup shares, whose removal frees nothing.
 };
 
 /// What the changes of one job mean for the disk.
@@ -72,7 +73,8 @@ class SpaceAccount {
   std::uint64_t stored_bytes_ = 0;  // Tables and logs.
   std::uint64_t limit_bytes_ = 0;
   std::uint64_t slack_bytes_ = 0;
-  std::uint64_t compaction_bytes_ = 0;    // The input of the largest step of a compaction.
+  std::uint64_t compaction_bytes_ = 0;    // The most input that stays on disk beside its output.
+  std::uint64_t linked_cost_bytes_ = 0;   // The limit falls by this if linked files are rewritten.
   std::uint64_t awaited_room_bytes_ = 0;  // A full account stays full until it has this much room.
   std::uint64_t group_bytes_ = 0;
   std::uint64_t committing_bytes_ = 0;

@@ -103,5 +103,27 @@ TEST(SpaceAccount, ACompactionNeedsRoomOnlyForLiveData) {
   EXPECT_TRUE(account.can_compact());
 }
 
+TEST(SpaceAccount, FilesThatABackupSharesAreNotRewrittenUntilItIsGone) {
+  DiskUsage usage = usage_of(60'000, 100'000);
+  usage.linked_bytes = usage.table_bytes;
+  SpaceAccount account;
+  account.measure(usage, 45'000 * kMiB);
+  EXPECT_FALSE(account.wants_compaction(true));
+  EXPECT_FALSE(account.can_compact());
+  usage.linked_bytes = 0;
+  account.measure(usage, 45'000 * kMiB);
+  EXPECT_TRUE(account.wants_compaction(false));
+  EXPECT_TRUE(account.can_compact());
+}
+
+TEST(SpaceAccount, EmptyingASmallFullVolumeMakesRoomDespiteABackup) {
+  DiskUsage usage = usage_of(30, 64);
+  usage.linked_bytes = usage.table_bytes;
+  SpaceAccount account;
+  account.measure(usage, 0);
+  EXPECT_TRUE(account.wants_compaction(false));
+  EXPECT_TRUE(account.can_compact());
+}
+
 }  // namespace
 }  // namespace kvferry::durable::space_account_test
