@@ -123,6 +123,16 @@ def test_broadcasts_follow_the_prefixes(both, direct, caching):
         assert changed(client, direct, "a:1", "b:1", "a:2") == ["a:1", "a:2"]
 
 
+@pytest.mark.parametrize("options, messages", [
+    ((), [[b"a:1"], [b"a:2"], [b"b:1"]]), (("BCAST", "PREFIX", "a:", "PREFIX", "b:"), [[b"a:1", b"a:2"], [b"b:1"]])])
+def test_a_message_names_one_key_or_the_keys_of_one_prefix(both, direct, caching, options, messages):
+    for each in both:
+        client = caching(each, *options)
+        client.fetch("a:1", "a:2", "b:1")
+        direct.value("MSET", "a:1", 1, "a:2", 1, "b:1", 1)
+        assert [value_of(client.receive_reply())[1] for _ in messages] == messages
+
+
 def test_broadcasts_name_only_keys_that_the_user_may_read(kvferry, server, direct, caching):
     users = ["user ann on >secret ~shop:* ~fence %W~log:* -@all +@connection +@hash +strlen (%R~news:* +get)",
              "user bob on >secret ~fence +@all"]

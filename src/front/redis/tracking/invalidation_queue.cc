@@ -1,25 +1,16 @@
 #include "front/redis/tracking/invalidation_queue.h"
 
+#include <algorithm>
+#include <span>
 #include <utility>
+
+#include "protocol/resp/reply_cursor.h"
 
 namespace kvferry::front {
 
-void Invalidation::add_key(std::string_view key) {
-  if (!is_everything_) {
-    resp::ReplyWriter(resp::Version::Two, keys_).bulk(key);
-    ++key_count_;
-  }
-}
+namespace {
 
-void Invalidation::add_everything() {
-  std::string().swap(keys_);
-  key_count_ = 0;
-  is_everything_ = true;
-}
-
-std::string Invalidation::encode(resp::Version version) const {
-  std::string text;
-  resp::ReplyWriter writer(version, text);
+void begin_invalidation_message(resp::Version version, resp::ReplyWriter& writer) {
   if (version == resp::Version::Three) {
     writer.push(2);
     writer.bulk("invalidate");
@@ -28,11 +19,67 @@ std::string Invalidation::encode(resp::Version version) const {
     writer.bulk("message");
     writer.bulk("__redis__:invalidate");
   }
+}
+
+}  // namespace
+
+void Invalidation::add_key(std::string_view key) {
+  if (!is_everything_) {
+    resp::ReplyWriter(resp::Version::Two, keys_).bulk(key);
+  }
+}
+
+void Invalidation::add_everything() {
+  std::string().swap(keys_);
+  is_everything_ = true;
+}
+
+void Invalidation::add(const Invalidation& other) {
+  if (other.is_everything_) {
+    add_everything();
+  } else if (!is_everything_) {
+    keys_.append(other.keys_);
+  }
+}
+
+void Invalidation::divide(const TrackingMode& mode) {
+  const std::string undivided = std::exchange(keys_, {});
+  std::vector<std::string_view> keys;
+  resp::ReplyCursor cursor(undivided);
+  for (std::string_view key; cursor.text(key);) {
+    keys.push_back(key);
+  }
+  if (mode.is_broadcast) {
+    // A client's own write is here twice if the server's report has come no later than the reply.
+    std::ranges::sort(keys);
+    keys.erase(std::ranges::unique(keys).begin(), keys.end());
+  }
+  resp::ReplyWriter writer(resp::Version::Two, keys_);
+  for (std::span<const std::string_view> rest = keys; !rest.empty();) {
+    const std::string* const prefix = mode.prefix_of(rest.front());
+    std::size_t count = 1;
+    while (prefix != nullptr && count < rest.size() && rest[count].starts_with(*prefix)) {
+      ++count;
+    }
+    writer.array(count);
+    for (const std::string_view key : rest.first(count)) {
+      writer.bulk(key);
+    }
+    rest = rest.subspan(count);
+  }
+}
+
+std::string Invalidation::encode(resp::Version version) const {
+  std::string text;
+  resp::ReplyWriter writer(version, text);
   if (is_everything_) {
+    begin_invalidation_message(version, writer);
     writer.null();
-  } else {
-    writer.array(key_count_);
-    text.append(keys_);
+  }
+  resp::ReplyCursor cursor(keys_);
+  for (std::string_view array; cursor.value(array);) {
+    begin_invalidation_message(version, writer);
+    text.append(array);
   }
   return text;
 }
@@ -68,15 +115,14 @@ Invalidation& InvalidationQueue::invalidation_at(base::SteadyTime now) {
   return last;
 }
 
-std::vector<Invalidation> InvalidationQueue::take_due(
-    std::optional<base::SteadyTime> oldest_request) {
-  std::vector<Invalidation> due;
+Invalidation InvalidationQueue::take_due(std::optional<base::SteadyTime> oldest_request) {
+  Invalidation due;
   auto next = waiting_.begin();
   for (; next != waiting_.end() && (!oldest_request || next->since < *oldest_request); ++next) {
     if (next + 1 != waiting_.end()) {
       bytes_ -= sizeof(Waiting) + next->invalidation.bytes();
     }
-    due.push_back(std::move(next->invalidation));
+    due.add(next->invalidation);
   }
   waiting_.erase(waiting_.begin(), next);
   return due;

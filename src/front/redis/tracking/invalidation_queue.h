@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "front/redis/tracking/tracking_mode.h"
 #include "protocol/resp/reply_writer.h"
 
 namespace kvferry::front {
@@ -17,19 +18,23 @@ namespace kvferry::front {
 /// When more than this waits, the queue replaces it with the invalidation of everything.
 inline constexpr std::size_t kInvalidationQueueBytesMax = std::size_t{1} << 20;
 
-/// The content of one message.
+/// The keys whose invalidations are sent together.
 class Invalidation {
  public:
   void add_key(std::string_view key);
   void add_everything();
-  bool is_empty() const { return key_count_ == 0 && !is_everything_; }
+  void add(const Invalidation& other);
+  bool is_empty() const { return keys_.empty() && !is_everything_; }
   std::size_t bytes() const { return keys_.size(); }
-  /// Returns a push in RESP3, and a message of the channel __redis__:invalidate in RESP2.
+  /// Divides the keys into messages as a server does: one for each key, or in BCAST mode one for
+  /// each prefix, which names no key twice. Call it after the last key has been added.
+  void divide(const TrackingMode& mode);
+  /// Returns the messages of divide(), as pushes in RESP3 and on the channel __redis__:invalidate
+  /// in RESP2.
   std::string encode(resp::Version version) const;
 
  private:
-  std::string keys_;  // As bulk strings.
-  std::size_t key_count_ = 0;
+  std::string keys_;  // As bulk strings, which divide() gathers into one array for each message.
   bool is_everything_ = false;
 };
 
@@ -40,7 +45,7 @@ class InvalidationQueue {
   void add_everything(base::SteadyTime now);
   /// Removes and returns the invalidations that may be sent. `oldest_request` is when the oldest
   /// unanswered request began, if there is one.
-  std::vector<Invalidation> take_due(std::optional<base::SteadyTime> oldest_request);
+  Invalidation take_due(std::optional<base::SteadyTime> oldest_request);
   bool is_empty() const { return waiting_.empty(); }
 
  private:

@@ -255,11 +255,13 @@ void RespClient::Tracking::send_due() {
   if (oldest != nullptr && !is_blocked) {
     oldest_request = oldest->origin.started;
   }
-  for (Invalidation& invalidation : queue_.take_due(oldest_request)) {
-    send(std::move(invalidation));
+  Invalidation due = queue_.take_due(oldest_request);
+  if (!is_blocked) {
+    due.add(std::exchange(after_blocking_, {}));
   }
-  if (!is_blocked && !after_blocking_.is_empty()) {
-    send(std::exchange(after_blocking_, {}));
+  if (!due.is_empty()) {
+    due.divide(mode_);
+    send(std::move(due));
   }
 }
 

@@ -110,9 +110,10 @@ std::string find_prefix_conflict(std::span<const std::string> before,
 
 }  // namespace
 
-bool TrackingMode::has_prefix_of(std::string_view key) const {
+const std::string* TrackingMode::prefix_of(std::string_view key) const {
   const auto after = std::upper_bound(prefixes.begin(), prefixes.end(), key);
-  return after != prefixes.begin() && key.starts_with(*std::prev(after));
+  const std::string* const nearest = after == prefixes.begin() ? nullptr : &*std::prev(after);
+  return nearest != nullptr && key.starts_with(*nearest) ? nearest : nullptr;
 }
 
 std::string change_tracking_mode(std::span<const std::string_view> words,

@@ -26,8 +26,9 @@ struct TrackingMode {
   bool is_opt_out = false;
   bool is_no_loop = false;
 
-  /// Returns whether `key` begins with one of the prefixes.
-  bool has_prefix_of(std::string_view key) const;
+  /// Returns the prefix with which `key` begins, or null.
+  const std::string* prefix_of(std::string_view key) const;
+  bool has_prefix_of(std::string_view key) const { return prefix_of(key) != nullptr; }
 };
 
 /// Applies `words`, the arguments behind CLIENT TRACKING, to `mode`. If they are invalid, it
