@@ -73,6 +73,11 @@ void insert_info_rows(std::string_view title, const ReportRows& rows, std::size_
   }
   std::string lines;
   for (const auto& [name, value] : rows) {
+    // The store's own figure replaces that of the whole process.
+    if (const std::size_t old = out.find(fmt::format("\n{}:", name), at);
+        old != std::string::npos) {
+      out.erase(old, out.find('\n', old + 1) - old);
+    }
     lines.append(name).append(":").append(value).append("\r\n");
   }
   out.insert(at + head.size(), lines);
@@ -126,8 +131,14 @@ void add_to_info(const Database& database, std::size_t begin, std::string& out) 
   persistence.emplace_back("aof_enabled", "1");
   persistence.emplace_back("aof_last_write_status", figures.is_writable ? "ok" : "err");
   insert_info_rows("Persistence", persistence, begin, out);
+  const auto total = [&figures](local::StoreCount count) {
+    return std::to_string(figures.commands.at(static_cast<std::size_t>(count)));
+  };
   insert_info_rows("Stats",
-                   {{"expired_keys", std::to_string(figures.expired_items)}, {"evicted_keys", "0"}},
+                   {{"expired_keys", std::to_string(figures.expired_items)},
+                    {"evicted_keys", "0"},
+                    {"keyspace_hits", total(local::StoreCount::GetHits)},
+                    {"keyspace_misses", total(local::StoreCount::GetMisses)}},
                    begin, out);
   insert_info_rows(
       "Keyspace",

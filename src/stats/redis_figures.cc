@@ -85,6 +85,8 @@ BackendFigures BackendFigures::of(const backend::BackendStats& stats) {
   figures.requests = stats.requests.get();
   figures.bytes_sent = stats.bytes_sent.get();
   figures.bytes_received = stats.bytes_received.get();
+  figures.hits = stats.redis_lookups.hits.get();
+  figures.misses = stats.redis_lookups.misses.get();
   for (std::size_t i = 0; i < figures.failures.size(); ++i) {
     figures.failures[i] = stats.failures[i].get();
   }
@@ -94,6 +96,8 @@ BackendFigures BackendFigures::of(const backend::BackendStats& stats) {
 
 void BackendFigures::add(const BackendFigures& other) noexcept {
   requests += other.requests;
+  hits += other.hits;
+  misses += other.misses;
   bytes_sent += other.bytes_sent;
   bytes_received += other.bytes_received;
   for (std::size_t i = 0; i < failures.size(); ++i) {
@@ -104,6 +108,8 @@ void BackendFigures::add(const BackendFigures& other) noexcept {
 
 void BackendFigures::remove(const BackendFigures& earlier) noexcept {
   requests -= earlier.requests;
+  hits -= earlier.hits;
+  misses -= earlier.misses;
   bytes_sent -= earlier.bytes_sent;
   bytes_received -= earlier.bytes_received;
   for (std::size_t i = 0; i < failures.size(); ++i) {
@@ -123,6 +129,33 @@ void RedisFigures::reset() {
     backends.push_back(entry.stats);
   }
   backends_.reset(backends);
+  const StoreFigures now = read_store();
+  const std::lock_guard lock(store_mutex_);
+  store_before_ = now;
+}
+
+StoreFigures RedisFigures::read_store() const {
+  const local::StoreCommandTotals totals = registry_.store_totals();
+  const store::StoreStats items = store_.snapshot();
+  return {.hits = totals[static_cast<std::size_t>(local::StoreCount::GetHits)],
+          .misses = totals[static_cast<std::size_t>(local::StoreCount::GetMisses)],
+          .expired = items.expired,
+          .evicted = items.evictions};
+}
+
+StoreFigures RedisFigures::embedded_store() const {
+  std::unique_lock lock(store_mutex_);
+  const StoreFigures before = store_before_;
+  lock.unlock();
+  const StoreFigures now = read_store();
+  // A count that has gone down was reset by memcached's `stats reset`.
+  const auto since = [&](std::uint64_t StoreFigures::* count) {
+    return now.*count >= before.*count ? now.*count - before.*count : now.*count;
+  };
+  return {.hits = since(&StoreFigures::hits),
+          .misses = since(&StoreFigures::misses),
+          .expired = since(&StoreFigures::expired),
+          .evicted = since(&StoreFigures::evicted)};
 }
 
 FrontFigures RedisFigures::fronts() const {

@@ -23,6 +23,7 @@
 #include "front/service_stats.h"
 #include "protocol/redis_commands/command.h"
 #include "stats/stats_registry.h"
+#include "store/store.h"
 
 namespace kvferry::stats {
 
@@ -56,12 +57,22 @@ struct BackendFigures {
   std::uint64_t requests = 0;
   std::uint64_t bytes_sent = 0;
   std::uint64_t bytes_received = 0;
+  std::uint64_t hits = 0;  // Of Redis servers.
+  std::uint64_t misses = 0;
   std::array<std::uint64_t, backend::kFailureKinds> failures{};
   base::HistogramSum latency;
 
   static BackendFigures of(const backend::BackendStats& stats);
   void add(const BackendFigures& other) noexcept;
   void remove(const BackendFigures& earlier) noexcept;
+};
+
+/// The counts of the embedded store.
+struct StoreFigures {
+  std::uint64_t hits = 0;
+  std::uint64_t misses = 0;
+  std::uint64_t expired = 0;
+  std::uint64_t evicted = 0;
 };
 
 /// Records the values that counters of the type Stats had at a reset.
@@ -97,7 +108,8 @@ class ResetPoint {
 
 class RedisFigures {
  public:
-  explicit RedisFigures(StatsRegistry& registry) noexcept : registry_(registry) {}
+  RedisFigures(StatsRegistry& registry, store::Store& store) noexcept
+      : registry_(registry), store_(store) {}
 
   void reset();
   /// Returns the sum of all listeners on all workers.
@@ -105,9 +117,15 @@ class RedisFigures {
   BackendFigures backend(const std::shared_ptr<const backend::BackendStats>& stats) const {
     return backends_.read(stats);
   }
+  StoreFigures embedded_store() const;
 
  private:
+  StoreFigures read_store() const;
+
   StatsRegistry& registry_;
+  store::Store& store_;
+  mutable std::mutex store_mutex_;
+  StoreFigures store_before_;
   ResetPoint<front::ServiceStats, FrontFigures> fronts_;
   ResetPoint<backend::BackendStats, BackendFigures> backends_;
 };

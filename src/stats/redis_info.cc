@@ -87,6 +87,7 @@ void memory(const Sources& sources, std::string& out) {
   figure_line(out, "used_memory_human", human(used));
   figure_line(out, "used_memory_rss", resident);
   figure_line(out, "used_memory_rss_human", human(resident));
+  figure_line(out, "total_system_memory", sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
   if (sources.serves_store()) {
     figure_line(out, "used_memory_dataset", store.bytes);
     figure_line(out, "maxmemory", store.limit_maxbytes);
@@ -103,6 +104,23 @@ void persistence(const Sources& sources, std::string& out) {
   if (sources.serves_store()) {
     figure_line(out, "aof_enabled", 0);
   }
+}
+
+/// Hits and misses cover the embedded store and all Redis servers, as the other counts cover the
+/// whole process. Only those servers know what they have expired or evicted.
+void key_counts(const Sources& sources, std::string& out) {
+  StoreFigures keys = sources.figures.embedded_store();
+  for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
+    const BackendFigures server = sources.figures.backend(entry.stats);
+    keys.hits += server.hits;
+    keys.misses += server.misses;
+  }
+  if (sources.serves_store()) {
+    figure_line(out, "expired_keys", keys.expired);
+    figure_line(out, "evicted_keys", keys.evicted);
+  }
+  figure_line(out, "keyspace_hits", keys.hits);
+  figure_line(out, "keyspace_misses", keys.misses);
 }
 
 void stats(const Sources& sources, std::string& out) {
@@ -129,9 +147,7 @@ void stats(const Sources& sources, std::string& out) {
   figure_line(out, "instantaneous_input_kbps", kilobytes(rates[1]));
   figure_line(out, "instantaneous_output_kbps", kilobytes(rates[2]));
   figure_line(out, "rejected_connections", fronts.connections_rejected);
-  if (sources.serves_store()) {
-    figure_line(out, "evicted_keys", sources.store.snapshot().evictions);
-  }
+  key_counts(sources, out);
   const auto pubsubs = sources.registry.pubsubs();
   figure_line(out, "pubsub_channels", count_channels(pubsubs, call::ChannelKind::Channel));
   figure_line(out, "pubsub_patterns", count_channels(pubsubs, call::ChannelKind::Pattern));

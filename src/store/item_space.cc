@@ -42,8 +42,9 @@ bool ItemSpace::remove_if_gone(const Key& key, const Slot& slot, base::Instant n
   if (!is_out && !is_flushed(record) && !is_lost(record)) {
     return false;
   }
-  if (is_out && !record.has(kFetched)) {
-    ++counts_.expired_unfetched;
+  if (is_out) {
+    ++counts_.expired;
+    counts_.expired_unfetched += record.has(kFetched) ? 0 : 1;
   }
   remove(key, slot);
   return true;

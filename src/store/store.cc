@@ -76,6 +76,7 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   evicted_unfetched += other.evicted_unfetched;
   evicted_active += other.evicted_active;
   reclaimed += other.reclaimed;
+  expired += other.expired;
   expired_unfetched += other.expired_unfetched;
   crawler_reclaimed += other.crawler_reclaimed;
   crawler_items_checked += other.crawler_items_checked;

@@ -25,7 +25,8 @@ struct StoreStats {
   std::uint64_t evicted_unfetched = 0;  // Those of them that were never read.
   std::uint64_t evicted_active = 0;     // Those of them that were in active use.
   std::uint64_t reclaimed = 0;          // Dead items whose space eviction used again.
-  std::uint64_t expired_unfetched = 0;  // Items that expired without having been read.
+  std::uint64_t expired = 0;            // Items that were removed because they had expired.
+  std::uint64_t expired_unfetched = 0;  // Those of them that were never read.
   std::uint64_t crawler_reclaimed = 0;
   std::uint64_t crawler_items_checked = 0;
   std::uint64_t moves_to_main = 0;      // Items that were promoted from Small.

@@ -35,8 +35,8 @@ inline constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
 
 class StoreCommands {
  public:
-  /// `store` and `stats` must outlive this object. `stats`, if set, counts the keys of GET and
-  /// MGET.
+  /// `store` and `stats` must outlive this object. `stats`, if set, counts the hits and misses of
+  /// the commands that return a whole value.
   explicit StoreCommands(store::Store& store, StoreCommandStats* stats = nullptr)
       : store_(store), stats_(stats) {}
 
@@ -152,6 +152,9 @@ class StoreCommands {
   void delta(Request& request, std::int64_t delta);
   /// Loads the whole value of `copy` into value_.
   void load_value(store::ItemCopy& copy);
+  void count_read(bool is_hit);
+  /// Writes `value` if the item `was_found`, and otherwise null.
+  void write_found(Request& request, bool was_found, std::string_view value);
   /// Writes the value of `key`, or null.
   void write_value(Request& request, std::string_view key);
   bool store_value(Request& request, std::string_view key, std::string_view value,

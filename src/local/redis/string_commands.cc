@@ -93,6 +93,22 @@ bool StoreCommands::read_options(std::span<const std::string_view> args, OptionS
   return true;
 }
 
+void StoreCommands::count_read(bool is_hit) {
+  if (stats_ != nullptr) {
+    stats_->count(StoreCount::CmdGet);
+    stats_->count(is_hit ? StoreCount::GetHits : StoreCount::GetMisses);
+  }
+}
+
+void StoreCommands::write_found(Request& request, bool was_found, std::string_view value) {
+  count_read(was_found);
+  if (was_found) {
+    request.reply.bulk(value);
+  } else {
+    request.reply.null();
+  }
+}
+
 void StoreCommands::write_value(Request& request, std::string_view key) {
   if (request.reply.is_cut()) [[unlikely]] {
     return;  // It would be copied for nothing.
@@ -101,10 +117,7 @@ void StoreCommands::write_value(Request& request, std::string_view key) {
   const store::ReadResult result = store_.read(
       Key(key), {}, request.now, store::ItemVisitor::to<&ValueReader::on_item>(&reader));
   const bool is_hit = result.status == store::ReadStatus::Hit;
-  if (stats_ != nullptr) {
-    stats_->count(StoreCount::CmdGet);
-    stats_->count(is_hit ? StoreCount::GetHits : StoreCount::GetMisses);
-  }
+  count_read(is_hit);
   if (!is_hit) {
     request.reply.null();
     return;
@@ -174,9 +187,9 @@ void StoreCommands::set(Request& request) {
   if (!is_done) {
     return;
   }
-  if (options.returns_old && was_found) {
-    request.reply.bulk(old_value_);
-  } else if (options.returns_old || !is_stored) {
+  if (options.returns_old) {
+    write_found(request, was_found, old_value_);
+  } else if (!is_stored) {
     request.reply.null();
   } else {
     request.reply.simple("OK");
@@ -190,10 +203,8 @@ void StoreCommands::get_delete(Request& request) {
     load_value(copy);
     return was_found ? Edit::Remove : Edit::Keep;
   });
-  if (is_done && was_found) {
-    request.reply.bulk(value_);
-  } else if (is_done) {
-    request.reply.null();
+  if (is_done) {
+    write_found(request, was_found, value_);
   }
 }
 
@@ -228,10 +239,8 @@ void StoreCommands::get_expire(Request& request) {
     stored.exptime = options.persists ? base::kNever : instant_of(expiry.at_ms, request.offset);
     return Edit::SetExptime;
   });
-  if (is_done && was_found) {
-    request.reply.bulk(value_);
-  } else if (is_done) {
-    request.reply.null();
+  if (is_done) {
+    write_found(request, was_found, value_);
   }
 }
 
@@ -245,10 +254,8 @@ void StoreCommands::get_set(Request& request) {
     stored = EditOptions{};
     return Edit::Store;
   });
-  if (is_done && was_found) {
-    request.reply.bulk(old_value_);
-  } else if (is_done) {
-    request.reply.null();
+  if (is_done) {
+    write_found(request, was_found, old_value_);
   }
 }
 

@@ -8,7 +8,9 @@
 namespace kvferry::runtime {
 
 RedisManagement::RedisManagement(Setup setup)
-    : setup_(std::move(setup)), clients_max_(setup_.clients.max()), figures_(setup_.registry) {}
+    : setup_(std::move(setup)),
+      clients_max_(setup_.clients.max()),
+      figures_(setup_.registry, setup_.store) {}
 
 void RedisManagement::info(const front::RespOptions& asker,
                            const std::vector<backend::LatencyMonitor>& monitors,

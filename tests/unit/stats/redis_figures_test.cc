@@ -23,12 +23,13 @@ void ask(front::ServiceStats& stats, std::string_view name, int count = 1) {
 
 TEST(RedisFigures, AddTheWorkersUp) {
   StatsRegistry registry;
+  store::Store items{store::StoreConfig{}};
   const auto one = add_service(registry);
   const auto two = add_service(registry);
   ask(*one, "get", 2);
   ask(*two, "get", 3);
   two->resp.errors.add("-ERR x\r\n");
-  const FrontFigures sum = RedisFigures(registry).fronts();
+  const FrontFigures sum = RedisFigures(registry, items).fronts();
   ASSERT_EQ(sum.commands.size(), 1U);
   const CommandFigures& get = sum.commands.begin()->second;
   EXPECT_EQ(get.calls, 5U);
@@ -38,7 +39,8 @@ TEST(RedisFigures, AddTheWorkersUp) {
 
 TEST(RedisFigures, BeginAnewAfterAReset) {
   StatsRegistry registry;
-  RedisFigures figures(registry);
+  store::Store items{store::StoreConfig{}};
+  RedisFigures figures(registry, items);
   const auto stats = add_service(registry);
   ask(*stats, "get", 5);
   ask(*stats, "set", 5);
@@ -59,7 +61,8 @@ TEST(RedisFigures, BeginAnewAfterAReset) {
 
 TEST(RedisFigures, AListenerThatIsGoneTakesItsPastWithIt) {
   StatsRegistry registry;
-  RedisFigures figures(registry);
+  store::Store items{store::StoreConfig{}};
+  RedisFigures figures(registry, items);
   auto gone = add_service(registry);
   ask(*gone, "get", 100);
   figures.reset();
@@ -71,7 +74,8 @@ TEST(RedisFigures, AListenerThatIsGoneTakesItsPastWithIt) {
 
 TEST(RedisFigures, BackendsBeginAnewToo) {
   StatsRegistry registry;
-  RedisFigures figures(registry);
+  store::Store items{store::StoreConfig{}};
+  RedisFigures figures(registry, items);
   const auto health = std::make_shared<backend::BackendHealth>(3);
   const auto stats = std::make_shared<backend::BackendStats>();
   registry.add(StatsRegistry::BackendEntry{

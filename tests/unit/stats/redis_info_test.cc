@@ -48,8 +48,8 @@ class RedisInfoTest : public testing::Test {
   std::shared_ptr<backend::BackendHealth> health_ = std::make_shared<backend::BackendHealth>(1);
   std::shared_ptr<backend::BackendStats> backend_ = std::make_shared<backend::BackendStats>();
   StatsRegistry registry_;
-  RedisFigures figures_{registry_};
   store::Store store_{store::StoreConfig{}};
+  RedisFigures figures_{registry_, store_};
   base::MemoryBudget budget_{0};
   front::ClientLimit clients_{100};
   front::Console console_;
