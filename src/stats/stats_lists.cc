@@ -242,7 +242,8 @@ void append_items(const StatsSources& sources, std::string& out) {
   add("evicted", stats.evictions);
   add("evicted_nonzero", 0);
   add("evicted_time", 0);
-  add("outofmemory", 0);
+  add("outofmemory",
+      sources.registry.store_totals()[static_cast<std::size_t>(local::StoreCount::NoMemory)]);
   add("tailrepairs", 0);
   add("reclaimed", stats.reclaimed);
   add("expired_unfetched", stats.expired_unfetched);

@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 #include <initializer_list>
+#include <map>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -164,22 +165,26 @@ void append_cache_counts(const StatsSources& sources, std::string& out) {
 }
 
 void backends(const StatsSources& sources, std::string& out) {
+  using backend::BackendStats;
+  std::map<std::string, std::vector<StatsRegistry::BackendEntry>> by_prefix;
   for (const auto& entry : sources.registry.backends()) {
-    const std::string prefix = entry.pool + ":" + entry.label + ":";
-    const backend::BackendStats& stats = *entry.stats;
+    by_prefix[entry.pool + ":" + entry.label + ":"].push_back(entry);
+  }
+  for (const auto& [prefix, workers] : by_prefix) {
+    const StatsRegistry::BackendEntry& entry = workers.front();
     stat_line(out, prefix + "address", entry.address);
     stat_line(out, prefix + "state",
               entry.health->is_down() ? (entry.is_ejecting ? "ejected" : "down") : "up");
-    stat_line(out, prefix + "links", stats.links_up.get());
-    stat_line(out, prefix + "inflight", stats.inflight.get());
-    stat_line(out, prefix + "requests", stats.requests.get());
-    stat_line(out, prefix + "bytes_sent", stats.bytes_sent.get());
-    stat_line(out, prefix + "bytes_received", stats.bytes_received.get());
+    stat_line(out, prefix + "links", sum_counter(workers, &BackendStats::links_up));
+    stat_line(out, prefix + "inflight", sum_counter(workers, &BackendStats::inflight));
+    stat_line(out, prefix + "requests", sum_counter(workers, &BackendStats::requests));
+    stat_line(out, prefix + "bytes_sent", sum_counter(workers, &BackendStats::bytes_sent));
+    stat_line(out, prefix + "bytes_received", sum_counter(workers, &BackendStats::bytes_received));
     for (std::size_t i = 0; i < backend::kFailureKinds; ++i) {
       stat_line(out,
                 prefix + "failed_" +
                     std::string(backend::failure_name(static_cast<call::FailureKind>(i))),
-                stats.failures[i].get());
+                sum_counter(workers, &BackendStats::failures, i));
     }
   }
 }

@@ -137,5 +137,18 @@ TEST_F(StatsLists, WhatIsUnknownIsSaid) {
   EXPECT_THAT(stats("conns"), Not(HasSubstr("?")));
 }
 
+TEST_F(StatsLists, ABackendIsListedOnceWithTheSumOfItsWorkers) {
+  const auto health = std::make_shared<backend::BackendHealth>(1);
+  const std::vector workers = {std::make_shared<backend::BackendStats>(),
+                               std::make_shared<backend::BackendStats>()};
+  for (const auto& worker : workers) {
+    worker->requests.add(2);
+    registry_.add(StatsRegistry::BackendEntry{"p", "one", "10.0.0.1:1", false, health, worker});
+  }
+  const std::string all = stats("proxybe");
+  EXPECT_THAT(all, HasSubstr("STAT p:one:requests 4\r\n"));
+  EXPECT_EQ(all.find(":state "), all.rfind(":state "));
+}
+
 }  // namespace
 }  // namespace kvferry::stats::stats_lists_test
