@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstddef>
 #include <unordered_map>
 
@@ -12,11 +13,12 @@
 namespace kvferry::admin {
 namespace {
 
-/// A member of /stats.json: an array with an object per record, or the object of a single record.
+/// A member of /stats.json: an array with an object per record, or one object for all records.
 struct StateMember {
   std::string_view key;
   bool is_array = false;
-  bool is_optional = false;  // It is omitted if it has no record.
+  bool is_optional = false;      // It is omitted if it has no record.
+  std::string_view label_key{};  // If set, each object starts with its first label under this key.
 };
 
 constexpr auto kStateMembers = std::to_array<StateMember>({
@@ -24,21 +26,29 @@ constexpr auto kStateMembers = std::to_array<StateMember>({
     {.key = "listeners", .is_array = true},
     {.key = "backends", .is_array = true},
     {.key = "script_backends", .is_array = true, .is_optional = true},
+    {.key = "failing_script_backends", .is_array = true, .is_optional = true},
     {.key = "topologies", .is_array = true, .is_optional = true},
     {.key = "pubsub", .is_array = true},
     {.key = "tls", .is_array = true},
     {.key = "certificates"},
     {.key = "store"},
+    {.key = "durable_stores", .is_array = true, .is_optional = true, .label_key = "pool"},
     {.key = "routes"},
     {.key = "near_caches"},
     {.key = "ring", .is_optional = true},
     {.key = "ring_now", .is_optional = true},
+    {.key = "gossip", .is_optional = true},
+    {.key = "seeds", .is_optional = true},
+    {.key = "convergence", .is_optional = true},
+    {.key = "ring_peers", .is_array = true, .is_optional = true, .label_key = "name"},
     {.key = "ring_store", .is_optional = true},
 });
 
 void write_json_value(JsonWriter& out, std::string_view key, const MetricValue& value) {
   if (const auto* const number = std::get_if<std::uint64_t>(&value)) {
     out.field(key, *number);
+  } else if (const auto* const fraction = std::get_if<double>(&value)) {
+    out.literal_field(key, std::isfinite(*fraction) ? number_text(*fraction) : "null");
   } else if (const auto* const flag = std::get_if<bool>(&value)) {
     out.field(key, *flag);
   } else if (const auto* const text = std::get_if<std::string>(&value)) {
@@ -232,13 +242,18 @@ std::string compose_state_json(const MetricsModel& model) {
       out.open('[');
       for (const MetricRecord* const record : records) {
         out.open('{');
+        if (!member.label_key.empty()) {
+          out.field(member.label_key, record->labels.front());
+        }
         write_record(out, *record);
         out.close('}');
       }
       out.close(']');
     } else {
       out.open('{');
-      write_record(out, model.first(member.key));
+      for (const MetricRecord* const record : records) {
+        write_record(out, *record);
+      }
       out.close('}');
     }
   }

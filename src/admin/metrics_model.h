@@ -29,8 +29,7 @@ struct MetricPart;
 /// A value that is broken down by a label. In JSON it is an object.
 using MetricParts = std::vector<MetricPart>;
 using SharedHistogram = std::shared_ptr<const base::HistogramSum>;
-/// Both outputs omit a value that is std::monostate. Only JSON can show a string, and only
-/// Prometheus a double.
+/// Both outputs omit a value that is std::monostate. Only JSON can show a string.
 using MetricValue = std::variant<std::monostate, std::uint64_t, double, bool, std::string,
                                  SharedHistogram, MetricParts>;
 

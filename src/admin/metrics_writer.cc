@@ -58,6 +58,13 @@ void append_label(std::string& out, std::string_view name, std::string_view valu
 
 }  // namespace
 
+std::string number_text(double number) {
+  std::array<char, 32> digits{};
+  const auto [end, code] = std::to_chars(digits.data(), digits.data() + digits.size(), number);
+  KVF_CHECK(code == std::errc());
+  return {digits.data(), end};
+}
+
 void MetricsWriter::family(std::string_view name, std::string_view help, MetricType type) {
   KVF_DCHECK(help.find_first_of("\n\\") == std::string_view::npos);
   name_ = name;
@@ -98,10 +105,7 @@ void MetricsWriter::sample(const Labels& labels, std::uint64_t value) {
 void MetricsWriter::sample(const Labels& labels, double value) {
   open_family();
   append_name("", labels, "");
-  std::array<char, 32> digits{};
-  const auto [end, code] = std::to_chars(digits.data(), digits.data() + digits.size(), value);
-  KVF_CHECK(code == std::errc());
-  text_.append(digits.data(), end);
+  text_ += number_text(value);
   text_ += '\n';
 }
 

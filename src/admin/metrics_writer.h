@@ -31,6 +31,9 @@ constexpr MetricType metric_type(std::string_view name) noexcept {
   return name.ends_with("_total") ? MetricType::Counter : MetricType::Gauge;
 }
 
+/// Returns the shortest text from which `number` can be read back.
+std::string number_text(double number);
+
 struct Label {
   Label(std::string_view label_name, std::string_view label_value) noexcept
       : name(label_name), value(label_value) {}

@@ -142,6 +142,7 @@ void RingService::add_metrics_to(admin::MetricsModel& model) const {
     totals.figures.at(i) = node_->sum(static_cast<ring::RingFigure>(i));
   }
   ring::add_ring_metrics(totals, model);
+  ring::add_gossip_metrics(node_->gossip_counts(), model);
   if (const ring::Provider* const provider = node_->seed_provider()) {
     ring::add_seed_metrics(*provider, model);
   }

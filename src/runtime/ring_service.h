@@ -71,6 +71,10 @@ class RingService final : private ring::ConvergenceControl {
   bool is_discovering() const;
   /// Returns the sum over all workers. The server must be a ring node.
   ring::RingDetails details() const;
+  /// Returns how many connections to the console were above its limit.
+  std::uint64_t console_rejections() const {
+    return console_ == nullptr ? 0 : console_->rejected();
+  }
   void add_metrics_to(admin::MetricsModel& model) const;
 
  private:

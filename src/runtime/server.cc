@@ -161,6 +161,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
                 .ring = ring_,
                 .plans = plans_,
                 .observation = observation_,
+                .admin_port = admin_,
                 .slow_log = operators_.redis().console().slow_log,
                 .scripts = scripts_.get()}),
       inbox_({.loop = control_loop(),

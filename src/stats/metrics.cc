@@ -72,11 +72,12 @@ constexpr auto kProcessMetrics = metric_table<ProcessState>(
         {[](const ProcessState& p) { return !p.last_reload_error.empty(); }, "",
          "kvferry_last_reload_failed", "1 if the last reload failed; `/stats.json` has the error"},
         {field<&ProcessState::slow_requests>, "", "kvferry_slow_requests_total",
-         "Redis requests that took `slowlog_us` or longer"},
+         "Requests that took `slowlog_us` or longer"},
         {field<&ProcessState::log_lines_lost>, "log_lines_lost", "kvferry_log_lines_lost_total",
          "Dropped log lines"},
         {field<&ProcessState::admin_connections_rejected>, "admin_connections_rejected",
-         "kvferry_admin_connections_rejected_total", "Admin connections above the limit"},
+         "kvferry_admin_connections_rejected_total",
+         "Connections above the limit of the admin port or a ring's console"},
     });
 
 /// The listeners of one pool, which are reported together under the address of the first.
@@ -224,7 +225,7 @@ constexpr auto kListenerMetrics = metric_table<Listener>(
          "Error replies, including `login` (wrong password), `late_login` (login timeout) and "
          "`denied` (permissions)",
          "kind"},
-        {redis_errors, "", "kvferry_redis_errors_total",
+        {redis_errors, "redis_errors", "kvferry_redis_errors_total",
          "Redis errors by prefix, such as `WRONGTYPE`", "code"},
         {latency_buckets, "latency_buckets_us"},
         {summed<&ServiceStats::connections_ended>, "connections_ended", kUnpublished},
@@ -240,6 +241,7 @@ struct BackendView {
   Ejections ejections{};
   std::uint64_t hits = 0;
   std::uint64_t misses = 0;
+  std::uint64_t bad_links = 0;  // Only of a backend of the scripts.
 };
 
 void count_lookups(const BackendStats& stats, BackendView& view) {
@@ -331,6 +333,9 @@ constexpr auto kBackendMetrics = metric_table<BackendView>(
          "role, shard, zone"},
         {cross_zone_reads, "", "kvferry_backend_cross_zone_reads_total",
          "Reads sent outside the pool's `zone`"},
+        {[](const BackendView& b) { return sum_counter(b.workers, &BackendStats::is_spared) != 0; },
+         "circuit_open", "kvferry_backend_circuit_open",
+         "1 while a worker's circuit breaker refuses requests"},
         {summed<&BackendStats::links_up>, "links", "kvferry_backend_links",
          "Open connections of all workers"},
         {summed<&BackendStats::inflight>, "inflight", "kvferry_backend_inflight",
@@ -351,6 +356,11 @@ constexpr auto kBackendMetrics = metric_table<BackendView>(
          "Retries after a lost connection"},
         {summed<&BackendStats::late_replies>, "late_replies", "kvferry_backend_late_replies_total",
          "Replies discarded after `timeout`"},
+        {summed<&BackendStats::stray_replies>, "stray_replies",
+         "kvferry_backend_stray_replies_total",
+         "Connections closed because of a reply to no request"},
+        {summed<&BackendStats::stalls>, "stalls", "kvferry_backend_stalls_total",
+         "Connections replaced because a slow client blocked them"},
         {summed<&BackendStats::pins>, "pins", "kvferry_backend_pins",
          "Connections reserved for `WATCH` or blocking commands"},
         {summed<&BackendStats::waiting>, "blocked_clients", "kvferry_backend_blocked_clients",
@@ -374,6 +384,13 @@ constexpr auto kBackendMetrics = metric_table<BackendView>(
 constexpr auto kScriptBackendMetrics = metric_table<BackendView>(
     {.section = "Backends", .key = "script_backends", .labels = "pool, backend"},
     {{field<&BackendView::label>, "label"}, kHitsRow, kMissesRow});
+
+constexpr auto kScriptLinkMetrics = metric_table<BackendView>(
+    {.section = "Backends", .key = "failing_script_backends", .labels = "backend"},
+    {{field<&BackendView::label>, "label"},
+     {field<&BackendView::bad_links>, "bad_links", "kvferry_script_backend_bad_links",
+      "Connections of a script's memcached backend that are marked bad; absent if there are "
+      "none"}});
 
 struct PubsubView {
   std::string pool;
@@ -487,18 +504,24 @@ void add_metrics(const MetricSources& sources, admin::MetricsModel& model) {
   model.add(kNearCacheMetrics, sources);
 }
 
-void add_script_backend_metrics(const std::string& label, std::uint64_t hits, std::uint64_t misses,
+void add_script_backend_metrics(const std::string& label, const ScriptBackend& backend,
                                 admin::MetricsModel& model) {
+  const BackendView view{.label = label,
+                         .hits = backend.hits,
+                         .misses = backend.misses,
+                         .bad_links = backend.bad_links};
   // Such a backend may be in any number of pools, none of which has a name.
-  if (hits + misses != 0) {
-    model.add(kScriptBackendMetrics, {.label = label, .hits = hits, .misses = misses},
-              {"lua:memcached", label});
+  if (view.hits + view.misses != 0) {
+    model.add(kScriptBackendMetrics, view, {"lua:memcached", label});
+  }
+  if (view.bad_links != 0) {
+    model.add(kScriptLinkMetrics, view, {label});
   }
 }
 
 void describe_metrics(admin::MetricsModel& model) {
-  model.describe(kProcessMetrics, kStoreMetrics, kListenerMetrics, kBackendMetrics, kPubsubMetrics,
-                 kRouteMetrics, kNearCacheMetrics);
+  model.describe(kProcessMetrics, kStoreMetrics, kListenerMetrics, kBackendMetrics,
+                 kScriptLinkMetrics, kPubsubMetrics, kRouteMetrics, kNearCacheMetrics);
 }
 
 MetricParts near_cache_totals(const local::NearStores::Figures& figures) {

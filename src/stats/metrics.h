@@ -49,9 +49,16 @@ struct MetricSources {
   std::function<Ejections(const StatsRegistry::BackendEntry&)> ejections_of;
 };
 
+/// A memcached backend of the Lua scripts, summed over the workers.
+struct ScriptBackend {
+  std::uint64_t hits = 0;
+  std::uint64_t misses = 0;
+  std::uint64_t bad_links = 0;
+};
+
 void add_metrics(const MetricSources& sources, admin::MetricsModel& model);
-/// Adds a memcached backend of the Lua scripts, unless it has never been read from.
-void add_script_backend_metrics(const std::string& label, std::uint64_t hits, std::uint64_t misses,
+/// Adds nothing for a healthy backend that has never been read from.
+void add_script_backend_metrics(const std::string& label, const ScriptBackend& backend,
                                 admin::MetricsModel& model);
 void describe_metrics(admin::MetricsModel& model);
 

@@ -1,5 +1,6 @@
 """The admin server of the running program: metrics that Prometheus accepts, state, health, reload."""
 
+import http.client
 import json
 import re
 import shutil
@@ -89,6 +90,19 @@ def test_state_is_json(proxied):
     assert state["process"]["config_version"] == 1
     assert [backend["state"] for backend in state["backends"]] == ["up"]
     assert state["listeners"][0]["commands"]["get"]["requests"] == 2
+
+
+def test_connections_above_the_limit_are_counted(proxied, wire):
+    connections_max = 64
+    _, url, _ = proxied
+    port = int(url.rsplit(":", 1)[1])
+    first = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
+    first.connect()
+    others = [wire(port) for _ in range(connections_max)]
+    assert others[-1].socket.recv(1) == b""
+    first.request("GET", "/metrics")
+    assert sample(first.getresponse().read().decode(), "kvferry_admin_connections_rejected_total") == 1
+    first.close()
 
 
 def test_dead_backend_is_seen(kvferry, wire):

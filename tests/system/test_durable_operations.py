@@ -127,7 +127,7 @@ def test_a_backup_under_writes_is_consistent(kvferry, tmp_path):
     with connect(kvferry(durable_pool(tmp_path / "restored"))) as restored:
         a, b = restored.value("MGET", "a", "b")
     assert a == b and acknowledged <= int(a) < traffic.rounds[0]
-    names = set(re.findall(r'^(kvferry_durable_\w+)\{pool="data"\}', admin.request("metrics")[2], re.M))
+    names = set(re.findall(r'^(kvferry_durable_\w+)\{pool="data"[,}]', admin.request("metrics")[2], re.M))
     assert names == set(re.findall(r"`(kvferry_durable_\w+)`", (ROOT / "docs/metrics.md").read_text()))
 
 

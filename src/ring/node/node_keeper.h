@@ -101,6 +101,10 @@ class NodeKeeper {
   std::uint64_t sum(RingFigure figure) const;
   /// Returns the peers whose names have never had an address, and do not exist according to DNS.
   PeerSet nonexistent_peers() const;
+  /// Returns zeros if gossip is off.
+  MembershipCounts gossip_counts() const {
+    return talk_ == nullptr ? MembershipCounts{} : talk_->members.counts();
+  }
   /// Returns null for `simple_provider`.
   const Provider* seed_provider() const noexcept { return provider_.get(); }
   /// Hands over the listening socket of worker `index`, once. Returns -1 if there is no peer port.

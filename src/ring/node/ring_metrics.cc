@@ -89,6 +89,23 @@ constexpr auto kMissedNodeMetrics = metric_table<MissedWrites::OfNode>(
     {{missed_write_times, "", "kvferry_ring_missed_write_timestamp_seconds",
       "Unix time of the `first` and `last` missed write", "which"}});
 
+MetricValue gossip_events(const MembershipCounts& counts) {
+  return MetricParts{{"records", counts.records},
+                     {"tokens_added", counts.seats_added},
+                     {"tokens_moved", counts.seats_moved},
+                     {"tokens_lost", counts.seats_lost},
+                     {"refused_clock", counts.refused_late},
+                     {"refused_full", counts.refused_full},
+                     {"refused_datacenter", counts.refused_datacenter}};
+}
+
+constexpr auto kGossipMetrics = metric_table<MembershipCounts>(
+    {.section = "Ring", .key = "gossip"},
+    {{gossip_events, admin::kEachPart, "kvferry_ring_gossip_events_total",
+      "Received `records`; `tokens_added`, `tokens_moved` and this node's `tokens_lost`; records "
+      "from the future (`refused_clock`), `refused_full` and `refused_datacenter`",
+      "event"}});
+
 MetricValue seed_events(const Provider& provider) {
   const ProviderFigures& figures = provider.figures();
   return MetricParts{{"answers", figures.answers},
@@ -107,25 +124,28 @@ MetricValue seed_state(const Provider& provider) {
 }
 
 constexpr auto kSeedMetrics = metric_table<Provider>(
-    {.section = "Ring"},
-    {{seed_events, "", "kvferry_seed_events_total", "Seed provider events", "event"},
-     {seed_state, "", "kvferry_seed_state", "Seed provider state", "kind"}});
+    {.section = "Ring", .key = "seeds"},
+    {{seed_events, admin::kEachPart, "kvferry_seed_events_total", "Seed provider events", "event"},
+     {seed_state, "state", "kvferry_seed_state", "Seed provider state", "kind"}});
 
 MetricValue if_known(std::optional<double> seconds) {
   return seconds ? MetricValue(*seconds) : MetricValue();
 }
 
 constexpr auto kPeerMetrics = metric_table<MemberReport>(
-    {.section = "Ring convergence", .labels = "peer"},
+    {.section = "Ring convergence", .key = "ring_peers", .labels = "peer"},
     {
-        {[](const MemberReport& peer) { return if_known(peer.synced_age_seconds); }, "",
-         "kvferry_ring_synced_age_seconds", "Time since the last complete repair round began"},
+        {[](const MemberReport& peer) { return std::string(name_of(peer.condition)); }, "state"},
+        {[](const MemberReport& peer) { return if_known(peer.synced_age_seconds); },
+         "synced_age_seconds", "kvferry_ring_synced_age_seconds",
+         "Time since the last complete repair round began"},
         {[](const MemberReport& peer) { return peer.condition != convergence::Condition::Down; },
          "", "kvferry_ring_peer_up", "0 while a member is unreachable"},
-        {field<&MemberReport::hint_bytes>, "", "kvferry_ring_hint_bytes", "Size of pending hints"},
-        {field<&MemberReport::clock_offset_seconds>, "", "kvferry_ring_clock_offset_seconds",
-         "Peer's clock minus this node's"},
-        {field<&MemberReport::refuses_writes>, "", "kvferry_ring_peer_refuses_writes",
+        {field<&MemberReport::hint_bytes>, "hint_bytes", "kvferry_ring_hint_bytes",
+         "Size of pending hints"},
+        {field<&MemberReport::clock_offset_seconds>, "clock_offset_seconds",
+         "kvferry_ring_clock_offset_seconds", "Peer's clock minus this node's"},
+        {field<&MemberReport::refuses_writes>, "refuses_writes", "kvferry_ring_peer_refuses_writes",
          "1 while the peer's store is full or read-only"},
     });
 
@@ -177,18 +197,21 @@ MetricValue hint_events(const Report& report) {
 }
 
 constexpr auto kConvergenceMetrics = metric_table<Report>(
-    {.section = "Ring convergence"},
+    {.section = "Ring convergence", .key = "convergence"},
     {
+        {[](const Report& report) { return std::string(name_of(report.condition)); }, "state"},
+        {field<&Report::blocked_by>, "blocked_by"},
         {convergence_states, "", "kvferry_ring_convergence_state",
          "1 for `starting`, `waiting`, `store_down`, `recovering`, `adopting`, `serving`, "
          "`leaving` or `left`",
          "state"},
         {[](const Report& report) { return !report.blocked_by.empty(); }, "",
          "kvferry_ring_convergence_blocked", "1 while blocked; see `kvferry ring status`"},
-        {field<&Report::records>, "", "kvferry_ring_records",
+        {field<&Report::records>, "records", "kvferry_ring_records",
          "Version records, including tombstones"},
-        {field<&Report::tombstones>, "", "kvferry_ring_tombstones", "Tombstones at the last sweep"},
-        {field<&Report::unrepairable_keys>, "", "kvferry_ring_unrepairable_keys",
+        {field<&Report::tombstones>, "tombstones", "kvferry_ring_tombstones",
+         "Tombstones at the last sweep"},
+        {field<&Report::unrepairable_keys>, "unrepairable_keys", "kvferry_ring_unrepairable_keys",
          "Keys above `repair_value_max`, or not restorable"},
         {[](const Report& report) { return if_known(report.horizon_age_seconds); }, "",
          "kvferry_ring_horizon_age_seconds", "Age from which tombstones may be purged, once known"},
@@ -200,7 +223,7 @@ constexpr auto kConvergenceMetrics = metric_table<Report>(
          "Finished jobs; `repair` counts only operators' requests", "kind"},
         {remaining_segments, "", "kvferry_ring_recovery_remaining_segments",
          "Segments left to copy"},
-        {hint_events, "", "kvferry_ring_hints_total",
+        {hint_events, "hints", "kvferry_ring_hints_total",
          "Hints: `stored`, `delivered`, `expired`, `dropped`, `disk_error`", "event"},
     });
 
@@ -213,42 +236,45 @@ MetricValue repaired_keys(const Counters& counters) {
 }
 
 constexpr auto kConvergenceCounters = metric_table<Counters>(
-    {.section = "Ring convergence"},
+    {.section = "Ring convergence", .key = "convergence"},
     {
-        {field<&Counters::direct_overwrites>, "", "kvferry_ring_writes_total",
+        {field<&Counters::direct_overwrites>, "direct_overwrites", "kvferry_ring_writes_total",
          "Coordinated overwrites (`direct` or `leader`) and each `update`", "path=direct"},
-        {field<&Counters::leader_overwrites>, "", "kvferry_ring_writes_total", "", "path=leader"},
-        {field<&Counters::updates>, "", "kvferry_ring_writes_total", "", "path=update"},
-        {field<&Counters::reads>, "", "kvferry_ring_reads_total",
+        {field<&Counters::leader_overwrites>, "leader_overwrites", "kvferry_ring_writes_total", "",
+         "path=leader"},
+        {field<&Counters::updates>, "updates", "kvferry_ring_writes_total", "", "path=update"},
+        {field<&Counters::reads>, "reads", "kvferry_ring_reads_total",
          "Coordinated reads that compared versions"},
-        {field<&Counters::reads_without_quorum>, "", "kvferry_ring_quorum_failures_total",
-         "Each `read` and `write` without a quorum", "request=read"},
-        {field<&Counters::writes_without_quorum>, "", "kvferry_ring_quorum_failures_total", "",
-         "request=write"},
-        {field<&Counters::prepares>, "", "kvferry_ring_prepares_total",
+        {field<&Counters::reads_without_quorum>, "reads_without_quorum",
+         "kvferry_ring_quorum_failures_total", "Each `read` and `write` without a quorum",
+         "request=read"},
+        {field<&Counters::writes_without_quorum>, "writes_without_quorum",
+         "kvferry_ring_quorum_failures_total", "", "request=write"},
+        {field<&Counters::prepares>, "prepares", "kvferry_ring_prepares_total",
          "Prepare phases run as leader"},
-        {field<&Counters::unknown_outcomes>, "", "kvferry_ring_unknown_outcomes_total",
-         "Failed writes that may still take effect"},
-        {field<&Counters::conflicts>, "", "kvferry_ring_conflicts_total",
+        {field<&Counters::unknown_outcomes>, "unknown_outcomes",
+         "kvferry_ring_unknown_outcomes_total", "Failed writes that may still take effect"},
+        {field<&Counters::conflicts>, "conflicts", "kvferry_ring_conflicts_total",
          "Writes that may have lost to a concurrent one, as each replica sees them"},
-        {repaired_keys, "", "kvferry_ring_repaired_keys_total",
+        {repaired_keys, "repaired_keys", "kvferry_ring_repaired_keys_total",
          "Keys received for a `write`, `read`, `hint`, `anti_entropy`, `recovery`, `scrub` or "
          "`handover`",
          "cause"},
-        {field<&Counters::digest_bytes>, "", "kvferry_ring_repair_bytes_total",
+        {field<&Counters::digest_bytes>, "digest_bytes", "kvferry_ring_repair_bytes_total",
          "This node's repair payload: `digest`, `listing`, `value`", "kind=digest"},
-        {field<&Counters::listing_bytes>, "", "kvferry_ring_repair_bytes_total", "",
+        {field<&Counters::listing_bytes>, "listing_bytes", "kvferry_ring_repair_bytes_total", "",
          "kind=listing"},
-        {field<&Counters::value_bytes>, "", "kvferry_ring_repair_bytes_total", "", "kind=value"},
-        {field<&Counters::purged>, "", "kvferry_ring_purged_total", "Purged tombstones"},
-        {field<&Counters::store_resets>, "", "kvferry_ring_store_resets_total",
+        {field<&Counters::value_bytes>, "value_bytes", "kvferry_ring_repair_bytes_total", "",
+         "kind=value"},
+        {field<&Counters::purged>, "purged", "kvferry_ring_purged_total", "Purged tombstones"},
+        {field<&Counters::store_resets>, "store_resets", "kvferry_ring_store_resets_total",
          "Detected losses of the store's data"},
-        {field<&Counters::content_mismatches>, "", "kvferry_ring_content_mismatches_total",
-         "Keys whose replicas differed at one version"},
-        {field<&Counters::adopted_keys>, "", "kvferry_ring_adopted_keys_total",
+        {field<&Counters::content_mismatches>, "content_mismatches",
+         "kvferry_ring_content_mismatches_total", "Keys whose replicas differed at one version"},
+        {field<&Counters::adopted_keys>, "adopted_keys", "kvferry_ring_adopted_keys_total",
          "Unversioned keys that this node's scrubs have adopted"},
-        {field<&Counters::malformed_messages>, "", "kvferry_ring_malformed_messages_total",
-         "Undecodable convergence messages"},
+        {field<&Counters::malformed_messages>, "malformed_messages",
+         "kvferry_ring_malformed_messages_total", "Undecodable convergence messages"},
     });
 
 }  // namespace
@@ -263,6 +289,10 @@ void add_ring_metrics(const RingTotals& totals, admin::MetricsModel& model) {
     }
     model.add(kMissedNodeMetrics, missed, {node});
   }
+}
+
+void add_gossip_metrics(const MembershipCounts& counts, admin::MetricsModel& model) {
+  model.add(kGossipMetrics, counts);
 }
 
 void add_seed_metrics(const Provider& provider, admin::MetricsModel& model) {
@@ -282,7 +312,7 @@ void add_convergence_metrics(const Report& report, admin::MetricsModel& model) {
 
 void describe_metrics(admin::MetricsModel& model) {
   model.describe(kRingMetrics, kRingConnectionMetrics, kMissedWriteMetrics, kMissedNodeMetrics,
-                 kSeedMetrics, kPeerMetrics, kRingStoreMetrics, kConvergenceMetrics,
+                 kGossipMetrics, kSeedMetrics, kPeerMetrics, kRingStoreMetrics, kConvergenceMetrics,
                  kConvergenceCounters);
 }
 

@@ -9,6 +9,7 @@
 #include "admin/metrics_model.h"
 #include "convergence/model/report.h"
 #include "ring/discovery/provider.h"
+#include "ring/membership/membership.h"
 #include "ring/node/availability.h"
 #include "ring/node/ring_figures.h"
 
@@ -22,6 +23,7 @@ struct RingTotals {
 };
 
 void add_ring_metrics(const RingTotals& totals, admin::MetricsModel& model);
+void add_gossip_metrics(const MembershipCounts& counts, admin::MetricsModel& model);
 void add_seed_metrics(const Provider& provider, admin::MetricsModel& model);
 void add_convergence_metrics(const convergence::Report& report, admin::MetricsModel& model);
 void describe_metrics(admin::MetricsModel& model);

@@ -88,6 +88,7 @@ void AdminEndpoint::add_routes() {
 void AdminEndpoint::retire() {
   if (server_ != nullptr) {
     server_->stop_listening();
+    rejected_earlier_ += server_->rejected();
     retired_.push_back(std::move(server_));
     options_.reset();
   }

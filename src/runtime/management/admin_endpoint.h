@@ -3,6 +3,7 @@
 // Threads: control.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -45,6 +46,10 @@ class AdminEndpoint {
   void set_draining();
   /// Destroys replaced servers. configure() cannot, because their handler may be its caller.
   void sweep() { retired_.clear(); }
+  /// Returns how many connections were above the limit, on this port and the ports before it.
+  std::uint64_t rejected() const noexcept {
+    return rejected_earlier_ + (server_ == nullptr ? 0 : server_->rejected());
+  }
 
  private:
   base::Result<void> open(const config::AdminOptions& options, bool reuse_port);
@@ -56,6 +61,7 @@ class AdminEndpoint {
   std::optional<config::AdminOptions> options_;  // Set exactly when server_ is.
   std::unique_ptr<admin::AdminServer> server_;
   std::vector<std::unique_ptr<admin::AdminServer>> retired_;
+  std::uint64_t rejected_earlier_ = 0;
 };
 
 }  // namespace kvferry::runtime

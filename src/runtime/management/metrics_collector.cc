@@ -49,38 +49,47 @@ constexpr auto kRedisPoolMetrics = metric_table<pool::RedisShared>(
          "cause"},
     });
 
+template <local::StoreCount Count>
+MetricValue durable_commands(const durable::Figures& figures) {
+  return figures.commands.at(static_cast<std::size_t>(Count));
+}
+
 constexpr auto kDurableMetrics = metric_table<durable::Figures>(
-    {.section = "Durable stores", .labels = "pool"},
+    {.section = "Durable stores", .key = "durable_stores", .labels = "pool"},
     {
-        {field<&durable::Figures::is_writable>, "", "kvferry_durable_writable",
+        {field<&durable::Figures::is_writable>, "writable", "kvferry_durable_writable",
          "0 while writes are refused"},
-        {field<&durable::Figures::is_full>, "", "kvferry_durable_full",
+        {field<&durable::Figures::is_full>, "full", "kvferry_durable_full",
          "1 while the volume has no room for new data"},
-        {field<&durable::Figures::is_damaged>, "", "kvferry_durable_damaged",
+        {field<&durable::Figures::is_damaged>, "damaged", "kvferry_durable_damaged",
          "1 if damaged data has been found"},
-        {field<&durable::Figures::items>, "", "kvferry_durable_items", "Items in the store"},
-        {field<&durable::Figures::item_bytes>, "", "kvferry_durable_item_bytes",
+        {field<&durable::Figures::items>, "items", "kvferry_durable_items", "Items in the store"},
+        {field<&durable::Figures::item_bytes>, "item_bytes", "kvferry_durable_item_bytes",
          "Size of the items' keys and values"},
-        {field<&durable::Figures::disk_bytes>, "", "kvferry_durable_disk_bytes",
+        {field<&durable::Figures::disk_bytes>, "disk_bytes", "kvferry_durable_disk_bytes",
          "Size of the files, without backups"},
-        {field<&durable::Figures::room_bytes>, "", "kvferry_durable_room_bytes",
+        {field<&durable::Figures::room_bytes>, "room_bytes", "kvferry_durable_room_bytes",
          "Size by which the files may still grow"},
-        {field<&durable::Figures::commits>, "", "kvferry_durable_commits_total",
+        {durable_commands<local::StoreCount::GetHits>, "hits", "kvferry_durable_lookups_total",
+         "Each `hit` and `miss` of a read that returns a value", "result=hit"},
+        {durable_commands<local::StoreCount::GetMisses>, "misses", "kvferry_durable_lookups_total",
+         "", "result=miss"},
+        {field<&durable::Figures::commits>, "commits", "kvferry_durable_commits_total",
          "Committed groups of writes"},
-        {field<&durable::Figures::committed_bytes>, "", "kvferry_durable_committed_bytes_total",
-         "Size of the committed writes"},
-        {field<&durable::Figures::fsyncs>, "", "kvferry_durable_fsyncs_total",
+        {field<&durable::Figures::committed_bytes>, "committed_bytes",
+         "kvferry_durable_committed_bytes_total", "Size of the committed writes"},
+        {field<&durable::Figures::fsyncs>, "fsyncs", "kvferry_durable_fsyncs_total",
          "Commits with fsync"},
-        {[](const durable::Figures& f) { return static_cast<double>(f.fsync_micros) / 1e6; }, "",
-         "kvferry_durable_fsync_seconds_total", "Time of the commits with fsync"},
-        {field<&durable::Figures::expired_items>, "", "kvferry_durable_expired_items_total",
-         "Expired items removed"},
-        {field<&durable::Figures::write_errors>, "", "kvferry_durable_write_errors_total",
-         "Failed commits and failed attempts to resume"},
-        {field<&durable::Figures::read_errors>, "", "kvferry_durable_read_errors_total",
+        {[](const durable::Figures& f) { return static_cast<double>(f.fsync_micros) / 1e6; },
+         "fsync_seconds", "kvferry_durable_fsync_seconds_total", "Time of the commits with fsync"},
+        {field<&durable::Figures::expired_items>, "expired_items",
+         "kvferry_durable_expired_items_total", "Expired items removed"},
+        {field<&durable::Figures::write_errors>, "write_errors",
+         "kvferry_durable_write_errors_total", "Failed commits and failed attempts to resume"},
+        {field<&durable::Figures::read_errors>, "read_errors", "kvferry_durable_read_errors_total",
          "Reads of damaged or unreadable data"},
-        {field<&durable::Figures::refused_jobs>, "", "kvferry_durable_refused_requests_total",
-         "Requests that failed in the store"},
+        {field<&durable::Figures::refused_jobs>, "refused_requests",
+         "kvferry_durable_refused_requests_total", "Requests that failed in the store"},
     });
 
 struct TlsPeers {
@@ -157,21 +166,24 @@ admin::MetricsModel MetricsCollector::describe() {
 
 void MetricsCollector::add_process(admin::MetricsModel& model) const {
   const ControlContext& control = sources_.control;
-  const stats::ProcessState process{.version = std::string(stats::kVersion),
-                                    .io_engine = std::string(sources_.workers.engine_name()),
-                                    .uptime_seconds = static_cast<std::uint64_t>(
-                                        (control.loop->now() - started_) / base::Seconds(1)),
-                                    .workers = sources_.workers.count(),
-                                    .is_draining = sources_.status.is_draining,
-                                    .usage = base::read_process_usage(),
-                                    .memory_used_bytes = control.budget->used_bytes(),
-                                    .memory_limit_bytes = control.budget->limit_bytes(),
-                                    .config_version = sources_.plans.version(),
-                                    .reloads_ok = sources_.status.reloads_ok,
-                                    .reloads_failed = sources_.status.reloads_failed,
-                                    .last_reload_error = sources_.status.last_reload_error,
-                                    .slow_requests = sources_.slow_log.total(),
-                                    .log_lines_lost = control.log->lost_lines()};
+  const stats::ProcessState process{
+      .version = std::string(stats::kVersion),
+      .io_engine = std::string(sources_.workers.engine_name()),
+      .uptime_seconds =
+          static_cast<std::uint64_t>((control.loop->now() - started_) / base::Seconds(1)),
+      .workers = sources_.workers.count(),
+      .is_draining = sources_.status.is_draining,
+      .usage = base::read_process_usage(),
+      .memory_used_bytes = control.budget->used_bytes(),
+      .memory_limit_bytes = control.budget->limit_bytes(),
+      .config_version = sources_.plans.version(),
+      .reloads_ok = sources_.status.reloads_ok,
+      .reloads_failed = sources_.status.reloads_failed,
+      .last_reload_error = sources_.status.last_reload_error,
+      .slow_requests = sources_.slow_log.total(),
+      .log_lines_lost = control.log->lost_lines(),
+      .admin_connections_rejected =
+          sources_.admin_port.rejected() + sources_.ring.console_rejections()};
   const PoolSet::Keepers& keepers = sources_.pools.configured();
   const auto ejections_of = [&keepers](const stats::StatsRegistry::BackendEntry& backend) {
     const auto found = keepers.find(backend.pool);
@@ -213,16 +225,17 @@ void MetricsCollector::add_script_backends(admin::MetricsModel& model) const {
   if (sources_.scripts == nullptr) {
     return;
   }
-  std::map<std::string, std::pair<std::uint64_t, std::uint64_t>> lookups;
+  std::map<std::string, stats::ScriptBackend> backends;
   for (const auto& figures : sources_.scripts->shared().figures) {
     for (const auto& stats : figures->backends->labels()) {
-      auto& [hits, misses] = lookups[stats->label];
-      hits += stats->lookups.hits.get();
-      misses += stats->lookups.misses.get();
+      stats::ScriptBackend& backend = backends[stats->label];
+      backend.hits += stats->lookups.hits.get();
+      backend.misses += stats->lookups.misses.get();
+      backend.bad_links += stats->bad_links.get();
     }
   }
-  for (const auto& [label, sums] : lookups) {
-    stats::add_script_backend_metrics(label, sums.first, sums.second, model);
+  for (const auto& [label, backend] : backends) {
+    stats::add_script_backend_metrics(label, backend, model);
   }
 }
 

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "front/redis/slow_log.h"
 #include "runtime/control_context.h"
+#include "runtime/management/admin_endpoint.h"
 #include "runtime/management/observation.h"
 #include "runtime/pools/pool_set.h"
 #include "runtime/reload/plan_publisher.h"
@@ -45,6 +46,7 @@ class MetricsCollector {
     const RingService& ring;
     const PlanPublisher& plans;
     const Observation& observation;
+    const AdminEndpoint& admin_port;
     const front::SlowLog& slow_log;
     const ScriptControl* scripts = nullptr;  // Null if the configuration has no scripts.
   };

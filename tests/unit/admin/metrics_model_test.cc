@@ -53,5 +53,15 @@ TEST(MetricsModel, OtherReportsReadUnpublishedValues) {
   EXPECT_EQ(model.first("ring").number("reads"), 0U);
 }
 
+TEST(MetricsModel, JsonNamesARecordByItsLabelAndShowsFractions) {
+  static constexpr auto kPeers =
+      metric_table<double>({.section = "Test", .key = "ring_peers", .labels = "peer"},
+                           {{[](double seconds) { return seconds; }, "offset"}});
+  MetricsModel model;
+  model.add(kPeers, -0.5, {"a"});
+  EXPECT_THAT(compose_state_json(model),
+              testing::HasSubstr(R"("ring_peers":[{"name":"a","offset":-0.5}])"));
+}
+
 }  // namespace
 }  // namespace kvferry::admin::metrics_model_test

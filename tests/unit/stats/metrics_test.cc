@@ -216,11 +216,13 @@ TEST_F(Metrics, JsonShowsListenersBackendsAndRoutes) {
       R"("latency_us":{"count":0,"mean":0,"p50":0,"p99":0,"p99.9":0,"sum":0}}},)"
       R"("errors":{"error":0,"client_error":0,"server_error":0,"parse":1014,"memory":0,)"
       R"("stalled_client":0,"stalled_body":0,"login":0,"late_login":0,"denied":0,)"
-      R"("output_limit":0},"latency_buckets_us":{"104":1}}],)",
+      R"("output_limit":0},"redis_errors":{},"latency_buckets_us":{"104":1}}],)",
       R"("backends":[{"pool":"alpha","label":"one","address":"10.0.0.1:11211","state":"ejected",)"
-      R"("links":1015,"inflight":1016,"queue_bytes":1017,"requests":1018,"received_bytes":1019,)"
+      R"("circuit_open":false,"links":1015,"inflight":1016,"queue_bytes":1017,)"
+      R"("requests":1018,"received_bytes":1019,)"
       R"("sent_bytes":1020,"connects":1021,"ejections":1022,"repeats":1028,)"
-      R"("late_replies":1029,"pins":1031,"blocked_clients":1032,"watch_lost":1033,"errors":{"unresolved":0,)",
+      R"("late_replies":1029,"stray_replies":0,"stalls":0,)"
+      R"("pins":1031,"blocked_clients":1032,"watch_lost":1033,"errors":{"unresolved":0,)",
       R"("timeout":1023,"closed":1024,)",
       R"("handshake":0},"latency_us":{"count":1,"mean":200,)",
       R"("last_reload_error":"line 3: no")",
@@ -249,6 +251,23 @@ TEST_F(Metrics, NameTheStateOfABackendThatIsNotEjected) {
   EXPECT_THAT(compose_state_json(collect()), HasSubstr(R"("state":"up")"));
   health_->set_down();
   EXPECT_THAT(compose_state_json(collect()), HasSubstr(R"("state":"down")"));
+}
+
+TEST_F(Metrics, ShowACircuitBreakerThatIsOpenOnOneWorker) {
+  add_backend(false);
+  add_backend(false).is_spared.set(1);
+  EXPECT_TRUE(has_line(compose_metrics(collect()),
+                       R"(kvferry_backend_circuit_open{pool="alpha",backend="one"} 1)"));
+}
+
+TEST_F(Metrics, ShowAFailingBackendOfAScript) {
+  admin::MetricsModel model;
+  add_script_backend_metrics("good", {.hits = 1}, model);
+  add_script_backend_metrics("bad", {.bad_links = 2}, model);
+  EXPECT_TRUE(
+      has_line(compose_metrics(model), R"(kvferry_script_backend_bad_links{backend="bad"} 2)"));
+  EXPECT_THAT(compose_state_json(model),
+              HasSubstr(R"("failing_script_backends":[{"label":"bad","bad_links":2}])"));
 }
 
 }  // namespace
