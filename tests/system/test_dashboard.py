@@ -3,12 +3,14 @@
 With KVFERRY_SCREENSHOTS set to a folder, the tests save pictures of the page there.
 """
 
+import copy
 import os
 import re
 from pathlib import Path
 
 import pytest
 
+from support import flash
 from support.admin_port import AdministeredRing, AdminPort, traffic
 from support.browser import Browser
 from support.converging_ring import Strings
@@ -107,7 +109,23 @@ def test_hits_of_the_embedded_store_are_counted(page, kvferry, wire):
     with traffic(lambda: [client.get(key) for key in "aaab"]):
         page.driver.get(admin.url)
         page.wait(lambda: 70 < sum(readout(page, "hit-rate")) < 80, "three of four reads are hits")
-    assert "1 item in" in page.text("#pools")
+    assert page.rows("#stores")["Embedded store"]["Items"] == "1"
+    assert page.text("#verdict") == "healthy"
+
+
+def test_a_durable_store_and_a_flash_tier_are_shown(page, kvferry, wire, tmp_path):
+    admin = AdminPort()
+    server = kvferry(store("orders") + "  durable: %s\n" % (tmp_path / "data") + store() + "kvferry:\n" + admin.settings
+                     + "  store: { flash: %s }\n" % flash.mapping(tmp_path / "flash"))
+    client = Strings(wire(server.port("orders")))
+    assert client.set("a", b"x") and client.set("b", b"x")
+    with traffic(lambda: [client.get(key) for key in "ac"]):
+        page.driver.get(admin.url)
+        page.wait(lambda: 40 < sum(readout(page, "hit-rate")) < 60, "half of the reads are hits")
+    rows = page.rows("#stores")
+    assert [rows["orders"][title] for title in ("Kind", "State", "Items")] == ["durable", "serving", "2"]
+    assert rows["Flash tier"]["State"] == "serving"
+    save_screenshot(page, "stores")
 
 
 def test_redis_hits_and_errors_are_counted(page, kvferry, redis_server, redis_wire):
@@ -141,9 +159,9 @@ def test_the_token_guards_the_data(page, kvferry):
     save_screenshot(page, "sign-in")
     assert page.texts("#data") == [] and page.text("#facts") == "127.0.0.1:%d" % admin.port
     page.submit("#token", admin.token)
-    page.wait_text("#pools", "Embedded store")
+    page.wait_text("#stores", "Embedded store")
     page.driver.refresh()
-    page.wait_text("#pools", "Embedded store")
+    page.wait_text("#stores", "Embedded store")
     assert page.driver.current_url == admin.url
     page.find("#sign-out").click()
     page.wait_text("#sign-in", "needs its admin token")
@@ -228,7 +246,7 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
             return rows[third.address]["State"] == "down" and failed > healthy + 2
 
         page.wait(is_behind, "the failed node falls behind")
-        assert "1 of 3 ring nodes cannot serve" in page.text("#ring-banners")
+        assert "1 of 3 ring nodes cannot serve" in page.text("#banners")
         assert first.address + " (this node)" in page.rows("#ring")
         page.submit("#key", "key:1")
         page.wait(lambda: page.texts("#explanation .badge") == ["serving", "serving", "down"], "the key has three replicas")
@@ -244,3 +262,87 @@ def test_a_ring_without_convergence_shows_missed_writes(page, tmp_path, engine):
         page.driver.get(first.admin.url)
         page.wait(lambda: page.rows("#ring").get(third.address, {}).get("Missed writes") == "5", "five writes were missed")
         assert "convergence: on" in page.text("#ring")
+
+
+class SmallRing(AdministeredRing):
+    """Its nodes have little memory, and a durable store beside the ring."""
+
+    def config(self, node, **more) -> str:
+        text = super().config(node, **more).replace("kvferry:\n", "kvferry:\n  store: { memory: 4mb }\n")
+        return text + store("orders") + "  durable: %s\n" % (self.folder / ("data%d" % node.client_port))
+
+
+def test_a_ring_that_evicts_is_not_healthy(page, tmp_path, engine):
+    with SmallRing(tmp_path, engine, {"dc/a": 1}, kind="embedded-redis") as ring:
+        node, = ring.wait_serving().nodes
+        page.driver.get(node.admin.url)
+        page.wait_text("#verdict", "healthy")
+        with ring.strings(node) as client:
+            assert all(client.set("key:%d" % number, b"x" * 50_000) for number in range(120))
+        page.wait_text("#banners", "This node's store has evicted")
+        assert "problem" in page.text("#verdict")
+        assert page.rows("#stores")["Ring store"]["Evictions"] != "0"
+        save_screenshot(page, "evicting")
+
+
+# Each row has a path in /stats.json, a value for it, and a part of the title of the problem that the page must then report.
+PROBLEMS = [
+    ("process.open_descriptors", 10 ** 12, "descriptors"),
+    ("certificates.main", 0, "certificate of main"),
+    ("listeners.0.connections_rejected", 1, "rejects connections"),
+    ("listeners.0.errors.login", 1, "refuses or disconnects clients"),
+    ("listeners.0.redis_errors.OOM", 1, "refused with OOM"),
+    ("backends", [{"state": "up", "circuit_open": True}], "not healthy"),
+    ("failing_script_backends", [{"label": "b"}], "marked bad"),
+    ("pubsub.0.gaps", 1, "missed messages"),
+    ("topologies", [{"error": "", "shards": 1, "slots_covered": 1}], "owns"),
+    ("topologies", [{"error": "", "shards_without_primary": 1}], "without a primary"),
+    ("topologies", [{"error": "", "shards_without_replica": 1, "servers_down": 1}], "without a usable replica"),
+    ("topologies", [{"error": "", "replicas_unusable": 1}], "unusable replica"),
+    ("topologies", [{"error": "", "sentinels": 3, "sentinels_down": 1}], "1 of 3 Sentinels"),
+    ("store.store_no_memory", 1, "lack of memory"),
+    ("store.extstore_failing", 1, "failing"),
+    ("store.extstore_stalled", 1, "no progress"),
+    ("store.badcrc_from_extstore", 1, "disk errors"),
+    ("durable_stores.0.writable", False, "orders refuses writes"),
+    ("durable_stores.0.full", True, "orders is full"),
+    ("durable_stores.0.damaged", True, "orders has damaged"),
+    ("durable_stores.0.disk_bytes", 10 ** 18, "of room left"),
+    ("ring_now.spare_replicas.write", -1, "cannot serve these requests for some keys: writes"),
+    ("ring_now.missing_replicas.dc", 1, "missing in dc"),
+    ("gossip.refused_clock", 1, "refuses gossip"),
+    ("seeds", {"state": {"up": False}}, "seed provider"),
+    ("ring_store.refuses_writes", True, "store refuses writes"),
+    ("ring_store.bytes", 10 ** 12, "of its limit"),
+    ("convergence.state", "store_down", "cannot serve"),
+    ("convergence.blocked_by", "a reason", "blocked"),
+    ("convergence.writes_without_quorum", 10 ** 6, "no quorum"),
+    ("convergence.unrepairable_keys", 1, "cannot be repaired"),
+    ("convergence.store_resets", 9, "lost its data"),
+    ("convergence.hints.dropped", 1, "loses hints"),
+    ("convergence.content_mismatches", 1, "differ"),
+    ("ring_peers.0.refuses_writes", True, "dc/b/0 refuses writes"),
+    ("ring_peers.0.synced_age_seconds", 301, "not compared"),
+    ("ring_peers.0.clock_offset_seconds", -2, "clock of dc/b/0"),
+]
+
+
+def test_each_problem_changes_the_verdict(page, tmp_path, engine):
+    """Most of these states are hard to cause, so the test edits a reading of a healthy node."""
+    with SmallRing(tmp_path, engine, {"dc/a": 1, "dc/b": 1}, kind="embedded-redis") as ring:
+        admin = ring.wait_serving().nodes[0].admin
+        page.driver.get(admin.url)
+
+        def titles(before, now):
+            return page.run("return import('./dashboard/health.js').then(({ findProblems }) => "
+                            "findProblems(arguments[0], arguments[1], null).map(({ title }) => title))", before, now)
+
+        healthy = page.wait(lambda: titles(None, stats := admin.json("stats.json")) == [] and stats, "the node is healthy")
+        assert titles(healthy, healthy) == []
+        for path, value, title in PROBLEMS:
+            *parents, last = [int(step) if step.isdigit() else step for step in path.split(".")]
+            holder = edited = copy.deepcopy(healthy)
+            for step in parents:
+                holder = holder[step]
+            holder[last] = value
+            assert [title in each for each in titles(healthy, edited)] == [True], path

@@ -4,6 +4,7 @@ import { HttpError, hasToken, read, setToken } from "./api.js";
 import { extendCharts } from "./charts.js";
 import { find, render } from "./dom.js";
 import { refreshExplanation } from "./explain.js";
+import { findProblems } from "./health.js";
 import { showBigKeys, showHotKeys } from "./keys.js";
 import { showListeners } from "./listeners.js";
 import { showPools } from "./pools.js";
@@ -11,6 +12,7 @@ import { ratesBetween } from "./rates.js";
 import { showRing } from "./ring.js";
 import { showSlowLog } from "./slow_log.js";
 import { showDisconnected, showLive, showSignedOut } from "./status.js";
+import { showStores } from "./stores.js";
 import { note } from "./widgets.js";
 
 /** @import { Reading } from "./rates.js" */
@@ -51,12 +53,14 @@ async function refresh() {
   /** @type {Reading} */
   const reading = { stats: await read("stats.json"), atMs: performance.now() };
   const rates = ratesBetween(previous, reading);
+  const problems = findProblems(rates && previous && previous.stats, reading.stats, rates);
   previous = reading;
   data.hidden = false;
   signOut.hidden = !hasToken();
-  showLive(reading.stats);
+  showLive(reading.stats, problems);
   extendCharts(rates);
   showPools(reading.stats, rates);
+  showStores(reading.stats);
   showListeners(reading.stats.listeners, rates);
   await Promise.all([
     refreshSection("#ring", "ring.json", showRing),

@@ -1,20 +1,20 @@
-// Shows the backends of each pool with their health, and the embedded store.
+// Shows the backends of each pool with their health.
 
 import { element, render } from "./dom.js";
-import { bytes, count, microseconds, percent, plural } from "./format.js";
+import { count, microseconds, percent, plural } from "./format.js";
+import { SLOT_COUNT } from "./health.js";
 import { hitRateOf } from "./rates.js";
 import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets.js";
 
 /** @import { BackendRates, Rates } from "./rates.js" */
-/** @import { Backend, Counts, Stats, Topology } from "./types.js" */
+/** @import { Backend, Stats, Topology } from "./types.js" */
 /** @import { Column } from "./widgets.js" */
 
 const POOL_ROWS_MAX = 200;
-const SLOT_COUNT = 16384;
 
 /** @param {Backend} backend */
 function isHealthy(backend) {
-  return backend.state === "up";
+  return backend.state === "up" && !backend.circuit_open;
 }
 
 /** @param {BackendRates | undefined} rates */
@@ -37,7 +37,7 @@ function backendColumns(rates, hasRoles) {
   const ratesOf = (/** @type {Backend} */ backend) => rates?.backends.get(backend);
   return [
     { title: "Backend", cell: (row) => row.label },
-    { title: "State", cell: (row) => stateBadge(row.state) },
+    { title: "State", cell: (row) => stateBadge(row.state === "up" && row.circuit_open ? "circuit_open" : row.state) },
     ...hasRoles ? [{ title: "Role", classes: "detail", cell: roleText }] : [],
     { title: "Address", classes: "detail", cell: (row) => muted(row.address) },
     { title: "Requests/s", classes: "number", cell: (row) => count(ratesOf(row)?.requests) },
@@ -79,17 +79,11 @@ function topologyNote({ pool, source, shards, slots_covered: slots, age_seconds:
     error && element("span", "bad", `The latest refresh failed: ${error}`));
 }
 
-/** @param {Counts} store */
-function storeNote(store) {
-  return note(element("b", "", "Embedded store: "), `${plural(store.curr_items, "item")} in ${bytes(store.bytes)}`,
-    ` of ${bytes(store.limit_maxbytes)}; ${plural(store.evictions, "eviction")} since the start.`);
-}
-
 /**
  * @param {Stats} stats
  * @param {Rates | null} rates
  */
-export function showPools({ backends, script_backends: scripted, store, topologies = [] }, rates) {
+export function showPools({ backends, script_backends: scripted, topologies = [] }, rates) {
   const hasRoles = topologies.some(({ source }) => source !== "dns");
   render("#pools",
     backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends)),
@@ -97,6 +91,5 @@ export function showPools({ backends, script_backends: scripted, store, topologi
     backends.length === 0 && topologies.length === 0 && !scripted &&
       note("No pool has backends. To proxy memcached or Redis, list them under a pool's ", code("servers"), " and reload."),
     scripted && note("The memcached backends of Lua scripts count towards the hit rate, but are not listed here. The command ",
-      code("stats proxybe"), " reports on them."),
-    "curr_items" in store && storeNote(store));
+      code("stats proxybe"), " reports on them."));
 }

@@ -10,6 +10,7 @@
  * @typedef {object} ListenerRates Counts are per second.
  * @property {number} requests
  * @property {number} errors
+ * @property {number} serverErrors
  * @property {number | null} p50Us
  * @property {number | null} p99Us
  *
@@ -70,6 +71,7 @@ function listenerRates(pairs, seconds) {
   const buckets = [];
   let requests = 0;
   let errors = 0;
+  let serverErrors = 0;
   for (const [now, before] of pairs) {
     for (const [name, command] of Object.entries(now.commands)) {
       requests += increase(command.requests, before?.commands[name]?.requests);
@@ -78,9 +80,13 @@ function listenerRates(pairs, seconds) {
       buckets.push([Number(bound), increase(count, before?.latency_buckets_us[bound])]);
     }
     errors += sum(ERROR_REPLY_KINDS.map((kind) => increase(now.errors[kind], before?.errors[kind])));
+    serverErrors += increase(now.errors.server_error, before?.errors.server_error);
   }
   buckets.sort(([left], [right]) => left - right);
-  return { requests: requests / seconds, errors: errors / seconds, p50Us: quantile(buckets, 0.5), p99Us: quantile(buckets, 0.99) };
+  return {
+    requests: requests / seconds, errors: errors / seconds, serverErrors: serverErrors / seconds,
+    p50Us: quantile(buckets, 0.5), p99Us: quantile(buckets, 0.99),
+  };
 }
 
 /**
@@ -131,9 +137,10 @@ export function ratesBetween(before, now) {
     .map(([backend, earlier]) => [backend, backendRates(backend, earlier, seconds)]));
   const ofBackends = (/** @type {"hits" | "misses" | "failures"} */ name) => sum([...backends.values()].map((rates) => rates[name]));
   const scripted = pairByName(now.stats.script_backends ?? [], before.stats.script_backends ?? [], (backend) => backend.label);
+  const durable = pairByName(now.stats.durable_stores ?? [], before.stats.durable_stores ?? [], (store) => store.pool);
   const lookups = (/** @type {"hits" | "misses"} */ result) => ofBackends(result) + sum([
     increase(now.stats.store[`get_${result}`], before.stats.store[`get_${result}`]),
-    ...scripted.map(([backend, earlier]) => increase(backend[result], earlier?.[result]))]) / seconds;
+    ...[...scripted, ...durable].map(([source, earlier]) => increase(source[result], earlier?.[result]))]) / seconds;
   return {
     clients: listenerRates(listeners, seconds),
     hitRate: hitRateOf(lookups("hits"), lookups("misses")),

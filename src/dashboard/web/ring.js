@@ -1,17 +1,14 @@
 // Shows the nodes of the ring, and how far each is behind.
 
 import { element, render } from "./dom.js";
-import { NO_VALUE, bytes, count, plural, seconds } from "./format.js";
-import { banner, code, muted, note, share, stateBadge, table } from "./widgets.js";
+import { NO_VALUE, bytes, count, seconds } from "./format.js";
+import { BEHIND_SECONDS_MAX, FAILED_RING_STATES } from "./health.js";
+import { code, muted, note, share, stateBadge, table } from "./widgets.js";
 
 /** @import { Member, Ring } from "./types.js" */
 /** @import { Column } from "./widgets.js" */
 
 /** @typedef {{place: string, state: string, node?: Ring["nodes"][number], member?: Member}} Row */
-
-/** The alert KvferryRingReplicaBehind has the same threshold. */
-const BEHIND_SECONDS_MAX = 300;
-const FAILED_STATES = ["down", "store_down"];
 
 /** @param {number | null | undefined} age In seconds. */
 function ageCell(age) {
@@ -54,11 +51,6 @@ function ringRows({ nodes, report }) {
 
 /** @param {Ring} ring */
 export function showRing(ring) {
-  const failed = ring.nodes.filter((node) => FAILED_STATES.includes(node.state)).length;
-  render("#ring-banners",
-    failed > 0 && banner("bad", `${failed} of ${plural(ring.nodes.length, "ring node")} cannot serve.`,
-      "Start the node or its store again; it then catches up by itself."),
-    ring.report?.blocked_by && banner("warn", "This ring node is blocked:", ring.report.blocked_by));
   if (ring.nodes.length === 0) {
     render("#ring", note("This server is not a node of a ring. To replicate keys between servers, see docs/cluster.md."));
     return;
@@ -68,7 +60,10 @@ export function showRing(ring) {
   render("#ring",
     table(columns, ringRows(ring)),
     note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`,
-      failed > 0 && " The other nodes count as behind too, because a failed node may hold writes that they lack."),
+      ring.nodes.some((each) => FAILED_RING_STATES.includes(each.state)) &&
+        " The other nodes count as behind too, because a failed node may hold writes that they lack."),
+    ring.report && note(`Since this node started: ${count(ring.report.counters.conflicts)} writes lost to concurrent ones at most, `,
+      `${count(ring.report.counters.store_resets)} losses of its store's data, and ${count(ring.report.hints.dropped)} dropped hints.`),
     !ring.report && note("Missed writes are not repaired. To repair them, and to see each node's state and how far it is behind, set ",
       code("convergence: on"), " on every node."));
 }

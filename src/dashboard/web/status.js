@@ -3,29 +3,29 @@
 import { HttpError } from "./api.js";
 import { element, find, render } from "./dom.js";
 import { bytes, plural, seconds } from "./format.js";
-import { badge, banner, code } from "./widgets.js";
+import { badge, banner } from "./widgets.js";
 
+/** @import { Problem } from "./health.js" */
 /** @import { Stats } from "./types.js" */
 
-/** @param {Stats} stats */
-export function showLive({ process, backends }) {
+/**
+ * @param {Stats} stats
+ * @param {Problem[]} problems The worst first.
+ */
+export function showLive({ process }, problems) {
   const facts = [location.host, `version ${process.version}`, `up ${seconds(process.uptime_seconds)}`,
     `${plural(process.workers, "worker")} on ${process.io}`, `${bytes(process.resident_memory_bytes)} of memory`];
-  const failed = backends.filter((backend) => backend.state !== "up").length;
   render("#facts", ...facts.map((fact) => element("li", "", fact)));
   render("#connection", process.draining ? badge("warn", "draining") : badge("good", "live"));
-  render("#banners",
-    process.draining && banner("warn", "kvferry is shutting down.", "It finishes the requests in flight, and then exits."),
-    failed > 0 && banner("bad", `${failed} of ${plural(backends.length, "backend")} ${failed === 1 ? "is" : "are"} not healthy.`,
-      "Check the servers that are marked below; kvferry uses them again once they answer."),
-    process.last_reload_error !== "" && banner("warn", "The last reload failed.",
-      "The previous configuration still runs. Correct the file and reload again.\n", code(process.last_reload_error)));
+  render("#verdict", problems.length > 0 ? badge(problems[0].tone, plural(problems.length, "problem")) : badge("good", "healthy"));
+  render("#banners", ...problems.map(({ tone, title, advice }) => banner(tone, title, ...advice)));
   find("#data", HTMLElement).classList.remove("stale");
 }
 
 /** @param {unknown} error */
 export function showDisconnected(error) {
   const cause = error instanceof HttpError ? `The server answered ${error.message}.` : `${location.host} does not answer.`;
+  render("#verdict");
   render("#connection", badge("bad", "disconnected"));
   render("#banners", banner("bad", cause,
     "Check that kvferry is running and that its admin port is reachable. The page keeps trying, and its figures are out of date until then."));
@@ -34,6 +34,7 @@ export function showDisconnected(error) {
 
 export function showSignedOut() {
   render("#facts", element("li", "", location.host));
+  render("#verdict");
   render("#connection");
   render("#banners");
 }

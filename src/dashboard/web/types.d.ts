@@ -6,8 +6,10 @@ export interface Listener {
   name: string;
   address: string;
   connections: number;
+  connections_rejected: number;
   commands: Record<string, { requests: number }>;
   errors: Counts;
+  redis_errors: Counts;
   /** The number of requests in each bucket, under the bucket's upper bound. */
   latency_buckets_us: Counts;
 }
@@ -21,6 +23,7 @@ export interface Backend {
   role?: string;
   shard?: string;
   zone?: string;
+  circuit_open: boolean;
   links: number;
   inflight: number;
   requests: number;
@@ -34,9 +37,58 @@ export interface Topology {
   pool: string;
   source: string;
   shards: number;
+  shards_without_primary: number;
+  shards_without_replica?: number;
   slots_covered?: number;
+  servers_down?: number;
+  replicas?: number;
+  replicas_unusable?: number;
+  sentinels?: number;
+  sentinels_down?: number;
   age_seconds: number;
   error: string;
+}
+
+export interface DurableStore {
+  pool: string;
+  writable: boolean;
+  full: boolean;
+  damaged: boolean;
+  items: number;
+  disk_bytes: number;
+  room_bytes: number;
+  hits: number;
+  misses: number;
+  read_errors: number;
+  write_errors: number;
+}
+
+export interface RingStore {
+  items: number;
+  bytes: number;
+  limit_bytes: number;
+  evictions: number;
+  refuses_writes: boolean;
+  write_refusal: string;
+}
+
+export interface Convergence {
+  state: string;
+  blocked_by: string;
+  unrepairable_keys: number;
+  hints: Counts;
+  reads_without_quorum: number;
+  writes_without_quorum: number;
+  store_resets: number;
+  content_mismatches: number;
+}
+
+export interface RingPeer {
+  name: string;
+  state: string;
+  synced_age_seconds?: number;
+  clock_offset_seconds: number;
+  refuses_writes: boolean;
 }
 
 /** /stats.json */
@@ -48,14 +100,32 @@ export interface Stats {
     workers: number;
     draining: boolean;
     resident_memory_bytes: number;
+    memory_budget_used_bytes: number;
+    memory_budget_limit_bytes: number;
+    open_descriptors: number;
+    descriptors_limit: number;
     last_reload_error: string;
   };
   listeners: Listener[];
   backends: Backend[];
   /** The memcached backends of Lua scripts that have been read from. */
   script_backends?: { label: string; hits: number; misses: number }[];
+  failing_script_backends?: { label: string }[];
   topologies?: Topology[];
+  pubsub: { gaps: number }[];
+  tls: { failures: Counts }[];
+  /** The expiry of each certificate, as Unix time. */
+  certificates: Counts;
   store: Counts;
+  durable_stores?: DurableStore[];
+  /** Only a ring node has the remaining members. */
+  ring?: Counts;
+  ring_now?: { spare_replicas?: Counts; missing_replicas?: Counts };
+  gossip?: Counts;
+  seeds?: { state: { up: boolean } };
+  convergence?: Convergence;
+  ring_peers?: RingPeer[];
+  ring_store?: RingStore;
 }
 
 export interface RingNode {
@@ -81,7 +151,7 @@ export interface Ring {
   nodes: (RingNode & { share_ppm: number; missed_writes: number })[];
   read_consistency?: string;
   write_consistency?: string;
-  report?: { blocked_by: string; members: Member[] } | null;
+  report?: { members: Member[]; counters: Counts; hints: Counts } | null;
 }
 
 export interface KeyPath {

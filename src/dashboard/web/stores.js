@@ -1,0 +1,93 @@
+// Shows the size and state of the embedded store, its flash tier, the durable stores and a ring node's store.
+
+import { element, find, render } from "./dom.js";
+import { NO_VALUE, bytes, count } from "./format.js";
+import { badge, failures, muted, share, table } from "./widgets.js";
+
+/** @import { Counts, DurableStore, RingStore, Stats } from "./types.js" */
+
+/**
+ * @typedef {object} Row
+ * @property {string} name
+ * @property {string} kind
+ * @property {HTMLElement} state
+ * @property {number} items
+ * @property {number} usedBytes
+ * @property {number} limitBytes Zero means that there is no limit.
+ * @property {Node | string} evictions
+ * @property {number} [diskErrors]
+ */
+
+/**
+ * @param {Counts} store
+ * @returns {Row}
+ */
+function embeddedRow(store) {
+  return {
+    name: "Embedded store", kind: "cache in memory", state: badge("good", "serving"), items: store.curr_items,
+    usedBytes: store.bytes, limitBytes: store.limit_maxbytes, evictions: count(store.evictions),
+  };
+}
+
+/**
+ * @param {Counts} store
+ * @returns {Row}
+ */
+function flashRow(store) {
+  const working = store.extstore_stalled ? badge("warn", "stalled") : badge("good", "serving");
+  return {
+    name: "Flash tier", kind: "cache on disk", state: store.extstore_failing ? badge("bad", "failing") : working,
+    items: store.extstore_objects_used, usedBytes: store.extstore_bytes_used, limitBytes: store.extstore_limit_maxbytes,
+    evictions: count(store.extstore_objects_evicted),
+    diskErrors: store.extstore_read_errors + store.extstore_write_errors + store.badcrc_from_extstore,
+  };
+}
+
+/**
+ * @param {DurableStore} store
+ * @returns {Row}
+ */
+function durableRow(store) {
+  const fault = store.damaged && "damaged" || store.full && "full" || !store.writable && "read-only";
+  return {
+    name: store.pool, kind: "durable", state: fault ? badge("bad", fault) : badge("good", "serving"), items: store.items,
+    usedBytes: store.disk_bytes, limitBytes: store.disk_bytes + store.room_bytes, evictions: NO_VALUE,
+    diskErrors: store.read_errors + store.write_errors,
+  };
+}
+
+/**
+ * @param {RingStore} store
+ * @param {string | undefined} nodeState
+ * @returns {Row}
+ */
+function ringRow(store, nodeState) {
+  const fault = nodeState === "store_down" && "down" || store.refuses_writes && "refuses writes" || store.evictions > 0 && "has evicted";
+  return {
+    name: "Ring store", kind: "this node's replicas", state: fault ? badge("bad", fault) : badge("good", "serving"),
+    items: store.items, usedBytes: store.bytes, limitBytes: store.limit_bytes, evictions: failures(store.evictions),
+  };
+}
+
+/** @param {Stats} stats */
+export function showStores({ store, durable_stores: durable = [], ring_store: ring, convergence }) {
+  const rows = [
+    ...ring ? [ringRow(ring, convergence?.state)] : [],
+    ...durable.map(durableRow),
+    ..."curr_items" in store ? [embeddedRow(store)] : [],
+    ..."extstore_failing" in store ? [flashRow(store)] : [],
+  ];
+  find("#stores-card", HTMLElement).hidden = rows.length === 0;
+  render("#stores", table([
+    { title: "Store", cell: (row) => element("b", "", row.name) },
+    { title: "State", cell: (row) => row.state },
+    { title: "Kind", classes: "detail", cell: (row) => muted(row.kind) },
+    { title: "Items", classes: "number", cell: (row) => count(row.items) },
+    { title: "Size", classes: "number", cell: (row) => bytes(row.usedBytes) },
+    { title: "Limit", classes: "number detail", cell: (row) => bytes(row.limitBytes || null),
+      help: "For a durable store, the size at which its volume will be full." },
+    { title: "Usage", classes: "number detail", cell: (row) => row.limitBytes > 0 ? share(row.usedBytes / row.limitBytes) : NO_VALUE },
+    { title: "Evictions", classes: "number", cell: (row) => row.evictions, help: "Since the store started." },
+    { title: "Disk errors", classes: "number detail", cell: (row) => failures(row.diskErrors), help: "Since the store started." },
+  ], rows));
+}
