@@ -72,6 +72,31 @@ groups:
           summary: Listener {{ $labels.listener }} on {{ $labels.instance }} rejects connections.
           description: A limit on clients has been reached. Look for clients that leak connections, or raise the limit.
 
+      - alert: KvferryClientsRefused
+        expr: rate(kvferry_request_errors_total{kind=~"memory|login|denied|output_limit|stalled_client"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Listener {{ $labels.listener }} on {{ $labels.instance }} keeps refusing or disconnecting clients ({{ $labels.kind }}).
+          description: The troubleshooting table in operations.md explains each kind.
+
+      - alert: KvferryRedisRefusesRequests
+        expr: rate(kvferry_redis_errors_total{code=~"OOM|MISCONF|READONLY|NOREPLICAS|MASTERDOWN|CLUSTERDOWN|LOADING|BUSY"}[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Requests to {{ $labels.listener }} on {{ $labels.instance }} are refused with {{ $labels.code }}.
+          description: A server answers, but cannot serve. Check its memory, disk and replication.
+
+      # The other kinds are left out, because probes and port scans cause them.
+      - alert: KvferryTlsFailures
+        expr: rate(kvferry_tls_failures_total{kind=~"verify|alert|version"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: TLS handshakes of {{ $labels.instance }} with a {{ $labels.peer }} keep failing ({{ $labels.kind }}).
+          description: The log has the reason. Check certificates, CAs and versions.
+
   - name: kvferry-backends
     rules:
       - alert: KvferryBackendDown
@@ -105,6 +130,143 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows the owners of only {{ $value }} of the 16384 slots of pool {{ $labels.pool }}."
           description: Requests for the other slots fail. Check the cluster with redis-cli --cluster check, and the pool's allow_nodes.
+
+      - alert: KvferryBackendFailing
+        expr: |
+          sum without (kind) (rate(kvferry_backend_errors_total[5m])) / rate(kvferry_backend_requests_total[5m]) > 0.05
+            and sum without (state) (kvferry_backend_state{state="up"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests of {{ $labels.instance }} to backend {{ $labels.backend }} of pool {{ $labels.pool }} fail, although it is up.
+          description: kvferry_backend_errors_total shows how they fail. Look for timeouts and full queues.
+
+      - alert: KvferryCircuitOpen
+        expr: kvferry_backend_circuit_open == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The circuit breaker of {{ $labels.instance }} refuses requests to backend {{ $labels.backend }} of pool {{ $labels.pool }}.
+          description: The backend is slow or overloaded. kvferry uses it again once trial requests succeed.
+
+      - alert: KvferryScriptBackendDown
+        expr: kvferry_script_backend_bad_links > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Backend {{ $labels.backend }} of a Lua script is marked bad on {{ $labels.instance }}.
+          description: Check the server and the network path to it.
+
+      - alert: KvferryShardWithoutPrimary
+        expr: kvferry_topology_shards_without_primary > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Pool {{ $labels.pool }} on {{ $labels.instance }} has a shard without a primary.
+          description: Writes to its keys fail. /topology.json names the shard.
+
+      # A pool that has no replicas by design does not alert.
+      - alert: KvferryShardWithoutReplica
+        expr: kvferry_topology_shards_without_replica > 0 and (kvferry_topology_replicas > 0 or kvferry_topology_servers_down > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Pool {{ $labels.pool }} on {{ $labels.instance }} has a shard without a usable replica.
+          description: One more failure would be an outage. Restore or replace the failed servers.
+
+      - alert: KvferryReplicaUnusable
+        expr: kvferry_topology_replicas_unusable > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Pool {{ $labels.pool }} on {{ $labels.instance }} has a replica that is down, loading or behind.
+          description: /topology.json has each replica's problem.
+
+      - alert: KvferrySentinelDown
+        expr: kvferry_topology_sentinels_down > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a Sentinel of pool {{ $labels.pool }}."
+          description: A failover needs a majority of the Sentinels. Start the missing ones, or run SENTINEL RESET if they are gone for good.
+
+      - alert: KvferryPubsubGaps
+        expr: increase(kvferry_pubsub_gaps_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Subscribers of pool {{ $labels.pool }} on {{ $labels.instance }} may have missed messages.
+          description: A subscription lost its server, or moved. Check the backend's client-output-buffer-limit.
+
+  - name: kvferry-stores
+    rules:
+      - alert: KvferryStoreEvicting
+        expr: rate(kvferry_store_value{name=~"evictions|extstore_objects_evicted"}[15m]) > 0
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: The embedded store on {{ $labels.instance }} evicts items ({{ $labels.name }}).
+          description: That is normal for a cache. If the items must stay, give the store more room, or use a durable store.
+
+      - alert: KvferryStoreOutOfMemory
+        expr: rate(kvferry_store_value{name="store_no_memory"}[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The embedded store on {{ $labels.instance }} refuses writes for lack of memory.
+          description: Raise its memory, or allow evictions.
+
+      - alert: KvferryFlashFailing
+        expr: kvferry_store_value{name="extstore_failing"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The flash tier's disk on {{ $labels.instance }} is failing.
+          description: Values on it may be lost, and memory alone holds new ones. The log has the error.
+
+      - alert: KvferryFlashStalled
+        expr: kvferry_store_value{name="extstore_stalled"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The flash tier's disk on {{ $labels.instance }} makes no progress.
+          description: Writes evict items meanwhile. Check the disk.
+
+      - alert: KvferryFlashErrors
+        expr: increase(kvferry_store_value{name=~"extstore_read_errors|extstore_write_errors|badcrc_from_extstore"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The flash tier on {{ $labels.instance }} loses values to disk errors ({{ $labels.name }}).
+          description: Check the disk.
+
+      - alert: KvferryDurableReadOnly
+        expr: kvferry_durable_writable == 0 unless kvferry_durable_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Durable store {{ $labels.pool }} on {{ $labels.instance }} refuses writes.
+          description: The log has the cause and the remedy.
+
+      - alert: KvferryDurableFull
+        expr: kvferry_durable_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Durable store {{ $labels.pool }} on {{ $labels.instance }} is full.
+          description: It refuses writes that add data. Delete keys, or enlarge its volume.
+
+      - alert: KvferryDurableNearlyFull
+        expr: kvferry_durable_disk_bytes / (kvferry_durable_disk_bytes + kvferry_durable_room_bytes) > 0.9 unless kvferry_durable_full == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Durable store {{ $labels.pool }} on {{ $labels.instance }} has used {{ $value | humanizePercentage }} of its room.
+          description: Delete keys, or enlarge its volume, before it refuses writes.
+
+      - alert: KvferryDurableDamaged
+        expr: kvferry_durable_damaged == 1 or increase(kvferry_durable_read_errors_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Durable store {{ $labels.pool }} on {{ $labels.instance }} has damaged or unreadable data.
+          description: Check the disk, and restore a backup.
 
   - name: kvferry-ring
     rules:
@@ -149,3 +311,126 @@ groups:
         annotations:
           summary: Replicas have missed writes of ring node {{ $labels.instance }}.
           description: They stay out of date, because convergence is off. kvferry_ring_missed_writes_total names the nodes.
+
+      - alert: KvferryRingUnavailable
+        expr: kvferry_ring_spare_replicas < 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Ring node {{ $labels.instance }} has too few replicas to serve every {{ $labels.request }}.
+          description: Bring the failed nodes back. `kvferry ring status` names them.
+
+      # A ring of one or two racks has no spare replica even when it is whole.
+      - alert: KvferryRingNoSpareReplica
+        expr: min without (request) (kvferry_ring_spare_replicas) == 0 and max without (datacenter) (kvferry_ring_missing_replicas) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: One more failure would stop requests on ring node {{ $labels.instance }}.
+          description: Stop no other node until the failed ones are back.
+
+      - alert: KvferryRingReplicaMissing
+        expr: kvferry_ring_missing_replicas > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} misses replicas in datacenter {{ $labels.datacenter }}.
+          description: A node is down or recovering, or its store has failed or is full.
+
+      - alert: KvferryRingStoreDown
+        expr: kvferry_ring_convergence_state{state="store_down"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Ring node {{ $labels.instance }} cannot reach its store.
+          description: Start the store again. The node then catches up by itself.
+
+      - alert: KvferryRingStoreEvicting
+        expr: increase(kvferry_ring_store_evictions_total[30m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The store of ring node {{ $labels.instance }} evicts the ring's keys.
+          description: Give the stores more memory, or add nodes. If the ring is meant as a cache, remove this rule and the next.
+
+      - alert: KvferryRingStoreNearlyFull
+        expr: kvferry_ring_store_bytes / (kvferry_ring_store_limit_bytes > 0) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The store of ring node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit.
+          description: At the limit it evicts keys or refuses writes. Give it more room, or add nodes.
+
+      - alert: KvferryRingStoreRefusesWrites
+        expr: kvferry_ring_store_refuses_writes == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The store of ring node {{ $labels.instance }} refuses writes.
+          description: It is full or read-only. `kvferry ring status` has its error.
+
+      - alert: KvferryRingPeerRefusesWrites
+        expr: kvferry_ring_peer_refuses_writes == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports that the store of ring node {{ $labels.peer }} refuses writes."
+          description: That replica does not count towards a quorum of writes. Free space in its store.
+
+      - alert: KvferryRingStoreLostData
+        expr: increase(kvferry_ring_store_resets_total[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The store of ring node {{ $labels.instance }} has lost its data.
+          description: The node copies it back from the other replicas. Find out why the store was restarted or flushed.
+
+      - alert: KvferryRingHintsLost
+        expr: increase(kvferry_ring_hints_total{event=~"dropped|disk_error"}[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} loses hints ({{ $labels.event }}).
+          description: Failed nodes will catch up more slowly. Check hint_store_max_bytes and the disk.
+
+      - alert: KvferryRingUnrepairableKeys
+        expr: kvferry_ring_unrepairable_keys > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} cannot repair {{ $value }} keys.
+          description: Raise repair_value_max, run equal server versions, or delete the keys.
+
+      - alert: KvferryRingContentMismatch
+        expr: increase(kvferry_ring_content_mismatches_total[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} found replicas that differ at the same version.
+          description: Find what writes to a store directly, and run `kvferry ring scrub`.
+
+      - alert: KvferryRingConflicts
+        expr: increase(kvferry_ring_conflicts_total[30m]) > 0
+        labels: {severity: info}
+        annotations:
+          summary: Concurrent writes may have replaced each other on ring node {{ $labels.instance }}.
+          description: Of concurrent writes to one key, only one survives. Write each key from one datacenter if that matters.
+
+      - alert: KvferryRingClockOffset
+        expr: abs(kvferry_ring_clock_offset_seconds) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The clocks of {{ $labels.instance }} and ring node {{ $labels.peer }} differ by {{ $value | humanizeDuration }}.
+          description: Synchronise the nodes' clocks, which decide expiry and the order of concurrent writes.
+
+      - alert: KvferryRingGossipRefused
+        expr: increase(kvferry_ring_gossip_events_total{event=~"tokens_lost|refused_.*"}[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} refuses gossip, or has lost a token ({{ $labels.event }}).
+          description: The nodes may disagree about the ring. Check their clocks, datacenters and tokens.
+
+      - alert: KvferrySeedProviderDown
+        expr: kvferry_seed_state{kind="up"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The seed provider of ring node {{ $labels.instance }} does not answer.
+          description: The node keeps its last known peers, and would miss changes of the ring. The log has the error.

@@ -24,6 +24,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'kvferry_last_reload_failed{instance="a"}', values: 1x6 0x3}
+      - {series: 'kvferry_last_reload_failed{instance="b"}', values: 0x10}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 4m
@@ -58,6 +59,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'kvferry_tls_certificate_expires_seconds{at="main"}', values: 1209900x10}
+      - {series: 'kvferry_tls_certificate_expires_seconds{at="renewed"}', values: 9000000x10}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 4m
@@ -215,3 +217,257 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 40m
         exp_samples: []
+
+  - name: refusals of clients alert, and their own mistakes do not
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_request_errors_total{listener="a", kind="login"}', values: 0+1x20}
+      - {series: 'kvferry_request_errors_total{listener="a", kind="parse"}', values: 0+1x20}
+      - {series: 'kvferry_request_errors_total{listener="b", kind="memory"}', values: 0 5x19}
+      - {series: 'kvferry_redis_errors_total{listener="a", code="OOM"}', values: 0+1x20}
+      - {series: 'kvferry_redis_errors_total{listener="a", code="WRONGTYPE"}', values: 0+1x20}
+      - {series: 'kvferry_tls_failures_total{peer="client", kind="verify"}', values: 0+1x20}
+      - {series: 'kvferry_tls_failures_total{peer="client", kind="closed"}', values: 0+1x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryClientsRefused", severity="warning", listener="a", kind="login"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRedisRefusesRequests", severity="critical", listener="a", code="OOM"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryTlsFailures", severity="warning", peer="client", kind="verify"}', value: 1}
+
+  - name: a backend alerts if its requests fail or are refused while it is up
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_backend_state{backend="failing", state="up"}', values: 1x20}
+      - {series: 'kvferry_backend_requests_total{backend="failing"}', values: 0+100x20}
+      - {series: 'kvferry_backend_errors_total{backend="failing", kind="timeout"}', values: 0+6x20}
+      - {series: 'kvferry_backend_circuit_open{backend="failing"}', values: 1x20}
+      - {series: 'kvferry_backend_state{backend="fine", state="up"}', values: 1x20}
+      - {series: 'kvferry_backend_requests_total{backend="fine"}', values: 0+100x20}
+      - {series: 'kvferry_backend_errors_total{backend="fine", kind="timeout"}', values: 0+4x20}
+      - {series: 'kvferry_backend_circuit_open{backend="fine"}', values: 0x19 1}
+      - {series: 'kvferry_script_backend_bad_links{backend="bad"}', values: 2x20}
+      - {series: 'kvferry_script_backend_bad_links{backend="recovered"}', values: 2x10 stale}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryBackendFailing", severity="warning", backend="failing"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryCircuitOpen", severity="warning", backend="failing"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryScriptBackendDown", severity="warning", backend="bad"}', value: 1}
+
+  - name: a shard without a replica alerts after a failover, but not in a pool that never had one
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_topology_shards_without_replica{pool="promoted"}', values: 1x20}
+      - {series: 'kvferry_topology_replicas{pool="promoted"}', values: 0x20}
+      - {series: 'kvferry_topology_servers_down{pool="promoted"}', values: 1x20}
+      - {series: 'kvferry_topology_shards_without_replica{pool="uneven"}', values: 1x20}
+      - {series: 'kvferry_topology_replicas{pool="uneven"}', values: 2x20}
+      - {series: 'kvferry_topology_servers_down{pool="uneven"}', values: 0x20}
+      - {series: 'kvferry_topology_shards_without_replica{pool="plain"}', values: 3x20}
+      - {series: 'kvferry_topology_replicas{pool="plain"}', values: 0x20}
+      - {series: 'kvferry_topology_servers_down{pool="plain"}', values: 0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryShardWithoutReplica", severity="warning", pool="promoted"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryShardWithoutReplica", severity="warning", pool="uneven"}', value: 1}
+
+  - name: missing primaries, replicas and Sentinels alert unless they return soon
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_topology_shards_without_primary{pool="a"}', values: 1x20}
+      - {series: 'kvferry_topology_shards_without_primary{pool="b"}', values: 0x19 1}
+      - {series: 'kvferry_topology_replicas_unusable{pool="a"}', values: 1x20}
+      - {series: 'kvferry_topology_replicas_unusable{pool="b"}', values: 0x14 1x5}
+      - {series: 'kvferry_topology_sentinels_down{pool="a"}', values: 1x20}
+      - {series: 'kvferry_topology_sentinels_down{pool="b"}', values: 0x17 1x2}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryShardWithoutPrimary", severity="critical", pool="a"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryReplicaUnusable", severity="warning", pool="a"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferrySentinelDown", severity="warning", pool="a"}', value: 1}
+
+  - name: a recent gap in a subscription alerts
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_pubsub_gaps_total{pool="a"}', values: 0x15 1x4}
+      - {series: 'kvferry_pubsub_gaps_total{pool="b"}', values: 0 1x19}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryPubsubGaps", severity="warning", pool="a"}', value: 1}
+
+  - name: the embedded store alerts while it evicts or refuses writes
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_store_value{instance="a", name="evictions"}', values: 0+9x20}
+      - {series: 'kvferry_store_value{instance="a", name="extstore_objects_evicted"}', values: 0+9x20}
+      - {series: 'kvferry_store_value{instance="a", name="store_no_memory"}', values: 0+9x20}
+      - {series: 'kvferry_store_value{instance="b", name="evictions"}', values: 9x20}
+      - {series: 'kvferry_store_value{instance="b", name="store_no_memory"}', values: 0x17 9x2}
+      - {series: 'kvferry_store_value{instance="b", name="get_hits"}', values: 0+9x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryStoreEvicting", severity="info", instance="a", name="evictions"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryStoreEvicting", severity="info", instance="a", name="extstore_objects_evicted"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryStoreOutOfMemory", severity="critical", instance="a", name="store_no_memory"}', value: 1}
+
+  - name: a flash tier alerts when its disk fails, stalls or returns errors
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_store_value{instance="a", name="extstore_failing"}', values: 1x20}
+      - {series: 'kvferry_store_value{instance="a", name="extstore_stalled"}', values: 1x20}
+      - {series: 'kvferry_store_value{instance="a", name="badcrc_from_extstore"}', values: 0x15 1x4}
+      - {series: 'kvferry_store_value{instance="b", name="extstore_failing"}', values: 0x20}
+      - {series: 'kvferry_store_value{instance="b", name="extstore_stalled"}', values: 0x19 1}
+      - {series: 'kvferry_store_value{instance="b", name="badcrc_from_extstore"}', values: 1x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryFlashFailing", severity="critical", instance="a", name="extstore_failing"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryFlashStalled", severity="warning", instance="a", name="extstore_stalled"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryFlashErrors", severity="warning", instance="a", name="badcrc_from_extstore"}', value: 1}
+
+  - name: a durable store has one alert for being read-only, full or nearly full
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_durable_writable{pool="read-only"}', values: 0x20}
+      - {series: 'kvferry_durable_full{pool="read-only"}', values: 0x20}
+      - {series: 'kvferry_durable_writable{pool="full"}', values: 0x20}
+      - {series: 'kvferry_durable_full{pool="full"}', values: 1x20}
+      - {series: 'kvferry_durable_disk_bytes{pool="full"}', values: 100x20}
+      - {series: 'kvferry_durable_room_bytes{pool="full"}', values: 0x20}
+      - {series: 'kvferry_durable_disk_bytes{pool="tight"}', values: 95x20}
+      - {series: 'kvferry_durable_room_bytes{pool="tight"}', values: 5x20}
+      - {series: 'kvferry_durable_writable{pool="fine"}', values: 1x20}
+      - {series: 'kvferry_durable_full{pool="fine"}', values: 0x20}
+      - {series: 'kvferry_durable_disk_bytes{pool="fine"}', values: 85x20}
+      - {series: 'kvferry_durable_room_bytes{pool="fine"}', values: 15x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryDurableReadOnly", severity="critical", pool="read-only"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryDurableFull", severity="critical", pool="full"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryDurableNearlyFull", severity="warning", pool="tight"}', value: 1}
+
+  - name: a durable store alerts for damage and for read errors
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_durable_damaged{pool="damaged"}', values: 1x20}
+      - {series: 'kvferry_durable_read_errors_total{pool="damaged"}', values: 0+1x20}
+      - {series: 'kvferry_durable_damaged{pool="unreadable"}', values: 0x20}
+      - {series: 'kvferry_durable_read_errors_total{pool="unreadable"}', values: 0x15 1x4}
+      - {series: 'kvferry_durable_damaged{pool="fine"}', values: 0x20}
+      - {series: 'kvferry_durable_read_errors_total{pool="fine"}', values: 0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryDurableDamaged", severity="critical", pool="damaged"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryDurableDamaged", severity="critical", pool="unreadable"}', value: 1}
+
+  - name: a ring alerts when it has too few replicas, or none to spare after a failure
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_spare_replicas{instance="outage", request="read"}', values: 0x20}
+      - {series: 'kvferry_ring_spare_replicas{instance="outage", request="write"}', values: -1x20}
+      - {series: 'kvferry_ring_missing_replicas{instance="outage", datacenter="dc"}', values: 0x10 2x9}
+      - {series: 'kvferry_ring_spare_replicas{instance="degraded", request="write"}', values: 0x20}
+      - {series: 'kvferry_ring_missing_replicas{instance="degraded", datacenter="dc"}', values: 1x20}
+      - {series: 'kvferry_ring_spare_replicas{instance="two-racks", request="write"}', values: 0x20}
+      - {series: 'kvferry_ring_missing_replicas{instance="two-racks", datacenter="dc"}', values: 0x20}
+      - {series: 'kvferry_ring_spare_replicas{instance="five-racks", request="write"}', values: 1x20}
+      - {series: 'kvferry_ring_missing_replicas{instance="five-racks", datacenter="dc"}', values: 0x10 1x9}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingUnavailable", severity="critical", instance="outage", request="write"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingNoSpareReplica", severity="warning", instance="degraded"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingReplicaMissing", severity="warning", instance="degraded", datacenter="dc"}', value: 1}
+
+  - name: a ring's store alerts when it evicts or nears its limit, and a limit of zero is no limit
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_store_evictions_total{instance="a"}', values: 0x10 268x9}
+      - {series: 'kvferry_ring_store_bytes{instance="a"}', values: 95x20}
+      - {series: 'kvferry_ring_store_limit_bytes{instance="a"}', values: 100x20}
+      - {series: 'kvferry_ring_store_evictions_total{instance="b"}', values: 0x20}
+      - {series: 'kvferry_ring_store_bytes{instance="b"}', values: 95x20}
+      - {series: 'kvferry_ring_store_limit_bytes{instance="b"}', values: 0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingStoreEvicting", severity="critical", instance="a"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingStoreNearlyFull", severity="warning", instance="a"}', value: 1}
+
+  - name: a ring's store alerts when it is down, refuses writes or has lost its data
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_convergence_state{instance="a", state="store_down"}', values: 1x20}
+      - {series: 'kvferry_ring_store_refuses_writes{instance="a"}', values: 1x20}
+      - {series: 'kvferry_ring_peer_refuses_writes{instance="a", peer="b"}', values: 0x20}
+      - {series: 'kvferry_ring_store_resets_total{instance="a"}', values: 0x10 1x9}
+      - {series: 'kvferry_ring_convergence_state{instance="b", state="store_down"}', values: 0x20}
+      - {series: 'kvferry_ring_convergence_state{instance="b", state="serving"}', values: 1x20}
+      - {series: 'kvferry_ring_store_refuses_writes{instance="b"}', values: 0x20}
+      - {series: 'kvferry_ring_peer_refuses_writes{instance="b", peer="a"}', values: 1x20}
+      - {series: 'kvferry_ring_store_resets_total{instance="b"}', values: 1x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingStoreDown", severity="critical", instance="a", state="store_down"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingStoreRefusesWrites", severity="critical", instance="a"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingPeerRefusesWrites", severity="warning", instance="b", peer="a"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingStoreLostData", severity="warning", instance="a"}', value: 1}
+
+  - name: what repair loses or cannot mend alerts, and ordinary repair does not
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_hints_total{instance="a", event="dropped"}', values: 0+1x20}
+      - {series: 'kvferry_ring_unrepairable_keys{instance="a"}', values: 1x20}
+      - {series: 'kvferry_ring_content_mismatches_total{instance="a"}', values: 0x10 1x9}
+      - {series: 'kvferry_ring_conflicts_total{instance="a"}', values: 0x10 50x9}
+      - {series: 'kvferry_ring_hints_total{instance="b", event="delivered"}', values: 0+1x20}
+      - {series: 'kvferry_ring_unrepairable_keys{instance="b"}', values: 0x15 1x4}
+      - {series: 'kvferry_ring_content_mismatches_total{instance="b"}', values: 0x20}
+      - {series: 'kvferry_ring_conflicts_total{instance="b"}', values: 50x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingHintsLost", severity="warning", instance="a", event="dropped"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingUnrepairableKeys", severity="warning", instance="a"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingContentMismatch", severity="warning", instance="a"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingConflicts", severity="info", instance="a"}', value: 1}
+
+  - name: wrong clocks, refused gossip and a silent seed provider alert
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_clock_offset_seconds{peer="a"}', values: -2x20}
+      - {series: 'kvferry_ring_clock_offset_seconds{peer="b"}', values: 0.5x20}
+      - {series: 'kvferry_ring_gossip_events_total{event="refused_clock"}', values: 0+1x20}
+      - {series: 'kvferry_ring_gossip_events_total{event="records"}', values: 0+9x20}
+      - {series: 'kvferry_seed_state{instance="a", kind="up"}', values: 0x20}
+      - {series: 'kvferry_seed_state{instance="b", kind="up"}', values: 1x20}
+      - {series: 'kvferry_seed_state{instance="b", kind="bad_claims"}', values: 0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingClockOffset", severity="warning", peer="a"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingGossipRefused", severity="warning", event="refused_clock"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferrySeedProviderDown", severity="warning", instance="a", kind="up"}', value: 1}

@@ -11,14 +11,18 @@ import urllib.request
 
 import pytest
 
+from support import flash
 from support.admin_port import AdministeredRing, AdminPort, traffic
 from support.certificates import Authority, listener
 from support.converging_ring import Strings
 from support.kvferry import ROOT, Kvferry, pool, store
+from support.lua_routes import FUNCTION, RUN, pool_of
 from support.memcached import Memcached
 from support.ports import free_port
 from support.process import Process, wait_for
+from support.redis import RedisServer, RedisWire
 from support.ring import engine_in_turn
+from support.seeded_ring import SeededRing
 from support.wire import Wire
 
 MONITORING = ROOT / "monitoring"
@@ -35,11 +39,11 @@ def promtool(*arguments):
 
 
 class Prometheus:
-    """Scrapes the given admin ports, and has the alert rules."""
+    """Scrapes the given ports, and has the alert rules."""
 
-    def __init__(self, folder, admins):
+    def __init__(self, folder, ports):
         self.port = free_port()
-        targets = ["127.0.0.1:%d" % admin.port for admin in admins]
+        targets = ["127.0.0.1:%d" % port for port in ports]
         (folder / "prometheus.yml").write_text(json.dumps({
             "global": {"scrape_interval": "1s"}, "rule_files": [str(MONITORING / "alerts.yml")],
             "scrape_configs": [{"job_name": "kvferry", "static_configs": [{"targets": targets}]}]}))
@@ -66,23 +70,34 @@ class Prometheus:
 
 @pytest.fixture(name="prometheus", scope="module")
 def fixture_prometheus(tmp_path_factory):
-    """Watches a ring node, and a busy proxy that has TLS, an embedded store, a healthy pool and two failing ones."""
+    """Watches two kinds of ring node, and a busy proxy with TLS, a script, all stores, and healthy and failing pools."""
     folder, io, admin = tmp_path_factory.mktemp("monitoring"), engine_in_turn(0), AdminPort()
     with contextlib.ExitStack() as ends:
         ring = ends.enter_context(AdministeredRing(folder, io, {"dc/a": 1, "dc/b": 1}, kind="embedded-redis")).wait_serving()
+        seeded = ends.enter_context(SeededRing(folder, io, "file", {"file": folder / "seeds"}))
+        (folder / "seeds").write_text(seeded.nodes[0].seed)
+        seeded.start(seeded.nodes[0])
         backend = Memcached(folder)
         ends.callback(backend.stop)
+        full = RedisServer(folder, "--maxmemory", "1")
+        ends.callback(full.stop)
+        (folder / "routes.lua").write_text(FUNCTION % (pool_of(free_port()), RUN))
         secure = listener(Authority(folder).issue("proxy"), pool("secure", [backend.port]), free_port())
-        ports = {name: free_port() for name in ("healthy", "failing", "cache")}
+        ports = {name: free_port() for name in ("healthy", "failing", "cache", "orders", "script")}
         proxy = Kvferry(folder, pool("healthy", [backend.port], ports["healthy"]) + store("cache", ports["cache"]) + secure
-                        + pool("cluster", [free_port()], protocol="redis_cluster")
+                        + pool("cluster", [free_port()], protocol="redis_cluster") + pool("full", [full.port], protocol="redis")
+                        + "watched: {protocol: redis_sentinel, sentinels: ['127.0.0.1:%d'], masters: [main], " % free_port()
+                        + "listen: '127.0.0.1:%d'}\n" % free_port()
+                        + store("orders", ports["orders"]) + "  durable: %s\n" % (folder / "orders")
                         + pool("failing", [free_port()], ports["failing"]) + "kvferry:\n" + admin.settings
-                        + "  hot_keys: { sampling: 1 }\n",
+                        + "  hot_keys: { sampling: 1 }\n  store: { flash: %s }\n" % flash.mapping(folder / "flash")
+                        + "  lua: { file: %s, listen: 127.0.0.1:%d }\n" % (folder / "routes.lua", ports["script"]),
                         io, ports=ports.values())
         ends.callback(proxy.stop)
+        assert ends.enter_context(RedisWire(proxy.port("full"))).command("SET", "a", "x").startswith(b"-OOM")
         clients = [Strings(ends.enter_context(Wire(port, seconds=PATIENCE_SECONDS))) for port in ports.values()]
         ends.enter_context(traffic(lambda: [(client.set("a", b"x"), client.get("a")) for client in clients]))
-        prometheus = Prometheus(folder, [admin, ring.nodes[0].admin])
+        prometheus = Prometheus(folder, [admin.port, ring.nodes[0].admin.port, seeded.nodes[0].console_port])
         ends.callback(prometheus.process.kill)
         prometheus.wait_ready()
         yield prometheus
@@ -96,6 +111,11 @@ def test_each_rule_has_a_unit_test_that_passes():
     promtool("test", "rules", "alerts_test.yml")
     defined = set(re.findall(r"- alert: (\w+)", (MONITORING / "alerts.yml").read_text()))
     assert defined == set(re.findall(r'alertname="(\w+)"', (MONITORING / "alerts_test.yml").read_text()))
+
+
+def test_the_readme_lists_each_rule():
+    defined = set(re.findall(r"- alert: Kvferry(\w+)", (MONITORING / "alerts.yml").read_text()))
+    assert defined == set(re.findall(r"`([A-Z]\w+)`", (MONITORING / "README.md").read_text().split("| Part |")[1]))
 
 
 def test_each_metric_and_label_of_the_rules_exists(prometheus):
