@@ -21,6 +21,12 @@ ProbeQuestion probe_question(const PoolOptions& options) {
   ProbeQuestion question{.bytes = std::string(resp::kPingRequest),
                          .answers = {"+PONG\r\n", "-NOPERM", "-ERR unknown command"},
                          .protocol = Protocol::Redis};
+  const TopologyKind kind = options.topology.kind;
+  if (options.check_interval.count() == 0 && kind != TopologyKind::Fixed &&
+      kind != TopologyKind::Dns) {
+    // These checks only look for dead servers. SCRIPT KILL skips a replica that counts as down.
+    question.answers.emplace_back("-BUSY ");
+  }
   if (options.redis.auth_mode == AuthMode::Passthrough && options.redis.password.empty()) {
     // We may have no login of our own there; a server that says so is up.
     question.answers.emplace_back("-NOAUTH");

@@ -1,5 +1,8 @@
 #include "backend/probe.h"
 
+#include <algorithm>
+#include <string>
+
 #include "tests/unit/backend/pool_rig.h"
 
 namespace kvferry::backend::probe_test {
@@ -198,6 +201,19 @@ TEST_P(RedisProbeTest, EmptiesTheDatabasesOfItsPool) {
 TEST_P(RedisProbeTest, BytesOfAnotherProtocolAreNot) {
   ask("", "HTTP/1.1 400 Bad Request\r\n", kSelectAndPing);
   expect_verdict(false);
+}
+
+TEST(ProbeQuestion, ABusyServerPassesOnlyTheImplicitCheckOfAPoolWithReplicas) {
+  PoolOptions options;
+  options.protocol = Protocol::Redis;
+  const auto accepts_busy = [&] {
+    return std::ranges::count(probe_question(options).answers, std::string("-BUSY ")) != 0;
+  };
+  EXPECT_FALSE(accepts_busy());
+  options.topology.kind = TopologyKind::Cluster;
+  EXPECT_TRUE(accepts_busy());
+  options.check_interval = base::Millis(100);
+  EXPECT_FALSE(accepts_busy());
 }
 
 INSTANTIATE_TEST_SUITE_P(Engines, RedisProbeTest, testing::ValuesIn(test::kEngines), test::name_of);
