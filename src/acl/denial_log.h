@@ -1,7 +1,10 @@
 // DenialLog keeps the recent denials for ACL LOG. Equal denials within a minute share one entry,
 // which counts them.
+// A new entry evicts the oldest one when the log has kLogEntriesMax entries.
 //
 // Source:    ACL LOG of redis-server 7.0.
+// Lifetime:  The log and the results of list() keep the views `reason` and `context`, so pass
+//            string literals for them.
 // Threads:   It is thread-safe. Only denials and ACL LOG take its lock.
 #pragma once
 

@@ -5,6 +5,8 @@
 // record to the model per listener, backend or other object. The model copies the values.
 //
 // Lifetime: A table must have static storage, because records point to its rows.
+//           Pointers and references to records are valid until the next add() or describe().
+// Threads:  The model has no lock, so no other thread may use it while one adds records.
 #pragma once
 
 #include <array>
@@ -44,9 +46,10 @@ inline constexpr std::string_view kEachPart = "*";
 /// Dynomite read such values by their keys.
 inline constexpr std::string_view kUnpublished = "-";
 
+/// Describes one metric. Its Prometheus type follows from `name` (metrics_writer.h).
 struct Metric {
   std::string_view key;     // In /stats.json; empty to omit it there.
-  std::string_view name;    // In Prometheus; empty to omit it there. See metric_type().
+  std::string_view name;    // In Prometheus; empty to omit it there.
   std::string_view help;    // Rows that share a name need it only in the first.
   std::string_view labels;  // A constant, "result=ok", or a name per level of parts, "role, zone".
 };

@@ -1,6 +1,8 @@
 // Shared: what the threads of one database have in common with each other and with its users.
 //
-// Threads: the fields after `mutex` are guarded by it.
+// Lifetime: The Database owns it, and the log must outlive it.
+// Threads:  `mutex` guards the fields after it. Notify `wakes_executor`, on which the thread that
+//           runs jobs waits, after changing `inbox`, `wanted_backups` or `should_stop`.
 #pragma once
 
 #include <atomic>

@@ -43,6 +43,7 @@ class StoreExchange {
   using Wake = std::function<void()>;
 
   /// Workers are numbered from 0 to `workers` - 1. `budget` must outlive the exchange.
+  /// Their number is not limited, but workers from 63 on may receive each other's messages.
   StoreExchange(std::size_t workers, base::MemoryBudget& budget)
       : budget_(budget),
         shared_(std::make_shared<pubsub::SharedSubscriptionCounts>()),
@@ -50,6 +51,7 @@ class StoreExchange {
 
   /// Starts to queue messages for `worker`, and to call `wake` for them.
   void open(std::size_t worker, Wake wake);
+  /// Drops the inbox's messages and stops queuing. A concurrent publish() may still call `wake`.
   void close(std::size_t worker);
 
   /// Records that a session of `worker` subscribes to `name`. Returns the messages in the worker's
@@ -61,6 +63,7 @@ class StoreExchange {
   /// Publishes from `worker`, which must itself deliver `earlier` and then the message to its own
   /// sessions. Returns the number of receivers, or no value if an inbox is full and nothing was
   /// sent.
+  /// In both cases `earlier` is overwritten with the messages taken from the inbox of `worker`.
   std::optional<std::uint64_t> publish(std::size_t worker, Kind kind, std::string_view channel,
                                        std::string_view payload, Messages& earlier);
   /// Empties the inbox of `worker`, and returns its messages.

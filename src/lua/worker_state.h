@@ -1,5 +1,6 @@
 // WorkerState is the Lua state of one worker. It runs the script files, holds the hooks, and
-// provides the services that slots need.
+// provides the services that slots need. A slot runs one request at a time through a script's
+// route function.
 //
 //   prepare(load) -> commit() if all workers succeeded, else abort()
 //
@@ -187,6 +188,7 @@ class WorkerState final : private ConfigObjects {
     // Null when nothing is known about Redis clients.
     const RedisClients* redis_clients = nullptr;
   };
+  /// Copies `setup`. The objects that it refers to must outlive the state.
   explicit WorkerState(const Setup& setup);
   ~WorkerState();
   WorkerState(const WorkerState&) = delete;

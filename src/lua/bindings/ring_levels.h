@@ -9,7 +9,8 @@
 
 namespace kvferry::lua {
 
-/// Returns `levels`, overridden by the table at `index`. Raises for an unknown level.
+/// Returns `levels`, overridden by the table at stack position `index`. A level determines how
+/// many replicas must answer. Raises a Lua error if the value is not a table or a level is unknown.
 ring::LevelOverride read_ring_levels(lua_State* lua, int index, ring::LevelOverride levels);
 
 }  // namespace kvferry::lua

@@ -117,8 +117,11 @@ struct ResponseHead {
   std::size_t value_bytes = 0;
 };
 using HeaderBytes = std::array<char, kHeaderBytes>;
+/// The caller must ensure that the length of the extras fits in 8 bits, that of the key in 16, and
+/// that of the whole body in 32. Larger lengths are truncated.
 HeaderBytes compose_header(const ResponseHead& head) noexcept;
 
+/// Decodes the first sizeof(Number) bytes. The caller must ensure that `bytes` has that many.
 template <typename Number>
 Number read_big_endian(std::string_view bytes) noexcept {
   Number number = 0;
