@@ -30,7 +30,7 @@ ClusterSource::ClusterSource(SourceContext context)
 
 void ClusterSource::add_node(const placement::ServerOptions& server, bool is_seed) {
   Node& node = *nodes_.emplace_back(std::make_unique<Node>());
-  node.inquiry = std::make_unique<ClusterInquiry>(context_, rules_, server);
+  node.inquiry = std::make_unique<ClusterInquiry>(context_, rules_, names_, server);
   node.label = address_label(server.host, server.port);
   node.is_seed = is_seed;
 }
@@ -50,7 +50,7 @@ void ClusterSource::track_nodes(const Layout& layout) {
 void ClusterSource::begin_round() {
   round_ = {};
   for (const std::unique_ptr<Node>& node : nodes_) {
-    if (!node->inquiry->connection().is_busy()) {
+    if (!node->inquiry->is_busy()) {
       // Nodes with the same turn keep their order, so the first seed is asked first.
       round_.queue.insert(std::ranges::upper_bound(round_.queue, node->turn, {}, &Node::turn),
                           node.get());

@@ -82,6 +82,7 @@ class ClusterSource final : public Source {
 
   SourceContext context_;
   NodeRules rules_;
+  NodeNames names_ = NodeNames::Untried;
   Warnings warnings_;
   RefreshSchedule schedule_;
   net::Timer slow_timer_;

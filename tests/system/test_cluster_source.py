@@ -183,6 +183,14 @@ def test_a_cluster_that_is_reachable_only_by_name_needs_no_key(kvferry, redis_wi
         wait_reply(redis_wire(kvferry(cluster_pool(cluster.nodes)).port()), ("SET", "k", "v"), b"OK")
 
 
+def test_a_cluster_whose_names_do_not_resolve_is_reached_by_address(kvferry, redis_wire, tmp_path):
+    # A resolver refuses an onion name without sending a query.
+    config = ["cluster-announce-hostname node.onion", "cluster-preferred-endpoint-type hostname", "cluster-announce-ip 127.0.0.1"]
+    with RedisCluster(tmp_path, primaries=1, config=config) as cluster:
+        proxy = kvferry(cluster_pool(["localhost:%d" % cluster.nodes[0].port]))
+        wait_reply(redis_wire(proxy.port()), ("SET", "k", "v"), b"OK")
+
+
 def test_tls_users_and_host_names(kvferry, redis_wire, tmp_path):
     authority = Authority(tmp_path)
     config = ["cluster-announce-hostname localhost", "user app on >secret ~* &* +@all -@dangerous"]
