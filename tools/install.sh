@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages of the named groups, and only what is missing.
 #
-# Usage: tools/install.sh GROUP...      groups: run build package lint test
+# Usage: tools/install.sh GROUP...      groups: run build package lint test guest
 #
 # Says nothing when all is there. Needs root or sudo only when something is missing.
 set -eu
@@ -22,6 +22,9 @@ test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemc
   php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib
   chromium chromium-driver python3-selenium
   dpkg-dev lintian systemd logrotate man-db zsh python3-yaml"
+# What tests/systemd/run needs beyond that. Debian has user-mode Linux only for x86.
+guest="adduser kmod"
+[ "$(uname -m)" != x86_64 ] || guest="$guest user-mode-linux"
 
 is_installed() {
   [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
@@ -33,6 +36,7 @@ for group in "$@"; do
     run) packages=$run ;;
     build) packages=$build ;;
     package) packages=$packaging ;;
+    guest) packages=$guest ;;
     lint) packages=$lint ;;
     test)
       packages=$test
@@ -41,7 +45,7 @@ for group in "$@"; do
       command -v npm >/dev/null 2>&1 || packages="$packages npm"
       ;;
     *)
-      echo "tools/install.sh: unknown group $group; groups are run, build, package, lint, test" >&2
+      echo "tools/install.sh: unknown group $group; groups are run, build, package, lint, test, guest" >&2
       exit 2
       ;;
   esac

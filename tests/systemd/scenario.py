@@ -1,0 +1,198 @@
+"""Installs, reloads, upgrades, restarts, stops and purges the Debian package, and counts the keys after each step.
+
+It changes the system on which it runs, so only the guest of tests/systemd/run may start it.
+"""
+
+import socket
+import subprocess
+import sys
+import time
+import traceback
+from pathlib import Path
+
+PACKAGES = Path(__file__).parent
+CONFIG = Path("/etc/kvferry/kvferry.yml")
+LOG = Path("/var/log/kvferry/kvferry.log")
+SNAPSHOT = "/var/lib/kvferry/store.snapshot"
+TAKEOVER_SOCKET = "/run/kvferry/takeover.sock"
+CACHE_PORT, DURABLE_PORT, OTHER_PORT = 6479, 6480, 6481
+DURABLE_POOL = f"orders: {{protocol: store, listen: '127.0.0.1:{DURABLE_PORT}', durable: /var/lib/kvferry/orders}}\n"
+KEYS_PER_STEP = 500
+VALUE = b"v" * 1000
+WAIT_SECONDS = 120
+PATIENCE = "takeover_timeout: 60s"  # The guest is slow.
+
+
+def call(*argv, succeeds=True) -> str:
+    done = subprocess.run(list(map(str, argv)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    assert (done.returncode == 0) == succeeds, f"{argv} ended with status {done.returncode}:\n{done.stdout}"
+    return done.stdout
+
+
+def wait_for(condition, what: str):
+    deadline = time.monotonic() + WAIT_SECONDS
+    while not condition():
+        assert time.monotonic() < deadline, f"waited in vain until {what}"
+        time.sleep(0.05)
+
+
+def show(name: str, unit: str = "kvferry") -> str:
+    return call("systemctl", "show", "--value", "--property", name, unit).strip()
+
+
+def install(revision: int):
+    # The guest has the libraries of the host, but not its package database.
+    call("dpkg", "--install", "--force-depends", "--path-exclude=/usr/share/*", *PACKAGES.glob(f"{revision}/kvferry_*.deb"))
+    assert show("ActiveState") == "active"
+
+
+def stop(unit: str = "kvferry"):
+    call("systemctl", "stop", unit)
+    assert (show("ActiveState", unit), show("Result", unit)) == ("inactive", "success")
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def request(*words: bytes) -> bytes:
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+
+
+class Keys:
+    """The keys that the store at one port has acknowledged."""
+
+    def __init__(self, port: int):
+        self.port, self.count = port, 0
+
+    def check_and_add(self) -> int:
+        added = range(self.count, self.count + KEYS_PER_STEP)
+        with socket.create_connection(("127.0.0.1", self.port), WAIT_SECONDS) as client, client.makefile("rb") as replies:
+            client.sendall(b"".join(request(b"EXISTS", b"k%d" % number) for number in range(self.count)))
+            found = sum(replies.readline() == b":1\r\n" for _ in range(self.count))
+            assert found == self.count, f"port {self.port} has {found} of {self.count} keys"
+            client.sendall(b"".join(request(b"SET", b"k%d" % number, VALUE) for number in added))
+            outcomes = {replies.readline() for _ in added}
+            assert outcomes == {b"+OK\r\n"}, outcomes
+        self.count = added.stop
+        return found
+
+
+def count_after(step: str, *stores: Keys):
+    print(f"{step}: {' and '.join(str(store.check_and_add()) for store in stores)} keys")
+
+
+def upgrade_in_place(action, unit: str = "kvferry"):
+    before = show("MainPID", unit)
+    action()
+    wait_for(lambda: not Path("/proc", before).exists(), "the old process has ended")
+    wait_for(lambda: show("MainPID", unit) != before, "systemd has noticed that")
+    assert show("ActiveState", unit) == "active"
+
+
+def check_the_package():
+    cache, durable = Keys(CACHE_PORT), Keys(DURABLE_PORT)
+    install(1)
+    count_after("install", cache)
+
+    config = CONFIG.read_text().replace("# snapshot:", "snapshot:").replace("kvferry:\n", f"kvferry:\n  {PATIENCE}\n")
+    config += DURABLE_POOL
+    CONFIG.write_text(config)
+    call("systemctl", "reload", "kvferry")
+    wait_for(lambda: is_listening(DURABLE_PORT), "the reload has added the durable store")
+    count_after("reload", cache, durable)
+
+    CONFIG.write_text(config + "broken: [\n")
+    call("systemctl", "reload", "kvferry", succeeds=False)
+    CONFIG.write_text(config)
+    count_after("failed reload", cache, durable)
+
+    with socket.create_connection(("127.0.0.1", CACHE_PORT), WAIT_SECONDS) as client:
+        upgrade_in_place(lambda: install(2))
+        client.sendall(b"PING\r\n")
+        assert client.recv(100) == b"+PONG\r\n"
+    count_after("package upgrade", cache, durable)
+
+    call("systemctl", "restart", "kvferry")
+    count_after("restart", cache, durable)
+
+    for _ in range(2):
+        upgrade_in_place(lambda: call("kvferry", "upgrade", TAKEOVER_SOCKET))
+        count_after("kvferry upgrade", cache, durable)
+    stop()
+    call("systemctl", "start", "kvferry")
+    count_after("stop and start", cache, durable)
+
+    assert "keeping the data in /var/lib/kvferry" in call("dpkg", "--purge", "kvferry")
+    assert not CONFIG.exists() and not LOG.parent.exists() and not is_listening(CACHE_PORT)
+    install(2)
+    CONFIG.write_text(config)
+    call("systemctl", "restart", "kvferry")
+    count_after("purge and install", cache, durable)
+
+
+def check_other_places_for_the_snapshot():
+    config = CONFIG.read_text()
+
+    def restart_with(path: str):
+        CONFIG.write_text(config.replace(SNAPSHOT, path))
+        call("systemctl", "restart", "kvferry")
+    for path in ("/run/kvferry/items", "/dev/shm/items"):
+        cache = Keys(CACHE_PORT)
+        restart_with(path)
+        cache.check_and_add()
+        stop()
+        call("systemctl", "start", "kvferry")
+        count_after(f"stop and start with {path}", cache)
+    restart_with("/var/tmp/items")
+    wait_for(lambda: "systemd deletes '/var/tmp/items' at every stop" in LOG.read_text(), "the log warns of the private folder")
+
+
+def check_units_of_other_types():
+    """The units of nutcracker and memcached, and those that administrators write, do not use notifications."""
+    for unit, settings, flags, can_upgrade in [
+        ("simple", "", "", False),
+        ("pid-file", "PIDFile=/run/other.pid", "-p /run/other.pid", True),
+        ("forking", "Type=forking\nPIDFile=/run/other.pid", "-d -p /run/other.pid", True),
+    ]:
+        folder = Path("/var/lib", unit)
+        call("install", "--directory", "--owner", "nobody", folder)
+        (folder / "kvferry.yml").write_text(
+            f"kvferry: {{run_as: nobody, {PATIENCE}, takeover_socket: {folder}/socket, store: {{snapshot: {folder}/items}}}}\n"
+            f"cache: {{protocol: store, listen: '127.0.0.1:{OTHER_PORT}'}}\n")
+        Path(f"/etc/systemd/system/{unit}.service").write_text(
+            f"[Service]\n{settings}\nExecStart=/usr/bin/kvferry -c {folder}/kvferry.yml {flags}\n")
+
+        def start():
+            call("systemctl", "start", unit)
+            wait_for(lambda: is_listening(OTHER_PORT), f"the {unit} unit listens")
+        cache = Keys(OTHER_PORT)
+        start()
+        cache.check_and_add()
+        if can_upgrade:
+            upgrade_in_place(lambda: call("kvferry", "upgrade", folder / "socket"), unit)
+        else:
+            assert "set Type=notify" in call("kvferry", "upgrade", folder / "socket", succeeds=False)
+        stop(unit)
+        start()
+        count_after(f"upgrade, stop and start of a {unit} unit", cache)
+        stop(unit)
+
+
+def main():
+    if "User Mode Linux" not in Path("/proc/cpuinfo").read_text():
+        sys.exit("this is not the guest; start tests/systemd/run instead")
+    try:
+        check_the_package()
+        check_other_places_for_the_snapshot()
+        check_units_of_other_types()
+        print("scenario: passed")
+    except (AssertionError, OSError):
+        subprocess.run(["journalctl", "--no-pager", "--lines", "40"], check=False)
+        subprocess.run(["tail", "--lines", "30", LOG], check=False)
+        print(traceback.format_exc() + "scenario: failed")
+
+
+if __name__ == "__main__":
+    main()
