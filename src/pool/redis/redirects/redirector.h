@@ -1,5 +1,6 @@
 // Redirector: follows MOVED, ASK and similar errors for one Redis pool, and keeps each client's
-// order when a snapshot changes the routes. README.md has the invariants.
+// order when a snapshot (an immutable version of the pool's servers and settings) changes the
+// routes. It holds a client's new requests until that client's redirected ones have ended.
 //
 // A pool with a fixed list of servers only reports such errors, and its clients receive them.
 //
@@ -34,7 +35,8 @@ struct TrackedCall;
 
 class Redirector final : public backend::RedirectHandler {
  public:
-  /// The other parts of the pool. The constructor only stores these references.
+  /// The other parts of the pool. The constructor only stores these references. They, `counts` and
+  /// the members of `context` must be valid whenever a method or the event loop uses this object.
   struct Parts {
     KeptBackends<RedisBackend>& kept;
     RedisScripts& scripts;
@@ -48,7 +50,8 @@ class Redirector final : public backend::RedirectHandler {
 
   /// While this is false, hold() would take no request but a command for all servers.
   bool is_active() const { return is_active_; }
-  /// Takes the call over and returns true if it must not be sent now.
+  /// Takes the call over and returns true if it must not be sent now. The call later goes to the
+  /// dispatcher or fails; it fails before this returns if held requests fill `max_queue_bytes`.
   bool hold(call::Call& call, const redis::Request& request);
   bool hold(call::Call& call, const redis::Block& block);
   /// Holds the client's next requests until its outstanding calls have ended.
@@ -58,7 +61,7 @@ class Redirector final : public backend::RedirectHandler {
   /// All requests are held in between.
   void before_snapshot(const PoolSnapshot& next);
   void after_snapshot();
-  /// Fails every call that is on no link, and resends nothing from now on.
+  /// Fails every call that is on no backend connection, and resends nothing from now on.
   void shut();
   /// Whether no call is held or tracked. Tracked calls point to backends, even to removed ones.
   bool is_idle() const;
