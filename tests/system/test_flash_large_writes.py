@@ -26,7 +26,8 @@ def assert_holds(server, count: int):
     assert (found["curr_items"], found["evictions"], found["extstore_stalled"]) == (count, 0, 0)
 
 
-@pytest.mark.parametrize("batch", [1000, 6000], ids=["quarter-of-memory", "above-memory"])
+# The store accepts requests of up to 17 MiB.
+@pytest.mark.parametrize("batch", [1000, 4300], ids=["quarter-of-memory", "above-memory"])
 def test_mset_evicts_nothing(server, batch):
     keys, value = names("key", 12000), b"v" * 4000
     with RedisWire(server.port(), seconds=SECONDS) as client:
