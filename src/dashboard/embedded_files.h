@@ -1,4 +1,6 @@
 // The files of the dashboard, which the build compiles into the program.
+//
+// Threads: any. The files are constant, and their views are valid until the process ends.
 #pragma once
 
 #include <span>

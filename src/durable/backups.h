@@ -2,7 +2,7 @@
 //
 // A copy consists mostly of hard links, so making one reads no data and would not reveal damage.
 //
-// Threads: the executor's.
+// Threads: the executor's, which is the thread that runs the database's jobs.
 #pragma once
 
 #include <atomic>
@@ -27,6 +27,7 @@ class Backups {
 
   /// Gives `outcome` the path of a verified copy, or an error. A copy that fails is deleted.
   /// REQUIRES: No commit is under way, so that the copy cannot hold a batch that is about to fail.
+  /// REQUIRES: `storage` has an engine. It is used only during the call.
   void start(const Storage& storage, BackupPromise outcome);
 
  private:

@@ -27,6 +27,7 @@ class Client {
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
+  /// Runs `job` on the database's thread. Its finish() runs on the loop, after this call returns.
   void submit(std::unique_ptr<Job> job);
   /// Returns the number of jobs that have been submitted and have not finished.
   std::size_t outstanding() const noexcept;

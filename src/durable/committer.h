@@ -4,6 +4,8 @@
 //
 // After a successful write it finishes the group's jobs itself, which saves them a thread switch.
 //
+// The executor is the thread that runs jobs, and the engine is the open RocksDB database.
+//
 // Threads: its functions belong to the executor.
 #pragma once
 
@@ -49,7 +51,9 @@ class Committer {
   bool is_idle() const noexcept { return is_idle_; }
   /// When this becomes true, Shared::wakes_executor is notified.
   bool is_done() const noexcept { return is_done_.load(std::memory_order_acquire); }
+  /// REQUIRES: is_idle(). `commit.engine` must stay valid until is_done().
   void start(Commit commit);
+  /// Returns the commit, whose `error` is set if it failed. REQUIRES: is_done().
   Commit take();
 
  private:

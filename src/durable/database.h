@@ -7,6 +7,9 @@
 // error an open database refuses writes, serves reads, and tries to resume once a second. When its
 // volume is nearly full, it refuses only the writes that store values.
 //
+// Items are the keys and values of clients. Records are pairs of bytes that only jobs see. A job is
+// an atomic piece of work, which a Client submits.
+//
 // Threads: open(), is_open(), release(), close() and back_up() belong to one controlling thread,
 //          and may block it. Any thread may call the others. The database's own threads receive no
 //          signals.

@@ -32,6 +32,8 @@ class Directory {
 
   /// Returns true until finish_creation() has succeeded once for this directory.
   bool is_new() const noexcept { return is_new_; }
+  /// Marks the directory as holding a complete database. Call it once RocksDB has created its
+  /// files.
   base::Result<void> finish_creation();
   std::string data_path() const { return data_path_of(path_); }
   static std::string data_path_of(const std::string& path);

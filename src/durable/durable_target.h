@@ -3,6 +3,8 @@
 // Calls are answered after their commit, and never within send() unless they are refused. Its
 // publish/subscribe channels are those of the embedded store.
 //
+// A call is one request in flight. A pin keeps the state of one Redis client, such as its WATCH.
+//
 // Threads: one worker.
 #pragma once
 
@@ -42,6 +44,7 @@ class DurableTarget final : public call::Target {
   void trim();
   /// Answers all outstanding calls as failed.
   void shut();
+  /// Returns whether no request is outstanding.
   bool is_drained() const;
 
   // call::Target

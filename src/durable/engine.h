@@ -39,6 +39,7 @@ using PairVisitor = std::function<bool(std::string_view key, std::string_view va
 /// Returns whether an engine's error means that stored bytes are wrong or unreadable.
 bool is_damage(std::string_view error_text) noexcept;
 
+/// Collects changes for one atomic write. It copies keys and values, and has no lock.
 class Batch {
  public:
   explicit Batch(const RocksApi& api);
@@ -85,6 +86,7 @@ class Engine {
 
   /// Returns whether `key` exists, and then replaces `value`.
   base::Result<bool> get(std::string_view key, std::string& value) const;
+  /// Calls `visit` for the pairs of `range` in key order, within this call.
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
 
   std::unique_ptr<Batch> make_batch() const { return std::make_unique<Batch>(api_); }

@@ -40,6 +40,7 @@ class EntryTable {
   /// `hash` must be the same for equal keys. Returns null if there is no entry.
   Entry* find(std::string_view key, std::uint64_t hash) const noexcept;
   /// Adds an entry, which hides any earlier one of its key.
+  /// It copies `key` and `value`. The entry is valid until clear().
   Entry& add(std::string_view key, std::uint64_t hash, Entry::Kind kind, std::string_view value);
   /// Forgets all entries, and keeps up to `kept_bytes` of their memory for the next ones.
   void clear(std::size_t kept_bytes);

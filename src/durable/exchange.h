@@ -58,6 +58,7 @@ struct Exchange {
   std::size_t memory_bytes() const noexcept { return sizeof(*this) + request.size(); }
 };
 
+/// Runs the request and replaces the reply. Call it on the database's thread, within a job.
 void run_exchange(Exchange& exchange, Workspace& workspace);
 
 }  // namespace kvferry::durable

@@ -7,6 +7,8 @@
 // When a commit fails, the jobs of both groups that have written fail, and the others run again. A
 // job that has to wait for disk space is undone, and runs again before all later ones.
 //
+// A job is an atomic piece of work, and the engine is the open RocksDB database.
+//
 // Threads: the database's, from construction to destruction.
 #pragma once
 

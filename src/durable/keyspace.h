@@ -3,6 +3,10 @@
 // It implements the part of Transaction that needs no commands, and keeps the counts, the expiry
 // index and the watched keys in step with the items.
 //
+// Items are the keys and values of clients, and records are pairs of bytes that only jobs see. The
+// Overlay holds the uncommitted changes. Use items and records only between begin_job() and
+// end_job().
+//
 // Threads: the database's.
 #pragma once
 
@@ -40,6 +44,7 @@ struct WatchedKey {
 
 class Keyspace : public Transaction {
  public:
+  /// `overlay` must outlive the key space.
   Keyspace(Overlay& overlay, std::size_t item_bytes_max)
       : overlay_(overlay), item_bytes_max_(item_bytes_max) {}
 
@@ -78,8 +83,10 @@ class Keyspace : public Transaction {
   Sweep remove_expired(std::size_t count);
   std::uint64_t stored_items() const noexcept { return stored_items_; }
 
+  /// Notes the state of `key` for WATCH. Its changes are counted while the result exists.
   WatchedKey watch(std::string_view key);
   bool has_changed(const WatchedKey& watched);
+  /// Frees the counters of the keys for which no WatchedKey exists any more.
   void forget_unwatched_keys();
 
   // Transaction

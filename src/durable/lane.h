@@ -46,6 +46,7 @@ class Lane final : private call::ReplySource {
   Lane(const Lane&) = delete;
   Lane& operator=(const Lane&) = delete;
 
+  /// Queues the request. `exchange.call` must be set, and must stay valid until it is answered.
   void send(Exchange&& exchange);
   /// Answers all calls as failed.
   void shut();

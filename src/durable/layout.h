@@ -10,6 +10,8 @@
 // and serves as the cursor of a scan. A flush starts a new epoch, which hides all older keys. `due`
 // is at most `expiry`, so a write that postpones an expiry leaves the 'x' key alone.
 //
+// Items belong to clients, and records are pairs of bytes that only the database's jobs see.
+//
 // Threads: pure functions.
 #pragma once
 
@@ -68,6 +70,7 @@ struct KeyParts {
 void encode_space_prefix(Space space, std::uint32_t epoch, std::string& out);
 /// With an empty `parts.key`, the result precedes all keys at that position.
 void encode_key(Space space, std::uint32_t epoch, const KeyParts& parts, std::string& out);
+/// Returns the `hash` of a client's key, which is below kCursorEnd.
 std::uint64_t cursor_of_key(std::string_view key) noexcept;
 void encode_item(const StoredItem& stored, std::string& out);
 std::string encode_state(const State& state);

@@ -5,6 +5,8 @@
 // the young generation when it is sealed, and is committed before the next seal(), so the cache
 // never drops a change that the engine lacks.
 //
+// The engine is the open RocksDB database. To seal the changes is to close them as one commit.
+//
 // Lifetime: a view that find() returns is valid until the next call that is not const.
 // Threads:  one.
 #pragma once
@@ -29,12 +31,15 @@ class Overlay {
   explicit Overlay(std::size_t cache_bytes) : generation_bytes_(cache_bytes / 2) {}
 
   /// Without an engine, every read that misses the cache fails.
+  /// The engine must stay valid until it is replaced here.
   void set_engine(const Engine* engine) noexcept { engine_ = engine; }
   /// Forgets everything, and frees its memory.
   void clear();
 
   base::Result<Value> find(std::string_view key);
+  /// Calls `visit` for the pairs of `range` in key order, including uncommitted changes.
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
+  /// Copies the change into the cache. A `value` of nothing removes the key.
   void set(std::string_view key, Value value);
 
   /// roll_back() undoes the calls of set() since the last set_save_point() or seal().

@@ -1,6 +1,7 @@
 // Port: the way on which finished jobs return to the event loop of their client.
 //
-// Threads: finish_jobs() may run on any thread. The fields without a lock belong to the loop.
+// Threads: finish_jobs() may run on any thread. `mutex` guards `finished`, and `outstanding` and
+//          `is_closed` belong to the loop.
 #pragma once
 
 #include <cstddef>
@@ -44,6 +45,8 @@ struct QueuedJob {
 };
 
 /// Sends the jobs back to their ports, in order.
+/// It moves each job out of `jobs`. Job::finish() runs later on the loop, unless the port is
+/// closed.
 void finish_jobs(std::span<QueuedJob> jobs);
 
 }  // namespace kvferry::durable

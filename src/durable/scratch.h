@@ -29,13 +29,16 @@ class Scratch {
     ComparedValues,  // It may change a value and keep the CAS value.
   };
 
+  /// `keyspace` must outlive the object.
   Scratch(Keyspace& keyspace, std::size_t item_bytes_max);
 
   store::Store& store() noexcept { return store_; }
   /// `keys` must stay valid until save() or discard(). Returns false if the job has a fault.
+  /// It copies the items of `keys` into store(). A fault means that the job will be refused.
   bool load(std::span<const std::string_view> keys, Need need, base::Instant now);
   /// Writes the items that have changed to the key space.
   void save();
+  /// Empties the store without writing anything to the key space.
   void discard();
 
  private:

@@ -41,6 +41,7 @@ class SpaceAccount {
   /// Starts the next interval of the write rate. Call this once a second.
   void tick() noexcept;
 
+  /// Returns whether the write may go ahead now. It reserves nothing; note_written() does that.
   bool fits(const WriteDemand& demand) const noexcept;
   /// Makes the account full, unless `demand` was merely too large.
   void note_refusal(const WriteDemand& demand) noexcept;

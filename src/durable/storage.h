@@ -1,6 +1,7 @@
 // Storage: a locked directory together with its engine, from their opening to their orderly close.
+// The engine is the open RocksDB database.
 //
-// Threads: the executor's, which also lends the engine to the committer.
+// Threads: the executor's, which runs jobs. It lends the engine to the thread that writes commits.
 #pragma once
 
 #include <cstddef>
@@ -35,6 +36,7 @@ class Storage {
   const std::optional<base::Error>& start_error() const noexcept { return start_error_; }
   const Directory& directory() const noexcept { return *directory_; }
   /// Returns null after a reopen() that could not even read the database.
+  /// The pointer is valid until a function below replaces the engine.
   Engine* engine() const noexcept { return engine_.get(); }
   /// Returns the state of the last commit that succeeded.
   const State& committed() const noexcept { return committed_; }

@@ -4,7 +4,9 @@
 // A damaged store runs without RocksDB's own compactions, because each failure of one stops all
 // writes. Its new files pile up, and it refuses to store values when they are too many.
 //
-// Threads: the executor's.
+// The engine is the open RocksDB database.
+//
+// Threads: the executor's, which is the thread that runs the database's jobs.
 #pragma once
 
 #include <cstdint>
@@ -46,6 +48,7 @@ class Upkeep {
   bool tick(base::SteadyTime now, bool accepts_writes);
   /// An engine that has had a failure compacts no more, and must be replaced.
   bool needs_new_engine() const noexcept { return needs_new_engine_; }
+  /// Call this after the storage has replaced its engine.
   void on_new_engine();
 
  private:

@@ -26,6 +26,7 @@ namespace kvferry::durable {
 // NOLINTNEXTLINE(cppcoreguidelines-virtual-class-destructor): the class is final
 class Workspace final : public Keyspace, private call::ReplySink {
  public:
+  /// `overlay` must outlive the workspace. Run commands only between begin_job() and end_job().
   Workspace(Overlay& overlay, std::size_t item_bytes_max);
 
   const Policy& policy() const noexcept { return policy_; }

@@ -1,7 +1,8 @@
 // CallbackThread: the event loop on which local clients and dispatchers do their I/O, and on which
 // the embedding program's callbacks run.
+// A dispatcher is a backend that the embedding program implements.
 //
-// Threads: the control thread creates and destroys it, and calls post().
+// Threads: the server's control thread creates and destroys it, and posts work to mailbox().
 #pragma once
 
 #include <functional>

@@ -28,6 +28,7 @@ class Completion {
   Completion(const Completion&) = delete;
   Completion& operator=(const Completion&) = delete;
 
+  /// Runs the callback within this call, unless it has run already. The callback must not throw.
   void complete(Result<T> result) {
     if (const Callback callback = std::exchange(callback_, nullptr)) {
       callback(std::move(result));
@@ -40,6 +41,7 @@ class Completion {
 };
 
 /// Passes a callback to `start`, and waits until some thread has called it.
+/// The callback must be called exactly once, and not by later work of the waiting thread.
 template <typename T, typename Start>
 Result<T> wait_for(const Start& start) {
   const auto promise = std::make_shared<std::promise<Result<T>>>();

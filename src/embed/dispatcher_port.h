@@ -3,6 +3,8 @@
 // The port answers health checks and logins itself. It refuses the Redis commands that depend on
 // the state of a connection, because a dispatcher does not see connections.
 //
+// A Dispatcher is an object of the embedding program that answers requests in place of a server.
+//
 // Threads: the control thread uses this object. Its connections live on the callback thread.
 #pragma once
 

@@ -1,6 +1,8 @@
 // DispatcherSet: connects the `dispatcher+NAME` servers of a configuration to their ports.
+// A dispatcher is an object of the embedding program that answers requests in place of a server.
+// Its port is the Unix socket on which pools reach it.
 //
-// Threads: control.
+// Threads: only the server's control thread uses it.
 #pragma once
 
 #include <kvferry/dispatcher.h>
@@ -18,6 +20,8 @@ namespace kvferry::embed {
 
 class DispatcherSet {
  public:
+  /// Opens a port for `dispatcher`, which stays open until `thread` ends. `name` must be new. It
+  /// fails if `dispatcher` is null or the port cannot be opened.
   base::Result<void> add(CallbackThread& thread, const std::string& name,
                          std::shared_ptr<Dispatcher> dispatcher);
   /// Replaces each dispatcher's name with the address of its port.

@@ -1,4 +1,6 @@
 // Converts between the errors of the library's interface and those of the other modules.
+//
+// Threads: pure functions.
 #pragma once
 
 #include <kvferry/result.h>

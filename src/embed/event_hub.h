@@ -14,6 +14,8 @@ namespace kvferry::embed {
 
 class EventHub {
  public:
+  /// Returns a reader of later events, which may outlive the hub. Its queue holds `capacity`
+  /// events, at least one. Further events are dropped, and counted in one Lost event.
   std::unique_ptr<Subscription> subscribe(std::size_t capacity);
   bool has_subscribers();
   void publish(const Event& event);

@@ -1,6 +1,6 @@
 // HealthWatch: turns the state of backends and ring peers into one event for each change.
 //
-// Threads: control.
+// Threads: only the server's control thread uses it.
 #pragma once
 
 #include <map>
@@ -15,6 +15,7 @@ namespace kvferry::embed {
 
 class HealthWatch {
  public:
+  /// `events` receives the events, and must outlive this object.
   explicit HealthWatch(EventHub& events) : events_(events) {}
 
   /// Workers mark backends down and up without telling the control thread, so their health is

@@ -1,6 +1,6 @@
 // LocalSessions: gives the workers a session for each Client of the embedding program.
 //
-// Threads: control.
+// Threads: only the server's control thread uses it.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,8 @@ std::vector<Listener> describe_listeners(const runtime::Server& server);
 
 class LocalSessions {
  public:
-  /// Returns the client's end of a new session. See Server::connect().
+  /// Returns the client's end of a socket pair, whose other end a worker serves like a connection
+  /// to the listener `name`. It fails unless that listener serves `protocol` without TLS.
   Result<net::Fd> open(const runtime::Server& server, const std::string& name, Protocol protocol);
   /// Passes the sessions that wait to the workers, unless those have no listeners yet.
   void hand_over(const runtime::Server& server);

@@ -1,7 +1,8 @@
 // SeedPoller: calls the embedding program's SeedProvider on a thread of its own, and passes the
 // answers to the ring node.
+// Seeds are the addresses of other nodes, through which a node finds its ring.
 //
-// Threads: control.
+// Threads: only the server's control thread uses it.
 #pragma once
 
 #include <condition_variable>

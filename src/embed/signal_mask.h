@@ -2,6 +2,8 @@
 //
 // The library changes masks only, because the handlers belong to the embedding program. Lua scripts
 // count their instructions instead of using SIGVTALRM on a thread that blocks it.
+//
+// Threads: Destroy it on the thread that created it.
 #pragma once
 
 #include <csignal>

@@ -53,6 +53,7 @@ bool is_one_reply(ReplyShape shape, std::string_view bytes);
 class ReplyFramer {
  public:
   /// `bytes` begin with the reply. After Incomplete, the next call must repeat and extend them.
+  /// Only Complete sets `size_bytes`, to the length of the reply.
   Framing scan(ReplyShape shape, std::string_view bytes, std::size_t& size_bytes);
 
  private:

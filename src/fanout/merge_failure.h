@@ -1,4 +1,5 @@
 // The typed failure of a reply that is merged from the replies of several backends.
+// A part is the request that one of those backends receives.
 //
 // Threads: pure functions.
 #pragma once

@@ -27,9 +27,11 @@ struct PartialResult {
 std::string partial_line(const backend::PoolOptions& options, const PartialResult& result);
 
 /// Returns the text of an error reply ("-ERR x\r\n" or "!5\r\nERR x\r\n"), without its framing.
+/// The result points into `reply`.
 std::string_view error_text(std::string_view reply) noexcept;
 
 /// Returns the client's error for a part that failed with `reply`: that reply, or twemproxy's text.
+/// The result may point into `reply`.
 std::string_view part_failure(const backend::PoolOptions& options, std::string_view reply) noexcept;
 
 /// A part's reply has the wrong type for the command.

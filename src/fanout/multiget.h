@@ -57,6 +57,7 @@ struct MergeRules {
 
 class MultiGet final : public call::ReplySink, public call::ReplySource {
  public:
+  /// `parent` is the client's request. It, `home` and `rules.words` must outlive this object.
   MultiGet(MultiGets& home, call::Call& parent, const MergeRules& rules);
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

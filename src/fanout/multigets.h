@@ -1,7 +1,7 @@
 // MultiGets: creates the MultiGets of one worker and owns their scratch memory. Its subclasses,
 // PoolGets and McpGets, choose the servers and send the parts.
 //
-//   begin() -> add_place() for each key -> make() -> the parts are sent -> start_passing() -> end()
+//   begin() -> fill places() -> make() -> the parts are sent -> start_passing() -> end()
 //
 // Threads: one worker.
 #pragma once
@@ -33,6 +33,7 @@ inline bool may_line_be_long(memcache::Command command) {
 
 class MultiGets {
  public:
+  /// The arguments must outlive this object, which must outlive the gets that it creates.
   MultiGets(net::Loop& loop, call::CallPool& calls, base::MemoryBudget& budget);
   virtual ~MultiGets() = default;
   MultiGets(const MultiGets&) = delete;
@@ -47,11 +48,15 @@ class MultiGets {
     std::uint32_t part = 0;
   };
 
+  /// Empties places() for a get of `key_count` keys.
   void begin(std::size_t key_count);
+  /// Frees places() if begin() has enlarged it beyond kPlacesKeptMax.
   void end();
   std::vector<Place>& places() { return places_; }
   /// Creates a MultiGet for the keys in places(), whose parts must be numbered. It becomes the
   /// source of `parent`.
+  /// It copies the keys, whose sizes must add up to at most `text_bytes`. Each part must be below
+  /// `part_count`, which must be at most kGetPartsMax.
   MultiGet& make(call::Call& parent, std::size_t text_bytes, std::size_t part_count,
                  const MergeRules& rules);
   static std::uint16_t part_count(const MultiGet& multiget) { return multiget.part_count_; }

@@ -7,6 +7,8 @@
 //   for all servers (KEYS, SCRIPT LOAD ...)      to all targets, and their replies are merged
 //   a transaction                                to the target for EXEC with its first key
 //
+// A target is a pool or another receiver of requests. A way is the target that a route chooses.
+//
 // Source:  docs/redis.md, "Routes".
 // Threads: One worker.
 #pragma once
@@ -28,7 +30,7 @@ class RedisWays {
   /// Returns the target for `command` with `key`, which may be empty, or null if there is none. The
   /// target must live until the request is sent.
   virtual call::Target* find_way(const redis::Command& command, std::string_view key) = 0;
-  /// Lists all distinct targets that `command` can have.
+  /// Adds all distinct targets that `command` can have to `targets`, which the caller passes empty.
   virtual void list_ways(const redis::Command& command, std::vector<call::Target*>& targets) = 0;
 
  protected:
@@ -37,10 +39,12 @@ class RedisWays {
 
 class RedisDivider {
  public:
+  /// `calls` and `ways` must outlive the divider.
   RedisDivider(call::CallPool& calls, RedisWays& ways) : calls_(calls), ways_(ways) {}
   RedisDivider(const RedisDivider&) = delete;
   RedisDivider& operator=(const RedisDivider&) = delete;
 
+  /// Sends a request or a transaction. `call` may be answered within this function.
   void send(call::Call& call, const request::RedisAsk& ask);
   /// Implements call::Target::join().
   std::string_view join(const redis::Request& request, call::BlockPlace& place);

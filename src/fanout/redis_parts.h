@@ -42,6 +42,7 @@ class RedisParts final : public call::ReplySink {
 
   /// Passes each part of `request`, which is complete, to `send(way, child_call, part)`, and
   /// answers `call` when all are answered. `division` is copied before the first part is sent.
+  /// `send` runs only within this function. `calls` and `call` must live until `call` is answered.
   template <typename Send>
   static void start(call::CallPool& calls, call::Call& call, const redis::Request& request,
                     const Division& division, Send send) {

@@ -17,6 +17,7 @@ struct Room {
 };
 
 /// Allocates `bytes`, and records in `room` how to free them.
+/// The memory is not initialised. Free it with release_room(), while `blocks` exists.
 inline char* acquire_room(base::BlockPool& blocks, std::size_t bytes, Room& room) {
   if (bytes <= base::kBlockBytesLarge - sizeof(base::Block)) {
     room = {.block = blocks.acquire(bytes > base::kBlockBytesSmall - sizeof(base::Block))};

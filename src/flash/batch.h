@@ -31,6 +31,7 @@ class Batch {
  public:
   explicit Batch(std::size_t bytes);
 
+  /// Removes all items, which invalidates the views and pointers that the functions below return.
   void clear() noexcept;
   /// Returns how many bytes of key and value the next item may have.
   std::size_t room_bytes() const noexcept;
@@ -39,6 +40,7 @@ class Batch {
   bool has_overflowed() const noexcept { return has_overflowed_; }
 
   /// Adds an item, and returns where its value must be copied to. REQUIRES: There is room.
+  /// Copy the value, and call seal() before the next add().
   char* add(std::string_view key, std::size_t value_bytes, Stream stream);
   /// Computes the checksum of the last item, whose value is now complete.
   void seal() noexcept;

@@ -2,6 +2,10 @@
 //
 // Stubs point at the new place before the old page is freed. A read that finds the old page reused
 // therefore finds a newer ticket when it asks the store again.
+//
+// A stub is the item in memory that refers to a value on flash, and its ticket is that value's
+// place and checksum. The owners are the stores that hold the stubs.
+//
 // Threads: The writer thread.
 #pragma once
 
@@ -20,6 +24,7 @@ namespace kvferry::flash {
 class Compactor {
  public:
   /// The compactor uses `batch` only during step().
+  /// All three arguments must outlive it.
   Compactor(Disk& disk, Owners& owners, Batch& batch) noexcept
       : disk_(disk), owners_(owners), batch_(batch) {}
 

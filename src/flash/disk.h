@@ -47,6 +47,7 @@ class Disk {
   LogStats stats() const;
 
   /// Checks and counts a read of `entry`, which ended with `bytes` or the errno value `error`.
+  /// The value in the result points into `bytes`.
   Fetched verify(const Entry& entry, std::string_view bytes, int error);
   void report_read_error(const Location& location, int error);
 
@@ -56,6 +57,7 @@ class Disk {
   bool has_written() const noexcept { return has_written_; }
   /// Starts an outage, or continues one. The next successful append() ends it.
   void fail(const base::Error& error);
+  /// Ends the outage, if there is one.
   void recover();
   bool is_failing() const noexcept { return is_failing_.load(std::memory_order_relaxed); }
   /// Starts an outage if the kernel has failed to write earlier data back.

@@ -4,6 +4,10 @@
 //
 // An empty file gets the magic bytes in open(). Nothing else in a file changes before this process
 // holds the locks of all files.
+//
+// The log is the flash tier, which holds values on disk. Its identity is a number in the files'
+// headers, by which a snapshot of the store recognises the contents that it refers to.
+//
 // Threads: Any thread may call the const functions. The rest needs one thread at a time.
 #pragma once
 
@@ -58,6 +62,7 @@ class FileSet {
   /// Writes a new identity, which invalidates every earlier snapshot.
   base::Result<void> renew_identity();
 
+  /// The functions that take a location require its page to be one of these files.
   Extent extent_of(const Location& location) const noexcept;
   const std::string& path_of(const Location& location) const noexcept;
   /// Writes all of `parts`, which it modifies.

@@ -49,6 +49,7 @@ constexpr std::size_t stored_bytes(const Entry& entry) noexcept {
 }
 std::uint64_t checksum_of(std::string_view key_and_value) noexcept;
 /// Writes kEntryHeadBytes.
+/// `to` must have room for them.
 void put_entry_head(char* to, const Entry& entry) noexcept;
 /// Returns whether `bytes` are exactly the head, key and value of `entry`.
 bool is_intact(const Entry& entry, std::string_view bytes) noexcept;
@@ -58,6 +59,7 @@ bool is_intact(const Entry& entry, std::string_view bytes) noexcept;
 class EntryScanner {
  public:
   /// `bytes` were read at `start`. Heads of entries above `entry_bytes_max` count as damaged.
+  /// `bytes` must outlive the scanner.
   EntryScanner(std::string_view bytes, const Location& start, std::size_t entry_bytes_max) noexcept
       : bytes_(bytes), start_(start), entry_bytes_max_(entry_bytes_max) {}
 

@@ -7,6 +7,8 @@
 //   upgrade:  old process:  pause() -> send the snapshot -> retire(), or resume() after a failure
 //             new process:  open() with waits_for_lock -> load the snapshot -> commit -> resume()
 //
+// The snapshot is the file in which a store saves its items. An owner is a store that uses the log.
+//
 // Lifetime: The log outlives its stores and its readers.
 // Errors:   After open(), disk errors go to LogOptions::on_notice, once for each outage. Values
 //           then stay in memory, and the log tries again until a write succeeds.
@@ -55,6 +57,7 @@ class Log {
 
   // The rest is for stores.
 
+  /// Lets the writer thread call `owner`, which must stay valid until detach().
   void attach(Owner& owner);
   /// The log does not call `owner` after this returns. It never waits for the disk.
   void detach(Owner& owner);

@@ -1,4 +1,6 @@
 // LogParts: what a Log consists of. It keeps these headers away from the log's users.
+//
+// Threads: Each member has its own rule. `writer` refers to `disk` and `owners`, so it comes last.
 #pragma once
 
 #include "flash/disk.h"

@@ -5,6 +5,8 @@
 // write, the owner replaces it with a stub if it is still the same. Reads therefore never need the
 // write buffer, and a failed write loses nothing.
 //
+// A stub is an item that keeps its key in memory, and refers to an entry on flash for its value.
+//
 // Threads: The writer thread calls an owner under Owners::mutex, and does no I/O meanwhile.
 #pragma once
 
@@ -37,6 +39,8 @@ class Owner {
   /// Follows the last commit() of a batch, also if its write failed.
   virtual void end_batch() = 0;
 
+  /// Reports to compaction whether an item still refers to `entry`. With `drops_unread`, the owner
+  /// removes an item that was never read.
   virtual Claim claim(std::string_view key, const Entry& entry, bool drops_unread) = 0;
   /// Points the stub that refers to `entry` at `to`. Returns false if there is none any more.
   virtual bool relocate(std::string_view key, const Entry& entry, const Location& to) = 0;

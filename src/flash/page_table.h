@@ -5,6 +5,9 @@
 // Generations come from one counter, so they also order the pages by age. A table of at least
 // kCompactedPagesMin pages keeps one free page for compaction. A smaller one has a single stream
 // and is never compacted.
+//
+// A stream is a class of values that share pages. A generation numbers one use of a page.
+//
 // Threads: Any. The lock is never held during I/O, and is_current() takes none.
 #pragma once
 
@@ -40,10 +43,12 @@ class PageTable {
   Location allocate(Stream stream, std::size_t bytes);
   /// Ends the stream's open page, so that its next entry goes elsewhere.
   void close(Stream stream);
+  /// Stops counting `entry` as live.
   void release(const Entry& entry) noexcept;
   /// Counts an entry that an earlier process wrote. Returns false if it cannot be in this table.
   bool adopt(const Entry& entry);
 
+  /// Returns false if the page has been freed or reused. `location.page` must be in the table.
   bool is_current(const Location& location) const noexcept {
     return pages_[location.page].generation.load(std::memory_order_acquire) == location.generation;
   }

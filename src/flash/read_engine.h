@@ -35,6 +35,7 @@ class ReadEngine {
   virtual ~ReadEngine() = default;
 
   /// REQUIRES: Fewer than kReadsMax jobs are in progress.
+  /// `job` and its buffer must stay valid until take() has returned it.
   virtual void submit(ReadJob& job) = 0;
   /// Returns a job that has ended, or null.
   virtual ReadJob* take() = 0;
@@ -54,6 +55,7 @@ class ReadThreads {
   ~ReadThreads();
 
   /// The first call starts the threads.
+  /// This object and the eventfd `event_descriptor` must outlive the engine.
   std::unique_ptr<ReadEngine> make_engine(int event_descriptor);
 
  private:

@@ -8,6 +8,7 @@ namespace kvferry::flash {
 
 /// Starts a thread with all signals blocked. It takes none of the program's signals, and a write
 /// past the file size limit fails with EFBIG instead of ending the process with SIGXFSZ.
+/// The caller must join the thread.
 std::thread start_thread(const char* name, std::function<void()> run);
 
 /// Makes an eventfd readable.

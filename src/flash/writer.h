@@ -26,16 +26,19 @@ namespace kvferry::flash {
 class Writer {
  public:
   /// The writer is paused once, and has no thread before start().
+  /// `disk` and `owners`, the stores whose values it moves, must outlive it.
   Writer(Disk& disk, Owners& owners);
   Writer(const Writer&) = delete;
   Writer& operator=(const Writer&) = delete;
   ~Writer();
 
   void start();
-  // Log describes these.
+  // Stops all writing, and returns when no write is in progress. Each pause needs one resume().
   void pause();
   void resume();
+  /// Stops all writing for good, and releases the files' locks.
   void retire();
+  /// Makes the thread start a round soon.
   void wake() noexcept;
   bool is_paused() const noexcept { return pauses_.load() > 0; }
   /// Returns whether a round hangs, or the owners keep refusing what is written. Rounds are then
@@ -44,7 +47,10 @@ class Writer {
   void report_stall() noexcept { is_stalled_.store(true, std::memory_order_relaxed); }
   Tuning tuning() const;
   void set_tuning(const Tuning& tuning);
+  /// Returns whether the files still have `identity`, so that the entries of a saved store are
+  /// valid. This function and the next require a paused writer.
   bool begin_adoption(std::uint64_t identity);
+  /// Runs one round on the calling thread, and returns whether it found work.
   bool work_for_test();
 
   /// Signals the eventfd `descriptor` after the next round.

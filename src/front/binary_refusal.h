@@ -3,7 +3,8 @@
 //
 // Such a client can report a binary "unknown command", but would wait forever without a reply.
 //
-// Source: memcached binary protocol, "Response header"; status 0x0081.
+// Source:  memcached binary protocol, "Response header"; status 0x0081.
+// Threads: It is a pure function.
 #pragma once
 
 #include <string>

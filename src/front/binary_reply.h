@@ -69,8 +69,10 @@ class BinaryReply final : public call::ReplySink {
 /// Holds what the binary sessions of one service share: memory for replies and scratch buffers.
 class BinaryDesk {
  public:
+  /// `budget` must outlive the desk, and the desk must outlive its replies.
   explicit BinaryDesk(base::MemoryBudget& budget) : replies_(sizeof(BinaryReply), budget) {}
 
+  /// Returns the sink for the call of `packet`. It closes itself with the last part of the reply.
   BinaryReply& open_reply(call::ReplySink& session,
                           const memcache_binary::Request& packet) noexcept {
     return *std::construct_at(static_cast<BinaryReply*>(replies_.acquire()), *this, session,

@@ -57,6 +57,7 @@ class ConnectionList {
   void add(ConnectionEntry& entry);
   /// Does nothing if `entry` was removed before.
   void remove(ConnectionEntry& entry);
+  /// Returns a copy of the state of every entry.
   std::vector<ConnectionSnapshot> snapshot() const;
 
  private:

@@ -20,10 +20,12 @@ inline constexpr std::size_t kErrorWordBytesMax = 24;
 inline constexpr std::string_view kOtherErrors = "OTHER";
 
 /// Returns the first word of a RESP2 or RESP3 error reply, or "ERR" if that is not an error code.
+/// The result may point into `reply`.
 std::string_view error_kind(std::string_view reply) noexcept;
 
 class ErrorCounts {
  public:
+  /// Counts `reply`, which must be an error reply.
   void add(std::string_view reply) noexcept;
 
   /// Calls `use(kind, count)` for each kind that has occurred.

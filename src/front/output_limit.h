@@ -40,6 +40,7 @@ class OutputGuard {
     Over,   // The client must be closed.
   };
 
+  /// Checks the client's unread output, and tracks how long it has been above the soft limit.
   Verdict look(const OutputLimit& limit, std::uint64_t unread_bytes,
                base::SteadyTime now) noexcept {
     if (limit.hard_bytes != 0 && unread_bytes >= limit.hard_bytes) {

@@ -34,6 +34,7 @@ class OutputRoom {
   explicit OutputRoom(std::size_t window_bytes) noexcept
       : window_bytes_(window_bytes), bytes_(window_bytes) {}
 
+  /// Returns how much output the client may leave unread now.
   std::size_t bytes() const noexcept { return bytes_; }
   /// Returns to the window. Call it when the client has read nearly all its output.
   void reset() noexcept {

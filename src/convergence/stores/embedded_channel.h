@@ -3,7 +3,7 @@
 // Commands run in order: within send(), unless one of them waits for the flash tier. Their replies
 // are kept for the end of the event-loop iteration in which their group becomes complete.
 //
-// Threads: that of the engine.
+// Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstddef>
@@ -22,12 +22,14 @@ namespace kvferry::convergence {
 
 class EmbeddedChannel final : public StoreChannel, private call::ReplySink {
  public:
+  /// `loop` and `target` must outlive the channel.
   EmbeddedChannel(net::Loop& loop, call::Target& target);
   EmbeddedChannel(const EmbeddedChannel&) = delete;
   EmbeddedChannel& operator=(const EmbeddedChannel&) = delete;
   virtual ~EmbeddedChannel() { abandon_calls(); }
 
   void send(std::string_view commands) override;
+  /// Forms a group of the last `count` commands that were sent. `done` receives their replies.
   void expect(std::size_t count, base::Millis extra_time, OnReplies done) override;
 
   /// Reports the outstanding groups as lost within this call.

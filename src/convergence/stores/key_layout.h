@@ -22,6 +22,7 @@ class KeyLayout {
   /// Why the place cannot be a node's store, and what to do; otherwise "". There is no server then.
   const std::string& problem() const noexcept { return problem_; }
   std::size_t server_count() const noexcept { return server_count_; }
+  /// Returns an index below server_count(). REQUIRES: problem() is empty.
   std::size_t server_of(std::string_view key) const;
   /// A hash of all that decides which keys server `index` holds. It is stored with the state.
   std::uint64_t fingerprint(std::size_t index) const noexcept;

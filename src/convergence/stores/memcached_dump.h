@@ -3,7 +3,7 @@
 // The connection is read only while a page is wanted, so the server's crawler waits for the engine.
 // The crawler follows the LRUs, so a walk can miss an item that moves between them meanwhile.
 //
-// Threads: that of the engine.
+// Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstdint>
@@ -22,8 +22,11 @@ std::optional<std::string> key_of_dump_line(std::string_view line);
 
 class MemcachedDump {
  public:
+  /// `context` must outlive the object.
   explicit MemcachedDump(const StoreContext& context);
 
+  /// Passes the next page of keys to `done`, after this call has returned. An empty `cursor` starts
+  /// a new walk at `endpoint`, and any other continues the current one.
   void scan(const backend::Endpoint& endpoint, const std::string& cursor,
             Store::Done<ScanPage> done);
   /// Ends the walk. An outstanding scan() fails within this call.

@@ -1,6 +1,7 @@
 // NodeStore: the Store of a ring node, over a pool of servers, the embedded store or a durable one.
+// A Store holds the node's data together with one version for each key.
 //
-// Threads: the worker that runs the engine.
+// Threads: the worker that runs the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,8 @@
 // Reads and writes whole Redis values of any type, which takes several round trips.
 //
-// Threads: that of the engine.
+// Lifetime: `link` and `reads` must live until `done` runs, which is after the call has returned.
+//           The other arguments need to live only during the call.
+// Threads:  that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <span>
@@ -10,7 +12,8 @@
 
 namespace kvferry::convergence {
 
-/// Store::load(). With `may_dump`, collections are read with DUMP instead of as elements.
+/// Reads the value, the expiry and the version of `key`, for Store::load(). With `may_dump`,
+/// collections are read with DUMP instead of as elements.
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key, bool may_dump,
                      Store::Done<Loaded> done);
 

@@ -9,7 +9,11 @@
 // The state key is always written by a script that starts with a deletion, which a full server
 // accepts. A read-only server opens without the third step, unless it has records to remove.
 //
-// Threads: that of the engine.
+// The state key is `kvf:state`. It holds the node's saved state and the server's identity, which is
+// its run_id and its number of flushes. A record holds the version of one key.
+//
+// Lifetime: `link` and the objects of both delegates must outlive this object.
+// Threads:  that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstdint>
@@ -36,8 +40,11 @@ class RedisIdentity {
   void open();
   /// Measures the server, and closes the store if its identity has changed.
   void check();
+  /// Writes `state` to the state key. `done` runs after this call has returned, as in the next two.
   void save(std::string_view state, Store::Done<StoreOutcome> done);
+  /// Reports whether the server would refuse wipe(), and changes nothing.
   void check_wipe(Store::Done<FlushRefusals> done);
+  /// Removes all data and records, and then saves `state`.
   void wipe(std::string_view state, Store::Done<StoreOutcome> done);
 
   const std::string& format() const noexcept { return opening_.format; }

@@ -5,7 +5,10 @@
 // on that, and close the store if a SELECT fails. Writes select their database inside their own
 // transaction or script, so they never reach the wrong one.
 //
-// Threads: that of the engine.
+// A record holds the version of one key. The records of one segment, which is a range of key
+// hashes, share a Redis hash in the version database.
+//
+// Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstdint>
@@ -48,6 +51,7 @@ struct RecordCorrection {
 };
 
 struct RedisLink {
+  /// Uses server number `index` of `pool`. `store_context` and `host` must outlive the link.
   RedisLink(const StoreContext& store_context, backend::SessionHost& host,
             const pool::PoolSnapshot& pool, std::size_t index);
 

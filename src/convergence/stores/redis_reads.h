@@ -5,7 +5,11 @@
 // The group needs no transaction, which a full server would refuse, because all versioned writes
 // use the same connection and so cannot come in between.
 //
-// Threads: that of the engine.
+// A record holds the version of one key, in a database of its own.
+//
+// Lifetime: `link` and the `flush` task must outlive this object. Each callback runs once, after
+//           its call has returned, and this object must exist then. Keys and commands are copied.
+// Threads:  that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstddef>
@@ -28,13 +32,16 @@ class RedisReads {
   /// `flush` is the task that calls flush().
   RedisReads(RedisLink& link, net::Task& flush) noexcept : link_(link), flush_(flush) {}
 
+  /// Reports the version and the presence of each key, and optionally its expiry.
   void inspect(std::span<const std::string> keys, bool with_expiry, Store::Done<Inspection> done);
+  /// Runs one read-only command, and reports its reply with the versions of `keys`.
   void read(std::span<const std::string> keys, std::string_view command,
             Store::Done<Inspection> done);
   /// Reads the records of `keys`, and runs `count` commands in the data database.
   void query(std::span<const std::string> keys, std::string_view commands, std::size_t count,
              base::Millis extra_time, OnValues done);
 
+  /// Sends the collected reads, if there are any.
   void flush();
 
  private:

@@ -2,6 +2,9 @@
 //
 // Each script that writes begins with a deletion, after which a full server accepts its other
 // commands. A script selects its databases itself, which does not affect the connection.
+//
+// A record holds the version of one key. Records are fields of hashes in the version database, and
+// the keys of clients are in the data database.
 #pragma once
 
 #include <string_view>

@@ -12,7 +12,11 @@
 //
 // If the connection ends halfway, the next opening finds that key, and removes the keys it names.
 //
-// Threads: that of the engine.
+// A record holds the version of one key, in a database of its own.
+//
+// Lifetime: `link` and the `flush` task must outlive this object. Each callback runs once, after
+//           its call has returned, and this object must exist then. The other arguments are copied.
+// Threads:  that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstddef>
@@ -39,10 +43,13 @@ class RedisWrites {
   /// `flush` is the task that calls flush().
   RedisWrites(RedisLink& link, net::Task& flush) noexcept : link_(link), flush_(flush) {}
 
+  /// Runs the commands of `write`, and sets the version of its keys. A key may have only one
+  /// write() or install() in flight.
   void write(const Write& write, Store::Done<Written> done);
-  /// `item` is a string or a tombstone.
+  /// Replaces the data and the record of `key`. `item` must be a string or a tombstone.
   void install(const std::string& key, const Item& item, Store::Done<StoreOutcome> done);
 
+  /// Sends the collected writes, if there are any.
   void flush();
 
  private:

@@ -31,6 +31,7 @@ class Decimal {
         static_cast<std::size_t>(std::to_chars(begin, begin + digits_.size(), number).ptr - begin);
   }
 
+  /// The view is valid as long as this object.
   std::string_view text() const noexcept { return {digits_.data(), size_}; }
 
  private:
@@ -54,7 +55,8 @@ bool has_command_name(std::string_view command, std::string_view lower) noexcept
 
 /// Converts the reply to SCAN. Any other reply gives a page with the outcome Rejected.
 ScanPage read_scan_reply(std::string_view reply);
-/// Store::replay_form() for Redis commands.
+/// Returns the command that has the same effect on another replica as `command` had when it gave
+/// `reply`, such as SREM for SPOP. Nothing means `command` itself, and "" means no command.
 std::optional<std::string> redis_replay_form(std::string_view command, std::string_view reply);
 
 }  // namespace kvferry::convergence

@@ -42,6 +42,7 @@ struct RedisState {
   }
 };
 
+/// Returns the bytes to save for `layer`, which is a struct with fields(), such as those above.
 template <typename Layer>
 std::string wrap_state(const Layer& layer) {
   return static_cast<char>(kSavedStateFormat) + encode(layer);

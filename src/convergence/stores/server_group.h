@@ -3,7 +3,10 @@
 // It ignores records and keys that lie on a server to which the layout does not assign them.
 // Its operations may be called only while all servers are open.
 //
-// Threads: that of the engine.
+// A record holds the version of one key. Callbacks run after their call has returned, and those of
+// one server run in the order in which it executed the operations.
+//
+// Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstddef>
@@ -24,9 +27,11 @@ class ServerGroup {
   template <typename Result>
   using Done = Store::Done<Result>;
 
+  /// `context` must outlive the group.
   ServerGroup(const StoreContext& context, const StorePlace& place);
 
   const KeyLayout& layout() const noexcept { return layout_; }
+  /// `index` must be below layout().server_count().
   ServerStore& server(std::size_t index) noexcept { return *servers_[index]; }
   /// Returns the server that holds all of `keys`, if there is one.
   std::optional<std::size_t> common_server(std::span<const std::string> keys) const;
@@ -55,6 +60,7 @@ class ServerGroup {
   void scan(const std::string& cursor, Done<ScanPage> done);
   void check_wipe(Done<FlushRefusals> done);
   /// Calls save() or wipe() on each server with its element of `states`.
+  /// `states` must have one element for each server.
   void save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done);
 
  private:

@@ -3,7 +3,11 @@
 // It keeps the contract of Store, except that its operations may be called only while it is open,
 // and that its expiry times follow the server's own clock (see ring_time.h).
 //
-// Threads: that of the engine.
+// A Store holds data together with one version for each key. Its callbacks run once, after their
+// call has returned, or never if it is destroyed first. The ring's clock is this machine's Unix
+// time plus a correction that aligns it with other nodes.
+//
+// Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <algorithm>
@@ -38,7 +42,7 @@ struct StoreContext {
   std::int64_t ring_unix_ms() const noexcept {
     return millis_on<std::chrono::system_clock>() + clock_correction_ms;
   }
-  /// See ClockShift.
+  /// Returns the ring's clock minus the steady clock, which changes only when a clock is adjusted.
   std::int64_t ring_base_ms() const noexcept {
     return ring_unix_ms() - millis_on<std::chrono::steady_clock>();
   }
@@ -90,6 +94,7 @@ inline base::Millis time_since(base::SteadyTime sent_at) noexcept {
   return std::chrono::ceil<base::Millis>(std::chrono::steady_clock::now() - sent_at);
 }
 
+/// Returns the connection settings for server `index`, which must be one of the pool's servers.
 inline backend::SessionSetup session_setup(const pool::PoolSnapshot& pool, std::size_t index) {
   const backend::PoolOptions& options = pool.options;
   const bool is_redis = options.protocol == backend::Protocol::Redis;

@@ -5,7 +5,10 @@
 //
 // A subclass provides the channel, opens the store, and implements scan() and wipe().
 //
-// Threads: that of the engine.
+// A record holds the version of one key. The channel carries commands to the server and returns
+// their replies. A key is unsettled if a write to it was lost and may or may not have run.
+//
+// Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstdint>
@@ -37,6 +40,7 @@ class TableStore : public ServerStore {
   void save(std::string_view state, Done<StoreOutcome> done) final;
 
  protected:
+  /// Both arguments must outlive the store.
   TableStore(const StoreContext& context, const Dialect& dialect) noexcept
       : context_(context), dialect_(dialect) {}
 

@@ -36,6 +36,7 @@ void append_value_read(std::string& out, std::string_view key, Encoding encoding
 std::size_t append_value_build(std::string& out, std::string_view key, const Value& value);
 
 // No digest is 0.
+/// `flags` are memcached's client flags.
 std::uint64_t string_digest(std::string_view bytes, std::uint32_t flags) noexcept;
 /// Returns nothing unless `bytes` is a well-formed list, set, hash or sorted set.
 std::optional<std::uint64_t> collection_digest(Encoding encoding, std::string_view bytes);

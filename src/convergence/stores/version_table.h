@@ -2,7 +2,9 @@
 //
 // Each segment packs its entries into one buffer, so an entry needs no allocation of its own.
 //
-// Threads: that of the engine.
+// A record holds the version of one key, and a segment is a range of key hashes.
+//
+// Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstddef>
@@ -39,6 +41,7 @@ class VersionTable {
   void put(std::string_view key, const TableEntry& entry);
   void erase(std::string_view key);
   void clear() noexcept;
+  /// Returns copies of the keys and versions in `segment`.
   std::vector<Record> list(std::uint32_t segment) const;
 
   /// The sum of cost_of() over all keys.

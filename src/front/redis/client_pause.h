@@ -22,6 +22,7 @@ class ClientPause {
  public:
   enum class Mode : std::uint8_t { Off, Writes, All };
 
+  /// It stays true after the pause has expired, until mode() or unpause() is called.
   bool is_on() const noexcept { return mode_.load(std::memory_order_relaxed) != Mode::Off; }
   /// Returns the mode at `now`, which is Off once the pause has expired.
   Mode mode(base::SteadyTime now) {

@@ -60,6 +60,7 @@ class ClientCard {
     const std::lock_guard lock(mutex_);
     return texts_.name;
   }
+  /// Calls `edit` under the card's lock, so it must not call texts(), name() or edit_texts().
   void edit_texts(const std::function<void(Texts&)>& edit) {
     const std::lock_guard lock(mutex_);
     edit(texts_);
@@ -159,6 +160,7 @@ class ClientRegistry {
   void leave(const ClientCard& card);
   /// Returns all cards in order of their ids.
   std::vector<std::shared_ptr<ClientCard>> list() const;
+  /// Returns null if no client has `id`.
   std::shared_ptr<ClientCard> find(std::uint64_t id) const;
 
   // A client keeps its id in an upgrade in place.

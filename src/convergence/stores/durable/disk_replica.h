@@ -1,8 +1,10 @@
 // DiskReplica: the operations of Store on keys, carried out within one job of a durable database.
 //
-// The functions have the meaning of their namesakes in convergence/model/store.h.
+// The functions are synchronous forms of their namesakes in convergence/model/store.h. They read or
+// change the data of a key together with its version.
 //
-// Threads: the database's.
+// Lifetime: It keeps `transaction`, so it must not outlive the job's run().
+// Threads:  the database's.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +37,9 @@ class DiskReplica {
   /// `value_bytes_max` is 0 if there is no limit.
   Loaded load(const std::string& key, std::uint64_t value_bytes_max);
   StoreOutcome install(const std::string& key, const Item& item);
+  /// Returns the versions of the keys in one segment, which is a range of key hashes.
   Listing list(std::uint32_t segment);
+  /// Returns one page of the keys that are present. A walk begins and ends with an empty cursor.
   ScanPage scan(std::string_view cursor);
 
  private:

@@ -3,6 +3,9 @@
 // A replica is intact if the database is the very one that saved the state, no command has changed
 // a versioned key behind the engine's back, and no restart of the machine can have lost a write.
 //
+// The engine is the part of the node that versions and repairs keys. The trust record is a marker
+// in the database that vouches for those versions.
+//
 // Threads: the database's, within a job.
 #pragma once
 

@@ -7,6 +7,8 @@
 //
 // The header's format byte also versions the other records.
 //
+// A segment is a range of key hashes. The trust record vouches for the version records.
+//
 // Threads: pure functions.
 #pragma once
 
@@ -45,6 +47,7 @@ std::string version_record_key(std::string_view item_key);
 
 /// The expiry of `entry` is not stored, because the item has its exact one.
 std::string pack_version_record(const TableEntry& entry);
+/// Returns nothing if `bytes` are malformed.
 std::optional<TableEntry> unpack_version_record(std::string_view bytes);
 
 }  // namespace kvferry::convergence

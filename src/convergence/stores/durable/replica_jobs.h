@@ -4,7 +4,9 @@
 // The work crosses to the database's thread, which may also destroy it, so it must own everything
 // that it uses. The waiters stay on the loop's thread.
 //
-// Threads: that of the engine.
+// The trust record is a marker in the database that vouches for the versions of its keys.
+//
+// Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +42,8 @@ class ReplicaJobs {
   /// `loop` outlives this object.
   ReplicaJobs(net::Loop& loop, std::shared_ptr<durable::Database> database, bool is_redis);
 
+  /// Queues `work`, which may run more than once. `waiter` runs once on the loop after this call
+  /// has returned, or never if this object is destroyed first.
   void submit(Terms terms, Work work, Waiter waiter);
   /// Calls all waiters without a result. Their jobs may still run, but only before later ones.
   void abandon();

@@ -42,6 +42,7 @@ class ClusterFace {
 };
 
 /// Returns the first slot of node `index` among `count`, or kClusterSlots if `index` is `count`.
+/// `count` must not be 0.
 constexpr std::uint32_t first_slot(std::size_t index, std::size_t count) noexcept {
   return static_cast<std::uint32_t>(index * kClusterSlots / count);
 }

@@ -1,4 +1,6 @@
 // The CLIENT subcommands, with which a client describes itself and lists, pauses or closes others.
+//
+// Threads: The handlers run on the worker that owns the connection. Their table is static.
 #pragma once
 
 #include <span>

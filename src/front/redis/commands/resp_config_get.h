@@ -12,6 +12,8 @@
 
 namespace kvferry::front {
 
+/// Writes the reply, or defers it until the servers have answered. `args` begin with CONFIG GET,
+/// and the caller must have checked their number and the client's permissions.
 void answer_config_get(const CommandContext& context, CommandArgs args, resp::ReplyWriter& reply);
 
 }  // namespace kvferry::front

@@ -1,5 +1,7 @@
 // The index of all command handlers. Commands that drive the connection's own state machine (AUTH,
 // HELLO, SELECT, MULTI, SUBSCRIBE and similar) are not in it; RespClient runs those itself.
+//
+// Threads: Any thread may call these functions. The handlers that they return are static.
 #pragma once
 
 #include <span>

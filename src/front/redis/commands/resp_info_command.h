@@ -13,6 +13,8 @@
 
 namespace kvferry::front {
 
+/// Writes the reply, or defers it until the server has answered. `args` begin with INFO, and the
+/// caller must have checked the client's permissions.
 void answer_info(const CommandContext& context, CommandArgs args, resp::ReplyWriter& reply);
 
 }  // namespace kvferry::front
