@@ -33,7 +33,7 @@ class Writer {
   ~Writer();
 
   void start();
-  // Stops all writing, and returns when no write is in progress. Each pause needs one resume().
+  /// Stops all writing, and returns when no write is in progress. Each pause needs one resume().
   void pause();
   void resume();
   /// Stops all writing for good, and releases the files' locks.

@@ -1,4 +1,6 @@
 // Counters of the Redis commands of one listener on one worker. Readers sum them over all workers.
+//
+// Threads: Only the worker writes the counters. Any thread may read them.
 #pragma once
 
 #include <atomic>

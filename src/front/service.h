@@ -1,5 +1,7 @@
 // Service runs one listener on one worker. It accepts clients, enforces their limits, owns their
 // sessions and gives them the target for their requests.
+// A session serves one client connection. A target is a pool, a route or a store, and a call is one
+// request in flight to it.
 //
 // Threads: It is used on one worker. Other threads share its ClientLimit and read its ServiceStats.
 #pragma once
@@ -49,6 +51,7 @@ class ClientLimit {
   explicit ClientLimit(std::size_t max) noexcept : max_(max) {}
   /// 0 means no limit.
   void set_max(std::size_t max) noexcept { max_.store(max, std::memory_order_relaxed); }
+  /// Counts one more client, or returns false at the limit. Each success needs one leave().
   bool try_enter() noexcept {
     const std::size_t max = max_.load(std::memory_order_relaxed);
     if (count_.fetch_add(1, std::memory_order_relaxed) >= max && max != 0) {

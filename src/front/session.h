@@ -4,6 +4,8 @@
 //   Open --on_end, quit, drain--> Ending --queue empty, output sent--> (gone)
 //     \__________________________________ on_closed, broken reply --> Dead --queue empty--> (gone)
 //
+// A call is one request in flight to the listener's pool, route or store.
+//
 // Lifetime:  Its Service destroys it when the connection has closed and no call is outstanding.
 // Threads:   It is used on one worker.
 #pragma once

@@ -1,7 +1,8 @@
 // Watcher delivers the lines of log streams to the event loop of a client that has sent `watch` or
 // MONITOR.
 //
-// Threads: It is used on one worker. The hub may notify it from any thread.
+// Lifetime: The hub and the loop must outlive it. `on_lines` never runs after its destruction.
+// Threads:  It is used on one worker. The hub may notify it from any thread.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +25,9 @@ class Watcher {
   Watcher(const Watcher&) = delete;
   Watcher& operator=(const Watcher&) = delete;
 
+  /// Removes and returns the buffered lines, preceded by "skipped=<n>" if any were lost.
   std::string take() { return feed_->take(); }
+  /// Acts like take(), but reports the number of lost lines in `skipped`.
   std::string take(std::uint64_t& skipped) { return feed_->take(skipped); }
 
  private:

@@ -1,4 +1,6 @@
 // EmbeddedStore: the embedded store as one target for clients of both protocols.
+// A target receives requests and answers them. This one passes each to the memcached or the Redis
+// side of the store.
 //
 // Threads: one worker. The store itself is shared by all workers.
 #pragma once
@@ -15,6 +17,7 @@ namespace kvferry::local {
 class EmbeddedStore final : public call::Target {
  public:
   /// `store`, `budget` and `hub` must outlive this object. A null hub disables publish/subscribe.
+  /// So must the objects that `options` points to.
   EmbeddedStore(store::Store& store, base::MemoryBudget& budget, const StoreTargetOptions& options,
                 StoreHub* hub)
       : memcache_(store, budget, options),

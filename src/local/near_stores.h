@@ -4,6 +4,8 @@
 // Near caches with equal spaces share one store. The first maintain() after the last of them has
 // gone destroys the store, so that no worker spends time on freeing it.
 //
+// A near cache is a route that keeps copies of a backend's items in this process.
+//
 // Threads: Any. The functions take a lock, so keep them off the request path. One thread must call
 //          maintain() about every 100 ms.
 #pragma once

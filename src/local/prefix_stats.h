@@ -26,6 +26,8 @@ class PrefixStats {
   bool is_on() const noexcept { return is_on_.load(std::memory_order_relaxed); }
   void turn(bool is_on) noexcept { is_on_.store(is_on, std::memory_order_relaxed); }
 
+  /// These count even while it is off, so check is_on() first. They ignore keys without a
+  /// delimiter.
   void count_get(std::string_view key, bool is_hit);
   void count_set(std::string_view key);
   void count_delete(std::string_view key);

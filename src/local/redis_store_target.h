@@ -3,6 +3,8 @@
 // Redis and memcached clients share the same items (local/redis/README.md). A transaction is atomic
 // for all other clients of both protocols, and does not run if a watched key has changed.
 //
+// A pin holds the watched keys of one client.
+//
 // Source:  The command pages of redis.io. Error texts are those of redis-server 7.0.
 // Threads: One worker. The store itself is shared by all workers.
 #pragma once
@@ -48,6 +50,7 @@ class RedisStoreTarget final : public call::Target {
   // The pins call these.
   /// Adds the keys of a WATCH.
   void watch(const redis::Request& request, Watches& watches);
+  /// Ends all of `watches`.
   void unwatch(Watches& watches);
   /// Works like execute(), but answers with a null if one of `watches` has changed.
   void execute_if_same(call::Call& call, const redis::Block& block, const Watches& watches);

@@ -1,5 +1,7 @@
 // ReplyText: the fixed buffer in which a worker composes the embedded store's memcached replies.
 // The caller must not add more than room_bytes().
+//
+// Threads: One worker.
 #pragma once
 
 #include <array>

@@ -3,7 +3,9 @@
 // Without it a second process would start empty while the first still writes, and each would
 // replace the other's snapshot. The system releases the lock of a process that is killed.
 //
-// Threads: control.
+// A snapshot is the file in which the embedded store keeps its items across a restart.
+//
+// Threads: Only the server's control thread uses it.
 #pragma once
 
 #include <memory>

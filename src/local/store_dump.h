@@ -27,6 +27,7 @@ class StoreDump final : public call::ReplySource {
       : store_(store), form_(form), now_(now), finished_(finished) {}
 
   /// Sends lines until the dump ends or the sink pauses it.
+  /// The store, `call` and this object must live until `finished` is called.
   void run(call::Call& call);
 
   // call::ReplySource

@@ -17,7 +17,7 @@ inline constexpr unsigned kOnlyClass = 1;
 
 class StoreEvents {
  public:
-  /// A null hub disables all events.
+  /// `hub` must outlive this object. A null hub disables all events.
   explicit StoreEvents(watch::Hub* hub) noexcept : hub_(hub) {}
 
   bool wants(watch::Stream stream) const noexcept { return hub_ != nullptr && hub_->wants(stream); }
@@ -48,6 +48,7 @@ class StoreEvents {
 /// Receives evictions from the store, and writes them to the stream of evictions.
 class EvictionReport final : public store::EvictionObserver {
  public:
+  /// `hub` must outlive this object.
   explicit EvictionReport(watch::Hub& hub) noexcept : hub_(hub) {}
   bool wants() const noexcept override { return hub_.wants(watch::Stream::Evictions); }
   void on_evicted(const store::EvictedItem& item, base::Instant now) noexcept override;

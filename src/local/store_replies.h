@@ -1,4 +1,6 @@
 // Maps the outcome of a store operation to its reply line in memcached's text protocol.
+//
+// Threads: These are constants and pure functions.
 #pragma once
 
 #include <string_view>

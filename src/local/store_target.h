@@ -46,6 +46,7 @@ class StoreTarget final : public call::Target {
  public:
   using call::Target::send;
   /// `store` and `budget` outlive the target.
+  /// So do the objects that `options` points to.
   StoreTarget(store::Store& store, base::MemoryBudget& budget, const StoreTargetOptions& options);
   /// No call may be unanswered.
   ~StoreTarget() override;

@@ -75,6 +75,7 @@ struct StorageOrder {
 
 class Upload final : public call::BodySink {
  public:
+  /// Copies the key and the opaque token of `order`. `value_bytes` excludes the closing "\r\n".
   Upload(StoreTarget& target, const StorageOrder& order, std::uint64_t value_bytes) noexcept;
 
   call::Flow on_body(call::Call& call, std::string_view bytes, bool is_last) override;

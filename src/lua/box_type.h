@@ -1,5 +1,8 @@
 // Checks the type of a userdata quickly. luaL_checkudata interns the type's name on every call,
 // while these functions use the address of a constant as the registry key.
+// A box is such a userdata. Its type must have been defined in the state with define_box_type().
+//
+// Threads: the thread of the Lua state.
 #pragma once
 
 #include "lua/stack.h"

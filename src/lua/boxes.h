@@ -3,6 +3,11 @@
 // Scripts see the client's request and its replies as tickets (tickets.h), and the functions here
 // accept both forms. Boxes hold what scripts create. A box from rctx has its pointer cleared when
 // its slot is destroyed, and any other box owns its object.
+//
+// A ticket is a light userdata that is valid for one request. A slot runs one request at a time
+// through a script's route function, and rctx is the script's object for that slot.
+//
+// Threads: the worker that owns the Lua state.
 #pragma once
 
 #include "lua/stack.h"

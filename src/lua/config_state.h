@@ -72,18 +72,21 @@ class ConfigState {
     std::string profile_name{};              // If set, allocations are profiled under this name.
     net::TlsMonitor* tls_monitor = nullptr;  // Outlives the backends.
   };
+  /// `setup.host` must not be null, and must outlive the state.
   explicit ConfigState(Setup setup);
   ConfigState(const ConfigState&) = delete;
   ConfigState& operator=(const ConfigState&) = delete;
 
   /// Reads and runs the files. On failure it returns a printable error, and restores the old state.
+  /// After a success, call exactly one of revert() and settle() before the next load.
   base::Result<LoadedScripts> load(base::SteadyTime now);
   /// Undoes the last load, for example because a worker rejected it.
   void revert();
   /// Makes the last load final.
   void settle();
 
-  /// Returns Vm::take_profile_line().
+  /// Returns the allocation counts since the last call as a line, or an empty text if there are
+  /// none.
   std::string take_profile_line() { return vm_.take_profile_line(); }
 
   struct CronRuns {
@@ -123,6 +126,7 @@ class ConfigState {
   };
   /// Registers the function at the top of the stack, and pops it.
   void add_cron(lua_State* lua, std::string_view name, base::Seconds every, bool reruns);
+  /// Requests a reload, which take_reload_wish() reports. During a load it requests none.
   void wish_reload() { wants_reload_ = !is_loading_; }
 
  private:

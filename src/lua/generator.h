@@ -3,6 +3,9 @@
 //
 //   Open --ready()--> Ready --last release()--> Closed
 //
+// A slot is one instance of the script's route function with its coroutine. A handle numbers a
+// destination to which that function may send requests.
+//
 // Lifetime:  it lives in a userdata (kGeneratorType). The Lua registry keeps that alive while the
 // generator is acquired or has requests in flight.
 // Threads:   one worker.
@@ -56,6 +59,7 @@ struct HandleTarget {
 
 class Generator final : public Hookable {
  public:
+  /// `state` must outlive the generator.
   explicit Generator(WorkerState& state);
   ~Generator() override;
 

@@ -1,6 +1,11 @@
 // A Hookable is a target that mcp.attach accepts: a function generator, a router or a native route.
 //
 // It receives memcached requests with at most one key, and Redis commands with any number of keys.
+//
+// A generator runs a script's route function, a router selects by command and key prefix, and a
+// native route is one that runs without Lua.
+//
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>

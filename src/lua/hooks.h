@@ -7,6 +7,9 @@
 //
 // redis_hooks.h has the rules for Redis clients.
 //
+// A hook is a route that a script has attached to a command with mcp.attach. A tag is the name by
+// which a script selects listeners.
+//
 // Threads: one worker.
 #pragma once
 
@@ -84,6 +87,7 @@ class ChannelPools {
 class Hooks {
  public:
   /// `local` is the embedded store, which serves the commands that have no hook.
+  /// All arguments must outlive this object.
   Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats);
   ~Hooks();
   Hooks(const Hooks&) = delete;

@@ -1,6 +1,7 @@
 // Formats the log lines that `watch proxyreqs` shows.
 //
-// Source: docs/lua.md, "Logs of requests".
+// Source:  docs/lua.md, "Logs of requests".
+// Threads: pure functions.
 #pragma once
 
 #include <string>
@@ -15,7 +16,7 @@ inline constexpr std::size_t kLogRequestBytesMax = 300;
 inline constexpr std::size_t kLogDetailBytesMax = 150;
 inline constexpr std::size_t kLogMessageBytesMax = 512;
 
-/// Returns the part of the line after `ts=... gid=... `. `reply` may be null.
+/// Returns the part of the line after `ts=... gid=... `. `reply` and `request` may be null.
 std::string compose_request_line(const request::RouteReply* reply,
                                  const request::RouteRequest* request, std::string_view detail,
                                  int client_fd);

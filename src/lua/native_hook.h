@@ -1,5 +1,6 @@
 // NativeHook is the Lua object for a route::NativeRoute. A script can attach it, or use it as a
 // router's entry, a generator's handle or another native route's child.
+// A native route is one that is written in C++, and so runs no Lua for a request.
 //
 // Lifetime:  it lives in a userdata, whose user value keeps the children alive. The Lua registry
 // keeps that userdata alive while the hook is acquired or has requests in flight.
@@ -34,6 +35,7 @@ struct NativeOptions {
 
 class NativeHook final : public Hookable, public call::ReplySink, private route::RouteHost {
  public:
+  /// `state` must outlive the hook. Set `options` and add the children, then call build().
   explicit NativeHook(WorkerState& state);
   ~NativeHook() override;
 

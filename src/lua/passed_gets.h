@@ -17,6 +17,7 @@ namespace kvferry::lua {
 
 class PassedGets final : private pool::McpGetEvents {
  public:
+  /// The arguments must outlive this object.
   PassedGets(net::Loop& loop, call::CallPool& calls, ScriptStats& stats);
   PassedGets(const PassedGets&) = delete;
   PassedGets& operator=(const PassedGets&) = delete;

@@ -11,6 +11,7 @@
 //            matching reaches it.
 // Lifetime:  the subject and the pattern outlive the matcher. It has no destructor, so a Lua error
 //            may unwind past it.
+// Threads:   one at a time.
 #pragma once
 
 #include <array>
@@ -57,6 +58,7 @@ class PatternMatcher {
 
   /// Starts a match at `position`, which is at most the size of the subject.
   void begin(std::size_t position) noexcept;
+  /// Matches for one slice of work. Call it after begin(), and again only while it returns Paused.
   PatternStatus run() noexcept;
   /// Returns the steps taken since the last call.
   std::size_t take_steps() noexcept { return std::exchange(steps_, 0); }
@@ -74,6 +76,7 @@ class PatternMatcher {
   std::size_t capture_count() const noexcept { return capture_count_; }
   /// Whether the closing parenthesis is missing.
   bool is_open(std::size_t index) const noexcept { return ((open_ >> index) & 1U) != 0; }
+  /// Here and in is_open(), `index` must be below capture_count().
   const Capture& capture(std::size_t index) const noexcept { return captures_[index]; }
 
  private:

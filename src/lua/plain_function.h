@@ -6,6 +6,8 @@
 // A function must have the same bytecode as one of those above, so it can do nothing else. The
 // values of rctx and h are read for each request, because the script may change them.
 //
+// A slot is one instance of a script's route function, and rctx is the script's object for it.
+//
 // Source:    the dump format of Lua 5.4 (ldump.c, lundump.c): header, then the function.
 // Threads:   one worker.
 #pragma once
@@ -27,6 +29,7 @@ namespace kvferry::lua {
 /// What a function does.
 enum class PlainKind : std::uint8_t { None, Forward, Text };
 
+/// Holds the bytecode of the functions above, which its constructor compiles in `lua`.
 class PlainShapes {
  public:
   explicit PlainShapes(lua_State* lua);
@@ -43,6 +46,7 @@ class PlainShapes {
 class PlainForward final : public call::ReplySink {
  public:
   /// `on_done` runs after each reply, and may destroy this object.
+  /// `stats` must outlive this object, which must live until all its calls are answered.
   PlainForward(ScriptStats& stats, base::Delegate<void()> on_done)
       : stats_(stats), on_done_(on_done) {}
 

@@ -55,6 +55,7 @@ std::optional<RedisCover> cover_of_word(std::string_view word);
 std::string_view attach_refusal(const RedisCover& cover) noexcept;
 
 /// Returns the name of `command`, given the first word that the client sent.
+/// For an unknown command, the result is the view `first_word` itself.
 std::string_view name_of(const redis::Command& command, std::string_view first_word) noexcept;
 /// Returns the command of mcp.RESP_`name`, such as CLIENT_LIST, or null.
 const redis::Command* command_of_constant(std::string_view name) noexcept;

@@ -2,6 +2,9 @@
 //
 //   closest hook with the tag  else  closest hook without a tag  else  the embedded store
 //
+// A hook is a route that a script has attached to commands with mcp.attach. A tag is the name by
+// which a script selects listeners. These classes do not own the targets of the hooks.
+//
 // Threads: one worker.
 #pragma once
 
@@ -35,6 +38,7 @@ class RedisAttachments {
   /// Returns the most specific hook for `command`. The latest wins a tie.
   RedisHook find(const redis::Command& command) const;
   const std::vector<Entry>& entries() const { return entries_; }
+  /// Removes and returns all hooks.
   std::vector<Entry> take() { return std::exchange(entries_, {}); }
 
  private:

@@ -1,4 +1,5 @@
 // Router selects a generator or native route by command and key prefix, without running Lua.
+// A generator runs a script's route function, and a native route is one that is written in C++.
 //
 // Source:  docs/lua.md, "Routers".
 // Threads: one worker.
@@ -60,6 +61,7 @@ class Router final : public Hookable, private fanout::RedisWays {
     Hookable* find(memcache::Command command) const;
   };
 
+  /// `state` must outlive the router.
   explicit Router(WorkerState& state);
   ~Router() override;
 
@@ -68,6 +70,7 @@ class Router final : public Hookable, private fanout::RedisWays {
   CommandMap commands;
   Hookable* fallback = nullptr;
   Hookable* redis_fallback = nullptr;  // The fallback for Redis clients.
+  /// Returns the targets for the keys with the prefix `text`, and adds an empty entry if it is new.
   CommandMap& prefix(std::string_view text);
   /// Makes each map entry remove its prefix from the keys of Redis requests.
   void strip();

@@ -7,7 +7,8 @@
 
 namespace kvferry::lua {
 
-/// Has the contract of luaL_loadfilex(). It also reads what base::decode_text() can decode.
+/// Like luaL_loadfilex(), pushes the compiled file and returns LUA_OK, or pushes a message and
+/// returns an error code. It also reads the encodings that base::decode_text() can decode.
 int load_script_file(lua_State* lua, const char* path, const char* mode);
 
 /// Makes dofile, loadfile and require use load_script_file().

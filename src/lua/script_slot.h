@@ -7,6 +7,9 @@
 // It owns a coroutine and a route::Context. Each handle whose target is a generator has a child
 // slot, which is built with its parent and always belongs to it.
 //
+// A generator is the object of mcp.funcgen_new, which builds slots. A handle numbers a destination
+// of the route function, and a ticket is a script's reference to a request or reply.
+//
 // Lifetime:  owned by its generator or by its parent slot.
 // Threads:   one worker.
 #pragma once

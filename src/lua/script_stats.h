@@ -1,4 +1,5 @@
 // These counters provide the script statistics of memcached's proxy.
+// A slot runs one request at a time through a script's route function.
 //
 // Threads: one worker writes a ScriptStats, and any thread may read it. NameCounts is thread-safe.
 #pragma once
@@ -27,7 +28,7 @@ struct ScriptStats {
 };
 
 /// The counters of mcp.add_stat. Each worker has one set, which the control thread reads. Indexes
-/// are the script's, and begin at 1.
+/// are the script's, and begin at 1. They must be below size(), which no function here checks.
 class UserCounters {
  public:
   explicit UserCounters(std::size_t count) : counters_(count) {}

@@ -3,6 +3,8 @@
 // Lua raises errors with longjmp, which skips destructors. A binding may therefore have only views,
 // numbers and references as locals across a call that can raise: luaL_check*, lua_push* of texts
 // and tables, and raise(). Work that needs a std::string belongs in a function that calls no Lua.
+//
+// Threads: the thread of the Lua state.
 #pragma once
 
 #include <cstddef>
@@ -21,6 +23,7 @@ namespace kvferry::lua {
     __attribute__((format(printf, 2, 3)));
 
 /// Returns a string argument. A number is converted in place, as by luaL_checklstring.
+/// It raises for any other value. The view is valid while the value stays on the stack.
 inline std::string_view check_text(lua_State* lua, int index) {
   std::size_t size = 0;
   const char* bytes = luaL_checklstring(lua, index, &size);

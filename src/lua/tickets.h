@@ -9,6 +9,9 @@
 // is an error. No other light userdata looks like a ticket: addresses have bit 63 clear, and
 // scripts cannot create light userdata.
 //
+// A slot runs one request at a time through a script's route function. A handle numbers a
+// destination of that function.
+//
 // Threads: one worker.
 #pragma once
 
@@ -84,6 +87,7 @@ class TicketBook {
       : numbers_max_(numbers_max) {}
 
   /// Assigns a number to `slot` and returns its first ticket, or nothing if all numbers are taken.
+  /// `slot` must stay valid until withdraw().
   std::optional<Ticket> issue(ScriptSlot& slot);
   /// Ends `ticket`, and returns the ticket of the slot's next request.
   Ticket renew(Ticket ticket, ScriptSlot& slot) {

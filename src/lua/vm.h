@@ -61,6 +61,7 @@ class Vm {
   Vm& operator=(const Vm&) = delete;
 
   lua_State* main() const { return main_; }
+  /// `lua` must belong to a Vm whose `owner` has the type Owner, which is not checked.
   template <typename Owner>
   static Owner& owner_of(lua_State* lua) {
     return **static_cast<Owner**>(lua_getextraspace(lua));
@@ -104,6 +105,7 @@ class Vm {
   /// A Run marks the time during which script code runs on `lua`. It enforces the memory budget,
   /// and for requests the instruction budget. Outside a Run allocations never fail, because Lua
   /// could not report the error.
+  /// Runs may nest, and must end in reverse order. The Vm must outlive them.
   class Run {
    public:
     enum class Kind : std::uint8_t { Request, Load };

@@ -29,6 +29,7 @@ class Watchdog {
  public:
   using Callback = base::Delegate<void()>;
 
+  /// The object behind `on_period` must outlive the watchdog.
   explicit Watchdog(Callback on_period) : on_period_(on_period) {}
   ~Watchdog();
   Watchdog(const Watchdog&) = delete;

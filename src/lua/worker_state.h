@@ -202,7 +202,8 @@ class WorkerState final : private ConfigObjects {
   /// Publishes sizes for statistics, and collects garbage while the scripts allocate nothing. Call
   /// it about once a second.
   void keep_house();
-  /// Returns Vm::take_profile_line().
+  /// Returns the allocation counts since the last call as a line, or an empty text if there are
+  /// none.
   std::string take_profile_line() { return vm_.take_profile_line(); }
 
   // The rest is for this module only.

@@ -1,4 +1,6 @@
 // Address is a socket address: TCP over IPv4 or IPv6, or a Unix socket.
+//
+// Threads: It is a plain value.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +24,7 @@ class Address {
   /// Returns InvalidInput if the Unix socket's path is empty or longer than 107 bytes.
   static base::Result<Address> from_path(std::string_view path);
 
+  /// The pointer refers to this object, and size() is the length to pass with it.
   const sockaddr* get() const noexcept { return reinterpret_cast<const sockaddr*>(&storage_); }
   socklen_t size() const noexcept { return size_; }
   int family() const noexcept { return storage_.ss_family; }

@@ -40,12 +40,14 @@ class AresChannel {
   /// `status` is that of c-ares. `response` is valid during the call, and only after a success.
   using ResponseCallback = std::function<void(int status, std::span<const unsigned char> response)>;
 
+  /// `loop` must outlive the channel.
   explicit AresChannel(Loop& loop)
       : loop_(loop), timer_(Timer::Callback::to<&AresChannel::on_timer>(this)) {}
   ~AresChannel();
   AresChannel(const AresChannel&) = delete;
   AresChannel& operator=(const AresChannel&) = delete;
 
+  /// It must succeed before the first lookup. A lookup's callback may run before that call returns.
   base::Result<void> start(const ResolverOptions& options, Transport transport);
   /// Looks up addresses in the hosts file and in DNS. One address family is enough for a success.
   void find_host(const std::string& host, std::uint16_t port, HostCallback callback);

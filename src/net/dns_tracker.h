@@ -73,6 +73,7 @@ class DnsTracker {
 /// Chooses one address of a name. Keeps `address` while `resolution` contains it, so that a
 /// rotating answer closes no connection, and takes the first one otherwise. Returns whether it
 /// changed.
+/// `resolution` must have at least one address.
 [[nodiscard]] bool update_address(Address& address, const Resolution& resolution);
 
 }  // namespace kvferry::net

@@ -2,6 +2,8 @@
 //
 // It is level-triggered and calls no epoll_ctl() in the steady state. A connection's registration
 // changes only when its output blocks, when it is paused, or when it ends.
+//
+// Threads: that of the loop. Any thread may call Loop::post() and Loop::stop().
 #pragma once
 
 #include <array>
@@ -26,6 +28,7 @@ class EpollSource {
 
 class EpollEngine final : public Loop {
  public:
+  /// `budget` is charged for buffers, and must outlive the loop.
   static base::Result<std::unique_ptr<Loop>> open(base::MemoryBudget& budget);
   ~EpollEngine() override;
 
@@ -39,10 +42,12 @@ class EpollEngine final : public Loop {
   std::string_view engine_name() const noexcept override { return "epoll"; }
 
   // For listeners and watches.
+  /// Returns false if epoll refuses `fd`. After remove_source(), pass `source` to bury().
   bool add_source(EpollSource& source, int fd, std::uint32_t events) noexcept;
   void remove_source(int fd) noexcept;
   /// Keeps `source` alive until no event of this iteration can refer to it.
   void bury(std::unique_ptr<EpollSource> source) { buried_.push_back(std::move(source)); }
+  /// Takes over the new connection `fd`, and passes it to `handler` within this call.
   void accepted(int fd, AcceptHandler& handler);
   void adopt(int fd, AcceptHandler& handler) override;
 

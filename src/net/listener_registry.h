@@ -23,6 +23,7 @@ class ListenerRegistry {
   static ListenerRegistry& of_process();
 
   // ListenSocket calls these.
+  /// The registry does not own `fd`, so remove it before it is closed.
   void add(int fd);
   void remove(int fd);
   /// Returns true while the files of Unix sockets belong to another process and must stay.

@@ -190,6 +190,7 @@ class Loop {
 
   /// Listens on `address`. Takes over `socket` (from open_listening_socket or an inherited
   /// descriptor) when it is not -1.
+  /// `handler` must outlive the listener.
   virtual base::Result<std::unique_ptr<Listener>> listen(const Address& address,
                                                          const ListenOptions& options,
                                                          AcceptHandler& handler,

@@ -34,7 +34,7 @@ struct ClientFilter {
   Type type = Type::Any;
   bool skips_caller = true;  // SKIPME. The caller applies it; matches() does not.
 
-  /// `now_ms` is a time of the steady clock, as steady_ms() returns it. So it is in client_line().
+  /// Here and in client_line(), `now_ms` is a time of the steady clock, as steady_ms() returns it.
   bool matches(const ClientCard& card, std::int64_t now_ms) const;
 };
 

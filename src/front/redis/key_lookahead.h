@@ -22,6 +22,7 @@ class KeyLookahead {
   static constexpr std::size_t kBatchRequestsMax = 32;
 
   /// Call this before each request runs. `input` starts with that request, of `request_bytes`.
+  /// `prefetch` runs within this call, if at all, and its keys point into `input`.
   void on_request(std::string_view input, std::size_t request_bytes, KeyPrefetch prefetch) {
     if (reported_ahead_ != 0) {
       --reported_ahead_;

@@ -50,6 +50,7 @@ class LatencyEvents {
   void set_threshold(base::Millis threshold) noexcept {
     threshold_ms_.store(threshold.count(), std::memory_order_relaxed);
   }
+  /// Records a sample at `time`, in seconds since 1970. The caller must check includes() first.
   void add(std::string_view name, std::int64_t time, base::Millis taken);
 
   /// Returns the events sorted by name.

@@ -4,7 +4,8 @@
 // error, so the client never waits forever.
 //
 // Lifetime:  The code that will answer holds it. The call lives until it is answered.
-// Threads:   Any thread may answer. The reply is delivered on the loop of the call's worker.
+// Threads:   Any thread may answer, but only one at a time. The reply is delivered on the loop of
+//            the call's worker.
 #pragma once
 
 #include <memory>
@@ -19,6 +20,7 @@ namespace kvferry::front {
 
 class LaterReply {
  public:
+  /// Construct it on the call's worker, whose mailbox is `owner`.
   LaterReply(call::Call& call, std::shared_ptr<net::Mailbox> owner) noexcept
       : call_(&call), origin_(call.origin), owner_(std::move(owner)) {}
   LaterReply(const LaterReply&) = delete;
@@ -29,6 +31,7 @@ class LaterReply {
   }
 
   /// Sends the complete `reply`, which is an error if `failure` is set. Later calls do nothing.
+  /// `reply` must not be empty.
   void answer(std::string reply, call::Failure failure = {}) {
     call::Call* const call = std::exchange(call_, nullptr);
     if (call == nullptr) {

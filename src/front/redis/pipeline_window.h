@@ -39,6 +39,7 @@ class PipelineWindow {
           (expected_bytes_ * (kWeight - 1) + std::exchange(reply_bytes_, 0)) / kWeight;
     }
   }
+  /// Returns whether a client with `inflight` unanswered requests must wait before its next one.
   bool is_full(std::uint32_t inflight) const noexcept {
     return inflight >= kRequestsMin && inflight * expected_bytes_ >= bytes_max_;
   }

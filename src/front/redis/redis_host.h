@@ -95,6 +95,7 @@ class RedisHost {
   /// Returns the slot of `key` in a Redis Cluster.
   virtual std::uint16_t key_slot(std::string_view key) = 0;
   /// Makes `own` available to scripts until this is called with null.
+  /// `own` must stay valid until then.
   virtual void lend(OwnAnswer* /*own*/) {}
 
  protected:

@@ -25,7 +25,7 @@ class RequestLog {
  public:
   using Args = std::span<const std::string_view>;
 
-  /// `card` may be null.
+  /// `card`, the client's entry for CLIENT LIST, may be null. The arguments must outlive the log.
   RequestLog(const ServiceContext& worker, const PeerAddress& peer, const ClientCard* card,
              std::uint32_t database)
       : worker_(worker), peer_(peer), card_(card), database_(database) {}

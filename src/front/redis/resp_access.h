@@ -26,6 +26,7 @@ class RespAccess {
   /// Sets the mark. Call it in the same event-loop iteration as renew().
   void set_free(bool is_free) noexcept { free_at_ = is_free ? seen_at_ : 0; }
 
+  /// The reference is valid until the next become(), reset() or renew().
   const acl::User& user() const noexcept { return *user_; }
   /// Returns a number that increases whenever user() or its rules change.
   std::uint64_t changes() const noexcept { return changes_; }

@@ -3,6 +3,8 @@
 //
 // A blocking command starts when all earlier requests are answered, and later ones wait for it.
 //
+// A pin is a backend connection reserved for one client.
+//
 // Lifetime:  The connection outlives it.
 // Threads:   It is used on one worker. Any thread may drop an UnblockAnswer.
 #pragma once
@@ -45,6 +47,8 @@ class RespBlocking {
   }
   /// Releases the pin. A command that is still blocked fails before this returns.
   void release();
+  /// Runs CLIENT UNBLOCK for this client, if it is blocked. It keeps `answer` until the result is
+  /// in.
   void unblock(call::Unblocking how, const std::shared_ptr<UnblockAnswer>& answer);
 
  private:

@@ -12,6 +12,9 @@
 // route it, and is buffered otherwise. A request above the buffer limit is read, dropped and
 // refused.
 //
+// The target is the pool, route or store behind the listener. A pin is a backend connection
+// reserved for this client.
+//
 // Source:    redis.io, commands and protocol specification; error texts of redis-server 7.0.
 // Lifetime:  Its Session owns it.
 // Threads:   It is used on one worker.

@@ -4,6 +4,8 @@
 //
 // "The current request" is the one that RespClient is dispatching.
 //
+// A call is one request in flight, and the target is the pool, route or store that receives it.
+//
 // Lifetime:  Its Session owns it, and it outlives all calls that it has made.
 // Threads:   It is used on one worker.
 #pragma once
@@ -51,6 +53,7 @@ class RespConnection : public call::ReplySink {
 
   call::Target& target() const { return own_target_ == nullptr ? *service_.target_ : *own_target_; }
   /// Overrides the listener's target. Null removes the override.
+  /// A target must stay valid while it is the override.
   void set_target(call::Target* target) { own_target_ = target; }
 
   bool has_outstanding() const { return !session_.queue_.empty(); }

@@ -6,6 +6,8 @@
 // whether the backends require a login. If it reaches none, the client gets the error and is
 // closed.
 //
+// A pin is a backend connection reserved for the client.
+//
 // Lifetime:  The connection and the parser outlive it. It must outlive the client's pins and
 //            subscriptions, because in passthrough mode it owns their target.
 // Threads:   It is used on one worker.

@@ -1,5 +1,8 @@
 // Looks up the command of a request as one listener sees it, including the extra commands that the
 // listener's configuration defines.
+//
+// Lifetime: A command that is found may belong to `options.extra_commands`, and lives as long.
+// Threads:  These are pure functions.
 #pragma once
 
 #include <cstdint>

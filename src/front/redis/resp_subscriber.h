@@ -7,6 +7,8 @@
 // If routes lead channels to several pools, the client has one Ear at the hub of each. SUBSCRIBE
 // asks the hubs in turn, and is answered after the last one.
 //
+// A hub delivers the published messages of one pool or store, and an Ear is a subscriber there.
+//
 // Lifetime:  Its RespClient owns it while the client has subscriptions.
 // Threads:   It is used on one worker.
 #pragma once
@@ -48,7 +50,9 @@ class RespSubscriber final {
   /// Sets the protocol version of later messages.
   void set_version(resp::Version version) noexcept;
 
+  /// Returns whether the client has any subscription.
   bool hears_any() const noexcept;
+  /// Returns the subscriptions of `kind`. The pointers are valid until the subscriptions change.
   std::vector<call::Channel*> channels(call::ChannelKind kind) const;
 
  private:

@@ -7,7 +7,7 @@
 //   queue:  Closed --MULTI--> Open --rejected command--> Failed    --EXEC, DISCARD--> Closed
 //                               \----idle timeout------> Dropped  /
 //
-// WATCH, and queueing on the backend, bind the client to a pin (call/redis_pin.h). The next
+// WATCH, and queueing on the backend, bind the client to a pin: its own connection. The next
 // transaction then runs on that pin or not at all.
 //
 //   pin:    none --WATCH, first key--> held --EXEC, DISCARD, UNWATCH--> none
@@ -34,6 +34,7 @@ namespace kvferry::front {
 class RespTransaction {
  public:
   /// `keys` is scratch space, which the clients of a worker may share.
+  /// It must outlive this object.
   RespTransaction(RespConnection& connection, redis::KeyPlaces& keys);
 
   /// Returns true between MULTI and EXEC or DISCARD.
@@ -42,7 +43,7 @@ class RespTransaction {
   bool is_bound() const { return pin_.held != nullptr || pin_.is_abandoned; }
   /// Returns true if the backend queues the commands, so that block() lacks some of them.
   bool is_queued_by_backend() const { return pin_.multi == BackendMulti::Accepted; }
-  /// Returns the buffered commands.
+  /// Returns the buffered commands, as views that are valid until the queue changes.
   redis::Block block() const;
   /// Returns the database of the last queued SELECT.
   std::optional<std::uint32_t> selected() const { return queue_.selected; }
@@ -56,6 +57,8 @@ class RespTransaction {
   /// Returns true if the caller must call execute(). Otherwise the transaction has ended and the
   /// reply is written. `is_permitted` is false if ACL rules no longer allow a queued command.
   bool check_exec(bool is_permitted, resp::ReplyWriter& reply);
+  /// Sends the transaction with `call`, and ends it. Call it only if check_exec() has returned
+  /// true.
   void execute(call::Call& call);
   void discard(resp::ReplyWriter& reply);
   void watch(const redis::Request& request);

@@ -11,6 +11,7 @@ namespace kvferry::front {
 inline constexpr std::array<std::string_view, 5> kServerSettings = {
     "appendonly", "maxmemory", "maxmemory-policy", "notify-keyspace-events", "save"};
 
+/// `name` must be in lower case.
 inline bool is_server_setting(std::string_view name) {
   return std::ranges::find(kServerSettings, name) != kServerSettings.end();
 }

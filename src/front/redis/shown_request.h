@@ -23,6 +23,7 @@ class ShownRequest {
 
   std::size_t size() const noexcept { return args_.size(); }
   /// Returns the argument at `index`, or kRedacted.
+  /// `index` must be below size().
   std::string_view operator[](std::size_t index) const noexcept {
     return is_secret(index) ? kRedacted : args_[index];
   }

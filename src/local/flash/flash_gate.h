@@ -3,6 +3,9 @@
 // A request that can run at once is answered within send(). Otherwise it starts a queue for its
 // client, and that client's later requests join the queue until it is empty.
 //
+// The flash tier keeps values in a file, as memcached's extstore does, so a request may have to
+// wait for the disk.
+//
 // Lifetime: The arguments of the constructor outlive it.
 // Threads:  One worker.
 #pragma once

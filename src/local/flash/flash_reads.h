@@ -1,4 +1,5 @@
 // FlashReads: a worker's flash::Reader, connected to its event loop.
+// It reads the values that the store has moved to a file, without blocking the worker.
 //
 // Lifetime: The loop, the log and the target outlive it, and it outlives all FlashValues that use
 //           it.
@@ -34,6 +35,7 @@ class FlashReads {
 
   /// Sets what runs after notify_on_room(). It may also run at other times.
   void set_room_callback(base::Delegate<void()> callback) { on_room_ = callback; }
+  /// Requests the room callback for when the flash tier has next tried to free memory.
   void notify_on_room() { reader_->notify_on_room(); }
   bool has_optional_waits() const noexcept { return !optional_.empty(); }
   /// Cancels the reads that FlashValues::make_optional() has marked with `client_fd`, and wakes the

@@ -7,6 +7,9 @@
 // A request that needs values runs under a store::Loan with a buffer as its sink, so the lent
 // values never have to outlive a pause. Any other request is passed on with its own call.
 //
+// The flash tier keeps values in a file. A store::Loan lends the values that were read from it to
+// the store. A pin holds the WATCH state of one Redis client.
+//
 // Threads: One worker.
 #pragma once
 
@@ -78,6 +81,7 @@ class FlashRequest final : private call::ReplySink,
     Yield,  // The client has had its share of this event-loop iteration.
   };
 
+  /// `context` must outlive the request.
   explicit FlashRequest(FlashContext& context);
   FlashRequest(const FlashRequest&) = delete;
   FlashRequest& operator=(const FlashRequest&) = delete;
@@ -101,6 +105,7 @@ class FlashRequest final : private call::ReplySink,
   void end_patience() noexcept { progress_.is_patient = false; }
   /// Fails the request, because the server is ending.
   void abort();
+  /// Cancels the reads and forgets the request without answering it, so that begin() may follow.
   void reset();
 
   /// Tells the sink of the paused reply that other calls wait behind it.

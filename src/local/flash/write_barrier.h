@@ -3,6 +3,8 @@
 // Such a read may yet miss and go to a backend. A listener's routes or scripts stand behind this
 // target, which makes the read do so before the write is routed, whichever way that goes.
 //
+// A near cache holds copies of a backend's items in this process, and flash is its tier on disk.
+//
 // Lifetime: Calls do not refer to it after send() has returned.
 // Threads:  One worker.
 #pragma once
@@ -18,6 +20,7 @@ namespace kvferry::local {
 
 class WriteBarrier final : public call::Target {
  public:
+  /// `reads` must outlive the barrier, and so must `next` unless set_next() replaces it.
   WriteBarrier(FlashReads& reads, call::Target& next) : reads_(reads), next_(&next) {}
   void set_next(call::Target& next) { next_ = &next; }
 

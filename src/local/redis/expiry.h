@@ -31,6 +31,7 @@ struct Expiry {
 
 /// Parses `text` into an absolute time. `is_past_good` accepts a time in the past, as EXPIRE does
 /// and SET does not.
+/// The result's `at_ms` is valid only if its `error` is None.
 Expiry read_expiry(std::string_view text, ExpiryForm form, bool is_past_good, std::int64_t now_ms);
 
 /// Converts a time of the wall clock to the store's clock, and back.

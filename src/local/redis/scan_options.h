@@ -16,6 +16,7 @@ struct ScanOptions {
 };
 
 /// Parses the words after the cursor. Returns the error, or an empty text.
+/// It sets only the options that `words` name. `options.pattern` may then point into `words`.
 std::string_view read_scan_options(std::span<const std::string_view> words, ScanOptions& options);
 
 }  // namespace kvferry::local

@@ -1,7 +1,8 @@
 // These helpers convert the numeric arguments of configuration functions.
+// An `index` is a position on the Lua stack.
 //
 // Errors:  the check_ functions raise for a value of the wrong type or range.
-// Threads: control.
+// Threads: the control thread, which runs the configuration's Lua state.
 #pragma once
 
 #include <algorithm>
@@ -51,6 +52,7 @@ inline base::Seconds truncated_seconds_of(lua_Number seconds) {
   return base::Seconds(static_cast<std::int64_t>(std::min(std::max(seconds, 0.0), kSecondsMax)));
 }
 
+/// Returns an integer argument, clamped to 32 bits. Raises `error` if it is negative.
 inline std::uint32_t check_count(lua_State* lua, int index, const char* error) {
   const lua_Integer count = luaL_checkinteger(lua, index);
   if (count < 0) {

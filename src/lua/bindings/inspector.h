@@ -46,6 +46,7 @@ inline bool reads_reply(InspectKind kind) noexcept {
 inline bool reads_flag(InspectKind kind) noexcept {
   return reads_request(kind) && reads_reply(kind);
 }
+/// Returns how many values a step of `kind` yields, which is at most two.
 std::size_t result_count(InspectKind kind) noexcept;
 
 struct InspectStep {

@@ -1,7 +1,7 @@
 // Scripts may keep fields of their own in a table of options, so an unknown field is no error.
 // These warnings cover the fields that were clearly meant as options.
 //
-// Threads: control.
+// Threads: the control thread, which runs the configuration's Lua state.
 #pragma once
 
 #include <optional>

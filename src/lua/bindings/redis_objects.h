@@ -1,5 +1,7 @@
 // These are the Lua objects for Redis, apart from requests and responses: replies and commands that
 // scripts create, and the values of replies.
+// A `reply` argument must be one complete RESP reply. An `index` is a position on the Lua stack,
+// and the functions that return int return the number of values that they have pushed.
 //
 // Source:    docs/lua.md, "Redis".
 // Threads:   one worker.

@@ -4,7 +4,7 @@
 // A backend's timeouts and login apply to its whole pool, so all backends of a pool must agree.
 // Source:    docs/lua.md, "Redis".
 // Errors:    each function raises a Lua error for invalid options.
-// Threads:   control.
+// Threads:   the control thread, which runs the configuration's Lua state.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +31,8 @@ struct ScriptBackend : pool::McpBackendOptions {
   std::string role;
 };
 
-/// Reads the fields of the table at 1 that only backends with protocol = "redis" have.
+/// Reads the fields that only backends with protocol = "redis" have, from the table at stack
+/// position 1.
 void read_redis_backend(lua_State* lua, ScriptBackend& backend);
 /// Adds `backend` to the pool. Its settings must match those of the earlier backends.
 void add_redis_backend(lua_State* lua, const ScriptBackend& backend, backend::PoolOptions& pool);
@@ -39,7 +40,8 @@ void add_redis_backend(lua_State* lua, const ScriptBackend& backend, backend::Po
 void begin_redis_group(lua_State* lua, backend::PoolOptions& pool);
 /// Adds `backend`, which add_redis_backend() has just taken, to the latest group.
 void add_to_redis_group(lua_State* lua, const ScriptBackend& backend, backend::PoolOptions& pool);
-/// Reads the options at 2. The pool's topology kind, backends and placement must be set.
+/// Reads the options at stack position 2. The pool's topology kind, backends and placement must be
+/// set.
 void read_redis_pool(lua_State* lua, backend::PoolOptions& pool);
 /// Defines the userdata type that read_redis_pool() needs.
 void define_redis_pools(lua_State* lua);

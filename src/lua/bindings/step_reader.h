@@ -1,4 +1,8 @@
 // StepReader reads the tables that describe the steps of inspectors and mutators.
+// An inspector reads properties of a request or reply, and a mutator composes one.
+//
+// Errors:  The methods raise Lua errors, so call them only within a function that Lua has called.
+// Threads: the thread of the Lua state.
 #pragma once
 
 #include <optional>
@@ -16,6 +20,7 @@ inline constexpr int kStepsMax = 250;
 /// method leaves on the stack.
 class StepReader {
  public:
+  /// `what` names the object in errors, and must outlive the reader. The step must be a table.
   StepReader(lua_State* lua, const char* what, int number)
       : lua_(lua), what_(what), number_(number) {}
 

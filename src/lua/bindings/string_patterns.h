@@ -1,4 +1,8 @@
 // string.find, string.match, string.gmatch and string.gsub, under the instruction budget.
+// Lua's own matcher cannot be interrupted, so these versions charge their work to the limit on the
+// instructions that a script may run.
+//
+// Threads: the thread of the Lua state.
 #pragma once
 
 #include <lua.hpp>

@@ -13,7 +13,7 @@ namespace kvferry::front {
 std::span<const CommandHandler> operator_handlers();
 
 /// Sends `request` to the backend named `label`. Its reply answers the current command.
-/// It defers the reply, so the calling handler must not write one.
+/// It defers the reply, so the calling handler must not write one. `request` must not be empty.
 void send_to_backend(const CommandContext& context, std::string_view label, CommandArgs request);
 
 }  // namespace kvferry::front

@@ -44,6 +44,7 @@ class SlotScan final : public call::ReplySink {
     std::function<std::string(const std::vector<std::string>& keys)> compose;
   };
   /// Starts a scan that will answer `call`.
+  /// The loop, the call pool and whatever the functions of `setup` use must live until then.
   static void start(Setup setup, call::Call& call);
 
   // call::ReplySink

@@ -1,4 +1,5 @@
 // InvalidationQueue: the invalidations of one client that wait for earlier replies.
+// An invalidation is the message of CLIENT TRACKING that tells a client to drop cached keys.
 //
 // Threads: one worker. An Invalidation is a value that may be sent to another one.
 #pragma once
@@ -22,6 +23,7 @@ inline constexpr std::size_t kInvalidationQueueBytesMax = std::size_t{1} << 20;
 class Invalidation {
  public:
   void add_key(std::string_view key);
+  /// Replaces the keys with the invalidation of all keys, as after FLUSHALL.
   void add_everything();
   void add(const Invalidation& other);
   bool is_empty() const { return keys_.empty() && !is_everything_; }

@@ -3,6 +3,8 @@
 //   request --on_request()--> KeyWatch --changed key--> InvalidationQueue --> the client,
 //                                                                             or its REDIRECT
 //
+// A source reports the changed keys of one pool or store.
+//
 // Lifetime:  owned by its RespClient, from the first CLIENT TRACKING ON. That command waits until
 //            the sources have started, and the mode is off meanwhile.
 // Threads:   one worker.

@@ -27,6 +27,7 @@ struct TrackingMode {
   bool is_no_loop = false;
 
   /// Returns the prefix with which `key` begins, or null.
+  /// The result points into `prefixes`.
   const std::string* prefix_of(std::string_view key) const;
   bool has_prefix_of(std::string_view key) const { return prefix_of(key) != nullptr; }
 };
