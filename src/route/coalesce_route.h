@@ -30,7 +30,7 @@ inline constexpr std::size_t kJoinedReadsMax = 1024;
 
 class CoalesceRoute final : public WaitingRoute {
  public:
-  /// `writes` outlives the route.
+  /// The route has one child. `writes` must outlive the route.
   CoalesceRoute(const RouteSetup& setup, WriteGenerations& writes)
       : WaitingRoute(setup), writes_(writes) {}
 

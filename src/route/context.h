@@ -63,6 +63,8 @@ class ContextHost {
 
 class Context final : public call::ReplySink {
  public:
+  /// `loop` and `calls` must outlive the context. Handle i stands for children[i], and every
+  /// `handle` argument must be below handle_count().
   Context(net::Loop& loop, call::CallPool& calls, ContextHost& host,
           std::span<const RouteChild> children);
   Context(const Context&) = delete;
@@ -85,6 +87,7 @@ class Context final : public call::ReplySink {
   /// Waits until `count` replies that match `mode` have arrived, or no more can. done() then
   /// returns how many matched.
   bool wait_until(std::uint32_t count, WaitMode mode, std::optional<base::Micros> timeout);
+  /// Starts a wait that ends after `duration`.
   void sleep(base::Micros duration);
 
   /// Abandons the wait. Sub-requests in flight continue.

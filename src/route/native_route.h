@@ -50,6 +50,7 @@ class RouteHost {
   ~RouteHost() = default;
 };
 
+/// A route copies this, so `loop`, `calls` and `host` must outlive the route.
 struct RouteSetup {
   net::Loop& loop;
   call::CallPool& calls;

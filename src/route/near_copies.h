@@ -1,4 +1,5 @@
 // NearCopies stores the entries of one memcached or Redis near cache, in a store from NearStores.
+// A near cache keeps recent replies of backends in the proxy's memory.
 //
 //   Absent --look_up()--> Reserved --fill()--> Cached --expires--> Reserved
 //      ^                      |                  |

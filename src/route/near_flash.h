@@ -1,4 +1,5 @@
 // NearFlash: the reads of one near cache that wait for their copy to arrive from flash.
+// A near cache keeps copies of backends' values in the proxy, and may move them to a file (flash).
 //
 // A waiting read starts again when its copy has arrived. If it starts again earlier, it misses and
 // goes to the backend, which is how it stays ahead of its client's next write
@@ -27,6 +28,7 @@ class NearFlash {
                          store::ItemVisitor visit);
   /// Makes `restart` run when the copy of the last read() has arrived. It must call read() first.
   /// Returns false if that read has waited before, and so has to miss.
+  /// After true, `restart` runs once, later, and what it refers to must live until then.
   bool wait(int client_fd, base::Callback<void()> restart);
 
  private:

@@ -46,6 +46,7 @@ class NullRoute final : public NativeRoute {
 };
 
 /// Forwards each request to a randomly chosen child.
+/// It needs at least one child.
 class RandomRoute final : public NativeRoute {
  public:
   RandomRoute(const RouteSetup& setup, std::uint64_t seed)

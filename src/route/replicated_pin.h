@@ -30,10 +30,12 @@ struct Replication {
   bool is_awaited = false;      // The first error of a child then replaces the reply.
   bool is_mirror = false;  // Only the first child answers clients, so the others may fall behind.
 
+  /// Returns whether `key` is among the replicated keys. The choice depends only on its hash.
   bool covers(std::string_view key) const noexcept;
 };
 
-/// Implements call::Target::pin() for the route with `setup`.
+/// Reserves a connection through the first child in `setup`, for `request` and the commands after
+/// it. On failure it answers `call` with the reason and returns null.
 call::RedisPinPtr pin_replicated(const RouteSetup& setup, const Replication& replication,
                                  call::Call& call, const redis::Request& request, call::PinUse use);
 

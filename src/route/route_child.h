@@ -1,4 +1,6 @@
 // RouteChild is a target to which a route sends requests, with what the route must know about it.
+//
+// Lifetime: The target is not owned, and must outlive the routes that have this child.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
 // RoutingTarget is the base of targets that decide where a request goes, such as routes, script
 // hooks and pool handles.
+// A pin is a backend connection reserved for one client, and a hub serves Pub/Sub subscriptions.
 //
 // A subclass serves Redis commands and transactions in one function, serve(). If it also names the
 // next target for a key, then explain(), pin() and hub() follow that choice down to a pool.
@@ -21,6 +22,7 @@ class RoutingTarget : public call::Target {
   RoutingTarget& operator=(const RoutingTarget&) = delete;
 
   /// Serves a Redis command or transaction, under the contract of call::Target::send().
+  /// It must answer `call` exactly once, now or later. `ask` is valid only until this returns.
   virtual void serve(call::Call& call, const request::RedisAsk& ask) = 0;
 
   using call::Target::send;

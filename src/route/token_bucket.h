@@ -15,6 +15,7 @@
 
 namespace kvferry::route {
 
+/// `fill_rate` and `tick` must be greater than zero.
 struct TokenBucketOptions {
   std::uint32_t limit = 0;
   std::uint32_t fill_rate = 1;

@@ -37,6 +37,7 @@ class RouteRun final : private ContextHost {
  public:
   explicit RouteRun(WaitingRoute& route);
 
+  /// Both overloads start the run for a request. `call` must live until it is answered.
   void begin(call::Call& call, const memcache::Request& request);
   void begin(call::Call& call, const request::RedisAsk& ask);
   /// Queues the request for `child`. The next wait sends it.

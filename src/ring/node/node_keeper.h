@@ -68,6 +68,7 @@ class NodeKeeper {
 
   // Reports from the workers.
 
+  /// Merges a gossip message that another node has sent.
   void on_gossip(std::string_view payload);
   /// Reports that links to `hosts` are up.
   void on_contacts(const std::vector<std::string>& hosts);
@@ -88,6 +89,7 @@ class NodeKeeper {
   void set_state(NodeState state);
   /// Applies to future requests.
   void set_levels(const Levels& levels);
+  /// Replaces the operator's timeout factor and reconnect requests for the connections to peers.
   void set_tuning(PeerTuning tuning);
   /// Reloads the certificates for future connections. After an error the old ones stay in use.
   base::Result<void> reload_certificates();
@@ -96,6 +98,7 @@ class NodeKeeper {
   bool hold_down(std::string_view host, bool is_down);
 
   /// Returns the counters of worker `index`.
+  /// Here and in take_socket(), `index` must be below the `workers` of make().
   const std::shared_ptr<RingFigures>& figures(std::size_t index) const { return figures_[index]; }
   /// Returns the sum over all workers.
   std::uint64_t sum(RingFigure figure) const;

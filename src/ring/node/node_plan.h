@@ -52,6 +52,7 @@ struct PeerTlsContexts {
   std::map<std::string, net::TlsContextPtr> profiles{};  // For outgoing ones, by datacenter.
   net::TlsContextPtr others{};                           // For all other outgoing ones.
 
+  /// Returns the context for outgoing connections to `datacenter`.
   const net::TlsContextPtr& towards(const std::string& datacenter) const {
     const auto profile = profiles.find(datacenter);
     return profile == profiles.end() ? others : profile->second;
@@ -61,6 +62,7 @@ struct PeerTlsContexts {
 inline constexpr std::uint32_t kTimeoutFactorMax = 10;
 
 /// Operators' adjustments to the peer links.
+/// A link is one outgoing connection to another node.
 struct PeerTuning {
   std::uint32_t timeout_factor = 1;
   std::map<std::string, std::uint32_t> resets{};  // The number of requested reconnects, by host.

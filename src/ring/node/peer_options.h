@@ -1,4 +1,5 @@
 // Derives from a NodePlan how this node connects to the others, for plain and versioned requests.
+// Versioned requests are those of the convergence engine, which versions and repairs replicas.
 //
 // Threads: pure functions.
 #pragma once
@@ -12,11 +13,15 @@
 
 namespace kvferry::ring {
 
+/// Returns the configured timeouts of requests to a peer, or else Dynomite's defaults.
 PeerTimes peer_times_of(const NodeConfig& config, bool is_same_dc);
 /// `member` is an index of NodePlan::places.
+/// The result describes one connection to that node.
 PeerLinkOptions link_options_of(const NodePlan& plan, std::uint32_t member);
 
+/// Returns the engine's options and timeouts.
 convergence::Settings engine_settings_of(const NodeConfig& config);
+/// Returns the ring and the other nodes in the form that the engine needs.
 convergence::EnginePlan engine_plan_of(const NodePlan& plan);
 
 }  // namespace kvferry::ring

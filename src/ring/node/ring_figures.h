@@ -68,6 +68,7 @@ inline constexpr std::array<std::string_view, 21> kRingFigureNames = {
     "peer_sessions",
 };
 
+/// Returns true for a gauge, and false for a counter.
 constexpr bool is_of_now(RingFigure figure) noexcept {
   return figure >= RingFigure::PeerLinks;
 }

@@ -19,6 +19,7 @@ struct RingLatencies {
   base::HistogramSum local_peers{};
   base::HistogramSum remote_peers{};
 };
+/// Sums the latency histograms of `model` over all listeners, backends and peers.
 RingLatencies ring_latencies(const admin::MetricsModel& model);
 
 /// Returns the body of /info. Its latencies exclude the requests that `cleared` contains.

@@ -1,4 +1,5 @@
 // The metrics of a ring node: its replication, its seed provider and its convergence engine.
+// The seed provider lists the ring's members, and the engine versions and repairs replicas.
 //
 // Threads: These are pure functions.
 #pragma once
@@ -26,6 +27,7 @@ void add_ring_metrics(const RingTotals& totals, admin::MetricsModel& model);
 void add_gossip_metrics(const MembershipCounts& counts, admin::MetricsModel& model);
 void add_seed_metrics(const Provider& provider, admin::MetricsModel& model);
 void add_convergence_metrics(const convergence::Report& report, admin::MetricsModel& model);
+/// Adds the descriptions of all these metrics to `model`, without values.
 void describe_metrics(admin::MetricsModel& model);
 
 }  // namespace kvferry::ring

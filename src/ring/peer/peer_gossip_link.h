@@ -26,11 +26,14 @@ inline constexpr std::size_t kPendingGossipMax = 64;
 class PeerGossipLink final : private PeerLinkHost {
  public:
   /// Connects to the address in `options`, and ignores their ring key.
+  /// `loop` must outlive the link.
   PeerGossipLink(net::Loop& loop, PeerLinkOptions options, std::uint64_t random_seed);
 
-  /// Works like PeerLink::gossip(), but queues the payload for the next connection attempt if
-  /// necessary.
+  /// Sends a payload from dnode::compose_gossip() with this node's gossip sequence number `id`.
+  /// While the link is down, it queues a copy for the next connection attempt. Returns false if the
+  /// queue or the output is full.
   bool send(std::uint64_t id, std::string_view payload);
+  /// Shortens the wait for the next connection attempt, because the peer may be back.
   void retry_soon() { link_.retry_soon(); }
 
  private:

@@ -91,6 +91,7 @@ class PeerLinkHost {
 
 class PeerLink final : public net::StreamHandler {
  public:
+  /// `loop` and `stats` must outlive the link, which stays idle until start().
   PeerLink(PeerLinkHost& host, net::Loop& loop, PeerStats& stats, PeerLinkOptions options,
            std::uint64_t random_seed);
   PeerLink(const PeerLink&) = delete;

@@ -1,4 +1,5 @@
 // PeerNode holds one worker's links to one peer, and provides the targets that send requests to it.
+// A link is one outgoing connection, and a peer is another node of the ring.
 //
 // Redis replies are always RESP2, whatever the request asks for, because C nodes know no other
 // version and replies can be compared only within one version. The caller converts the reply that
@@ -49,6 +50,7 @@ PeerTimes default_peer_times(base::Millis timeout, bool is_same_dc) noexcept;
 class PeerNode final : public PeerLinkHost {
  public:
   /// `link_count` must be at least 1.
+  /// `loop` and `stats` must outlive the node.
   PeerNode(PeerNodeHost& host, net::Loop& loop, PeerStats& stats, const PeerLinkOptions& options,
            std::size_t link_count, const PeerTimes& times, std::uint64_t random_seed);
   /// No call may be outstanding.
@@ -65,7 +67,7 @@ class PeerNode final : public PeerLinkHost {
   void set_down(bool is_down);
   /// Applies to future requests.
   void set_times(const PeerTimes& times) noexcept { times_ = times; }
-  /// See PeerLinkOptions::failure_limit.
+  /// Sets how many consecutive timeouts eject a link from reads. 0 disables that.
   void set_failure_limit(std::uint32_t limit);
   /// Applies to future connections.
   void set_tls(const net::TlsContextPtr& tls);

@@ -61,6 +61,7 @@ struct PeerTargets {
 class PeerService final : public PeerSessionHost, public net::AcceptHandler {
  public:
   /// `tls` may be null, which disables TLS.
+  /// `loop`, `calls` and `stats` must outlive the service.
   PeerService(PeerServiceHost& host, net::Loop& loop, call::CallPool& calls, PeerStats& stats,
               const PeerTargets& targets, PeerSessionOptions options, net::TlsContextPtr tls);
   /// All sessions must have ended.

@@ -86,6 +86,7 @@ struct PeerSessionOptions {
 
 class PeerSession final : public net::StreamHandler, public call::ReplySink {
  public:
+  /// `host`, `loop`, `calls` and `stats` must outlive the session.
   PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool& calls, PeerStats& stats,
               net::StreamPtr stream, const PeerSessionOptions& options, call::ClientId client_id);
   PeerSession(const PeerSession&) = delete;

@@ -3,6 +3,7 @@
 //
 // Memory: the circular buffer grows to the peak size, and never shrinks.
 // Threads: one at a time.
+// Lifetime: emplace_back() invalidates pointers and references to the elements.
 #pragma once
 
 #include <cstddef>
@@ -36,6 +37,7 @@ class SlotQueue {
     base::prefetch(&place_of(end_ + kSlotsAhead));
     return place_of(end_++);
   }
+  /// front() and pop_front() require a queue that is not empty.
   T& front() noexcept {
     KVF_DCHECK(!empty());
     return place_of(first_);

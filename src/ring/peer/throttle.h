@@ -51,9 +51,12 @@ class Throttle {
   /// Answers a call whose request was not sent.
   using Refuse = base::Delegate<void(call::Call&)>;
 
+  /// `loop` and the objects behind both delegates must outlive the throttle. `rate` must not be
+  /// null. The delegates run within send() and refuse_all(), or later from a timer.
   Throttle(net::Loop& loop, std::shared_ptr<MessageRate> rate, Send send, Refuse refuse);
 
   /// Sends, queues or refuses the request. Time in the queue counts towards `time_max`.
+  /// The queue copies `bytes`, but `call` must live until it is answered.
   void send(call::Call& call, std::string_view bytes, dnode::FrameType type, base::Millis time_max);
   /// Refuses all queued requests. Call it before destruction.
   void refuse_all();

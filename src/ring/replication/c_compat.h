@@ -1,5 +1,6 @@
 // These functions refuse the requests that Dynomite's C nodes do not accept. A C node closes the
 // connection on such a request, which fails the requests of all clients that share it.
+// The returned texts have static storage.
 //
 // Source:    observed on running nodes; docs/cluster-wire.md, "Beside C nodes".
 // Threads:   pure.

@@ -33,7 +33,8 @@ class CasQueue {
   bool wants(const memcache::Request& request) const {
     return request.command == memcache::Command::Cas || lines_.contains(request.key);
   }
-  /// Has the contract of RingCall::start().
+  /// Sends the complete `request` to `replicas` after the earlier requests for its key, and answers
+  /// `call`. The call and the queue must live until then; the other arguments are copied.
   void send(call::Call& call, const memcache::Request& request, const Quorum::Terms& terms,
             std::span<const Replica> replicas);
 

@@ -1,4 +1,6 @@
 // Coordinator presents the ring as one target for Redis or memcached requests. It routes them so:
+// An owner group is the set of nodes that hold a key, one in each rack. A bucket type is a set of
+// options for the keys with one prefix.
 //
 //   keys of one owner group            to the replicas of that group (RingCall)
 //   MGET, MSET, DEL ... across groups  one part per group, each with its own quorum, then merged
@@ -86,10 +88,11 @@ struct RingCounts {
 
 class Coordinator final : public call::Target, private RingCallHome, private PopQueueHome {
  public:
-  /// `nodes` must outlive the coordinator.
+  /// `calls` and `nodes` must outlive the coordinator.
   Coordinator(call::CallPool& calls, RingView view, RingNodes& nodes, const Levels& levels);
   Coordinator(const Coordinator&) = delete;
   Coordinator& operator=(const Coordinator&) = delete;
+  /// is_idle() must be true.
   ~Coordinator() override;
 
   void send(call::Call& call, const redis::Request& request) override { send(call, request, {}); }

@@ -44,8 +44,10 @@ class PopQueue {
   /// Returns whether `call` has to go through hold().
   bool must_hold(const call::Call& call) const { return clients_.contains(call.origin.client); }
   /// Dispatches `request` when the client's earlier requests have been sent.
+  /// It copies `request`. must_hold() must be true for `call`.
   void hold(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
-  /// Replaces RingCall::start() for SPOP.
+  /// Runs the SPOP in `request` on `replicas`, and answers `call`. The call and the queue must live
+  /// until then.
   void pop(call::Call& call, const redis::Request& request, const Quorum::Terms& terms,
            std::span<const Replica> replicas);
 

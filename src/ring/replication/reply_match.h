@@ -24,11 +24,13 @@ inline constexpr std::chrono::seconds kExpiryTolerance{5};
 
 using redis::ReplyMatch;
 
+/// Returns whether two complete replies are equal under the comparison that `match` selects.
 bool are_alike(ReplyMatch match, std::string_view left, std::string_view right);
 
 /// Writes to `out` an array in which each element is the one that at least `votes` of `replies`
 /// have at that index. Returns false if an index has no such element, or if the replies are not
 /// arrays of equal length.
+/// Success replaces the contents of `out`. After a failure they are unspecified.
 bool reconcile_elements(std::span<const std::string_view> replies, std::size_t votes,
                         std::string& out);
 

@@ -57,6 +57,8 @@ class RingCall final : public call::Relay {
   explicit RingCall(RingCallHome& home) : home_(home) {}
 
   /// Sends the complete `request` to the `replicas` that `terms` require, and answers `parent`.
+  /// The answer may come before this returns, and `parent` must live until then. `replicas` must
+  /// not be empty, and must list the local rack first and each datacenter's racks together.
   void start(call::Call& parent, const redis::Request& request, const Quorum::Terms& terms,
              std::span<const Replica> replicas);
   void start(call::Call& parent, const memcache::Request& request, const Quorum::Terms& terms,

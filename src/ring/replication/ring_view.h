@@ -24,10 +24,13 @@ class RingView {
   std::uint32_t self() const noexcept { return self_; }
 
   /// Replaces `replicas` with those of `group`, in the order that Quorum::begin() requires.
+  /// That is the local rack, then the rest of its datacenter, then the other datacenters. `group`
+  /// comes from Ring::group_of().
   /// `failures` gives, for each node, why it is unavailable, or None.
   void list_replicas(std::uint32_t group, std::span<const Failure> failures,
                      std::vector<Replica>& replicas) const;
   /// Lists all nodes for a broadcast, with this node first, as if they were in one datacenter.
+  /// It also replaces `replicas`. In both functions `failures` needs an entry for every node.
   void list_nodes(std::span<const Failure> failures, std::vector<Replica>& replicas) const;
 
  private:

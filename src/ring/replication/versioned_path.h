@@ -1,4 +1,6 @@
 // VersionedPath: takes over from a Coordinator the requests that need versions (`convergence: on`).
+// On the versioned path, each write carries a version by which replicas are compared and repaired.
+// A function that returns true has taken the call over, and must answer it exactly once.
 //
 // Each function returns false, without touching the call, if the request takes the plain path.
 //

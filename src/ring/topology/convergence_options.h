@@ -1,4 +1,6 @@
 // ConvergenceOptions: the configuration keys of `convergence: on`, with their defaults.
+// With convergence, a ring versions its writes and repairs replicas that differ. A hint records a
+// write that another node has missed, for later delivery.
 //
 // Threads: plain value.
 #pragma once

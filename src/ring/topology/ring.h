@@ -80,6 +80,7 @@ class Ring {
   static base::Result<std::shared_ptr<const Ring>> make(RingOptions options,
                                                         std::vector<RingNode> nodes);
 
+  /// Returns the group of nodes that owns `key`. It is below group_count().
   std::uint32_t group_of(std::string_view key) const noexcept {
     return group_count_ == 1 ? 0 : group_at(place_of(key));
   }
@@ -94,6 +95,7 @@ class Ring {
   std::string_view hashed_part(std::string_view key) const noexcept;
   /// Returns the position of `key` on the ring.
   std::uint64_t place_of(std::string_view key) const noexcept;
+  /// Returns the group that owns a position from place_of().
   std::uint32_t group_at(std::uint64_t place) const noexcept;
 
   const RingOptions& options() const noexcept { return options_; }

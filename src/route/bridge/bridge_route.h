@@ -23,6 +23,7 @@ struct BridgeOptions {
   /// The client flags of an item are stored in front of its value. Otherwise nonzero flags are
   /// refused.
   bool keeps_flags = false;
+  /// Returns the current time, for expiry times. It must be set if the clients speak Redis.
   base::WallTime (*now)() = nullptr;
 };
 

@@ -29,6 +29,7 @@ class CacheCommand {
  public:
   /// `is_whole` forces a script to be sent as text, because the backend did not know its SHA1.
   void compose(const MemcacheOp& op, bool keeps_flags, bool is_whole);
+  /// The words are valid until the next compose(), and only while the request behind `op` lives.
   const std::vector<std::string_view>& words() const { return words_; }
 
  private:

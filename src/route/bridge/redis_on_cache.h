@@ -26,6 +26,7 @@ struct CommandRefusal {
 
 /// Translates `command` into a memcached request line and, if it stores, a value. Both get their
 /// line ends. `now` is needed for expiry times that memcached takes as Unix time.
+/// A success overwrites both `line` and `value`.
 CommandRefusal write_cache_request(const request::RouteCommand& command, base::WallTime now,
                                    std::string& line, std::string& value);
 

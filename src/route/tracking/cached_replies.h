@@ -35,11 +35,13 @@ struct Freshness {
 };
 
 /// Returns the reply to `question` if `entry` has one that is fresh.
+/// The result points into `entry`, which must be empty or come from add_cached_reply().
 std::optional<std::string_view> find_cached_reply(std::string_view entry, std::string_view question,
                                                   Freshness freshness);
 
 /// Sets `out` to an entry with `added`, and with those replies of `entry` that are fresh
 /// and fit in `bytes_max`.
+/// `out` is cleared first, so neither `entry` nor `added` may point into it.
 void add_cached_reply(std::string_view entry, const CachedReply& added, Freshness freshness,
                       std::size_t bytes_max, std::string& out);
 

@@ -1,4 +1,6 @@
 // RedisNearEntries: the entries of a Redis near cache, under the keys that clients use.
+// A near cache keeps recent replies in the proxy. In tracked mode, servers report changed keys. A
+// pin is a backend connection reserved for one client.
 //
 // Lifetime:  a route shares it with its pins, which may outlive the route.
 // Threads:   one worker; the entries are those of all workers.

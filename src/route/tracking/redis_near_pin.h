@@ -1,4 +1,5 @@
-// Pins behind a Redis near cache.
+// Pins behind a Redis near cache. A pin is a backend connection reserved for one client, and a near
+// cache keeps recent replies in the proxy.
 //
 // Blocking commands, transactions after WATCH and transactions that the server queues reach the
 // server through a pin and not through the route. The pin removes the entries of the keys that they

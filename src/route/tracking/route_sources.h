@@ -1,4 +1,5 @@
 // RouteSources: the change sources of all pools below a route, each with the path of its keys.
+// A change source reports changed keys, as Redis's CLIENT TRACKING does.
 //
 // Lifetime:  the pools outlive it.
 // Threads:   one worker.
@@ -21,8 +22,11 @@ class RouteSources final : public call::Trackable {
   using FindPool = std::function<call::Target&(std::string_view name)>;
 
   /// `spec` must describe a route for Redis clients.
+  /// Only the constructor uses `spec` and `find_pool`.
   RouteSources(const RouteSpec& spec, const FindPool& find_pool);
 
+  /// Appends to `sources`. Returns an error text if changes cannot be tracked, and may then have
+  /// appended some.
   std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
 
  private:
