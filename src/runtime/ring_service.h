@@ -31,6 +31,8 @@ class RingService final : private ring::ConvergenceControl {
       const ring::ConvergenceOptions&)>;
 
   /// The console reports the numbers that `collect_metrics` returns.
+  /// `control` and `workers` must outlive the service. `open_hints` opens the queues of the writes
+  /// that other nodes have missed.
   RingService(const ControlContext& control, const WorkerSet& workers,
               std::function<admin::MetricsModel()> collect_metrics, OpenHints open_hints,
               ring::OpenProvider open_provider)

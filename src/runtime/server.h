@@ -1,4 +1,5 @@
 // Server: a whole kvferry server. It owns the parts and orders their start, reload and drain.
+// The snapshot is a file that keeps the embedded store's items across a restart.
 //
 //   open() --> start() --> run(): serving --request_drain()--> draining --> run() returns
 //                                  ^    |

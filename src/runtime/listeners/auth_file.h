@@ -1,4 +1,6 @@
 // Reads memcached's authentication file (-Y).
+//
+// Threads: The function blocks the calling thread while it reads the file.
 #pragma once
 
 #include <memory>

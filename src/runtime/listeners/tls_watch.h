@@ -32,6 +32,7 @@ class TlsWatch final : public net::TlsMonitor {
     std::array<std::uint64_t, net::kTlsFailureKinds> failures{};
   };
 
+  /// `log` must outlive this object.
   explicit TlsWatch(base::Log& log) : log_(log) {}
 
   // net::TlsMonitor

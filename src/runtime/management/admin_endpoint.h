@@ -32,6 +32,7 @@ class AdminEndpoint {
     std::function<void(admin::AdminServer&)> add_routes{};
   };
 
+  /// `control` must outlive this object. The handlers run on the control thread, for HTTP requests.
   AdminEndpoint(const ControlContext& control, Handlers handlers)
       : control_(control), handlers_(std::move(handlers)) {}
 

@@ -20,6 +20,7 @@ struct ExportCounts;
 
 class Observation {
  public:
+  /// `control` must outlive this object, which must outlive the workers that use hub().
   explicit Observation(const ControlContext& control);
   ~Observation();
   Observation(const Observation&) = delete;

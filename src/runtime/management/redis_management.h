@@ -52,12 +52,15 @@ class RedisManagement {
   front::Console& console() noexcept { return console_; }
 
   /// `asker` holds the options of the client's listener, and `monitors` belong to its pool.
+  /// This appends the sections of INFO that `names` selects to `out`.
   void info(const front::RespOptions& asker, const std::vector<backend::LatencyMonitor>& monitors,
             std::span<const std::string_view> names, std::string& out);
   stats::RedisSettings settings(const front::RespOptions& asker);
+  /// Applies all of `changes` or none. Returns the error text, which is empty after a success.
   std::string change_settings(const front::RespOptions& asker, const stats::RedisSettings& changes);
   void reset_statistics() { figures_.reset(); }
   std::vector<front::RedisHost::CommandLatency> latencies() const;
+  /// Copies a KVFERRY command and passes it to the control thread, which answers through `reply`.
   void operate(std::span<const std::string_view> args, resp::Version version,
                const std::shared_ptr<front::LaterReply>& reply) const {
     setup_.operate({.words = std::vector<std::string>(args.begin(), args.end()),

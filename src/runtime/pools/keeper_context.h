@@ -1,4 +1,7 @@
 // KeeperContext: what the control thread lends to the keepers of its pools.
+// A keeper tracks the servers of one pool, and a snapshot is an immutable version of them.
+//
+// Threads: Only the control thread may use it.
 #pragma once
 
 #include <functional>

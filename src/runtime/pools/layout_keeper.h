@@ -1,5 +1,7 @@
 // LayoutKeeper: runs the topology source of one pool, keeps its last good layout, and logs and
 // counts the results.
+// A layout lists the pool's shards with their primaries and replicas. The source discovers it, for
+// example from Redis Cluster or Sentinel.
 //
 // Threads: control.
 #pragma once
@@ -53,6 +55,7 @@ class LayoutKeeper {
   LayoutKeeper(const LayoutKeeper&) = delete;
   LayoutKeeper& operator=(const LayoutKeeper&) = delete;
 
+  /// Starts the first refresh and the periodic ones.
   void start();
   /// Asks the source for an early refresh.
   void refresh();

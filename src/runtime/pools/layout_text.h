@@ -1,4 +1,6 @@
 // Describes layouts to operators: the part that each server plays, and what has changed.
+// A layout lists a pool's shards with their primaries and replicas. A snapshot is the immutable
+// version of a pool that workers use. A spare is a cluster primary without slots.
 //
 // Threads: pure functions.
 #pragma once
@@ -28,6 +30,7 @@ struct LayoutMember {
 /// Returns the servers in the order of a snapshot: primaries, replicas shard by shard, then spares.
 std::vector<LayoutMember> members_of(const topology::Layout& layout);
 /// Returns one member for each server of `snapshot`. In a fixed list, each is a shard of its own.
+/// The members point into `snapshot`.
 std::vector<LayoutMember> members_of(const pool::PoolSnapshot& snapshot);
 
 /// Returns how many replicas of the server with that index are up and may serve reads.
@@ -40,6 +43,7 @@ placement::ServerOptions shard_owner(const std::string& name, std::uint32_t weig
 /// Returns true if both layouts send each key to the same primary.
 bool place_alike(const topology::Layout& left, const topology::Layout& right);
 
+/// Returns the shard's name, or else its primary's label. The result points into `shard`.
 std::string_view shard_name(const topology::Shard& shard);
 std::uint32_t slot_count(std::span<const placement::SlotRange> slots);
 /// Returns a text such as "0-5460,7000".

@@ -1,5 +1,7 @@
 // PoolKeeper: the control thread's side of one pool. It knows which servers the pool has, and
 // builds the snapshot for the workers.
+// A snapshot is an immutable version of the pool's servers and settings. A layout lists the shards
+// and servers that were discovered, for example from Redis Cluster or Sentinel.
 //
 // The servers come from the configuration, or from each layout of a LayoutKeeper. A ServerKeeper
 // follows the address and the health of each one.

@@ -1,5 +1,7 @@
 // PoolSet: the control thread's side of all backend pools, whether the configuration or a script
 // defines them.
+// A snapshot is an immutable version of one pool's servers and settings, which the workers use. A
+// layout lists the servers that a pool has discovered, for example from Redis Cluster.
 //
 // A reload calls prepare(), which may fail and changes nothing, then commit(), publishes the
 // snapshots, and calls start().
@@ -31,6 +33,7 @@ class PoolSet {
   using Keepers = std::map<std::string, std::unique_ptr<PoolKeeper>>;
 
   /// `publish` is called when the workers need new snapshots, once for each batch of changes.
+  /// `control` must outlive the set.
   PoolSet(const ControlContext& control, std::function<void()> publish);
 
   /// Builds the pools of `model`. Backends that remain keep their address and health.

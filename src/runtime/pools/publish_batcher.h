@@ -24,6 +24,7 @@ class PublishBatcher {
 
   /// Publishes before it returns, including all pending changes.
   void publish_now();
+  /// Calls `publish` later from the loop, after the pause. Calls until then share that publication.
   void publish_soon();
   bool is_pending() const { return task_.is_queued() || timer_.is_armed(); }
 

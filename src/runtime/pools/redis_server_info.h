@@ -39,6 +39,7 @@ namespace kvferry::runtime {
 
 /// A server's version: "7.0.15" is {7, 0, 15}.
 using ServerVersion = std::vector<std::uint32_t>;
+/// Ignores a suffix such as "-rc1". Returns nothing unless each dotted part begins with a number.
 std::optional<ServerVersion> parse_server_version(std::string_view text);
 
 class RedisServerInfo {

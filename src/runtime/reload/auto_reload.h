@@ -19,6 +19,7 @@ namespace kvferry::runtime {
 class AutoReload {
  public:
   /// `paths` are the configuration's files and folders. Without any, nothing is ever watched.
+  /// `control` must outlive this object. `reload` runs from its loop, shortly after a change.
   AutoReload(const ControlContext& control, std::vector<std::string> paths,
              std::function<void()> reload)
       : control_(control), paths_(std::move(paths)), reload_(std::move(reload)) {}

@@ -24,6 +24,7 @@ namespace kvferry::runtime {
 class ConfigWatch {
  public:
   /// Watches the files at `paths` (files, or folders of files), and the links on the way to them.
+  /// `on_changed` runs from `loop`. The loop and the delegate's object must outlive the watch.
   static base::Result<std::unique_ptr<ConfigWatch>> open(net::Loop& loop,
                                                          const std::vector<std::string>& paths,
                                                          base::Delegate<void()> on_changed);

@@ -59,6 +59,7 @@ class PlanPublisher {
 
   /// Returns the number of configurations that were committed.
   std::uint64_t version() const { return version_; }
+  /// The result is valid until the next commit().
   const std::vector<ListenerPlan>& listeners() const { return listeners_->plans(); }
 
  private:

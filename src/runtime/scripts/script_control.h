@@ -29,6 +29,7 @@ class Worker;
 
 class ScriptControl final : private lua::ConfigHost {
  public:
+  /// The objects that this refers to must outlive the ScriptControl.
   struct Setup {
     config::LuaOptions options;
     const config::Model& model;  // The running configuration, whose pools scripts may name.
@@ -54,6 +55,7 @@ class ScriptControl final : private lua::ConfigHost {
   /// Runs the first load and waits for the workers. After an error the server cannot start.
   base::Result<void> load_first(const std::vector<std::unique_ptr<Worker>>& workers);
   /// Starts a reload, which finishes asynchronously. A call during a load queues one more.
+  /// It keeps a reference to `workers` until then.
   void reload(const std::vector<std::unique_ptr<Worker>>& workers);
   /// Runs the cron functions that are due. Call it about ten times a second.
   void tick(const std::vector<std::unique_ptr<Worker>>& workers);

@@ -29,6 +29,7 @@ class ScriptPools {
   base::Result<void> open(const Wishes& wishes);
   /// Closes the unused pools. Returns true if there were any, and the caller must then publish.
   bool sweep();
+  /// The appended pointers, like the result of find(), are valid until sweep() closes their pool.
   void append_to(std::vector<const PoolKeeper*>& keepers) const;
   /// Returns null if no pool has this name.
   PoolKeeper* find(const std::string& name) const;

@@ -1,4 +1,5 @@
 // Opens the flash log that a configuration describes.
+// The flash log holds the values that the store moves out of memory, as memcached's extstore does.
 //
 // Threads: The control thread.
 #pragma once
@@ -15,6 +16,8 @@
 namespace kvferry::runtime {
 
 /// Returns a paused log, or null if `model` has no flash tier. The log reports to `log`.
+/// `log` must outlive the result. The call may block while another process holds the files, and
+/// gives up when `is_interrupted` returns true.
 base::Result<std::unique_ptr<flash::Log>> open_flash_tier(
     const config::Model& model, base::Log& log, const std::function<bool()>& is_interrupted);
 

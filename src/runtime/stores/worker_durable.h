@@ -1,4 +1,5 @@
 // WorkerDurable: one worker's targets for the durable stores, across its plans.
+// A durable store keeps a pool's data on disk. A plan is one version of the configuration.
 //
 // Threads: one worker.
 #pragma once
@@ -25,6 +26,7 @@ class WorkerDurable {
   durable::DurableTarget* find(const std::string& pool) const;
   /// Destroys the retired targets that have answered all calls. Nothing may refer to them.
   void sweep();
+  /// Gives the targets' spare memory back. Call it about once a second.
   void trim();
   /// Fails all outstanding calls.
   void shut();

@@ -1,4 +1,5 @@
 // Distributes the sockets that the new process has received over its workers.
+// A plan is the configuration that the control thread sends to the workers.
 //
 // Threads: control. The distribute functions need the first plan to have been published.
 #pragma once
@@ -22,10 +23,12 @@ struct ArrivingClient {
 class AcceptGate {
  public:
   /// Call this before the plan is published. The workers wait until close() is called.
+  /// `workers` must outlive the gate.
   explicit AcceptGate(const WorkerSet& workers);
   /// Call this once the plan is published. Each worker applies it and pauses its listeners in one
   /// event-loop iteration.
   void close();
+  /// Lets the workers accept clients again. Call it after close().
   void open() const;
 
  private:

@@ -40,6 +40,7 @@ class Handover final : private net::AcceptHandler {
     std::function<void()> step_down;
   };
 
+  /// The objects that `context` refers to must outlive this one.
   Handover(const TakeoverContext& context, Hooks hooks);
   Handover(const Handover&) = delete;
   Handover& operator=(const Handover&) = delete;

@@ -37,6 +37,7 @@ class Succession {
     std::function<void()> publish;
   };
 
+  /// The objects that `context` refers to must outlive this one.
   Succession(const TakeoverContext& context, Hooks hooks);
   Succession(const Succession&) = delete;
   Succession& operator=(const Succession&) = delete;
@@ -51,6 +52,7 @@ class Succession {
   /// Returns true between commit() and the moment when the workers get the clients.
   bool holds_clients() const { return gate_ != nullptr; }
   /// Opens a ring node's hints. If the predecessor holds them, commit() opens the files.
+  /// Hints record the writes that other nodes have missed.
   base::Result<std::unique_ptr<convergence::HintQueues>> open_hints(
       const ring::ConvergenceOptions& options);
   /// Receives the store and the clients of `listeners`, and replaces the predecessor. Call this as

@@ -49,12 +49,15 @@ enum class Remaining : std::uint8_t {
 using WorkerQuestion = std::function<bool(const Worker::Parts&)>;
 
 /// Runs `question` on every worker, after all earlier messages. Returns whether all returned true.
+/// It fails if a worker does not answer within `timeout`. That worker may still run its copy of
+/// `question` later, so the function must not refer to the caller's local variables.
 base::Result<bool> ask_workers(const WorkerSet& workers, base::Millis timeout,
                                const WorkerQuestion& question);
 
 class WorkerPause {
  public:
   /// Clients get `timeout` to settle, and a worker gets as long to answer.
+  /// `workers` must outlive the pause.
   WorkerPause(const WorkerSet& workers, base::Millis timeout)
       : workers_(workers), timeout_(timeout) {}
   ~WorkerPause();

@@ -26,6 +26,7 @@ class PoolHandles {
               const WorkerPools<pool::RedisPool>& redis_pools, const WorkerDurable& durable);
   ~PoolHandles();
 
+  /// Returns the handle for `name`, and creates it if necessary, even if there is no such pool.
   call::Target& find(const std::string& name);
   /// Binds every handle to the current pool of its name. Call this after the pools have changed.
   void rebind();

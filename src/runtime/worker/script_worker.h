@@ -78,6 +78,7 @@ class ScriptWorker final : private lua::PoolMaker,
                            private pool::McpNames,
                            private pool::McpMemory {
  public:
+  /// The objects that this refers to must outlive the ScriptWorker.
   struct Setup {
     std::size_t index;
     net::Loop& loop;

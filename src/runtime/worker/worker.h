@@ -143,11 +143,13 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   };
 
   explicit Worker(Setup setup);
+  /// Waits for the thread like join().
   ~Worker();
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
   /// Starts the thread and waits until its loop is open, or returns the reason for the failure.
+  /// The functions that post to the thread require this to have succeeded.
   base::Result<void> start();
   /// Makes the worker adopt `plan`, and then call `on_applied` on its thread. The worker takes
   /// ownership of `sockets`: one per listener of the plan, or -1 for a listener that is kept.
@@ -173,6 +175,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   /// Closes each session once its requests are answered, or at `deadline`, and then ends the
   /// thread.
   void drain(base::Millis deadline);
+  /// Blocks until the thread has ended, so a started worker must be told to drain() first.
   void join();
 
   /// These are valid after start().

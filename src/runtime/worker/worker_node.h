@@ -28,6 +28,7 @@ class WorkerNode final : private ring::LocalNodeHost {
  public:
   /// `is_speaker` is true for the one worker that reports peer connections and runs the convergence
   /// engine.
+  /// The engine versions and repairs replicas. The references must outlive this object.
   WorkerNode(net::Loop& loop, base::Log& log, WorkerHost& control,
              const front::ClientRegistry& clients, bool is_speaker)
       : loop_(loop), log_(log), control_(control), clients_(clients), is_speaker_(is_speaker) {}

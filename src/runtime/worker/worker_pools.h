@@ -1,5 +1,7 @@
 // WorkerPools: one worker's pools of one protocol, across reloads. PoolType is pool::Pool or
 // pool::RedisPool.
+// A snapshot is an immutable version of one pool's servers and settings. A retired pool stays alive
+// until it has drained, and sweep() then invalidates the pointers to it.
 //
 // Threads: Only its worker may use it.
 #pragma once

@@ -42,6 +42,7 @@ class WorkerRoutes {
   void apply(const RoutePlans& plans, const FindPool& find_pool, const local::StoreTarget& clock);
   bool contains(const std::string& name) const { return slots_.contains(name); }
   /// Returns the target for the listeners of the entry `name`.
+  /// contains(name) must be true. The target is valid until a sweep() after its replacement.
   call::Target& target(const std::string& name) const;
 
   /// Destroys the replaced trees that are idle. No session may still have one as its target.

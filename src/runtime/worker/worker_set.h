@@ -46,6 +46,7 @@ class WorkerSet {
   /// Returns the configured number of workers, even before start().
   std::size_t count() const { return count_; }
   const std::vector<std::unique_ptr<Worker>>& all() const { return workers_; }
+  /// Returns the name of the I/O engine, io_uring or epoll. start() must have succeeded.
   std::string_view engine_name() const { return workers_.front()->engine_name(); }
 
  private:

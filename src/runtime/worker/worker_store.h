@@ -47,6 +47,7 @@ class WorkerStore {
 
   /// Prepares for reads from the store's flash tier, if it has one. Call this before target().
   base::Result<void> open_flash(bool tries_page_cache);
+  /// Returns the target that runs requests on the store. It lives as long as this object.
   call::Target& target();
   local::StoreTarget& memcache_server() { return store_.memcache_server(); }
   local::StoreHub& hub() { return hub_; }
@@ -54,6 +55,7 @@ class WorkerStore {
   /// With a flash tier that is `barrier`, which this makes or updates.
   call::Target& guard(call::Target& routes, std::shared_ptr<local::WriteBarrier>& barrier);
 
+  /// Updates the time that this worker's store operations use.
   void read_clock() { memcache_server().set_now(clock_.now()); }
   /// Makes the writes that wait for the flash tier fail, because a successor has copied the store.
   void refuse_queued_writes();
