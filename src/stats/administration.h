@@ -18,6 +18,8 @@ namespace kvferry::stats {
 
 class Administration {
  public:
+  /// `store` and `clock` must outlive the Administration. The callbacks run within run(), on the
+  /// caller's thread.
   struct Setup {
     store::Store* store = nullptr;
     local::StoreClock* clock = nullptr;

@@ -1,4 +1,5 @@
 // The statistics and the settings of the flash tier, under the names of memcached's extstore.
+// The flash tier moves the store's values from memory to a file.
 //
 // Threads: Any.
 #pragma once

@@ -56,10 +56,13 @@ struct ScriptBackend {
   std::uint64_t bad_links = 0;
 };
 
+/// Adds the current values to `model`. `sources.ejections_of` must be set, and is called only
+/// before this returns.
 void add_metrics(const MetricSources& sources, admin::MetricsModel& model);
 /// Adds nothing for a healthy backend that has never been read from.
 void add_script_backend_metrics(const std::string& label, const ScriptBackend& backend,
                                 admin::MetricsModel& model);
+/// Adds the descriptions of all these metrics to `model`, without values.
 void describe_metrics(admin::MetricsModel& model);
 
 /// Returns the totals of all near caches, or nothing if there are none.

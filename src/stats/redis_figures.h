@@ -108,6 +108,7 @@ class ResetPoint {
 
 class RedisFigures {
  public:
+  /// Both arguments must outlive this object.
   RedisFigures(StatsRegistry& registry, store::Store& store) noexcept
       : registry_(registry), store_(store) {}
 

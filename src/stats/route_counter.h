@@ -19,6 +19,7 @@ class RouteCounter {
  public:
   explicit RouteCounter(std::size_t workers) : by_worker_(workers) {}
 
+  /// `worker` must be below the constructor's `workers`.
   base::Counter& of(std::size_t worker) { return by_worker_[worker]; }
   std::uint64_t sum() const {
     std::uint64_t total = 0;

@@ -17,6 +17,7 @@ namespace kvferry::stats {
 /// Returns the subcommand of which `word` is a prefix, in memcached's search order, or nothing.
 std::string_view find_stats_list(std::string_view word) noexcept;
 
+/// These append the STAT lines of `stats settings`, `items`, `slabs` and `conns`, without END.
 void append_settings(const StatsSources& sources, std::string& out);
 void append_items(const StatsSources& sources, std::string& out);
 void append_slabs(const StatsSources& sources, std::string& out);

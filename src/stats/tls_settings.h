@@ -19,6 +19,7 @@ inline constexpr std::array kMemcachedVerifyModes = {net::TlsVerify::None, net::
 inline constexpr std::array<std::string_view, 4> kMemcachedTlsVersions = {"tlsv1.0", "tlsv1.1",
                                                                           "tlsv1.2", "tlsv1.3"};
 
+/// Appends the ssl_ rows as STAT lines.
 void append_tls_settings(const config::MemcachedCompat& options, std::string& out);
 
 }  // namespace kvferry::stats

@@ -1,4 +1,5 @@
 // The state of one search for values that should move from a shard to flash.
+// The flash tier keeps values in a file, as memcached's extstore does.
 #pragma once
 
 #include <cstddef>

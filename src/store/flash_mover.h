@@ -26,6 +26,7 @@ namespace kvferry::store {
 
 class FlashMover final : public flash::Owner {
  public:
+  /// `log` and the array that `shards` views must outlive the mover.
   FlashMover(flash::Log& log, std::span<const std::unique_ptr<Shard>> shards);
   FlashMover(const FlashMover&) = delete;
   FlashMover& operator=(const FlashMover&) = delete;

@@ -29,6 +29,7 @@ class FramePool {
 
   /// Returns an uninitialised frame, or null if the system has no memory.
   void* acquire() noexcept;
+  /// Takes back a frame that acquire() of this pool has returned. Its contents are lost.
   void release(void* frame) noexcept;
 
  private:

@@ -18,6 +18,7 @@ namespace kvferry::store {
 
 class Ghost {
  public:
+  /// `places` is the number of fingerprints that the table can hold.
   explicit Ghost(std::size_t places) : prints_(std::max<std::size_t>(places, 1)) {}
 
   void add(const Key& key) noexcept { place_of(key) = print_of(key); }

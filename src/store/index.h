@@ -94,6 +94,7 @@ class Index {
   /// and they may continue while can_insert() is true.
   bool wants_frame() const noexcept;
   bool can_insert() const noexcept { return !buckets_.empty() && spare_count_ > 0; }
+  /// `frame` must be an unused block of kFrameBytes from the FramePool, and must outlive the index.
   void add_frame(void* frame);
 
   /// Returns the slot of `key`, or an empty slot.

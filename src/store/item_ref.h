@@ -3,6 +3,8 @@
 //
 // Threads: it is created under the shard's lock, and its bytes are read without it. Any thread may
 // release it, which takes that lock.
+// Lifetime: It must be released before the store is destroyed. The views from take() are valid
+//           until the reference is released.
 #pragma once
 
 #include <string_view>
@@ -47,6 +49,7 @@ class ItemRef {
     return bytes;
   }
   bool has_more() const noexcept { return at_ != nullptr; }
+  /// Unpins the value. The calling thread must not be inside a visitor of the shard.
   void release() noexcept;
 
  private:

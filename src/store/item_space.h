@@ -78,6 +78,7 @@ class ItemSpace {
   /// Appends an uninitialised record, which the caller fills in and passes to add() or replace().
   /// REQUIRES: has_room().
   Record& append(QueueName queue, const RecordShape& shape) noexcept;
+  /// Indexes `record`, and invalidates all other slots. `key` must be absent.
   Slot add(const Key& key, Record& record) noexcept;
   /// Makes `record` the item of `slot`, and marks the old record as dead.
   void replace(Slot& slot, Record& record) noexcept;

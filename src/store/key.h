@@ -1,4 +1,6 @@
 // A key with its hash, which is computed once per operation.
+//
+// Lifetime: A Key only views its bytes, which must outlive it. It does not check their length.
 #pragma once
 
 #include <cstddef>

@@ -49,6 +49,7 @@ struct LoanCounts {
 class Loan {
  public:
   /// `lender` may be null. REQUIRES: `store` has a flash log.
+  /// Both must outlive the loan.
   Loan(Store& store, const Lender* lender) noexcept;
   Loan(const Loan&) = delete;
   Loan& operator=(const Loan&) = delete;

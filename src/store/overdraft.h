@@ -1,4 +1,6 @@
 // Overdraft lets one request exceed the store's memory limit instead of evicting items.
+// A frame is one fixed-size block of the store's memory. The flash log frees memory by moving
+// values to a file.
 //
 // A request runs in one step, so it cannot wait for the flash log halfway through. While an
 // overdraft exists, a full shard takes further frames for this thread's writes, provided that the

@@ -31,6 +31,7 @@ class PendingValue {
   ~PendingValue() { drop(); }
 
   /// Begins a value of `value_bytes` (more than kInlineBytesMax) for an item of `shard`.
+  /// This object must be empty, as it is after drop(). `shard` must outlive the value.
   void begin(Shard& shard, std::uint64_t value_bytes) noexcept;
   /// Appends at most missing_bytes(). Returns false if there is no memory, and then keeps the
   /// earlier bytes until drop().

@@ -47,6 +47,7 @@ class PieceSet {
 
   /// Returns null if no piece is free. The caller should then call add_frame().
   Piece* try_acquire() noexcept;
+  /// Adds the pieces of `frame`, which must be an unused block from the FramePool.
   void add_frame(void* frame) noexcept;
   /// Frees `piece`. If that empties its frame, it returns the frame, which the caller then owns.
   [[nodiscard]] void* release(Piece* piece) noexcept;

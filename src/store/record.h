@@ -223,6 +223,7 @@ class Record {
   std::string_view key() const noexcept { return {body() + key_at(), key_bytes_}; }
   void set_key(std::string_view key) noexcept { key.copy(body() + key_at(), key.size()); }
 
+  /// This and set_first_piece() require the mark kLarge.
   Piece* first_piece() const noexcept {
     Piece* piece = nullptr;
     std::memcpy(&piece, body() + large_at() + sizeof(std::uint32_t), sizeof(piece));

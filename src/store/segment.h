@@ -1,4 +1,5 @@
 // A Segment is a frame to which records are appended.
+// A frame is a block of kFrameBytes that is aligned to its size, and a record holds one item.
 //
 //   frame: | segment header | record | record | ... | unused |
 //                                                   ^ end_bytes
@@ -111,6 +112,7 @@ class LivenessIndex {
   }
   /// Returns a segment of the emptiest group, if it is less than `eighths_max` eighths live, or
   /// null.
+  /// `eighths_max` must be at most 8.
   Segment* emptiest(std::size_t eighths_max) noexcept {
     for (std::size_t i = 0; i < eighths_max; ++i) {
       if (Segment* segment = lists_[i].front(); segment != nullptr) {

@@ -1,4 +1,5 @@
 // SegmentTable numbers the segments of a shard, so that a record's location fits in 32 bits.
+// A segment is a block of memory that holds records, each of which is one item.
 //
 //   31                   14  13                       0
 //   +----------------------+---------------------------+
@@ -36,6 +37,7 @@ class SegmentTable {
     free_.reserve(segments);
   }
   /// Gives `segment` its number.
+  /// The table keeps a pointer to it until remove().
   void add(Segment& segment) {
     if (free_.empty()) {
       KVF_CHECK(segments_.size() < kSegmentsMax);
@@ -53,6 +55,7 @@ class SegmentTable {
     const auto offset = reinterpret_cast<std::uintptr_t>(&record) % kFrameBytes;
     return segment.number << kOffsetBits | static_cast<Place>(offset / kRecordAlignBytes);
   }
+  /// `place` must come from place_of() for a record whose segment is still in the table.
   Record& record_at(Place place) const noexcept {
     constexpr Place kOffsetMask = (Place{1} << kOffsetBits) - 1;
     return *segments_[place >> kOffsetBits]->record_at((place & kOffsetMask) * kRecordAlignBytes);

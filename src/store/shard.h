@@ -30,6 +30,7 @@ struct ShardOptions {
 
 class alignas(64) Shard {
  public:
+  /// `frames` supplies the shard's memory, and must outlive it.
   Shard(FramePool& frames, const ShardOptions& options);
 
   ReadResult read(const Key& key, const ReadOptions& options, base::Instant now, ItemVisitor visit);

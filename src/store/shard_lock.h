@@ -42,6 +42,7 @@ class KVF_CAPABILITY("mutex") ShardLock {
     holder_.store(this_thread(), std::memory_order_relaxed);
     return true;
   }
+  /// Only the thread whose hold() has returned true may call this.
   void let_go() {
     holder_.store(nullptr, std::memory_order_relaxed);
     mutex_.unlock();

@@ -1,4 +1,5 @@
 // The file format of a snapshot of the store. Field sizes are in bytes.
+// A snapshot saves the store's items, so that a restart or an upgrade keeps them.
 //
 //   file:    header, item blocks, end block
 //   header:  magic 8 | version 4 | header bytes 4 | written at 4 | reserved 4 | last CAS 8 |
@@ -83,6 +84,7 @@ using SnapshotHeader = std::array<char, kSnapshotHeaderBytes>;
 using SnapshotBlockHead = std::array<char, kSnapshotBlockHeadBytes>;
 using SnapshotTicket = std::array<char, kSnapshotTicketBytes>;
 
+/// This and get_number() access sizeof(Number) bytes, which the caller must provide.
 template <typename Number>
 void put_number(char* to, Number number) noexcept {
   for (std::size_t i = 0; i < sizeof(number); ++i) {

@@ -30,6 +30,8 @@ struct SnapshotCounts {
 
 class SnapshotLoader final : public SnapshotHandler {
  public:
+  /// `store` must outlive the loader. Pass the loader to a SnapshotReader, which parses the saved
+  /// items and calls it.
   SnapshotLoader(Store& store, base::Instant now) : store_(store), now_(now) {}
 
   const SnapshotCounts& counts() const noexcept { return counts_; }

@@ -1,4 +1,5 @@
 // SnapshotReader parses a snapshot incrementally, and passes its items to a handler.
+// A snapshot is the saved form of a store's items.
 //
 //   Header --> BlockHead --> Payload --end block--> Done      any state --error--> Failed
 //                  ^------------+
@@ -46,6 +47,7 @@ struct SnapshotError {
 
 class SnapshotReader {
  public:
+  /// `handler` must outlive the reader, which calls it from within take().
   explicit SnapshotReader(SnapshotHandler& handler) : handler_(handler) {}
 
   /// Parses the next bytes, which may be split anywhere. Returns false after an error.

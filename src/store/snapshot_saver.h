@@ -20,6 +20,7 @@ namespace kvferry::store {
 
 class SnapshotSaver {
  public:
+  /// Writes the header at once. `store` and `sink` must outlive the saver.
   SnapshotSaver(Store& store, SnapshotSink& sink, base::Instant now);
   SnapshotSaver(const SnapshotSaver&) = delete;
   SnapshotSaver& operator=(const SnapshotSaver&) = delete;

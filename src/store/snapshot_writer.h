@@ -26,6 +26,7 @@ class SnapshotSink {
 
 class SnapshotWriter {
  public:
+  /// Writes the header at once. `sink` must outlive the writer.
   SnapshotWriter(SnapshotSink& sink, const SnapshotHead& head);
 
   /// Starts an item. The following add_value() calls must supply exactly item.value_bytes.

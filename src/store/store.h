@@ -77,16 +77,19 @@ class Store {
   void prefetch(std::span<const std::string_view> keys);
 
   /// Looks up `key`; `visit` sees the item while it is locked.
+  /// The views that `visit` receives are valid only during its call. It must not call the store.
   ReadResult read(const Key& key, const ReadOptions& options, base::Instant now, ItemVisitor visit);
   TouchStatus touch(const Key& key, base::Instant exptime, base::Instant now);
   /// A Set that fails with NoMemory or TooLarge removes the old item.
   StoreResult store(const Key& key, const StoreOptions& options, std::string_view value,
                     base::Instant now);
   DeleteResult remove(const Key& key, const DeleteOptions& options, base::Instant now);
+  /// Implements memcached's incr and decr.
   ArithResult add_delta(const Key& key, const ArithOptions& options, base::Instant now);
 
   /// Starts a value that arrives in parts. Values up to kInlineBytesMax do not need this. Returns
   /// Stored, TooLarge or NoMemory.
+  /// `value` must be empty, and `value_bytes` must be above kInlineBytesMax.
   StoreStatus begin_value(const Key& key, std::uint64_t value_bytes, PendingValue& value);
   /// Stores a complete value, and leaves `value` empty.
   StoreResult store(const Key& key, const StoreOptions& options, PendingValue& value,
@@ -164,6 +167,7 @@ class Store {
   /// it assigns only values above `cas`.
   std::uint64_t last_cas();
   void raise_cas(std::uint64_t cas);
+  /// Returns the statistics, summed over the shards one at a time.
   StoreStats snapshot();
   void reset_counters();
 

@@ -50,6 +50,7 @@ class ShardSet {
 class StoreHold {
  public:
   /// Holds all shards.
+  /// Both constructors block until they have the locks. `store` must outlive the hold.
   explicit StoreHold(Store& store);
   StoreHold(Store& store, const ShardSet& shards);
   StoreHold(const StoreHold&) = delete;

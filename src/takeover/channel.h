@@ -1,4 +1,5 @@
 // Channel: one connection to a takeover socket, which carries messages and descriptors.
+// Over that Unix socket a running process hands its listeners and clients to its successor.
 //
 // Every call blocks. The timeout limits how long the peer may make no progress, not the whole call.
 //
@@ -31,6 +32,7 @@ constexpr bool is_trusted_user(uid_t peer, uid_t own) {
   return peer == own || peer == 0;
 }
 
+/// Returns the error for a message that arrives out of order.
 base::Error unexpected_message();
 
 class Channel {

@@ -1,4 +1,5 @@
 // Decides what a pool may still use, after a reload, of the servers that it had found before.
+// A layout lists those servers by shard, and `memory` is what else the discovery has learned.
 //
 // Threads: pure functions.
 #pragma once

@@ -34,6 +34,7 @@ class ClusterInquiry {
                  placement::ServerOptions server);
 
   /// The inquiry must not be busy.
+  /// `callback` runs once, unless the inquiry is destroyed first.
   void ask(Callback callback);
   bool is_busy() const { return callback_ != nullptr; }
   const NodeConnection& connection() const { return connection_; }

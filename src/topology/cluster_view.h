@@ -1,4 +1,5 @@
 // ClusterView: one node's answer as a layout, and the rules that compare two such answers.
+// A layout lists the shards with their slots, primaries and replicas.
 //
 // Threads: values and pure functions.
 #pragma once
@@ -47,6 +48,7 @@ bool is_same_cluster(const ClusterView& current, const ClusterView& other);
 
 /// Why a view must not replace the current one on the word of a single node.
 enum class Doubt : std::uint8_t { None, FewerSlots, OlderEpoch, OtherCluster };
+/// Returns None if `view` may replace `current` without a second node's confirmation.
 Doubt doubt_about(const ClusterView& view, const ClusterView& current);
 
 /// Whether both assign the same slots to the same primaries.

@@ -1,5 +1,6 @@
 // DnsSource: the servers of a pool that has `dns+` or `dnssrv+` entries, in the order of the
 // entries.
+// A layout is the list of servers that the source reports through SourceContext::on_layout.
 //
 // Each name is looked up again when its TTL expires, within the limits of net::DnsIntervals. It
 // keeps its last good answer after a failure or an empty answer, also across a reload. The first

@@ -1,4 +1,6 @@
 // Layout: the shards of a pool and their servers, as a topology source last found them.
+// A source discovers servers, for example from Redis Cluster, Sentinel or DNS. A snapshot is the
+// immutable version of a pool that the workers use.
 //
 // Threads: a value. The control thread builds it, and snapshots share it unchanged.
 #pragma once

@@ -25,6 +25,7 @@ inline std::vector<placement::ServerOptions> servers_of(const Layout& layout) {
   return servers;
 }
 
+/// Returns the label (the host:port or the configured name) of each server of servers_of().
 inline std::set<std::string> labels_of(const Layout& layout) {
   std::set<std::string> labels;
   for (const placement::ServerOptions& server : servers_of(layout)) {

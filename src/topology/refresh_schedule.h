@@ -1,4 +1,5 @@
 // RefreshSchedule: decides when a source refreshes.
+// A source discovers a pool's servers, and a refresh is one round of its queries.
 //
 // One refresh runs at a time, and two starts are at least refresh_min apart. The interval is
 // refresh_interval, and kAlertInterval while a failover may be under way.
@@ -29,14 +30,17 @@ enum class RefreshOutcome : std::uint8_t { Settled, Unsettled, Failed };
 class RefreshSchedule {
  public:
   /// `on_due` starts a refresh, which must end with finish(). It runs from a timer.
+  /// `loop`, `options` and the callback's object must outlive the schedule.
   RefreshSchedule(net::Loop& loop, const backend::TopologyOptions& options,
                   net::Timer::Callback on_due);
 
+  /// Schedules the first refresh, which is due at once.
   void start();
   /// Asks for a refresh that starts after this call. Does nothing before start().
   void request();
   /// As request(), but without shortening the intervals after that refresh.
   void request_once();
+  /// Ends the running refresh and schedules the next. Unsettled selects the short interval.
   void finish(RefreshOutcome outcome);
   bool is_refreshing() const { return state_ == State::Refreshing; }
 

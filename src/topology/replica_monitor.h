@@ -1,4 +1,5 @@
 // ReplicaMonitor: wraps a source, and adds what the servers themselves report to its layouts.
+// A source discovers a pool's servers, and reports them by shard as a layout.
 //
 // Replicas are always asked for INFO replication, because a client's READONLY can use them under
 // any read policy. Primaries are asked for a limit on lag, and when a replica's answer leaves open
@@ -36,6 +37,7 @@ class ReplicaMonitor final : public Source {
  public:
   using Factory = std::function<std::unique_ptr<Source>(SourceContext context)>;
 
+  /// Calls `make_inner` once, before it returns, to create the wrapped source.
   ReplicaMonitor(SourceContext context, const Factory& make_inner);
 
   void start() override { inner_->start(); }

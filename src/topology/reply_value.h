@@ -37,6 +37,7 @@ struct ReplyValue {
   std::optional<std::uint16_t> port() const;
   /// Both return a null value if there is no such element. field() reads an array of alternating
   /// names and values.
+  /// An element is valid as long as this value is unchanged.
   const ReplyValue& item(std::size_t index) const;
   const ReplyValue& field(std::string_view name) const;
 };

@@ -18,6 +18,7 @@ enum class Role : std::uint8_t { Primary, Replica };
 
 /// Returns the commands that ask for the role. HELLO serves users who may not run ROLE.
 std::vector<std::vector<std::string_view>> role_commands();
+/// Takes the two replies to role_commands(). `hello` counts only if `role` is an error.
 base::Result<Role> parse_role(const ReplyValue& role, const ReplyValue& hello);
 
 struct ReplicationState {

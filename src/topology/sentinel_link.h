@@ -25,6 +25,7 @@ namespace kvferry::topology {
 class SentinelLink {
  public:
   /// `on_change` runs after each query and each +switch-master, and may destroy the link.
+  /// `context` and `warnings` must outlive the link.
   SentinelLink(const SourceContext& context, const placement::ServerOptions& server,
                Warnings& warnings, std::function<void()> on_change);
 
@@ -41,6 +42,7 @@ class SentinelLink {
 
   // `master` is an index into TopologyOptions::masters.
   /// Returns null if there is none.
+  /// Do not keep the pointer, because a later answer or forget() replaces the report.
   const MasterReport* report(std::size_t master) const;
   /// Why the last query gave no report, or an empty text.
   const std::string& problem(std::size_t master) const { return masters_[master].problem; }

@@ -66,6 +66,7 @@ struct MasterSwitch {
 std::optional<MasterSwitch> parse_master_switch(std::string_view payload);
 
 /// Returns the name of the master that the payload of another event concerns.
+/// The result points into `payload`.
 std::string_view master_of_event(std::string_view payload);
 
 }  // namespace kvferry::topology

@@ -1,4 +1,6 @@
 // Source: finds the layout of one pool, and follows its changes.
+// A layout lists the pool's shards with their primaries and replicas. A refresh is one round of
+// queries, for example to Redis Cluster, Sentinel or DNS.
 //
 // A source reports only layouts that it has checked, so the pool keeps the last good one after a
 // failure. Layouts and the results of refreshes are reported separately: a refresh can change one

@@ -37,8 +37,10 @@ class Warnings {
   static constexpr base::Seconds kPeriod{60};
   static constexpr std::size_t kPerPeriodMax = 32;
 
+  /// `context` must outlive this object.
   explicit Warnings(const SourceContext& context) : context_(context) {}
 
+  /// Logs a warning within those limits. Two warnings are the same if their `reason` is.
   void write(std::string_view message, const std::string& reason) {
     if (context_.loop.now() >= period_end_) {
       period_end_ = context_.loop.now() + kPeriod;

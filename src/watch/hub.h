@@ -76,6 +76,7 @@ class Hub {
 
   /// Adds a watcher, or returns null if there are already kWatchersMax. `wake` is called when the
   /// feed stops being empty, on the writer's thread and without the feed's lock.
+  /// It runs under the hub's lock, so it must not call the hub.
   std::shared_ptr<Feed> subscribe(StreamMask mask, Feed::Wake wake);
   /// After this call, `feed` receives no lines and its `wake` is not called.
   void unsubscribe(const std::shared_ptr<Feed>& feed);
