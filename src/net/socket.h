@@ -24,6 +24,7 @@ using base::Fd;
 class ListenSocket {
  public:
   /// Adopts `inherited`, or binds `address` if `inherited` is -1.
+  /// It closes `inherited` on failure too.
   static base::Result<ListenSocket> open(const Address& address, const ListenOptions& options,
                                          int inherited, bool non_blocking);
   ListenSocket(ListenSocket&& other) noexcept = default;

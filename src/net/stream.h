@@ -67,6 +67,9 @@ class Stream : private base::ListHook<StreamTag> {
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
+  /// The stream keeps a pointer to `handler`, which must live until it is replaced or the owner
+  /// releases the stream. An accepted stream that is kept needs a handler before on_accepted()
+  /// returns.
   void set_handler(StreamHandler& handler) noexcept;
   /// Starts TLS. Call it before any I/O: right after accepting, with a Server context, or right
   /// after Loop::connect(), with a Client context and the server's name or address in `host`.

@@ -22,6 +22,8 @@ class Timer : private base::ListHook<TimerTag> {
  public:
   using Callback = base::Delegate<void()>;
 
+  /// `callback` runs once per arming, from TimerWheel::advance(). It does not own its object, which
+  /// must live while the timer is armed.
   explicit Timer(Callback callback) noexcept : callback_(callback) {}
   ~Timer() { cancel(); }
 

@@ -79,6 +79,7 @@ class TlsContext {
   static std::variant<TlsContextPtr, TlsProblem> open(const TlsOptions& options, std::string label,
                                                       TlsMonitor* monitor);
   /// Returns a context with the same certificates and settings, without reading any file.
+  /// `monitor` must be null or outlive the new context.
   TlsContextPtr for_place(std::string label, TlsMonitor* monitor) const;
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;

@@ -52,6 +52,7 @@ class TlsFilter final : public StreamHandler {
   TlsFilter& operator=(const TlsFilter&) = delete;
   ~TlsFilter();
 
+  /// Sets the handler that receives the decrypted input. The filter keeps a pointer to it.
   void set_inner(StreamHandler& inner) noexcept { inner_ = &inner; }
 
   // StreamHandler; called by the engine.
@@ -76,7 +77,9 @@ class TlsFilter final : public StreamHandler {
   std::string peer_name() const;
 
   // For OpenSSL's input and output.
+  // Moves up to `size_max` encrypted input bytes to `to`, and returns their number.
   std::size_t take_received(char* to, std::size_t size_max) noexcept;
+  /// Queues a copy of encrypted `bytes` for the next flush.
   void put_wire(std::string_view bytes) noexcept;
 
  private:

@@ -3,6 +3,7 @@
 //
 // Each operation in flight sets a bit in its stream or source. An object is freed only when no bit
 // is set, so a completion always finds its object.
+// Threads: Only the thread that runs the loop may use the engine and its sources.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +28,7 @@ class UringSource {
 
 class UringEngine final : public Loop {
  public:
+  /// Fails if the kernel's io_uring is not usable. `budget` must outlive the loop.
   static base::Result<std::unique_ptr<Loop>> open(const LoopOptions& options,
                                                   base::MemoryBudget& budget);
   ~UringEngine() override;
@@ -42,10 +44,12 @@ class UringEngine final : public Loop {
 
   // For the sources.
   UringRing& ring() noexcept { return *ring_; }
+  /// Directs the completion of the prepared `entry` to `source`, which must live until then.
   void start(UringSource& source, io_uring_sqe* entry) noexcept;
   void cancel(UringSource& source) noexcept;
   /// Keeps `source`, which has been cancelled, until its operation has completed.
   void bury(std::unique_ptr<UringSource> source) { buried_.push_back(std::move(source)); }
+  /// Gives the newly accepted socket `fd` to `handler`, as a stream unless the handler diverts it.
   void accepted(int fd, AcceptHandler& handler);
   void adopt(int fd, AcceptHandler& handler) override;
   void woken() noexcept { note_wake(); }

@@ -42,6 +42,8 @@ class UringRing {
     std::array<iovec, kGatherMax> parts;
   };
 
+  /// `receive_buffers` is clamped, and rounded up to a power of two. Their memory is charged to
+  /// `budget`, which must outlive the ring.
   static base::Result<std::unique_ptr<UringRing>> open(std::size_t receive_buffers,
                                                        const UringFeatures& features,
                                                        base::MemoryBudget& budget);
@@ -77,6 +79,7 @@ class UringRing {
   /// Returns whether every queued operation has been submitted and no completion has overflowed.
   bool is_settled() noexcept { return io_uring_sq_ready(&ring_) == 0 && !has_overflow(); }
 
+  /// Returns the receive buffer that a completion names. Its bytes are valid until return_buffer().
   const char* buffer(unsigned id) const noexcept { return buffers_ + id * buffer_bytes_; }
   /// Gives a receive buffer back to the kernel.
   void return_buffer(unsigned id) noexcept {

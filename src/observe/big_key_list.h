@@ -37,6 +37,7 @@ class BigKeyList {
   /// Keeps the largest size of each key, because a command such as TTL says nothing about a value.
   /// A full list drops its smallest entry for a larger one. `name` may be empty.
   void add(const KeySize& size, std::string_view name);
+  /// Removes the entries that are at least kBigKeyLifetime old. Nothing expires without this call.
   void expire(base::SteadyTime now);
 
   /// The entries are in no particular order.

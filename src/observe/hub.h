@@ -1,5 +1,6 @@
 // Hub holds the sampling state that the workers and the control thread share: the settings, the key
 // tracker and the span queues.
+// A plan is the immutable configuration that the control thread sends to the workers.
 //
 // Lifetime: It outlives the workers.
 // Threads:  any. Workers use it when they adopt a plan, not for each request.

@@ -68,7 +68,9 @@ class PoolKeys {
  public:
   explicit PoolKeys(bool keeps_names) : keeps_names_(keeps_names) {}
 
+  /// Counts one sampled request for `key`, whose hash_key() is `hash`.
   void count(std::uint64_t hash, std::string_view key);
+  /// Offers `key` to the list of big keys. It keeps `size.command`, which must have static storage.
   void note_size(const KeySize& size, std::string_view key);
 
  private:

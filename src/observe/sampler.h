@@ -32,6 +32,7 @@ class Sampler;
 /// Holds what the samplers of one worker share.
 class WorkerObserver {
  public:
+  /// `hub` must outlive the observer.
   WorkerObserver(Hub& hub, std::size_t worker, std::uint64_t seed);
   ~WorkerObserver();
   WorkerObserver(const WorkerObserver&) = delete;

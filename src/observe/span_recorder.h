@@ -35,6 +35,7 @@ struct Entrance {
 
 class SpanRecorder final : public call::Tracer {
  public:
+  /// `hub`, which holds the queue of the spans, must outlive the recorder.
   SpanRecorder(Hub& hub, std::uint64_t seed);
   ~SpanRecorder();
   SpanRecorder(const SpanRecorder&) = delete;

@@ -28,6 +28,7 @@ class Tap : public call::ReplySink {
  protected:
   ~Tap() = default;
 
+  /// Makes this tap the sink of `call`, which must have a sink. The tap must live until detach().
   void attach(call::Call& call) noexcept { outer_ = std::exchange(call.sink, this); }
   void detach(call::Call& call) const noexcept { call.sink = outer_; }
   call::ReplySink& outer() const noexcept { return *outer_; }
@@ -51,6 +52,8 @@ class TapPool {
     return all_.size() < kTapsMax ? all_.emplace_back(std::make_unique<TapType>(owner)).get()
                                   : nullptr;
   }
+  /// Makes a detached tap from acquire() available again, without resetting it. The pool owns all
+  /// taps, so it must outlive their calls.
   void release(TapType& tap) { idle_.push_back(&tap); }
 
  private:

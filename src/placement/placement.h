@@ -81,6 +81,7 @@ class Placement {
       std::span<const std::vector<SlotRange>> slots);
 
   /// Returns the shard that owns a cluster's `slot`, or kNoServer. Requires make_cluster().
+  /// `slot` must be below kSlotCount.
   std::uint32_t shard_of_slot(std::uint32_t slot) const noexcept {
     const std::uint16_t shard = cluster_slots_[slot];
     return shard == kUnassigned ? kNoServer : shard;
@@ -91,6 +92,7 @@ class Placement {
   std::uint32_t select(std::string_view key, std::uint64_t& random_state) const noexcept;
 
   /// Sets `indexes[i]` to select() of `words[i * stride]`, which is faster than one call per key.
+  /// It fills all of `indexes`, so `words` must have an element at each of those positions.
   void select_each(std::span<const std::string_view> words, std::size_t stride,
                    std::span<std::uint32_t> indexes, std::uint64_t& random_state) const noexcept;
 

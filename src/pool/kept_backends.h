@@ -1,5 +1,6 @@
 // KeptBackends holds a pool's backends across snapshots. A server that stays in the pool (same
 // host, port and name) keeps its connections, and a removed server drains and is then destroyed.
+// A snapshot is an immutable version of the pool's servers and settings.
 //
 // BackendType is backend::Backend or RedisBackend.
 //
@@ -31,6 +32,8 @@ class KeptBackends {
   /// Returns false while a call that has left its backend may still point to it.
   using MayDestroy = base::Delegate<bool()>;
 
+  /// The members of `context`, and `redirects` if it is not null, must outlive this object. A timer
+  /// calls `may_destroy` before it destroys removed backends.
   KeptBackends(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot,
                backend::RedirectHandler* redirects = nullptr, MayDestroy may_destroy = {})
       : context_(context),
@@ -43,6 +46,7 @@ class KeptBackends {
   KeptBackends(const KeptBackends&) = delete;
   KeptBackends& operator=(const KeptBackends&) = delete;
 
+  /// Adopts `snapshot`. References from snapshot(), options() and primaries() become invalid.
   void apply(std::shared_ptr<const PoolSnapshot> snapshot) {
     List before = std::exchange(backends_, {});
     // The old snapshot must live until no backend refers to its options.

@@ -56,6 +56,8 @@ class McpBackends {
   bool is_drained() const { return live_.empty() && aside_.empty() && far_ends_.empty(); }
 
   // McpRemote calls these through the door.
+  // A far end runs another worker's requests on this worker's connections, and posts the replies to
+  // `home`. Attaching one requires McpContext::calls, and an `id` that is not in use.
   void attach_far_end(std::uint64_t id, const std::string& prefix,
                       const std::shared_ptr<const McpBackendOptions>& options,
                       std::shared_ptr<McpDoor> home, std::shared_ptr<McpWaiting> waiting);

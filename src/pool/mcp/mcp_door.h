@@ -30,6 +30,8 @@ class McpDoor {
   /// Returns a number that is unique among all callers.
   std::uint64_t next_id() { return last_id_.fetch_add(1, std::memory_order_relaxed) + 1; }
 
+  /// Posts the queued and all later messages to `loop`, which must live until close(). `backends`
+  /// must live as long as the loop can run a posted message.
   void open(net::Loop& loop, McpBackends& backends);
   void close();
 

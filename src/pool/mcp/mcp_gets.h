@@ -37,13 +37,16 @@ class McpGetEvents {
 
 class McpGets final : public fanout::MultiGets {
  public:
+  /// All arguments must outlive this object.
   McpGets(net::Loop& loop, call::CallPool& calls, base::MemoryBudget& budget, McpGetEvents& events)
       : fanout::MultiGets(loop, calls, budget), events_(events) {}
 
+  /// Starts to collect the keys of `request`. The previous get must have been sent or abandoned.
   void begin(const memcache::Request& request);
   /// `key` must point into the request's line, and must not be too long. Returns false if the key
   /// cannot be fetched this way, and the caller must then call abandon().
   bool add(std::string_view key, McpPool& pool);
+  /// Forgets the added keys, without sending anything or answering the client.
   void abandon();
   /// Sends the added keys, which must be those of `request`, and answers `parent`.
   void send(call::Call& parent, const memcache::Request& request, fanout::GetForm form);

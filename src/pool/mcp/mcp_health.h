@@ -26,6 +26,7 @@ class McpHealth {
 
   /// Reports that a new connection has answered `version`.
   void on_validated(base::SteadyTime now) noexcept;
+  /// Counts a failed connection or attempt, and returns when to connect again.
   Verdict on_failure(const McpBackendOptions& options, McpFailure failure,
                      base::SteadyTime now) noexcept;
 

@@ -30,6 +30,7 @@ class McpPool final : public call::Target {
   using call::Target::send;
   /// Opens or shares the connections. If options.placed is null, the pool computes its own
   /// placement, and acts as if it had no backends if that fails.
+  /// `backends` must outlive the pool.
   McpPool(std::shared_ptr<const McpPoolOptions> options, McpBackends& backends);
   ~McpPool() override;
 

@@ -67,6 +67,7 @@ class McpRemote final : public McpServer {
     std::shared_ptr<const McpBackendOptions> options;
     const call::Answerer& answerer;
   };
+  /// The loop and the answerer of `setup` must outlive this object.
   explicit McpRemote(Setup setup);
   McpRemote(const McpRemote&) = delete;
   McpRemote& operator=(const McpRemote&) = delete;
@@ -82,6 +83,7 @@ class McpRemote final : public McpServer {
                    const net::Address& /*address*/) override {}
   const McpBackendOptions& options() const override { return *setup_.options; }
 
+  /// Call it after delivering replies. It runs the callback of retire() if no call is left.
   void on_replied();
 
  private:
@@ -106,12 +108,14 @@ class McpFarEnd final : public call::ReplySink {
     std::shared_ptr<McpDoor> home;  // To the requesting worker.
     std::shared_ptr<McpWaiting> waiting;
   };
+  /// The loop and the call pool of `setup` must outlive this object.
   explicit McpFarEnd(Setup setup);
   McpFarEnd(const McpFarEnd&) = delete;
   McpFarEnd& operator=(const McpFarEnd&) = delete;
   /// No call may be outstanding.
   ~McpFarEnd();
 
+  /// Forwards `requests` to the backend. After detach() it fails them instead.
   void send(const std::vector<McpRemoteRequest>& requests);
   /// Releases the backend, because the McpRemote is gone or this worker is shutting down.
   void detach() { setup_.backend.reset(); }

@@ -1,5 +1,7 @@
 // McpServer is a script's backend as the pools of one worker use it. The connections may be on this
 // worker (McpBackend) or on another (McpRemote).
+//
+// Threads: Only the worker that owns the pools may use it.
 #pragma once
 
 #include <cstdint>
@@ -19,10 +21,13 @@ class McpServer {
   virtual ~McpServer() = default;
 
   /// Sends a whole request, or answers `call` with the failure line.
+  /// `bytes` need to live only during this function, and `call` until its last reply part, which
+  /// may be delivered before this returns.
   virtual void forward(call::Call& call, std::string_view bytes) = 0;
 
   /// Stops reconnecting, because no pool names the server any more. Calls `on_drained` when the
   /// last call is answered.
+  /// If no call is outstanding, the callback may never run, so check is_drained() too.
   virtual void retire(DrainedCallback on_drained) = 0;
   /// Fails all outstanding and future calls.
   virtual void shut() = 0;

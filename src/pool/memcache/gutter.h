@@ -26,8 +26,10 @@ class Gutter {
   }
   bool is_there() const { return target_ != nullptr; }
 
+  /// Passes `request` to the gutter, which answers `call`. Both functions require is_there().
   void send(call::Call& call, const memcache::Request& request);
   /// Sends the request line of a multi-key get.
+  /// `line` must be a valid request, including its line end.
   void send_line(call::Call& call, std::string_view line);
 
  private:

@@ -1,4 +1,6 @@
 // Pool distributes memcached requests over its backends by the hash of their keys.
+// A link is one connection to a backend, and a snapshot is an immutable version of the pool's
+// servers and settings.
 //
 //   one key       -> placement -> backend -> link
 //   several keys  -> one part per backend, merged in request order (pool_gets.h)
@@ -31,6 +33,7 @@ namespace kvferry::pool {
 class Pool final : public call::Target {
  public:
   using call::Target::send;
+  /// The members of `context` must outlive the pool.
   Pool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot);
   ~Pool() override;
 

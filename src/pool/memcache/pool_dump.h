@@ -26,8 +26,11 @@ class PoolDump final : private net::StreamHandler, private call::ReplySource {
   /// The receiver must destroy the dump. It runs just before the last part of the reply.
   using Finished = base::Delegate<void(PoolDump&)>;
 
+  /// Whether `request` is one of these two commands, which the constructor requires.
   static bool is_for(const memcache::Request& request);
 
+  /// Copies what it needs of `request`. `loop` must outlive the dump, and `call` must live until
+  /// its last reply part.
   PoolDump(net::Loop& loop, std::shared_ptr<const PoolSnapshot> snapshot, call::Call& call,
            const memcache::Request& request, Finished finished);
   PoolDump(const PoolDump&) = delete;

@@ -1,4 +1,5 @@
 // KeyPlacer: finds the shard of a Redis request or transaction in the pool's current snapshot.
+// A snapshot is an immutable version of the pool's servers and settings.
 //
 // Keys belong together if they have the same slot in a cluster, and otherwise as `same_slot` says.
 //
@@ -28,6 +29,7 @@ class KeyPlacer {
   /// In place of a shard: the keys do not belong together.
   static constexpr std::uint32_t kSeveral = placement::kNoServer - 1;
 
+  /// `kept` must outlive the placer.
   explicit KeyPlacer(KeptBackends<RedisBackend>& kept) : kept_(kept) {}
 
   /// Whether a message goes to the shard of its channel.
@@ -53,7 +55,10 @@ class KeyPlacer {
   /// Returns the shard of all keys(), which are not empty, or kSeveral or kNoServer.
   std::uint32_t place_together(const redis::Request& request);
   /// See call::Target::join().
+  /// It checks that the complete `request` can join the transaction at `place`, and updates
+  /// `place`.
   std::string_view join(const redis::Request& request, call::BlockPlace& place);
+  /// Sets `index` to the shard of the transaction `block`, or to kNoServer if there is none.
   std::string_view place_block(const redis::Block& block, std::uint32_t& index);
   /// Places a request that gets a connection of its own.
   std::string_view place_pin(const redis::Request& request, std::uint32_t& index);

@@ -22,6 +22,8 @@ namespace kvferry::pool {
 class RedisBackend {
  public:
   /// Ignores the greeting in `setup`, because each lane has its own.
+  /// `loop` and `events` must outlive this object, and `setup.options` must live until configure()
+  /// replaces it.
   RedisBackend(backend::Backend::Setup setup, net::Loop& loop, backend::PoolEvents& events,
                std::uint64_t random_seed);
 
@@ -59,6 +61,7 @@ class RedisBackend {
   /// BesideOthers means that another backend of this worker shares the counters, and has already
   /// run keep_house().
   enum class Counting : std::uint8_t { Alone, BesideOthers };
+  /// Runs the periodic maintenance of all lanes, and publishes their queue sizes in stats().
   void keep_house(Counting counting = Counting::Alone);
 
   /// Calls `use(version, database, backend)` for each lane.

@@ -1,5 +1,7 @@
 // RedisBlock sends a transaction to one Redis server. It writes MULTI, the commands and EXEC as one
 // uninterrupted call, on a shared link or on a pin's link.
+// A link is a backend connection, a pin reserves one for a client, and a lane holds a server's
+// links for one RESP version and database. The parent is the client's call.
 //
 //   MULTI  command ... command  EXEC  [SELECT]
 //   +OK    +QUEUED     +QUEUED  reply [+OK]      The parent receives only the reply to EXEC.

@@ -44,6 +44,7 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
 
   /// Sends the complete `request` to all backends of `kept`, and answers `parent` with the merged
   /// reply.
+  /// `kept` must live until all backends have replied. The object destroys itself.
   static void start(const PoolContext& context, const Kept& kept, call::Call& parent,
                     const redis::Request& request, Merging merging);
 

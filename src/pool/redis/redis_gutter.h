@@ -29,6 +29,8 @@ class RedisGutter {
   }
   bool is_there() const { return target_ != nullptr; }
 
+  /// These pass a request or a transaction to the gutter, and answer `call`. They require
+  /// is_there(), and a write needs its target until it is answered, even after lead_to().
   void send(call::Call& call, const redis::Request& request);
   void execute(call::Call& call, const redis::Block& block);
 

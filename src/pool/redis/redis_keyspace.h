@@ -42,6 +42,7 @@ class RedisKeyspace final : public call::ReplySink {
 
   /// Calls `done` once, within broadcast_timeout and possibly before this returns. If servers are
   /// missing from the sums, an extra line gives their number.
+  /// `lines` is valid only during `done`.
   static void start(const PoolContext& context, const Kept& kept, Done done);
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

@@ -36,6 +36,7 @@ class RedisLogin final : public call::RedisLogin,
   using call::Target::send;
   enum class Phase : std::uint8_t { Resting, Open, Over };
 
+  /// `home` must live until end(), and the members of `context` must outlive the login.
   RedisLogin(RedisLogins& home, const PoolContext& context, std::string user, std::string password);
   ~RedisLogin() override;
   RedisLogin(const RedisLogin&) = delete;

@@ -45,6 +45,7 @@ class RedisLogins final : public call::RedisLogins {
   void follow(std::shared_ptr<const PoolSnapshot> base, Stats stats);
   /// Ends all logins, because the pool was removed or no longer uses passthrough authentication.
   void retire();
+  /// Fails the outstanding calls of all logins.
   void shut();
   bool is_drained() const;
   /// Call it about once a second, after keep_house() of the pool's backends.
@@ -55,7 +56,9 @@ class RedisLogins final : public call::RedisLogins {
   // For RedisLogin.
   /// Whether one more user may have connections. At the limit, it tries to evict an idle login.
   bool make_room();
+  /// Returns the error reply for a request that make_room() has refused.
   std::string full_line() const;
+  /// Counts a login whose password a server no longer accepts.
   void on_refused() { count(RedisEvent::LoginLost); }
 
  private:

@@ -46,6 +46,7 @@ class RedisPin final : public call::RedisPin,
   enum class Phase : std::uint8_t { Idle, Held, Lost, Leaving, Gone };
 
   /// `lane` supplies the connection's settings, and must outlive the pin.
+  /// A lane holds a server's connections for one RESP version and database.
   RedisPin(RedisPins& home, const PoolContext& context, backend::Backend& lane);
 
   /// Reserves the pin for a client. Returns the reason if that fails.

@@ -1,5 +1,6 @@
 // RedisPins owns one worker's pinned connections to one Redis server (redis_pin.h). It limits their
 // number, and keeps idle ones for reuse.
+// A pin is a connection reserved for one client's transaction or blocking command.
 //
 // Limits: at most max_pins are in use, and at most max_blocked of them for blocking commands.
 // Threads: one worker.
@@ -57,12 +58,15 @@ class RedisPins {
   bool is_drained() const;
 
   // For RedisPin.
+  // Stops counting `pin` towards the limits for `use`.
   void on_let_go(RedisPin& pin, call::PinUse use);
   /// Adds `pin` to the idle list.
   void keep(RedisPin& pin);
+  /// Ends the back-off, because a connection has worked.
   void on_reached();
   /// Starts a back-off, during which no new connection is attempted.
   void on_unreachable(const backend::PoolOptions& options, std::uint64_t random);
+  /// Schedules the destruction of the pins that are Gone, outside their own callbacks.
   void reap_later() { loop_.defer(reap_task_); }
   /// Returns scratch space that is valid for one request.
   redis::KeyPlaces& places() { return places_; }

@@ -63,6 +63,9 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   using call::Target::send;
   using Backends = KeptBackends<RedisBackend>::List;
 
+  /// The members of `context` must outlive the pool. A snapshot is an immutable version of the
+  /// pool's servers and settings. A link is one backend connection, and a lane holds a server's
+  /// links for one RESP version and database.
   RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot);
   ~RedisPool() override;
 
@@ -79,6 +82,8 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   // redis_pool_life.cc
   std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
   /// These four have the same contracts as in Pool (pool/memcache/pool.h).
+  /// apply() keeps the connections of the servers that stay, and drains the others. retire() drains
+  /// all of them, and shut() fails the calls that are still outstanding.
   void apply(std::shared_ptr<const PoolSnapshot> snapshot);
   void retire();
   void shut();

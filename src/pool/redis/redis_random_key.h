@@ -24,6 +24,7 @@ class RedisRandomKey final : public call::Relay {
   using Kept = KeptBackends<RedisBackend>;
 
   /// Runs `request` and answers `parent`. `kept` must have at least one backend.
+  /// `kept` must live until `parent` is answered. The object destroys itself.
   static void start(const PoolContext& context, Kept& kept, call::Call& parent,
                     const redis::Request& request);
 

@@ -30,6 +30,7 @@ class RedisScan final : public call::Relay {
   using Kept = KeptBackends<RedisBackend>;
 
   /// Sends the complete `request` to the shard of its cursor, and answers `parent`.
+  /// `kept` and `shared` must live until then. The object destroys itself.
   static void start(const PoolContext& context, const Kept& kept, RedisShared& shared,
                     call::Call& parent, const redis::Request& request);
 

@@ -1,4 +1,6 @@
 // RedisScriptCall is one EVALSHA in flight. redis_scripts.h describes when it is retried.
+// The parent is the client's call. A link is one backend connection, and a lane holds a server's
+// links for one RESP version and database.
 //
 //   Asked --a reply--> passed on
 //     \--NOSCRIPT--> Waiting (for the client's later EVALSHAs) --> Asked once more, or passed on
@@ -27,6 +29,8 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
  public:
   using Body = std::shared_ptr<const std::string>;
 
+  /// `home`, `backend`, `lane` and `parent` must outlive this object. Call set_memory() before
+  /// ask().
   RedisScriptCall(RedisScripts& home, RedisBackend& backend, backend::Backend& lane,
                   call::Call& parent, const ScriptDigest& digest)
       : home_(home), backend_(backend), lane_(lane), parent_(parent), digest_(digest) {}

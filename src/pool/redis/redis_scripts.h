@@ -66,12 +66,15 @@ class RedisScripts {
   static std::string expected_reply(const redis::Request& request);
   /// Sends the complete EVALSHA `request` over `lane` of `backend`, or answers `parent` with an
   /// error.
+  /// `lane` holds the connections for the request's RESP version and database. It and `backend`
+  /// must live until `parent`, the client's call, is answered.
   void send(RedisBackend& backend, backend::Backend& lane, call::Call& parent,
             const redis::Request& request);
   /// Rewrites the complete `request` as EVAL. Returns "" unless it is EVALSHA of a cached script.
   std::string spell_out(const redis::Request& request);
   /// Copies `block` to `spelled`, with EVAL in place of the first EVALSHA of each cached script.
   /// Returns false if there is nothing to replace.
+  /// `spelled` must be empty, because the function appends to it.
   bool spell_out(const redis::Block& block, SpelledBlock& spelled);
 
  private:

@@ -26,6 +26,7 @@ class RedisSplits {
   using Kept = KeptBackends<RedisBackend>;
 
   /// All arguments must outlive this object.
+  /// `gutter` receives the keys of servers that are down, and `reads` may send parts to replicas.
   RedisSplits(const PoolContext& context, Kept& kept, RedisCounts& counts, RedisGutter& gutter,
               ReplicaReads& reads)
       : context_(context),
@@ -53,6 +54,7 @@ class RedisSplits {
   enum class Load : std::uint8_t { Normal, Crowded };
   /// Sends the parts of `request`, for which place() must just have returned kSeveral. `merge` must
   /// be KeyedArray, Sum, Minimum or AllOk.
+  /// It answers `parent`, the client's call. This object must live until then.
   Load start(call::Call& parent, const redis::Request& request, redis::Merge merge);
 
  private:

@@ -23,6 +23,8 @@ namespace kvferry::pool {
 class RedisUpload final : public call::Relay, public call::BodySource {
  public:
   /// Sends `request` over an exclusive link of `lane`, and answers `parent`.
+  /// `lane` holds one server's connections (links) for the request's RESP version and database.
+  /// `parent` is the client's call. The object destroys itself.
   static void start(const PoolContext& context, backend::Backend& lane, call::Call& parent,
                     base::ByteChain request);
 

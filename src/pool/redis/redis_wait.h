@@ -1,5 +1,6 @@
 // RedisWait implements WAIT and WAITAOF for a pool. It asks every primary on a pinned connection,
 // because these commands block, and returns the smallest count.
+// A pin is a backend connection reserved for one client.
 //
 //   a pin to each primary:  PING, a marker, WAIT n ms  -->  :replicas  -->  the minimum
 //
@@ -38,6 +39,7 @@ class RedisWait final : public call::RedisPin, public call::ReplySink {
 
   /// `request` must be WAIT or WAITAOF. If a backend has no free pin, this answers `call` and
   /// returns null.
+  /// Otherwise nothing is sent until the caller passes the request to send().
   static call::RedisPinPtr make(const PoolContext& context, const Kept& kept, call::Call& call,
                                 const redis::Request& request);
 

@@ -1,5 +1,6 @@
 // Resp3Upgrader converts a RESP2 reply to RESP3, for a RESP3 client whose server may not support
 // it.
+// A lane holds one server's connections for one RESP version and database.
 //
 // The handshake of a connection shows whether the server supports RESP3, before the first reply
 // arrives. Only requests to servers that have not confirmed RESP3 need an upgrader.
@@ -43,6 +44,8 @@ class Resp3Upgrader final : public call::Relay, public call::BodySink, public ca
   static call::Call& over(const PoolContext& context, const backend::Backend& lane,
                           call::Call& call, const redis::Block& block);
   /// Does the same for a target that always replies in RESP2.
+  /// The caller must send the call that any of these returns, and a `lane` or `kept` must live
+  /// until it is answered.
   static call::Call& always(const PoolContext& context, call::Call& call,
                             const redis::Request& request) {
     return wrap(context, {}, call, request);

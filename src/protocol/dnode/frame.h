@@ -76,6 +76,7 @@ class HeaderText {
  public:
   /// `header.data` must have 1 to kDataBytesMax bytes.
   explicit HeaderText(const FrameHeader& header) noexcept;
+  /// The view is valid as long as this object.
   std::string_view text() const noexcept { return {bytes_.data(), size_}; }
 
  private:
@@ -91,6 +92,7 @@ inline constexpr std::size_t kPlainHeaderBytesMax = 80;
 
 /// Writes the same bytes as HeaderText to `out`, for an unencrypted request or reply, and returns
 /// their size. It uses only the id, the type and is_same_dc of `header`.
+/// `out` must have room for kPlainHeaderBytesMax bytes.
 std::size_t write_plain_header(const FrameHeader& header, std::uint64_t payload_bytes,
                                char* out) noexcept;
 

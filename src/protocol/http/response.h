@@ -34,6 +34,7 @@ struct ResponseFraming {
 std::string_view reason_of(int status) noexcept;
 
 /// Appends the bytes of `response`.
+/// It does not call `response.complete`.
 void compose_response(std::string& out, const Response& response, const ResponseFraming& framing);
 
 /// The interim response to "Expect: 100-continue".

@@ -55,6 +55,7 @@ struct MetaFlags {
   std::array<char, kMetaTokensMax> letter_list{};
 
   /// Whether flag `letter` was given.
+  /// The caller must ensure that it is one of 'A' to 'z'.
   bool has(char letter) const noexcept { return (present & bit_of(letter)) != 0; }
   /// Returns the letters in request order, which is also the order in which the reply echoes them.
   std::span<const char> letters() const noexcept { return {letter_list.data(), letter_count}; }

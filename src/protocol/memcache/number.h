@@ -12,6 +12,7 @@ namespace kvferry::memcache {
 using base::read_number;
 
 /// Parses the announced length of a value, which must not exceed `bytes_max`.
+/// Returns false for any other text. `bytes_max` must be below 2^60, so that no step overflows.
 inline bool read_value_length(std::string_view text, std::uint64_t bytes_max,
                               std::uint64_t& bytes) noexcept {
   std::uint64_t sum = 0;

@@ -71,6 +71,7 @@ struct ValueHeader {
   std::uint64_t value_bytes = 0;
 };
 /// Returns false if the key is missing or the length is invalid. `line` may include its line end.
+/// On success `header.key` points into `line`.
 bool read_value_header(std::string_view line, ValueHeader& header) noexcept;
 
 }  // namespace kvferry::memcache

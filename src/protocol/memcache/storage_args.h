@@ -24,6 +24,8 @@ struct StorageArgs {
   std::int32_t exptime = 0;      // As sent: relative seconds or a Unix time.
   std::uint64_t cas_unique = 0;  // Of cas only.
 };
+/// Each parse function requires a request with one of the commands that its result type names.
+/// Check `error` before using the other fields.
 StorageArgs parse_storage_args(const Request& request) noexcept;
 /// Whether a storage line has words beyond its arguments and one `noreply`. Servers differ over
 /// such lines.

@@ -1,6 +1,7 @@
 // TokenWalker iterates over the words of a line. Spaces separate words, and tabs do not.
 //
 // Lifetime:  The returned views point into the caller's text.
+// Threads:   Each walker belongs to one thread at a time.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,7 @@
 // FleetPins creates a pool's pinned connections, and reports each new snapshot to them. If the pool
 // has a topology source, they follow their keys: see following_wait.h and following_watch.h.
+// A pin is a backend connection reserved for one client's transaction or blocking command. A
+// snapshot is an immutable version of the pool's servers and settings.
 //
 // Threads: one worker.
 #pragma once
@@ -51,9 +53,12 @@ class FleetPins final : private call::ReplySink {
   /// Whether the pool's pins follow their keys.
   bool is_on() const { return kept_.options().topology.kind != backend::TopologyKind::Fixed; }
   /// Implements Target::pin() for a request whose keys are in `shard`, which may be kNoServer.
+  /// On failure it answers `call` and returns null. This object must outlive the pin.
   call::RedisPinPtr make(std::uint32_t shard, call::Call& call, const redis::Request& request,
                          call::PinUse use);
+  /// Reports to every pin that `kept` has a new snapshot.
   void follow();
+  /// Reports to every pin that the pool is ending.
   void retire();
   bool is_drained() const { return pins_.empty(); }
 

@@ -1,4 +1,5 @@
 // FollowingWait: a blocking command that follows its keys through failovers and slot migrations.
+// It is a pin: the state that a pool keeps for one client, here with a reserved connection.
 //
 //   Blocked --redirected, or the server cannot serve--> Pausing --> Blocked, for the remaining time
 //      \--a snapshot names another primary--> Leaving --unblocked, or kLeaveWaitMax--> Pausing
@@ -47,6 +48,7 @@ inline constexpr base::Millis kLeaveWaitMax{250};
 
 class FollowingWait final : public FleetPin, public call::Relay {
  public:
+  /// `keys` are those of the command, and must not be empty. `home` must outlive this object.
   FollowingWait(FleetPins& home, std::vector<std::string> keys);
 
   bool is_lost() const override { return false; }

@@ -1,4 +1,6 @@
 // FollowingWatch: the pin of a transaction in a pool whose keys may move to another server.
+// A pin is a backend connection reserved for one client. A snapshot is an immutable version of the
+// pool's servers and settings.
 //
 // WATCH cannot move, because the new server does not know what happened before. The pin is
 // therefore lost when a snapshot or the server itself shows that the keys are elsewhere, and EXEC
@@ -26,6 +28,7 @@ namespace kvferry::pool {
 class FollowingWatch final : public FleetPin {
  public:
   /// Takes over `pin`, a connection to `backend`, which is the primary of `shard` and of `keys`.
+  /// `home` must outlive this object.
   FollowingWatch(FleetPins& home, pool::RedisPin& pin, const RedisBackend& backend,
                  std::uint32_t shard, std::vector<std::string> keys);
 

@@ -1,4 +1,5 @@
 // NotedWrite: keeps a write in RecentWrites from the moment it is sent until it is answered.
+// RecentWrites keeps that client's reads on the primary, for `read_your_writes`.
 //
 // Lifetime:  from send() to the last part of the parent's reply.
 // Threads:   one worker.
@@ -18,6 +19,8 @@ namespace kvferry::pool {
 class NotedWrite final : public call::Relay, public call::BodySink, public call::BodySource {
  public:
   /// Passes the call that takes the place of `parent` to `forward`. The request may be streamed.
+  /// `forward(call)` runs before this returns, and must send that call. `writes` must live until
+  /// `parent`, the client's call, is answered.
   template <typename Forward>
   static void send(const PoolContext& context, RecentWrites& writes, std::uint32_t shard,
                    call::Call& parent, Forward forward) {

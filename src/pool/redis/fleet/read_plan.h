@@ -1,4 +1,6 @@
 // ReadPlan: the servers of each shard that a read policy allows, in order of preference.
+// Its indexes are valid only for the snapshot (version of the pool's servers) that it was built
+// from.
 //
 // Threads: a value.
 #pragma once

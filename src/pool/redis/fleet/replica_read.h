@@ -21,6 +21,8 @@ class ReplicaReads;
 
 class ReplicaRead final : public call::Relay {
  public:
+  /// Sends the complete `request` to `candidate`, a server of `shard`, and answers `parent`, the
+  /// client's call. `home` must live until then. The object destroys itself.
   static void start(ReplicaReads& home, std::uint32_t shard, const ReadCandidate& candidate,
                     call::Call& parent, const redis::Request& request);
 

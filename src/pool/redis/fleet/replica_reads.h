@@ -32,6 +32,7 @@ class ReplicaReads {
   ReplicaReads(const PoolContext& context, Kept& kept, Dispatcher& pool, RedisScripts& scripts);
 
   /// Takes over the snapshot that `kept` has now.
+  /// Call it after every change of the snapshot, which holds the pool's servers and settings.
   void follow();
   /// Uses the record of writes of `other`, whose pool serves the same clients.
   void share_writes(const ReplicaReads& other) { writes_ = other.writes_; }

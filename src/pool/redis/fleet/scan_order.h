@@ -1,4 +1,5 @@
 // ScanOrder: the order in which SCAN visits the shards of a pool, on which all proxies agree.
+// A tag is a short hash that identifies a shard's primary, and a spare is a primary without slots.
 //
 // A failover changes neither the order nor its fingerprint. It changes the tag of one shard. A
 // cluster's spares come last, where keys that migrate to them are still found, and are not part of

@@ -19,6 +19,8 @@
 namespace kvferry::pool {
 
 /// Returns the function that merges the servers' replies to `request`, which is a PUBSUB.
+/// The function keeps no view of `request`. It needs at least one whole reply and no error reply,
+/// and returns false if a reply has the wrong form. Pass an empty `merged`.
 std::function<bool(std::span<const std::string> replies, std::string& merged)> pubsub_merger(
     std::shared_ptr<pubsub::SharedSubscriptionCounts> shared, const redis::Request& request);
 

@@ -1,4 +1,5 @@
 // RedisHub implements one worker's publish/subscribe for a pool of Redis servers.
+// A feed is its connection to one server, and a tap is the subscription to one channel on a feed.
 //
 //   sessions --channel--> RedisHub --tap--> SubscriberFeed --> server     once for all its sessions
 //

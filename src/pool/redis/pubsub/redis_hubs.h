@@ -1,4 +1,5 @@
 // RedisHubs routes each subscriber of a pool to the RedisHub that serves it on this worker.
+// A hub subscribes on the servers on behalf of its clients, and delivers the messages to them.
 //
 // With `subscriber_connections: shared` that is one hub for all. With `dedicated` each subscriber
 // has a hub, and so connections, of its own; the servers then count subscribers exactly, whichever
@@ -36,6 +37,7 @@ class RedisHubs final : public call::SubscriptionHub {
   void forget(call::Subscriber& subscriber) override;
 
   // These apply the functions of RedisHub to all hubs.
+  // Call follow() after `kept` has changed its servers. retire() drops all subscribers for good.
   void follow();
   void retire();
   bool is_idle() const { return shared_hub_.is_idle() && dedicated_.empty(); }

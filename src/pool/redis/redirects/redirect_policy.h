@@ -1,4 +1,6 @@
 // The rules for a call that a server has declined: whether, where and when it is sent again.
+// To decline is to reply with MOVED, ASK, TRYAGAIN or a similar error instead of running the
+// request.
 //
 // Threads: one worker. The functions do no I/O.
 #pragma once
@@ -35,6 +37,7 @@ enum class RetryVerdict : std::uint8_t {
   OutOfTime
 };
 /// Sets the way and the time of the next attempt after `tracked.error`.
+/// It modifies `tracked`. Any result other than Resend is the reason to give up.
 RetryVerdict plan_retry(const backend::PoolOptions& options, TrackedCall& tracked,
                         base::SteadyTime now);
 

@@ -1,5 +1,8 @@
 // RedirectedClient: the calls of one client while their route is in doubt. README.md has the
 // invariants.
+// A tracked call has been sent, and may need to be resent after a redirect or a failover. A held
+// request waits unsent behind those, to keep the client's order. A scan searches the links (backend
+// connections) for the client's calls that are not tracked yet.
 //
 // redirected_client.cc resends calls and releases held requests; redirected_client_replies.cc is
 // the sink.
@@ -37,6 +40,7 @@ struct LanePlace {
 
 class RedirectedClient final : private call::ReplySink, private call::ReplySource {
  public:
+  /// `home` must outlive this object.
   explicit RedirectedClient(Redirector& home);
   RedirectedClient(const RedirectedClient&) = delete;
   RedirectedClient& operator=(const RedirectedClient&) = delete;

@@ -1,4 +1,5 @@
 // Routes: finds the nodes of a Redis pool's current snapshot by key, by shard and by redirect.
+// A snapshot is an immutable version of the pool's servers and settings.
 //
 // Threads: one worker.
 #pragma once
@@ -26,6 +27,8 @@ std::vector<RouteChange> compare_routes(const PoolSnapshot& before, const PoolSn
 
 class Routes {
  public:
+  /// `kept` must outlive this object. It owns the returned backends, which a later snapshot may
+  /// remove.
   explicit Routes(KeptBackends<RedisBackend>& kept) : kept_(kept) {}
 
   bool is_cluster() const {

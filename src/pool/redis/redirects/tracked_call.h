@@ -1,4 +1,7 @@
 // TrackedCall: an outstanding call of a client that has a RedirectedClient.
+// It holds what is needed to resend the request after a redirect or a failover. The
+// RedirectedClient owns it until the call is answered, and it owns none of the objects that it
+// points to.
 //
 //   Sent --reply or failure--> ends
 //    ^ \--redirect, or its primary is replaced--> Waiting --deadline, overtaken--> ends

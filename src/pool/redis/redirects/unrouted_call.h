@@ -27,6 +27,7 @@ class Dispatcher {
 
 class UnroutedCall final : private call::BodySink {
  public:
+  /// Copies the request or transaction in `ask`. `call` must live until it is answered.
   UnroutedCall(call::Call& call, const request::RedisAsk& ask, base::SteadyTime now);
 
   /// Returns `use(request)` or `use(block)`.
@@ -35,7 +36,10 @@ class UnroutedCall final : private call::BodySink {
     const request::RedisAsk ask = request_.redis();
     return ask.request != nullptr ? use(*ask.request) : use(*ask.block);
   }
+  /// Passes the call to `dispatcher`. Call either this or fail() once, and neither if
+  /// is_abandoned().
   void dispatch(Dispatcher& dispatcher);
+  /// Answers the call with `error`, a whole RESP error line.
   void fail(std::string_view error, call::Failure failure);
 
   /// Returns whether the sender of a streamed request has gone, so that the call has been answered.

@@ -29,6 +29,7 @@ class InvalidationFeed final : private backend::SessionHost {
  public:
   class Host {
    public:
+    /// Reports changed keys. The views are valid only during the call.
     virtual void on_feed_keys(std::span<const std::string_view> keys) = 0;
     /// The server was flushed, or the feed has stopped working.
     virtual void on_feed_reset() = 0;

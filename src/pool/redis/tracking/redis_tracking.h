@@ -1,4 +1,6 @@
 // RedisTracking: reports the changed keys of one Redis pool to its listeners on one worker.
+// A listener is a client with CLIENT TRACKING or a near cache. A feed is the connection on which
+// one server reports its changed keys.
 //
 //   primaries --InvalidationFeed--> RedisTracking --WatchedKeys--> listeners of that key
 //                                                 \--------------> listeners of all keys
@@ -52,6 +54,7 @@ class RedisTracking final : public call::ChangeSource, private InvalidationFeed:
   std::string_view list_sources(std::vector<call::ReachedSource>& sources);
 
   // call::ChangeSource
+  // `listener` must live until it leaves or is dismissed.
   ListenerId join(call::ChangeListener& listener, call::WatchScope scope) override;
   void leave(ListenerId id) override;
   bool is_starting() const override { return phase_ == Phase::Starting; }

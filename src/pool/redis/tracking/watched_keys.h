@@ -26,6 +26,7 @@ class WatchedKeys {
   };
 
   /// `is_present` returns whether the listener with an id still exists.
+  /// add() calls it, so its object must outlive the table.
   explicit WatchedKeys(base::Delegate<bool(Id)> is_present) : is_present_(is_present) {}
 
   void add(std::string_view key, Id id);
