@@ -26,6 +26,7 @@ call::ChannelKind channel_kind_of(const redis::Command& command);
 /// views are valid until `counts` changes.
 std::vector<std::string_view> subscribed_names(const SubscriptionCounts& counts,
                                                call::ChannelKind kind, const std::string* pattern);
+/// Writes `names` as an array of bulk strings.
 void write_names(const std::vector<std::string_view>& names, resp::ReplyWriter& reply);
 
 /// Checks the arguments of PUBSUB beyond the arity in the command table. Returns the error text, or

@@ -1,5 +1,7 @@
 // Counters of the messages that one worker delivers to the subscribers of a pool or of the embedded
 // store. Readers sum them over all workers.
+//
+// Threads: Only that worker writes the counters. Any thread may read them.
 #pragma once
 
 #include "base/counter.h"

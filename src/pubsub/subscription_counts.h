@@ -36,8 +36,10 @@ class SubscriptionCounts {
   /// Reverses join(). `is_last` means that `worker` has no other subscriber of `name`.
   void leave(Kind kind, std::string_view name, bool is_last, std::size_t worker = 0);
   /// Records that one more hub has subscribed to `name` on the backends.
+  /// A hub subscribes there on behalf of clients of one worker.
   void tap(Kind kind, std::string_view name);
   /// Reverses tap().
+  /// Like leave(), it aborts the process if there is nothing to reverse.
   void untap(Kind kind, std::string_view name);
 
   /// Returns a row of zeros for an unknown name.
@@ -45,6 +47,7 @@ class SubscriptionCounts {
   /// Returns the number of names that have at least one subscribed client.
   std::size_t heard(Kind kind) const noexcept { return heard_[static_cast<std::size_t>(kind)]; }
   /// Calls `use(name, row)` for each name.
+  /// `use` must not change the counts.
   template <typename Use>
   void for_each(Kind kind, Use use) const {
     for (const auto& [name, row] : of(kind)) {

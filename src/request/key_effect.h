@@ -35,6 +35,7 @@ using KeyBuffer = std::array<char, memcache::kDecodedKeyBytesMax>;
 
 /// Returns the key as backends store it. A base64 key is decoded into `buffer`, so that both forms
 /// name the same item. A key that cannot be decoded is returned unchanged.
+/// The result points into `buffer` or into the request.
 std::string_view plain_key(const memcache::Request& request, KeyBuffer& buffer) noexcept;
 
 }  // namespace kvferry::request

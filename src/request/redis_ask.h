@@ -17,6 +17,7 @@
 
 namespace kvferry::request {
 
+/// These return the command table's entries for EXEC and PUBLISH.
 const redis::Command& exec_command() noexcept;
 const redis::Command& publish_command() noexcept;
 
@@ -57,6 +58,7 @@ struct RedisAsk {
                ? RedisSession{request->version, request->database, request->client_id}
                : RedisSession{block->version, block->database, block->client_id};
   }
+  /// Passes the command or the transaction to `target`, which answers `call`.
   void send(call::Call& call, call::Target& target) const {
     if (request != nullptr) [[likely]] {
       target.send(call, *request);

@@ -29,6 +29,7 @@ enum class RedisType : std::uint8_t {
 RedisType type_of(std::string_view reply) noexcept;
 
 /// Returns the text of a simple string or an error, and an empty view for other types.
+/// The result points into `reply`.
 std::string_view text_of_reply(std::string_view reply) noexcept;
 
 }  // namespace kvferry::request

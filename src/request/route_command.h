@@ -48,6 +48,7 @@ class RouteCommand {
   void reset();
   bool is_empty() const noexcept { return !request_ && !block_; }
 
+  /// This function and ask() require that the command is not empty.
   const redis::Command& command() const { return ask().command(); }
   bool is_block() const noexcept { return block_.has_value(); }
   /// Returns the name from the command table, or the client's spelling for an unknown command.
@@ -65,6 +66,7 @@ class RouteCommand {
     return block_ ? block_->commands : std::span<const redis::QueuedCommand>();
   }
   /// Makes `out` a view of the transaction's command `number`.
+  /// `number` must be below queued().size(). `out` borrows this command's bytes.
   void show_queued(std::size_t number, RouteCommand& out) const;
 
   // An edit returns false, and changes nothing, if it is impossible or the result is too large.

@@ -83,6 +83,7 @@ class RouteReply {
   bool assign(std::string_view line, std::string_view value);
   /// Becomes the reply for a call that got none: status error, code 23 and no bytes.
   void fail(call::Failure failure = call::outcome_unknown(call::FailureKind::Closed));
+  /// Copies borrowed bytes. Call it before on_reply() returns if the reply is needed afterwards.
   void keep();
   /// Becomes a copy of `other` that owns its bytes.
   void copy_from(const RouteReply& other);
@@ -100,9 +101,11 @@ class RouteReply {
   memcache::ReplyCode wire_code() const;
   /// Returns false for error lines, failures, a script's own text and unknown reply words.
   bool is_ok() const;
+  /// Returns true if is_ok() and the reply is not a miss.
   bool is_hit() const;
   AnswerCode code() const;
   AnswerType type() const;
+  /// Returns Good for a hit, Ok for a miss, Any for an error, and None while incomplete.
   ResultClass natural_class() const;
   /// The bytes() of a Redis reply are in the RESP version of its request.
   bool is_redis() const { return is_redis_; }

@@ -35,6 +35,7 @@ std::string_view reason_of(int status) noexcept;
 
 /// Appends the bytes of `response`.
 /// It does not call `response.complete`.
+/// The status must be from 200 to 599.
 void compose_response(std::string& out, const Response& response, const ResponseFraming& framing);
 
 /// The interim response to "Expect: 100-continue".

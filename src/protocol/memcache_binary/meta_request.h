@@ -23,6 +23,7 @@ enum class KeyLimit : std::uint8_t {
 /// Writes the line for `packet` and its value, if complete, to `text`, and describes them in
 /// `made`. `packet` must be a flush, or have a key and be neither stat nor SASL. Returns false if
 /// the key is too long for a line, so that the request cannot run.
+/// On success it replaces the previous contents of `text` and `made`.
 [[nodiscard]] bool compose_text_request(const Request& packet, KeyLimit limit, std::string& text,
                                         memcache::Request& made);
 

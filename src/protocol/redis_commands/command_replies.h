@@ -22,6 +22,7 @@ namespace kvferry::redis {
 using CommandFilter = base::Delegate<bool(const Command&)>;
 
 /// `args` must name COMMAND or one of its subcommands, and have the right arity.
+/// It calls `is_shown` only before it returns.
 void compose_command_reply(std::span<const std::string_view> args, const CommandFilter& is_shown,
                            resp::ReplyWriter& reply);
 

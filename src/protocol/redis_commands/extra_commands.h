@@ -89,6 +89,7 @@ class ExtraCommands {
  public:
   /// Of two definitions with one name the first counts. A definition of a built-in command only
   /// contributes its arity, to allows_count().
+  /// `definitions` need to live only during the call.
   ExtraCommands(CommandShelf& shelf, std::span<const CommandDefinition> definitions);
 
   /// Looks up a request that the built-in table has resolved to `found`, whose state must not be

@@ -75,6 +75,7 @@ struct SortPatterns {
   bool has_get = false;  // GET of anything but '#'.
   bool has_any_get = false;
 };
+/// `args` must be all arguments of a SORT or SORT_RO, including its name.
 SortPatterns find_sort_patterns(std::span<const std::string_view> args) noexcept;
 
 }  // namespace kvferry::redis

@@ -20,6 +20,7 @@ namespace kvferry::redis {
 /// Parses a complete RESP2 or RESP3 reply. Returns false if it is malformed, and `commands` then
 /// holds those that came before the error. Commands whose keys cannot be located are skipped and
 /// stay unknown. A built-in command is included only if the backend extends its arity.
+/// It appends to `commands`.
 bool read_command_reply(std::string_view reply, std::vector<CommandDefinition>& commands);
 
 }  // namespace kvferry::redis

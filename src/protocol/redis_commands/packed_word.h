@@ -67,6 +67,7 @@ inline bool pack_word(std::string_view text, PackedWord& word) noexcept {
 }
 
 /// Returns the first slot to probe for `word` in a table of 2^bits slots.
+/// `bits` must be from 1 to 63. These slots are unrelated to the hash slots of a Redis Cluster.
 inline std::size_t slot_of(const PackedWord& word, std::uint64_t multiplier,
                            unsigned bits) noexcept {
   const std::uint64_t mixed =

@@ -23,6 +23,8 @@ namespace kvferry::redis {
 
 class ReplyLifter {
  public:
+  /// `shape` must outlive the lifter, as must the shapes in `elements` below. A shape says which
+  /// arrays become maps or sets, and which strings become doubles.
   explicit ReplyLifter(const ReplyShape& shape) noexcept : shape_(&shape) {}
   /// Translates the reply to EXEC, which is an array whose elements have these shapes.
   explicit ReplyLifter(std::vector<const ReplyShape*> elements);

@@ -46,6 +46,7 @@ struct CommandRow {
 };
 
 /// Parses the whole file. The rows point into `text`, and are invalid if `error` has been set.
+/// Pass an empty `error`, because success leaves it unchanged.
 std::vector<CommandRow> read_command_rows(std::string_view text, std::string& error);
 
 }  // namespace kvferry::redis

@@ -10,6 +10,7 @@
 namespace kvferry::redis {
 
 /// Returns a source file that defines kCommandRows (command_rows.h).
+/// `rows` must be the result of a successful read_command_rows().
 std::string compose_table(std::span<const CommandRow> rows);
 
 }  // namespace kvferry::redis

@@ -26,6 +26,8 @@ struct Waiting {
 Waiting waiting_of(const Command& command, std::span<const std::string_view> args);
 
 /// Returns `time` as the argument of `command` at Waiting::time_index.
+/// That is milliseconds for XREAD and XREADGROUP, and otherwise seconds. `time` must not be
+/// negative.
 std::string waiting_time_text(const Command& command, base::Millis time);
 
 }  // namespace kvferry::redis

@@ -10,6 +10,7 @@
 namespace kvferry::resp {
 
 /// Returns false unless all of `text` is such an integer.
+/// A failure may still change `number`.
 inline bool read_integer(std::string_view text, std::int64_t& number) noexcept {
   const std::string_view digits = text.starts_with('-') ? text.substr(1) : text;
   if (digits.starts_with('0') && text != "0") {

@@ -35,6 +35,7 @@ class LengthLine {
 };
 
 /// Passes `word` as a bulk string to `write(std::string_view)`, in one piece if it is short.
+/// Each piece is valid only during that call of `write`.
 template <typename Write>
 void write_bulk(std::string_view word, Write write) {
   constexpr std::size_t kShortBytesMax = 96;
@@ -61,6 +62,8 @@ void write_bulk(std::string_view word, Write write) {
 
 /// Collects the bulk strings of a request and passes them to `write(std::string_view)` in few
 /// pieces. Call flush() after the last one.
+/// The caller must add() exactly `arg_count` words. Each piece is valid only during that call of
+/// `write`, and the destructor does not flush.
 template <typename Write>
 class RequestBatcher {
  public:

@@ -25,6 +25,7 @@ struct ShortArray {
 };
 
 /// Measures the array that `bytes` begin with, if short_reply_size() finds each of its elements.
+/// It does not check the type byte, so the caller must have seen that an array begins there.
 ShortArray find_short_array(std::string_view bytes) noexcept;
 
 }  // namespace kvferry::resp

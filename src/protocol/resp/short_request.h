@@ -1,5 +1,7 @@
 // Reads the parts of a request in its most common form: an array of at most 9999 bulk strings of 1
 // to 9999 bytes each. RequestParser handles every other form, and reports the errors.
+// The caller must ensure that `at` is at most the size of `bytes`. Returned views point into
+// `bytes`.
 //
 // Threads: These are pure functions.
 #pragma once

@@ -1,4 +1,6 @@
 // Claims mirrors a ring's keys in etcd, and computes the transactions that this node must send.
+// A token is a node's position on the ring. A claim is the etcd key that assigns it to a node, and
+// a seed is a node's address, rack, datacenter and tokens.
 //
 //   PREFIX/tokens/DATACENTER/RACK/TOKEN = HOST:PORT:RACK:DATACENTER:TOKEN     permanent
 //   PREFIX/alive/HOST:PORT                                                    expires with a lease

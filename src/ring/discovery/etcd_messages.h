@@ -33,6 +33,7 @@ struct Transaction {
 };
 
 struct Request {
+  /// A string literal.
   std::string_view path;
   std::string body;
 };
@@ -47,6 +48,7 @@ struct Reply {
 };
 
 Request compose_login(std::string_view user, std::string_view password);
+/// These two request a new lease, and renew one.
 Request compose_grant(base::Seconds ttl);
 Request compose_keep_alive(std::int64_t lease);
 /// Lists all keys with `prefix`, which must end with "/".

@@ -1,4 +1,5 @@
 // EtcdProvider claims this node's tokens in etcd, and watches the claims of all other nodes.
+// A token is a node's position on the ring, and a claim is the etcd key that assigns it to a node.
 //
 //   log in --> get or renew the lease --> list --> watch; renew the lease; claim what is missing
 //      ^                                                    |
@@ -23,6 +24,8 @@ namespace kvferry::ring {
 
 class EtcdProvider final : public Provider {
  public:
+  /// The objects that `context` refers to must outlive the provider. It sends nothing until
+  /// start(), and reports each changed list of peers to `context.on_changed`.
   EtcdProvider(const ProviderContext& context, const NodeConfig& config, Transport transport);
 
   void start() override { log_in(); }

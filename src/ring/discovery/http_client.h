@@ -47,6 +47,8 @@ class HttpClient final : private net::StreamHandler {
   ~HttpClient() = default;
 
   /// Cancels the request in flight, if there is one, and sends `request`.
+  /// `request` is the whole text, as from compose_request(). `done` runs once, unless it is
+  /// cancelled.
   void send(const SeedEndpoint& endpoint, std::string request, Done done);
   /// Works like send(), but passes an endless body to `line`, one line at a time. The timeout
   /// applies only to the first line. An error from `line` ends the request.

@@ -1,5 +1,7 @@
 // PolledProvider periodically fetches the seed list from a file, from DNS TXT records or from a
 // Florida service.
+// A seed is a node's address, rack, datacenter and tokens. Florida is Dynomite's HTTP service that
+// returns the list.
 //
 // A file is authoritative, so a node that it omits leaves the ring. DNS and Florida only add and
 // replace nodes. Netflix Dynomite does the same, and its nodes must agree with this one on key
@@ -17,6 +19,8 @@ namespace kvferry::ring {
 
 class PolledProvider final : public Provider {
  public:
+  /// The objects that `context` refers to must outlive the provider. It fetches nothing until
+  /// start(), and reports each changed list of peers to `context.on_changed`.
   PolledProvider(const ProviderContext& context, const NodeConfig& config, Transport transport);
 
   void start() override { poll(); }

@@ -42,6 +42,7 @@ struct ProviderFigures {
 struct ProviderContext {
   net::Loop& loop;
   base::Log& log;
+  /// Runs on `loop` whenever peers() changes. Its argument is valid until the next change.
   std::function<void(const Peers&)> on_changed;
   net::TlsMonitor* tls_monitor = nullptr;
 };

@@ -1,4 +1,5 @@
 // These functions merge seed lists from several sources so that each token has one owner.
+// A seed is a node's address, rack, datacenter and tokens, which are its positions on the ring.
 //
 // Threads:   pure functions.
 #pragma once

@@ -49,6 +49,7 @@ int takeover_rounds_max(std::size_t nodes) noexcept;
 class Gossip {
  public:
   /// `payload_bytes_max` is the limit of Dynomite's C nodes: `mbuf_size` - 64.
+  /// `members`, this node's table of the ring's nodes, must outlive this object.
   Gossip(Membership& members, std::size_t payload_bytes_max) noexcept
       : members_(members), payload_bytes_max_(payload_bytes_max) {}
 

@@ -1,4 +1,5 @@
 // Membership holds one node's view of the ring, and produces the records that the node gossips.
+// A token is a position on the ring, and a seat is the entry for one token of one rack.
 //
 //     peers' records --merge()--> seats --snapshot()--> readers
 //      seed lists --merge_seeds()--^  |
@@ -218,6 +219,7 @@ class Membership {
   const SelfNode& self() const noexcept { return self_; }
   const MembershipOptions& options() const noexcept { return options_; }
   const MembershipCounts& counts() const noexcept { return counts_; }
+  /// Returns the current list of members, which stays valid when this object changes.
   std::shared_ptr<const MembershipSnapshot> snapshot();
   /// Returns the seat of the record's token, or null. The seat lives as long as this object.
   const Seat* seat_of(const dnode::GossipRecord& record) const;

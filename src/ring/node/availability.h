@@ -36,6 +36,8 @@ struct Availability {
 
 /// `report` is null with `convergence: off`. `reachable` is RingDetails::reachable, and
 /// `nonexistent` comes from NodeKeeper::nonexistent_peers().
+/// They are the peers that this node can reach, and those whose names do not exist. `plan` is the
+/// current description of the ring.
 Availability availability_of(const NodePlan& plan, const convergence::Report* report,
                              const PeerSet& reachable, const PeerSet& nonexistent);
 

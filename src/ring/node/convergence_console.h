@@ -1,4 +1,5 @@
 // The console paths with which operators watch and command convergence (stats_listen).
+// Convergence versions this node's replicas, and repairs those that have missed writes.
 //
 //   GET  /convergence                  the node's report, as convergence_json.h writes it
 //   POST /convergence/COMMAND          repair, scrub, leave, join, force or remove/NODE

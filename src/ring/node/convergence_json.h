@@ -1,4 +1,5 @@
 // The body of GET /convergence. The console writes it, and `kvferry ring` reads it.
+// It is the node's report on convergence, which versions replicas and repairs missed writes.
 //
 // Later versions may add members to an object, so the reader ignores those that it does not know.
 //

@@ -69,6 +69,7 @@ class LocalNode final : private PeerNodeHost,
   LocalNode& operator=(const LocalNode&) = delete;
 
   /// Applies `plan` to future requests. Requests in flight finish under their old plan.
+  /// A plan is the immutable description of the ring that the control thread publishes.
   void follow(std::shared_ptr<const NodePlan> plan);
 
   /// Replaces the local store for future requests.
@@ -76,6 +77,7 @@ class LocalNode final : private PeerNodeHost,
 
   /// With `convergence: on`, starts the node's engine on this worker, or moves it to another store.
   /// Only the first worker calls it.
+  /// The engine versions and repairs this node's replicas.
   void run_engine(const convergence::StorePlace& store);
 
   /// Accepts a client's request, like call::Target::send(). `wanted` overrides its consistency
