@@ -3,6 +3,7 @@
 //
 // Each operation in flight sets a bit in its stream or source. An object is freed only when no bit
 // is set, so a completion always finds its object.
+//
 // Threads: Only the thread that runs the loop may use the engine and its sources.
 #pragma once
 

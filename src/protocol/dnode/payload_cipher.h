@@ -31,7 +31,7 @@ inline constexpr std::size_t kBufferBytesDefault = 16'384;
 class PayloadCipher {
  public:
   /// `buffer_bytes` is the `mbuf_size` of the ring.
-  /// It must be in the range above, or the process aborts. The cipher copies the key.
+  /// The process aborts unless it is a multiple of 16 in the range above. The key is copied.
   PayloadCipher(const SessionKey& key, std::size_t buffer_bytes);
 
   /// Returns the encrypted size of a payload of `plain_bytes`.

@@ -1,5 +1,5 @@
 // NotedWrite: keeps a write in RecentWrites from the moment it is sent until it is answered.
-// RecentWrites keeps that client's reads on the primary, for `read_your_writes`.
+// RecentWrites keeps the writing client's reads on the primary, for `read_your_writes`.
 //
 // Lifetime:  from send() to the last part of the parent's reply.
 // Threads:   one worker.
