@@ -23,6 +23,7 @@ struct AclDesk {
 
 /// `args` must name an ACL subcommand and have the right arity. The caller must deal with the
 /// clients of a user that the request deletes.
+/// `args` starts with the word ACL. The function writes the reply to `reply` before it returns.
 void answer_acl(std::span<const std::string_view> args, const AclDesk& desk,
                 resp::ReplyWriter& reply);
 

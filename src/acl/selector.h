@@ -26,6 +26,7 @@
 namespace kvferry::acl {
 
 /// The parts of a request that an ACL check needs.
+/// It only refers to them, so they must stay valid until the check has returned.
 struct Ask {
   const redis::Command& command;
   std::span<const std::string_view> args;  // Starts with the name. Incomplete if streamed.

@@ -80,6 +80,7 @@ class User {
   /// Returns rules that apply() accepts, such as "on #... ~a* resetchannels -@all +get".
   std::string rules_text() const;
   // These return the fields of ACL GETUSER.
+  /// The flag names are constants. The two spans are valid until the user changes or is destroyed.
   std::vector<std::string_view> flag_names() const;
   std::span<const PasswordHash> passwords() const noexcept { return passwords_; }
   /// The root selector comes first.

@@ -48,11 +48,13 @@ class UserList {
   /// lines and lines that start with # are skipped.
   void read_line(std::string_view text, std::uint32_t line, std::vector<ListProblem>& problems);
   /// Parses a whole file. It continues after an invalid line, so that it reports all problems.
+  /// Both functions append to `problems`.
   static UserList read(std::string_view text, std::vector<ListProblem>& problems);
 
   /// Returns null if there is no such user. Names are case-sensitive.
   UserPtr find(std::string_view name) const noexcept;
   const UserPtr& default_user() const noexcept { return default_; }
+  /// Returns the users, sorted by name. The span is valid until the list changes.
   std::span<const UserPtr> all() const noexcept { return users_; }
   /// Whether the default user has been configured.
   bool has_own_default() const noexcept { return has_own_default_; }

@@ -24,6 +24,7 @@ class UserMeter {
     leave();
     return false;
   }
+  /// Call this exactly once for each try_enter() that has returned true.
   void leave() noexcept { clients_.fetch_sub(1, std::memory_order_relaxed); }
   std::uint32_t clients() const noexcept { return clients_.load(std::memory_order_relaxed); }
 

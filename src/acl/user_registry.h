@@ -25,6 +25,7 @@ class UserRegistry {
 
   /// The generation increases with each change, and is never 0.
   std::uint64_t generation() const noexcept { return generation_.load(std::memory_order_acquire); }
+  /// Returns the current list, which later changes do not affect.
   std::shared_ptr<const UserList> users() const;
 
   /// Applies `rules` to the user `name`, creating it if necessary. If a rule is invalid, none is

@@ -7,6 +7,9 @@
 // A connection is Pending, and reads nothing, until a handler's response is complete.
 //
 // Only AdminServer uses this class.
+//
+// Lifetime: The server owns the connection, and destroys it when it closes or stays idle.
+// Threads:  Only the thread of the server's loop may use it.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,6 @@
 // JsonWriter: composes JSON text. It adds the commas and quotes, and checks nothing else.
+//
+// Threads: One thread at a time may use a writer.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +15,7 @@ namespace kvferry::admin {
 
 class JsonWriter {
  public:
+  /// Starts an object with '{' or an array with '['. The caller must close() it with '}' or ']'.
   void open(char bracket) {
     separate();
     out_ += bracket;
@@ -40,6 +43,7 @@ class JsonWriter {
     separate();
     out_ += flag ? "true" : "false";
   }
+  /// Writes one member of the open object.
   template <typename Value>
   void field(std::string_view name, const Value& content) {
     key(name);
@@ -55,6 +59,7 @@ class JsonWriter {
     separate();
     out_ += json;
   }
+  /// Moves the text out. Call it once, after the last close().
   std::string take() noexcept { return std::move(out_); }
 
  private:

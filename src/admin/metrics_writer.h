@@ -1,6 +1,7 @@
 // MetricsWriter: composes text in Prometheus's exposition format 0.0.4.
 //
 // Source: prometheus.io, "Exposition formats", text format.
+// Threads: One thread at a time may use a writer.
 #pragma once
 
 #include <cstddef>
@@ -34,6 +35,7 @@ constexpr MetricType metric_type(std::string_view name) noexcept {
 /// Returns the shortest text from which `number` can be read back.
 std::string number_text(double number);
 
+/// A label keeps views, so its texts must live until the sample has been written.
 struct Label {
   Label(std::string_view label_name, std::string_view label_value) noexcept
       : name(label_name), value(label_value) {}
@@ -46,6 +48,7 @@ using Labels = std::vector<Label>;
 class MetricsWriter {
  public:
   /// Starts a family; its samples follow. A family without samples is left out.
+  /// Call it before the first sample. `help` must contain neither a newline nor a backslash.
   void family(std::string_view name, std::string_view help, MetricType type);
   void sample(const Labels& labels, std::uint64_t value);
   void sample(const Labels& labels, double value);

@@ -25,6 +25,8 @@ inline constexpr base::Millis kReportTimeout{10000};
 class ReportPort final : private net::AcceptHandler {
  public:
   /// Starts listening, or returns the error of Loop::listen(). `loop` must outlive the port.
+  /// `compose` runs on the loop's thread once for each client that is served, and returns the
+  /// report.
   static base::Result<std::unique_ptr<ReportPort>> open(net::Loop& loop,
                                                         const net::Address& address,
                                                         std::function<std::string()> compose);

@@ -5,6 +5,7 @@
 // others are checked in turn until one is healthy.
 //
 // Threads: that of the loop.
+// Lifetime: The loop must outlive the search. Destroying the search cancels its callbacks.
 #pragma once
 
 #include <cstddef>
@@ -46,6 +47,7 @@ class AddressSearch {
   AddressSearch& operator=(const AddressSearch&) = delete;
 
   /// Does nothing during a search, or within kAddressSearchInterval of the start of the last one.
+  /// It copies the addresses, and runs no callback before it returns.
   void start(const net::Address& in_use, std::span<const net::Address> addresses);
   bool is_searching() const { return probe_ != nullptr; }
 

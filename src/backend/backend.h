@@ -1,4 +1,6 @@
 // Backend: one worker's view of one server of a pool, with its links, limits and failure handling.
+// A link is one connection to the server, a call is one request in flight, and a session is one
+// client connection. An upload is a request whose value is forwarded while it still arrives.
 //
 // Shared links carry everything except streamed requests. A session always uses the same one, so
 // its requests run in order. When a client that does not read blocks a shared link, a new link
@@ -86,10 +88,13 @@ class Backend final : public LinkHost, public call::BodySink {
     std::shared_ptr<ConnectRate> connect_rate{};  // Null: no limit.
     RedirectHandler* redirects = nullptr;         // Outlives the backend. May be null.
   };
+  /// `loop` and `events` must outlive the backend.
   Backend(Setup setup, net::Loop& loop, PoolEvents& events, std::uint64_t random_seed);
   ~Backend();
 
   /// Sends a whole request, or fails `call` with the reason.
+  /// It copies `bytes`. `call` must live until its last reply part, which may come before this
+  /// returns.
   void forward(call::Call& call, std::string_view bytes);
   /// Returns the link for `call`, or null with the reason in `why`. The caller continues with
   /// Link::write() and Link::commit().
@@ -103,6 +108,7 @@ class Backend final : public LinkHost, public call::BodySink {
   void configure(Setup setup);
   /// Whether `now` needs different connections than `before`.
   static bool has_moved(const Setup& before, const Setup& now);
+  /// Opens the shared links ahead of the first call.
   void preconnect();
   /// Starts draining a backend that has left its pool. is_drained() reports the end.
   void retire();

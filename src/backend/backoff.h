@@ -1,5 +1,6 @@
 // Backoff: the delay before the next connection attempt, which doubles up to a maximum and has
 // jitter. The caller supplies the random numbers.
+// Threads: One thread at a time may use it.
 #pragma once
 
 #include <algorithm>

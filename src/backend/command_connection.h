@@ -98,6 +98,8 @@ class CommandConnection final : private net::StreamHandler {
     std::size_t input_bytes_max = 0;  // For the replies of one group together, or one push.
   };
 
+  /// `loop`, and the objects to which the callbacks of `setup` are bound, must outlive the
+  /// connection.
   CommandConnection(net::Loop& loop, const Setup& setup);
   CommandConnection(const CommandConnection&) = delete;
   CommandConnection& operator=(const CommandConnection&) = delete;

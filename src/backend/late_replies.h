@@ -1,4 +1,5 @@
 // LateReplies: the replies that a backend has yet to send for calls that have timed out.
+// A call is one request in flight, and a link is one connection to a backend.
 //
 // Those calls have already failed, so the link reads and discards these replies. They are kept in
 // order, and all of them precede the replies to the calls that still wait.
@@ -25,6 +26,7 @@ class LateReplies {
  public:
   bool empty() const { return replies_.empty(); }
   std::size_t size() const { return replies_.size(); }
+  /// This function and on_ended() require that the queue is not empty.
   const LateReply& front() const { return replies_.front(); }
   void add(const LateReply& reply) { replies_.push_back(reply); }
   /// Counts the end of a reply, and returns true if it was the last one to its call.

@@ -1,4 +1,6 @@
 // Link: one connection to a backend and the FIFO of calls that wait for its replies.
+// A call is one request in flight, its sink receives the reply, and a session is one client
+// connection.
 //
 //   Down --admit()/timer--> Connecting --greeted--> Up --unused for idle_check--> Idle
 //     ^  \<-- refused, timeout --/  ^                |                              |
@@ -112,6 +114,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   /// The value of Call::repeats that forbids a retry. It exceeds every valid `retries`.
   static constexpr std::uint8_t kNeverAgain = 255;
 
+  /// `host` and `loop` must outlive the link.
   Link(LinkHost& host, net::Loop& loop, Use use);
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;

@@ -40,6 +40,7 @@ class Probe {
  public:
   using Verdict = std::function<void(bool is_healthy)>;
 
+  /// `loop` must outlive the probe. `timeout` applies to each check.
   Probe(net::Loop& loop, base::Millis timeout, Verdict verdict, ProbeQuestion question = {})
       : loop_(loop),
         timeout_(timeout),

@@ -1,4 +1,6 @@
 // Rewrites memcached requests that ask for no reply before they are sent to a backend.
+//
+// Threads: Any thread may call these functions.
 #pragma once
 
 #include <string>

@@ -1,4 +1,5 @@
 // RespReader: divides the input of a link into the replies of a Redis server.
+// A link is one connection to a backend.
 //
 // A complete reply is one chunk. An incomplete one stays with the caller until it has
 // kReplyPartBytesMin bytes, and is then returned in chunks. Small replies are therefore never

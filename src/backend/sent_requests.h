@@ -1,4 +1,5 @@
 // SentRequests: classifies the requests sent on a connection by the effect of retrying them.
+// A call is one request in flight, and a link is one connection to a backend.
 //
 // Threads: one worker. It is made only when a connection is lost or blocked.
 #pragma once
@@ -23,6 +24,7 @@ std::string take_all(base::ByteChain& chain);
 class SentRequests {
  public:
   /// `bytes` must start with the request of `front`, at offset `begin` of the link's output.
+  /// The constructor examines `front` and the calls queued behind it, and keeps no pointer or view.
   SentRequests(Protocol protocol, const call::Call* front, std::uint64_t begin,
                std::string_view bytes);
 
@@ -30,6 +32,7 @@ class SentRequests {
   std::size_t size() const { return effects_.size(); }
   /// Returns the effect of sending request `number`, of `client`, again. A read that its
   /// session has followed with a write counts as a write, because it would see that write.
+  /// `number` counts from 0, and must be below size().
   base::Effect effect(std::size_t number, call::ClientId client) const;
   /// Whether `client` has sent anything that changes data, or may.
   bool has_write(call::ClientId client) const { return last_writes_.contains(client); }

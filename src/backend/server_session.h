@@ -1,4 +1,5 @@
 // ServerSession: keeps one CommandConnection to a server, and reconnects after every failure.
+// A group is a run of commands whose replies are delivered together.
 //
 //   Waiting --back-off ends--> Opening --set_open()--> Open
 //      ^--------------------------+------close()--------/
@@ -41,11 +42,13 @@ class SessionHost {
 
 class ServerSession {
  public:
+  /// `loop`, `host` and the object to which `on_push` is bound must outlive the session.
   ServerSession(net::Loop& loop, SessionHost& host, SessionSetup setup,
                 CommandConnection::OnPush on_push = {});
 
   /// Makes the first attempt in a later event-loop iteration.
   void start();
+  /// Ends the handshake that on_session_started() has begun.
   void set_open();
   /// Does nothing while the session waits for its next attempt.
   void close(std::string_view reason);
@@ -58,6 +61,8 @@ class ServerSession {
   bool is_previous_dead() noexcept { return previous_ == nullptr || previous_->wind_down(); }
 
   // These may be used from the first on_session_started() on.
+  /// send() queues whole commands. expect() ends a group of `count` commands, whose replies `done`
+  /// receives later.
   void send(std::string_view commands) { connection_->send(commands); }
   void expect(std::size_t count, base::Millis extra_time, CommandConnection::OnReplies done) {
     connection_->expect(count, extra_time, std::move(done));

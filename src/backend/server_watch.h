@@ -1,4 +1,5 @@
 // ServerWatch: decides when a server of a pool is ejected, and when it may return.
+// An ejected server receives no requests.
 //
 //   In    --failures on the workers, or `fall` failed checks-->  Out
 //   Out   --the ejection time ends, and `rise` checks pass-->    Held
@@ -48,6 +49,7 @@ class ServerWatch {
 
   /// Reports that the workers have reached the pool's limit of consecutive failures.
   Change on_failures(base::SteadyTime now) noexcept;
+  /// Reports the result of one health check.
   Change on_checked(bool is_well, base::SteadyTime now) noexcept;
   /// Reports a new address for a server that is not In. Its ejection time ends, but earlier checks
   /// no longer count.

@@ -1,7 +1,10 @@
 // StandIns: placeholder calls that keep a link's order after reads were resent on another link.
 // They discard the replies that still arrive on the old link.
+// A call is one request in flight, and a link is one connection to a backend.
 //
 // Threads: one worker.
+// Lifetime: This object owns each placeholder until its last reply part. The placeholders must be
+//           answered in the order in which they were added.
 #pragma once
 
 #include <deque>

@@ -1,5 +1,6 @@
 // UnansweredRequests: iterates over the calls of a link and copies the bytes of their requests, so
 // that a pool can send them to another server.
+// A link is one connection to a backend, and a call is one request in flight on it.
 //
 // Lifetime:  the link must not send or answer anything while this exists.
 // Threads:   one worker. It is never made for an ordinary request.
@@ -21,6 +22,7 @@ class UnansweredRequests {
   explicit UnansweredRequests(Link& link) : link_(link) {}
 
   /// Moves to the next call in the order of sending and returns it, or null at the end.
+  /// All other functions require that the last next() has returned a call.
   call::Call* next();
   /// Returns the current call's request, or an empty string if the link does not have all of it.
   std::string copy();

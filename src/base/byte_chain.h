@@ -148,6 +148,7 @@ class ByteChain {
   /// Fills `parts` with up to `parts_max` runs of bytes from the front; returns how many it filled.
   std::size_t gather(iovec* parts, std::size_t parts_max) const noexcept;
   /// Returns the first run of contiguous bytes.
+  /// The view, like the runs from gather(), is valid until those bytes are removed or spliced.
   std::string_view front() const noexcept {
     return head_ == nullptr ? std::string_view{}
                             : std::string_view(head_->bytes() + head_->begin, head_->size());

@@ -2,6 +2,8 @@
 //
 // std::function needs copyable closures, and allocates for any that captures a shared_ptr.
 // Asynchronous state machines create several callbacks per request, so they use this type.
+// Lifetime: A Callback owns its closure. Whatever the closure refers to must outlive every call.
+// Threads:  It has no lock. The closure runs on the thread that calls it.
 #pragma once
 
 #include <array>

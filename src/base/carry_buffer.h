@@ -5,6 +5,7 @@
 // holds no memory.
 //
 // Threads: one.
+// Lifetime: The BlockPool must outlive the buffer. A view is valid until the buffer next changes.
 #pragma once
 
 #include <algorithm>

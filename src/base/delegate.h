@@ -26,6 +26,7 @@ class Delegate<R(Args...)> {
   }
 
   explicit operator bool() const noexcept { return call_ != nullptr; }
+  /// The delegate must not be empty. The member function runs on the calling thread.
   R operator()(Args... args) const { return call_(object_, std::forward<Args>(args)...); }
 
  private:

@@ -24,6 +24,7 @@ class Fd {
 
   int get() const noexcept { return fd_; }
   bool is_set() const noexcept { return fd_ >= 0; }
+  /// Returns the descriptor, or -1 if there is none. The caller must then close it.
   int release() noexcept { return std::exchange(fd_, -1); }
   void reset() noexcept {
     if (is_set()) {

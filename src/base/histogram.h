@@ -48,6 +48,7 @@ class Histogram {
     return ((std::uint64_t{1} << kSubBits) + (index & ((1U << kSubBits) - 1)) + 1) * step;
   }
 
+  /// Returns the count of one bucket. `index` must be below kBuckets.
   std::uint64_t bucket(std::size_t index) const noexcept { return buckets_[index].get(); }
   std::uint64_t sum_us() const noexcept { return sum_us_.get(); }
 
@@ -57,6 +58,7 @@ class Histogram {
 };
 
 /// Adds up the histograms of several threads, and computes quantiles.
+/// Unlike a Histogram, it is a plain value that only one thread at a time may use.
 class HistogramSum {
  public:
   void add(const Histogram& histogram) noexcept {

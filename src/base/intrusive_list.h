@@ -57,6 +57,7 @@ class List {
     ListHook<Tag>* hook = static_cast<ListHook<Tag>&>(member).next_;
     return hook == &root_ ? nullptr : owner(hook);
   }
+  /// For both push functions, `member` must not be in a list with this Tag.
   void push_back(T& member) noexcept { insert_before(&root_, member); }
   void push_front(T& member) noexcept { insert_before(root_.next_, member); }
   T* pop_front() noexcept {

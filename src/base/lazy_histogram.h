@@ -31,6 +31,7 @@ class LazyHistogram {
     histogram->record(latency);
   }
   /// Returns null until a value has been recorded.
+  /// The histogram then lives as long as this object.
   const Histogram* find() const noexcept { return histogram_.load(std::memory_order_acquire); }
 
  private:

@@ -54,6 +54,7 @@ std::optional<LogLevel> parse_log_level(std::string_view name) noexcept;
 enum class LogFormat : std::uint8_t { Text, Json };
 
 /// One `key=value` of a line.
+/// It keeps views, so both texts must live until Log::write() has returned.
 struct LogField {
   LogField(std::string_view field_key, std::string_view field_value) noexcept
       : key(field_key), value(field_value) {}
@@ -77,6 +78,7 @@ struct LogOptions {
 };
 
 /// Formats one line, including its line ending. It is public for tests.
+/// It appends to `out`.
 void compose_log_line(std::string& out, LogFormat format, const LogLine& line);
 
 class Log {

@@ -20,6 +20,7 @@ class MemoryBudget {
   void charge(std::size_t bytes) noexcept {
     used_bytes_.fetch_add(bytes, std::memory_order_relaxed);
   }
+  /// `bytes` must have been charged before.
   void release(std::size_t bytes) noexcept {
     used_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
   }

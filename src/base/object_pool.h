@@ -61,6 +61,7 @@ class ObjectPool final : private TrimmedPool {
     return object;
   }
   /// `object` stays valid until the event loop continues. This does not allocate.
+  /// `object` must come from this pool and be in use. The pool does not reset its state.
   void put_back(T& object) { free_.push_back(&object); }
 
   /// Adds a free object.
@@ -80,6 +81,7 @@ class ObjectPool final : private TrimmedPool {
     all_.erase(found);
     return removed;
   }
+  /// Destroys all objects, including those in use.
   void clear() {
     free_.clear();
     all_.clear();

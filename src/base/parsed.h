@@ -18,6 +18,7 @@ class [[nodiscard]] Parsed {
   bool is_need_more() const noexcept { return state_ == State::NeedMore; }
   bool is_failed() const noexcept { return state_ == State::Failed; }
 
+  /// value() requires is_done(), and error() requires is_failed(). Only debug builds check that.
   const T& value() const noexcept {
     KVF_DCHECK(is_done());
     return value_;

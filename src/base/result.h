@@ -1,5 +1,6 @@
 // Result<T> holds a value or an Error. Its members are named as in std::expected, so that it can
 // become an alias in C++23.
+// Reading the value of a failure, or the error of a success, aborts the process.
 #pragma once
 
 #include <optional>

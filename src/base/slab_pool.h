@@ -36,6 +36,7 @@ class SlabPool {
 
   /// Never returns null. If the system refuses a slab, the process ends with a message.
   void* acquire() noexcept;
+  /// `memory` must come from acquire() of this pool. No destructor runs.
   void release(void* memory) noexcept;
 
   /// Releases the empty slabs beyond the peak use of the last two periods between calls, or every

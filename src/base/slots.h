@@ -13,6 +13,7 @@ namespace kvferry::base {
 template <typename T>
 class Slots {
  public:
+  /// Stores `value`, and returns its number, which is called a slot.
   std::uint32_t put(T value) {
     if (free_.empty()) {
       values_.push_back(std::move(value));
@@ -28,6 +29,7 @@ class Slots {
     free_.push_back(slot);
     return std::exchange(values_[slot], T());
   }
+  /// `slot` must be below end(). The reference is valid until the next put().
   T& operator[](std::uint32_t slot) { return values_[slot]; }
 
   std::size_t size() const noexcept { return values_.size() - free_.size(); }

@@ -1,6 +1,7 @@
 // Answerer: the name under which a backend appears in logs, and which of its replies are logged.
 //
 // Lifetime: An answerer lives as long as its worker.
+// Threads:  Answerers has no lock, so only its worker may use it.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,7 @@
 // Call: joins a request to the object that waits for its reply. It is the only object that travels
 // on the request path.
+// A session is one client connection, a target is anything that accepts requests, such as a pool,
+// and a link is one connection to a backend.
 //
 //   session --send(call, request)--> target ... backend link --on_reply(call, part)--> session
 //
@@ -152,6 +154,7 @@ class Brief {
  public:
   static constexpr std::size_t kBytesMax = 119;
 
+  /// Replaces the text with the first kBytesMax of `bytes`.
   void keep(std::string_view bytes) noexcept {
     size_ = static_cast<std::uint8_t>(std::min(bytes.size(), kBytesMax));
     std::memcpy(bytes_.data(), bytes.data(), size_);
@@ -266,6 +269,7 @@ inline Flow fail(Call& call, std::string_view error, Failure failure) {
 /// Allocates the calls of one worker.
 class CallPool {
  public:
+  /// `budget` must outlive the pool. Every call must be released before the pool is destroyed.
   explicit CallPool(base::MemoryBudget& budget) : pool_(sizeof(Call), budget), budget_(budget) {}
   Call& acquire() noexcept {
     Call& call = *new (pool_.acquire()) Call;

@@ -1,8 +1,11 @@
 // ChannelTable: the channels of a hub by kind and name.
+// A hub delivers published messages to the subscribers on one worker.
 //
 // ChannelType is call::Channel or a hub's subclass of it.
 //
 // Threads: One worker.
+// Lifetime: The table owns the channels. Each keeps its address until erase() or clear() destroys
+//           it.
 #pragma once
 
 #include <algorithm>
@@ -30,6 +33,7 @@ class ChannelTable {
     return found != nullptr ? *found
                             : **of(kind).insert(std::make_unique<ChannelType>(kind, name)).first;
   }
+  /// `channel` must be in this table.
   void erase(ChannelType& channel) {
     Names& names = of(channel.kind);
     names.erase(names.find(std::string_view(channel.name)));

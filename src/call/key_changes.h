@@ -1,5 +1,7 @@
 // The interfaces through which a target reports that keys have changed. CLIENT TRACKING and tracked
 // near caches use them, by way of KeyWatch (key_watch.h).
+// A target is anything that accepts requests, such as a pool. A near cache keeps backend replies in
+// the proxy.
 //
 // Lifetime:  a listener leaves its source before it is destroyed. A source that ends first calls
 //            on_source_gone().

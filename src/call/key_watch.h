@@ -1,6 +1,8 @@
 // KeyWatch: watches keys, under their clients' names, at all change sources behind one target.
+// A target accepts requests, and a change source reports which keys on its servers have changed.
 //
 // Threads: one worker.
+// Lifetime: The owner must outlive the watch.
 #pragma once
 
 #include <memory>
@@ -27,9 +29,14 @@ class KeyWatch {
   bool is_bound() const { return is_bound_; }
 
   // These combine the functions of ChangeSource over all sources that a key can reach.
+  /// is_starting() is true until every server has answered or failed once. refusal() returns the
+  /// error text if a server refuses to report changes, and otherwise an empty text.
   bool is_starting() const;
   std::string_view refusal() const;
+  /// Call this before sending a read of `key`. Returns false if a change could go unnoticed, so
+  /// that the reply must not be cached.
   bool watch(std::string_view key);
+  /// Returns whether `key` was watched.
   bool unwatch(std::string_view key);
 
  private:

@@ -1,4 +1,5 @@
 // Tracer: the hook through which targets report the calls of a traced request.
+// A call is one request in flight, and a target is anything that accepts calls, such as a pool.
 //
 // A call is traced if Origin::trace is not 0. Child calls inherit that field, so only the places
 // where a call leaves the worker test it, and an untraced call costs them one branch.
@@ -31,6 +32,7 @@ class Tracer {
 };
 
 /// Installs the tracer of the calling thread. Null removes it.
+/// The caller keeps the ownership, and must remove the tracer before destroying it.
 void set_thread_tracer(Tracer* tracer) noexcept;
 
 // These pass their arguments to the thread's tracer, and do nothing without one.

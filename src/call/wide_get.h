@@ -1,4 +1,5 @@
 // The contract between a session and a target that serves a multi-key get one key at a time.
+// A session is one client connection, and a target is the pool, route or ring that serves it.
 #pragma once
 
 #include <cstdint>

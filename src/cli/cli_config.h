@@ -12,6 +12,7 @@ namespace kvferry::cli {
 
 /// Prints every setting in kvferry's own form, with defaults and without secrets. A ring node's
 /// file keeps Dynomite's keys.
+/// It returns the exit status, which is 1 after it has printed the problems of the files to `err`.
 int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err);
 
 /// Prints the files in our own form, without defaults, with warnings and notices as comments.

@@ -47,6 +47,7 @@ struct CommandLine {
   ServerFlags server;
 };
 
+/// Takes the arguments of main(). It uses the global state of getopt_long(), so call it only once.
 CommandLine parse_command_line(int argc, char** argv);
 
 /// Returns the configuration that `flags` describe.

@@ -17,6 +17,7 @@ class KeyExplainer {
 
   /// Prints a row of --tsv, or else the details of `key`, which the caller has already printed.
   virtual void show(std::string_view key) = 0;
+  /// Adds `key` to the distribution that print_counts() shows.
   virtual void count(std::string_view key) = 0;
   /// Prints the distribution of the keys that count() has received.
   virtual void print_counts() = 0;

@@ -1,4 +1,5 @@
 // Explains keys by the pools and routes of a configuration.
+// The explainer prints to `out`, which must stay open for as long as it is used.
 //
 // Threads: one.
 #pragma once

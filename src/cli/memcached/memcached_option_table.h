@@ -1,4 +1,6 @@
 // These tables list the options of memcached 1.6, and the suboptions of its -o.
+//
+// Threads: The tables are constant and static, so any thread may keep pointers to their rows.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,6 @@
 // PidFile: a file that holds the process id for as long as this object exists.
+//
+// Threads: One thread at a time may use it. Its functions block on file I/O.
 #pragma once
 
 #include <string>

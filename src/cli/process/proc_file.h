@@ -1,4 +1,6 @@
 // Reads the files that describe a process in /proc.
+//
+// Threads: Any thread but a worker may call it, because it blocks on file I/O.
 #pragma once
 
 #include <fstream>

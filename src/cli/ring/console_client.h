@@ -24,8 +24,10 @@ class ConsoleClient {
     std::optional<convergence::Report> report{};  // Not set with `convergence: off`.
   };
 
+  /// Prepares a client. It does not contact the node yet.
   static base::Result<std::unique_ptr<ConsoleClient>> open(const config::Endpoint& address);
 
+  /// Fetches the node's report, and blocks until it has arrived or the request has failed.
   base::Result<Status> status();
   /// The error has the code Refused if the node rejected the command. After any other error the
   /// node may or may not have received it.

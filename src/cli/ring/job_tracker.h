@@ -31,6 +31,7 @@ class JobTracker {
   /// read repair switch.
   JobTracker(convergence::OperatorCommand command, convergence::Report before);
 
+  /// Takes the node's next report, and returns the job's state with a line for the operator.
   Step observe(const convergence::Report& report, base::SteadyTime now);
 
  private:

@@ -28,6 +28,7 @@ int run_ring(const std::vector<std::string>& arguments);
 
 /// Returns an explainer for the ring of `files`, which must have loaded without errors. On failure
 /// it prints the reason to `err` and returns null.
+/// The explainer prints to `out`, which must stay open for as long as it is used.
 std::unique_ptr<KeyExplainer> explain_ring(const config::LoadedNodes& files, bool is_tsv,
                                            std::FILE* out, std::FILE* err);
 

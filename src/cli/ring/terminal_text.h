@@ -32,6 +32,7 @@ class ProgressLine {
   static constexpr base::Millis kPlainLineInterval{2'000};
 
   /// `columns` is the result of terminal_columns().
+  /// `out` must stay open for as long as this object is used.
   ProgressLine(std::FILE* out, std::optional<std::size_t> columns) : out_(out), columns_(columns) {}
 
   void update(std::string_view text, base::SteadyTime now);
