@@ -1,4 +1,5 @@
 // Reads the access rules for Redis clients: command lists and ACL users.
+// The read functions append to `out`, and report invalid entries to `reader`.
 //
 // Users come from `users` or from a Redis ACL file (`acl_file`), as lines of "user NAME RULE...".
 // In `users`, a password may be a reference: ">file:/path" or ">env:NAME".
@@ -29,6 +30,7 @@ inline constexpr std::size_t kUserFileBytesMax = std::size_t{4} << 20;
 void read_denied_commands(const Value& value, Reader& reader, std::vector<std::string>& out);
 /// Reads `allow`, which may name only administrative commands.
 void read_open_commands(const Value& value, Reader& reader, std::vector<std::string>& out);
+/// Reads `users`. An entry with an invalid rule is reported, but still appended.
 void read_users(const Value& value, Reader& reader, std::vector<UserLine>& out);
 
 /// Returns the ACL rules for `names`, a list that one of the functions above has read.

@@ -1,4 +1,6 @@
 // Bindings for the usual key, whose value is stored in one member of the model.
+// A binding is the pair of functions that read and write one configuration key. A draft holds a
+// part of the model while its keys are being read.
 //
 //   {{.name = "rise", .type = ValueType::Int, ...}, kOptionField<&backend::PoolOptions::rise>}
 //

@@ -1,6 +1,8 @@
 // Reader reads YAML mappings by their key tables, and reports invalid keys and values.
 //
 // Threads: one reader, one thread.
+// Lifetime: The Source and the LoadState must outlive the reader, which adds its problems to that
+//           state. A Value points into the YAML tree from which it was read.
 #pragma once
 
 #include <cstddef>
@@ -81,6 +83,7 @@ class Reader {
   /// Adds an error about `node`. `key` appears in the JSON output, and may be empty.
   void fail(const Node& node, std::string_view code, std::string_view key, std::string message,
             std::string_view hint = {});
+  /// Acts like fail(), with the given severity.
   void note(Severity severity, const Node& node, std::string_view code, std::string_view key,
             std::string message, std::string_view hint = {});
   /// Calls note(), but only for the first problem with this code.

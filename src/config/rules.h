@@ -1,4 +1,5 @@
 // These rules span several keys, servers or pools, so they run after the keys have been read.
+// A draft holds a pool or a listener while its keys are being read. Problems go to `reader`.
 //
 // Threads: one reader, one thread.
 #pragma once

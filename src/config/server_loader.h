@@ -27,6 +27,8 @@ struct LoadedServerFiles {
   std::optional<RingNodeFile> node{};  // Set if there is a model and it has a ring node.
 };
 
+/// Reads `paths` as one configuration. The result lists all problems, and has a model only if none
+/// of them is an error.
 LoadedServerFiles load_server_files(const std::vector<std::string>& paths);
 
 /// Returns the configuration that a server runs with.

@@ -15,6 +15,7 @@ namespace kvferry::config {
 /// Returns an entry of `users` with *** in place of its passwords.
 std::string shown_user(const UserLine& line);
 
+/// Returns the text of a whole file. `form` selects whether keys with their defaults are included.
 std::string to_yaml(const Model& model, YamlForm form, Secrets secrets = Secrets::Hidden);
 
 }  // namespace kvferry::config

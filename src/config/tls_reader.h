@@ -23,6 +23,7 @@ struct TlsUse {
 };
 
 /// Reads the `tls` of a listener (role Server) or of a pool (role Client).
+/// `value` must be a mapping. Errors go to `reader`, and a success replaces `out`.
 void read_tls(const Value& value, net::TlsRole role, Reader& reader,
               std::optional<net::TlsOptions>& out);
 

@@ -1,4 +1,5 @@
 // These checks find keys that are valid, but that other settings make ineffective.
+// "Key" means a configuration key here. A draft holds a pool while its keys are being read.
 //
 // A key with its default value is never reported, because `config show` writes every default.
 // Threads: one reader, one thread.

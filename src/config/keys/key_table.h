@@ -103,6 +103,7 @@ struct KeyInfo {
 };
 
 /// A value that passed the checks of its KeyInfo.
+/// Its nodes belong to the file's YAML tree, and are valid only as long as that tree.
 struct Value {
   const KeyInfo* info = nullptr;
   const Node* key_node = nullptr;

@@ -15,6 +15,7 @@ std::span<const Key<HotKeyOptions>> hot_key_keys();
 std::span<const Key<TracingOptions>> tracing_keys();
 
 // These read and write the mappings under `kvferry:`. A mapping with only defaults is not written.
+/// The read functions require that `value` is a mapping, and report errors to `reader`.
 void read_hot_keys(ProcessOptions& process, const Value& value, Reader& reader);
 YamlValue write_hot_keys(const ProcessOptions& process, const Writer& writer);
 void read_tracing(ProcessOptions& process, const Value& value, Reader& reader);

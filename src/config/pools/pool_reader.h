@@ -1,6 +1,8 @@
 // Reads one pool: chooses its dialect, sets that dialect's defaults, and reads its keys.
+// A dialect is the file format whose defaults apply: nutcracker's, Dynomite's or kvferry's own.
 //
 // Threads: one reader, one thread.
+// Lifetime: The results point to YAML nodes, so the file's Tree must outlive them.
 #pragma once
 
 #include <optional>
@@ -23,6 +25,7 @@ struct DialectChoice {
   Dialect dialect = Dialect::Nutcracker;
   const Node* key = nullptr;
 };
+/// Derives the dialect from the keys of `node`, the mapping of a pool.
 DialectChoice choose_dialect(const Node& node);
 
 /// Reads the pool named by `name_node`. Returns nothing, after an error, if it cannot be read at
@@ -38,8 +41,10 @@ std::span<const Key<PoolDraft>> script_pool_keys(backend::TopologyKind kind);
 std::string read_script_pool(const Node& mapping, backend::PoolOptions& pool);
 
 /// The key tables call these for values that need more than a binding.
+/// read_listen() and read_servers() append the entries, and report invalid ones to `reader`.
 void read_listen(const Value& value, Reader& reader, std::vector<ListenerDraft>& listeners);
 void read_servers(PoolDraft& pool, const Value& value, Reader& reader);
+/// Gives a notice that kvferry honours `client_connections`, which twemproxy and Dynomite ignore.
 void note_client_connections(const Value& value, Reader& reader);
 
 }  // namespace kvferry::config

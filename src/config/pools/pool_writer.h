@@ -1,4 +1,5 @@
 // Writes a pool, and the lists that it shares with routes and scripts.
+// Each function returns YAML text. An empty value leaves its key out of the output.
 //
 // Threads: pure functions.
 #pragma once

@@ -42,6 +42,8 @@ struct CommandDraft {
 std::span<const Key<CommandDraft>> command_keys();
 std::span<const Key<RedisClientOptions>> emulation_keys();
 
+/// Both read functions require that `value` is a mapping, and report errors to `reader`.
+/// read_commands() appends to `commands`.
 void read_commands(const Value& value, Reader& reader,
                    std::vector<redis::CommandDefinition>& commands);
 void read_emulation(const Value& value, Reader& reader, RedisClientOptions& clients);

@@ -1,4 +1,5 @@
 // Reads the Redis keys of a pool whose values are lists or mappings.
+// The read functions append to their last argument, and report errors to `reader`.
 //
 // Threads: one reader, one thread.
 #pragma once

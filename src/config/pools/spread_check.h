@@ -1,4 +1,6 @@
 // SpreadCheck warns of pools whose keys would be spread badly over their servers.
+// It warns if a server gets no keys (W10), if shares are over 20 % off the weights (W11), or if the
+// hash function does not suit the distribution (W16).
 //
 // Threads: one reader, one thread.
 #pragma once

@@ -1,4 +1,6 @@
 // Decides from a pool's keys where its servers come from, and checks the keys that depend on that.
+// A pool's topology is a fixed list, DNS, Redis Cluster, Sentinel, or groups of replicas. A scope
+// names the kinds of pool in which a key has a meaning.
 //
 // Threads: one reader, one thread.
 #pragma once

@@ -1,4 +1,5 @@
 // The rules that relate the keys of `convergence: on` to the rest of a node's file.
+// With that setting, a ring versions every data key and repairs replicas that differ.
 //
 // Threads: any.
 #pragma once
@@ -28,6 +29,7 @@ std::vector<IdleKey> idle_convergence_keys(const ring::NodeConfig& node, const P
 void check_convergence(const NodeDraft& draft, Reader& reader);
 
 /// Checks the rules that depend on the store, and warns of each idle key that the file sets.
+/// It appends to `problems`.
 void check_convergence_store(const RingNodeFile& file, const PoolConfig& store,
                              std::vector<Problem>& problems);
 

@@ -44,6 +44,7 @@ struct RingNodeFile {
 };
 
 /// A node while its keys are being read.
+/// Its Node pointers refer to the file's YAML tree, which must outlive the draft.
 struct NodeDraft {
   RingNodeFile file{};
   const Node* name_node = nullptr;

@@ -18,6 +18,7 @@ std::string node_to_yaml(const RingNodeFile& file, Model model,
                          YamlForm form = YamlForm::Everything, Secrets secrets = Secrets::Hidden);
 
 // Values of single keys.
+/// Each returns YAML text. An empty value leaves its key out of the output.
 YamlValue write_node_address(const ring::NodeAddress& address);
 YamlValue write_store(const RingNodeFile& file, const Writer& writer);
 YamlValue write_tokens(const RingNodeFile& file, const Writer& writer);

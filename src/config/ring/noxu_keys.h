@@ -1,4 +1,5 @@
 // The keys and rules of `data_store: noxu`, with which a ring node has a durable store of its own.
+// A draft holds a node's settings while its keys are being read. Problems go to `reader`.
 //
 // Threads: any.
 #pragma once

@@ -33,6 +33,7 @@ std::span<const Key<LuaDraft>> lua_keys();
 std::vector<std::string> split_script_files(std::string_view text);
 
 /// Reads the value of `entry` into `process`, and reports its problems.
+/// `taken` holds the listening addresses that are in use, and receives those of the new listeners.
 void read_lua(const Node::Entry& entry, Reader& reader, TakenNames& taken, ProcessOptions& process);
 
 }  // namespace kvferry::config

@@ -1,4 +1,5 @@
 // Writes `kvferry: routes:` by the tables of route_keys.cc.
+// Each function returns YAML text. An empty value leaves its key out of the output.
 //
 // Threads: pure functions.
 #pragma once

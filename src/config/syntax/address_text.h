@@ -52,6 +52,7 @@ AddressScheme scheme_of(std::string_view text);
 std::string find_misspelt_discovery(std::string_view text);
 
 /// Parses "host:port", "[v6]:port", "v6:port", "/path" or "/path 0660".
+/// It overwrites `out`. After an error, this function and the next may leave `out` partly filled.
 AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint& out);
 
 /// Parses "host:port:weight [name]", "/path:weight [name]", "dns+host:port[:weight]" or

@@ -1,4 +1,6 @@
 // Engine: all convergence state machines of one node, behind one interface.
+// The engine versions the keys of a ring node, orders their writes, and repairs replicas that
+// differ. A link is this node's connection to one peer.
 //
 // Lifetime: everything in Surroundings outlives the engine, and calls none of the engine's
 //           callbacks after its destruction. Destroying the engine drops outstanding handlers.
@@ -85,6 +87,7 @@ class Engine {
 
   /// The own node and the ring's options never change.
   void set_ring(const RingDescription& ring);
+  /// The owner must report every change of a peer's link here.
   void on_link(NodeId peer, LinkState state);
   /// Handles a request of a peer. `respond` runs exactly once, possibly before this returns.
   void on_request(MessageType type, std::string_view payload, Responder respond);

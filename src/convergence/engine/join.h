@@ -31,6 +31,8 @@ class Join : public std::enable_shared_from_this<Join> {
     return [join = shared_from_this()](bool has_succeeded) { join->close(has_succeeded); };
   }
   /// Declares that no more steps follow. `done` may run before this returns.
+  /// The creator must call it exactly once, after the last branch(). `done` runs when that has
+  /// happened and all steps have ended.
   void close(bool has_succeeded = true) {
     has_succeeded_ = has_succeeded_ && has_succeeded;
     if (--open_ == 0) {

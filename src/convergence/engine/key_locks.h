@@ -24,6 +24,8 @@ namespace kvferry::convergence {
 class KeyLocks {
  public:
   /// Runs `run` when the caller holds all `keys`, possibly before this returns.
+  /// `keys` need to live only during the call. The caller must release() the same keys exactly
+  /// once.
   void acquire(std::span<const std::string> keys, base::Callback<void()> run);
   /// Operations that were waiting may run before this returns.
   void release(std::span<const std::string> keys);

@@ -1,4 +1,6 @@
 // Layout: the ranges of the ring and their owners, as one node sees them.
+// A place is a key's position on the ring, and an owner is a node that holds a replica of a range.
+// Pointers, references and spans that a layout returns are valid as long as the layout.
 //
 // Lifetime: immutable. An operation keeps the layout that it started with.
 // Threads:  any.
@@ -56,6 +58,7 @@ struct Range {
 class Layout {
  public:
   /// `self` need not be among `members`.
+  /// It fails if the members form no valid ring, or have more than kDatacentersMax datacenters.
   static base::Result<std::shared_ptr<const Layout>> make(const ring::RingOptions& options,
                                                           std::span<const RosterEntry> members,
                                                           const RosterEntry& self);

@@ -1,10 +1,14 @@
 // LocalState: the life cycle of the node's store, and the NodeState that is kept in it.
+// A stamp is a logical timestamp. A promise commits this replica to vote for no stamp below a
+// leader's ballot, and the ceiling is a stored upper limit for all promises. Each flush starts an
+// epoch, and the node takes a new incarnation whenever its store may have lost data.
 //
 //   Unknown --opened--> Ready <--done-- Wiping
 //      |                 |  \--flush-----^
 //      \--failed--> Closed <--lost; opens again by itself
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>

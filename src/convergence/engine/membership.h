@@ -1,6 +1,9 @@
 // Membership: exchanges Status messages with the peers, and keeps the roster and the phase.
+// The roster lists the present and former members of the ring. The phase says how far the ring has
+// come in switching to versioned writes.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +39,7 @@ class Membership {
   /// Changes one roster entry, as an operator's command or the end of a handover does.
   base::Result<void> amend(const RosterEntry& entry);
 
+  /// Reports to the peers that this node is stopping and should lead no more updates.
   void drain();
   /// Whether the node is stopping, or has just started and some peer has not connected to it yet.
   bool avoids_leading() const noexcept { return is_stopping_ || is_arriving_; }

@@ -1,6 +1,8 @@
 // Messenger: sends typed requests to ring members, this node included, and decodes theirs.
 //
 // Threads: one.
+// Lifetime: The Node owns it. Destroying the engine drops outstanding callbacks without calling
+//           them.
 #pragma once
 
 #include <cstddef>
@@ -28,6 +30,7 @@ class Messenger {
 
   /// Calls `on_reply(Reply*)` exactly once, possibly before this returns, with null if there is no
   /// reply. A second parameter, if it has one, tells whether the request may have been executed.
+  /// The reply is valid only during `on_reply`.
   template <typename Request, typename OnReply>
   void call(NodeId peer, const Request& request, OnReply on_reply) {
     using Reply = typename Request::Reply;
@@ -50,6 +53,7 @@ class Messenger {
     }
   }
 
+  /// Decodes and serves a peer's request. `respond` runs once, possibly before this returns.
   void on_request(MessageType type, std::string_view payload, Engine::Responder respond);
   void report_malformed(MessageType type);
   /// How long `peer` may take to reply to a request of this type.

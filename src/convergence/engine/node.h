@@ -1,6 +1,8 @@
 // Node: the parts of one engine. Each part holds a reference to the whole, to reach the others.
+// The engine versions the keys of a ring node, and repairs replicas that differ.
 //
 // Threads: one.
+// Lifetime: Everything in Surroundings must outlive the node.
 #pragma once
 
 #include <cstddef>
@@ -39,6 +41,7 @@ struct Node {
   Node(const Surroundings& surroundings, Settings settings_in, const RingDescription& ring);
 
   NodeId self() const noexcept { return roster.self(); }
+  /// The reference is valid until the members change. To keep it longer, copy roster.layout().
   const Layout& layout() const noexcept { return *roster.layout(); }
   /// Keys whose bucket type limits their replicas stay unversioned.
   bool is_versioned(std::string_view key) const;

@@ -1,9 +1,11 @@
 // NodeClock: the node's time of day, checked against its peers, and the stamps that follow it.
+// A stamp is a logical timestamp that orders writes.
 //
 // A wrong clock cannot lose a write, but it shifts expiry times. So the node follows the median of
 // all clocks when its own is far off.
 //
 // Threads: one.
+// Lifetime: The Environment must outlive the clock.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +22,7 @@ class NodeClock {
  public:
   explicit NodeClock(Environment& environment);
 
+  /// Returns a stamp that exceeds the earlier ones, and those that observe() has accepted.
   Stamp next() { return stamps_.next(is_checked_ ? unix_ms() : 0); }
   void observe(const Stamp& stamp) { stamps_.observe(stamp); }
   std::int64_t unix_ms() const { return steady_ms() + base_ms_; }

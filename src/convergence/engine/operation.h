@@ -1,4 +1,5 @@
 // Operation: one client request, classified for the engine, and its result.
+// The engine versions the keys of a ring node. A key's owners are the nodes that hold its replicas.
 //
 // Threads: plain values.
 #pragma once

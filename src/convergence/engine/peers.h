@@ -1,6 +1,9 @@
 // Peers: what this node knows of the others: links, last statuses, incarnations and views.
+// A link is the connection to a peer. A node takes a new incarnation whenever its store may have
+// lost data. A view is a hash of a key's owners in one datacenter and of their incarnations.
 //
 // Threads: one.
+// Lifetime: The Node owns it. A returned Status is valid until that peer's link or status changes.
 #pragma once
 
 #include <cstdint>
@@ -35,6 +38,7 @@ class Peers {
  public:
   explicit Peers(Node& node) : node_(node) {}
 
+  /// at() adds an entry for an unknown peer, for which find() returns null.
   Peer& at(NodeId id) { return peers_[id]; }
   const Peer* find(NodeId id) const;
   std::map<NodeId, Peer>& all() noexcept { return peers_; }
@@ -56,6 +60,7 @@ class Peers {
   /// Whether the node's process has ended and taken its records along, so that it has nothing that
   /// a recovery could wait for.
   bool has_lost_records(NodeId id) const;
+  /// Whether some peer last reported that it votes for some keys in `epoch`, the stamp of a flush.
   bool has_voter_in(const Stamp& epoch) const;
 
   /// Returns whether the incarnation is news.

@@ -1,8 +1,12 @@
 // Replica: this node's copy of its keys: their locks and promises, and the rules for voting.
+// A stamp is a logical timestamp, and a ballot is a leader's stamp. A promise commits the replica
+// to vote for nothing below a ballot, and the floor stands for promises that it has forgotten.
+// Tombstones below the horizon may have been purged.
 //
 // Every change to the store goes through this class, with the key's lock held.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -67,6 +71,9 @@ class Replica {
 
   /// The caller keeps the keys and `write.before` valid until `done` has run.
   void write(const Write& write, Store::Done<Written> done);
+  /// Replaces a key with a copy from another replica. For this function and erase(), the caller
+  /// must hold the key's lock and pass its present version as `before`. `done` never runs within
+  /// the call.
   void install(const std::string& key, const Version& before, const Item& item,
                Store::Done<StoreOutcome> done);
   /// Removes the key and its record if `should_erase` agrees, given the key's state under its lock.

@@ -1,4 +1,5 @@
 // What a node's state looks like from outside: to its peers, its workers and its operators.
+// Each function returns a copy of the present state, and changes nothing.
 //
 // Threads: one.
 #pragma once

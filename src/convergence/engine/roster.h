@@ -1,10 +1,13 @@
 // Roster: the nodes that are or were members of the ring, and the layout that follows from them.
+// The layout maps each range of keys to the nodes that own it.
 //
 // Once the ring uses versions, the roster only grows, and nodes merge their rosters. A member that
 // discovery no longer reports therefore still counts toward every majority, until an operator
 // removes it.
 //
 // Threads: one.
+// Lifetime: Returned pointers, references and spans are valid until configure(), reset() or
+//           merge().
 #pragma once
 
 #include <cstdint>

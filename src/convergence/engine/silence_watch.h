@@ -1,10 +1,12 @@
 // SilenceWatch: notices that a peer has gone silent, long before a request to it times out.
+// A leader is the replica that orders the updates of a key.
 //
 // An update that was sent to a dead or frozen leader has an unknown outcome, but one that was held
 // back can go to another leader. A peer is overdue if it has sent no reply at all since a request
 // that a quorum has answered without it, or for kSilenceMax after any request in the datacenter.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <map>
@@ -28,6 +30,7 @@ class SilenceWatch {
 
   explicit SilenceWatch(Node& node) : node_(node) {}
 
+  /// Call this for each request to `peer`, and on_ended() when that request ends.
   void on_sent(NodeId peer);
   /// A request has ended, with a reply or without one.
   void on_ended(NodeId peer, bool has_replied);

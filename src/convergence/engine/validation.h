@@ -1,4 +1,6 @@
 // The checks that a decoded request must pass before a state machine may rely on its shape.
+// Each is_valid() checks a request from a peer. Keys are grouped by hash into 2^segment_bits
+// segments.
 //
 // Threads: pure functions.
 #pragma once
@@ -64,6 +66,7 @@ inline bool is_valid(const Purge& request, unsigned /*segment_bits*/) {
   return !request.tombstones.empty() && request.tombstones.size() <= kRepairBatchMax;
 }
 
+/// Whether there are at most kRepairBatchMax numbers, and each fits into `bits` bits.
 inline bool are_below(std::span<const std::uint16_t> numbers, unsigned bits) {
   return numbers.size() <= kRepairBatchMax &&
          std::ranges::all_of(numbers, [&](unsigned number) { return (number >> bits) == 0; });

@@ -1,4 +1,6 @@
 // HintDirectory: the file operations on `hint_dir`, which it locks for as long as it exists.
+// Its files hold hints, which name the writes that a peer has missed. Each `name` is relative to
+// the directory, and the operations block on the disk.
 //
 // Errors:  each text names the path and the system's reason.
 // Threads: one at a time, and never a worker. The thread that writes must block SIGXFSZ.

@@ -1,4 +1,5 @@
 // HintFiles: keeps the files in `hint_dir` equal to the queues in memory.
+// A hint names the key and version of a write that a peer has not confirmed.
 //
 // The queues are the authority. A hint that could not be written stays queued, and the next sync()
 // tries again. A hint that is delivered before a sync() never reaches the disk.
@@ -32,6 +33,7 @@ inline constexpr std::string_view kHintLogModule = "hints";
 
 class HintFiles {
  public:
+  /// `queues`, `queues_mutex` and `log` must outlive this object.
   HintFiles(std::unique_ptr<HintDirectory> directory, MemoryHints& queues, std::mutex& queues_mutex,
             base::Log& log) noexcept;
 

@@ -1,4 +1,5 @@
 // Hint file format 1, whose entries are also the packed form of hints in memory.
+// A hint names the key and version of a write that a peer has not confirmed.
 //
 //   file  = "KVFHINTS", format (u32), frame(peer name), frame(hint)...
 //   frame = CRC-32 (u32) of the rest of the frame, length (u32) of the payload, payload
@@ -52,6 +53,7 @@ struct HintFile {
   std::size_t sound_bytes = 0;  // The offset of the damage, or the size of a sound file.
 };
 
+/// Verifies the content of a whole file. It accepts any bytes, and reports faults in `state`.
 HintFile parse_hint_file(std::string_view bytes) noexcept;
 
 /// Returns "PEER.NUMBER.hints". PEER is only for people: it is shortened, and has '_' for each byte

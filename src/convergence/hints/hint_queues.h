@@ -1,4 +1,5 @@
 // HintQueues: for each peer, the keys and versions of the writes that it has not confirmed.
+// The engine, which versions and repairs this node's replicas, sends them when the peer is back.
 //
 // Hints only shorten the time to convergence. Losing, repeating or reordering them is harmless, so
 // no function here fails.
@@ -28,6 +29,7 @@ class HintQueues {
 
   virtual ~HintQueues() = default;
 
+  /// Queues a hint with a copy of `key`. Its age counts from `unix_ms`.
   virtual void add(const std::string& peer, std::string_view key, const Version& version,
                    std::int64_t unix_ms) = 0;
   /// Returns up to `count_max` of the oldest hints without removing them.

@@ -1,4 +1,5 @@
 // MemoryHints: the hint queues of all peers, packed into blocks of memory.
+// A hint names the key and version of a write that a peer has not confirmed.
 //
 // When `hint_store_max_bytes` is reached, the longest queue loses its oldest hints, so a peer that
 // stays away cannot take the room of the others.

@@ -1,4 +1,5 @@
 // Makes the HintQueues that a node's options ask for. With `has_hints` false they keep nothing.
+// The queues hold, for each peer, the keys and versions of the writes that it has not confirmed.
 #pragma once
 
 #include <memory>

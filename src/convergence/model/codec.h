@@ -34,6 +34,7 @@ concept Composite = requires(T& value) { T::fields(value); };
 inline constexpr unsigned kVarintBits = 7;
 inline constexpr unsigned kVarintMore = 1U << kVarintBits;
 
+/// Appends encoded values to `out`, which must outlive the encoder.
 class Encoder {
  public:
   explicit Encoder(std::string& out) noexcept : out_(out) {}
@@ -75,6 +76,8 @@ class Encoder {
   std::string& out_;
 };
 
+/// Reads values from `bytes`, which must outlive the decoder. Each get() overwrites its argument,
+/// and returns false for malformed input, after which the argument may be partly filled.
 class Decoder {
  public:
   explicit Decoder(std::string_view bytes) noexcept : rest_(bytes) {}

@@ -1,4 +1,5 @@
 // Environment and Network: time, randomness, the log and other nodes, as the engine uses them.
+// The engine versions the keys of a ring node, and repairs replicas that differ.
 //
 // Lifetime: destroying either drops its outstanding callbacks without calling them.
 // Threads:  that of the engine.
@@ -74,6 +75,7 @@ class Network {
   /// Messages of one channel arrive in order, at most once. `on_reply` runs exactly once, never
   /// before this returns, and receives no payload after `timeout`. Returns false, without ever
   /// calling `on_reply`, if the message certainly was not sent.
+  /// `payload` needs to live only during the call.
   virtual bool send(NodeId peer, MessageType type, std::string_view payload, base::Millis timeout,
                     ReplyHandler& on_reply) = 0;
   /// Closes the connections to an unresponsive peer, which fails their requests, and reconnects.

@@ -1,4 +1,5 @@
 // HybridClock: issues stamps that follow the wall clock and exceed every stamp seen so far.
+// A stamp is a logical timestamp that orders writes. Its origin breaks ties between nodes.
 //
 // Threads: one.
 #pragma once

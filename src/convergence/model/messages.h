@@ -1,5 +1,8 @@
 // The messages of convergence protocol version 1. A payload is an Envelope followed by one message
 // (codec.h). An empty reply is a refusal: the peer has not executed the request.
+// A stamp is a logical timestamp, and a ballot is the stamp of a leader, which orders a key's
+// updates with Paxos. Each flush starts an epoch. A node takes a new incarnation whenever its store
+// may have lost data. Tombstones below the horizon may have been purged.
 //
 // Threads: plain values.
 #pragma once

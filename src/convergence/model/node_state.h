@@ -1,4 +1,6 @@
 // NodeState: what a node keeps in its store about itself, so that it shares the fate of the data.
+// A stamp is a logical timestamp, a ballot is a Paxos proposal number, and a round is one
+// comparison of all keys with a peer. A PlaceSet is a set of positions on the ring.
 //
 // Threads: plain values.
 #pragma once

@@ -22,6 +22,7 @@ class PlaceSet {
 
   /// Adds an interval that begins at or after the beginning of every earlier one.
   void append(const Interval& interval);
+  /// Makes this set the union of both.
   void add(const PlaceSet& other);
   PlaceSet without(const PlaceSet& other) const;
   PlaceSet intersection(const PlaceSet& other) const { return without(without(other)); }

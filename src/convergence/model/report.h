@@ -1,4 +1,6 @@
 // Report: what one node's engine shows to operators, and the commands that they can give it.
+// The engine versions keys and repairs replicas. A record is a key with its version, a segment is a
+// group of keys by hash, and a round is one comparison of all keys with a peer.
 //
 // Threads: plain values.
 #pragma once

@@ -1,4 +1,5 @@
 // Settings: the configuration and the timing constants of one engine.
+// The engine versions the keys of a ring node, and repairs replicas that differ.
 //
 // Only tests change the fields after `remote_timeout`.
 #pragma once
@@ -50,6 +51,7 @@ struct Settings {
   unsigned segment_bits = kSegmentBits;  // A multiple of 4.
   Safeguard removed_for_test = Safeguard::None;
 
+  /// Whether `safeguard` is in force. Outside tests, every safeguard is.
   bool has(Safeguard safeguard) const noexcept { return removed_for_test != safeguard; }
 };
 

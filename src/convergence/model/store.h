@@ -1,4 +1,7 @@
 // Store: a node's data together with one version record per key, as the engine uses it.
+// The engine versions the keys of a ring node and repairs its replicas. A segment is a group of
+// keys by hash. The ring's clock is Unix time plus a correction that aligns this node with the
+// others.
 //
 // Every implementation keeps these rules:
 //

@@ -1,4 +1,7 @@
 // EnginePath: decides which requests of one ring need the engine, and sends them there.
+// The engine versions the ring's keys. Each take function returns true if it has accepted `call`,
+// which must then live until its reply, and false if the caller must serve the request without
+// versions. The reply may come before the function returns.
 //
 // Threads: one worker.
 #pragma once

@@ -1,4 +1,6 @@
 // EnginePort: one worker's way to the engine, for its clients' operations and its peers' messages.
+// The engine versions the ring's keys. A call is one request in flight, and must live until it is
+// answered, which may happen before execute() or send() returns.
 //
 // The first worker calls the engine directly. Any other one collects its jobs until the end of the
 // event-loop iteration, and receives their results in the same way.
@@ -24,6 +26,7 @@ namespace kvferry::convergence {
 
 class EnginePort final : public ring::MessageTarget {
  public:
+  /// `hub` and `loop` must outlive the port.
   EnginePort(Hub& hub, net::Loop& loop, bool is_redis);
   /// No call may be outstanding.
   ~EnginePort();

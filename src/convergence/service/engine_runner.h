@@ -1,4 +1,6 @@
 // EngineRunner: owns the node's engine together with its real store, network and clock.
+// The engine versions the node's keys and repairs replicas. A plan is the configuration that the
+// workers currently use.
 //
 // Threads: the first worker.
 #pragma once
@@ -41,6 +43,7 @@ class EngineRunner final : private EngineHost {
 
   Engine& engine() noexcept { return engine_; }
   Environment& environment() noexcept { return environment_; }
+  /// Applies a new plan: its ring, its peers, and whether the store is suspended.
   void follow(const EnginePlan& plan);
   void relocate(const StorePlace& place) { store_->relocate(place); }
   void retry_peers() { network_.retry_all(); }

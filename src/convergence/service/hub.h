@@ -1,4 +1,6 @@
 // Hub: what the threads of one node share about convergence, and how they reach its engine.
+// The engine versions the node's keys and repairs replicas, and runs on the first worker. The
+// routing tells the workers which requests must go through it.
 //
 // Threads: any, unless a function says otherwise.
 #pragma once
@@ -52,6 +54,8 @@ class Hub : public std::enable_shared_from_this<Hub> {
   void publish(const Routing& routing);
 
   /// These two block the calling thread, which must not be a worker.
+  /// If the engine does not answer in time, report() returns the previous report and command()
+  /// fails.
   Report report();
   base::Result<void> command(const OperatorCommand& command);
 

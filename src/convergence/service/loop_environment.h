@@ -1,6 +1,9 @@
 // LoopEnvironment: the engine's Environment on an event loop.
+// It supplies time, random numbers, timers and the log to the code that versions a ring's keys.
 //
 // Threads: that of the loop.
+// Lifetime: The loop and the log must outlive it. Its destruction drops the tasks that have not
+//           run.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +25,7 @@ class LoopEnvironment final : public Environment {
   base::SteadyTime now() const override { return loop_.now(); }
   std::int64_t unix_ms() const override;
   std::uint64_t random() override { return random_(); }
+  /// Runs `task` on the loop after `delay`, and never before this returns.
   void after(base::Millis delay, base::Callback<void()> task) override;
   void log(base::LogLevel level, std::string_view message,
            std::initializer_list<base::LogField> fields) override {

@@ -1,4 +1,5 @@
 // Turns a memcached request into the engine's Operation.
+// The engine versions a ring's keys. An overwrite is a write that does not depend on the old value.
 //
 // Threads: pure functions.
 #pragma once

@@ -1,7 +1,9 @@
 // MessageLink: one connection to a peer, which carries the engine's requests once the peer has
 // answered the greeting.
+// The engine versions a ring's keys, and the greeting asks whether the peer runs one too.
 //
 // Threads: the first worker.
+// Lifetime: The loop, the CallPool and the PeerStats must outlive the link.
 #pragma once
 
 #include <cstdint>
@@ -32,6 +34,8 @@ class MessageLink final : private ring::PeerLinkHost, private call::ReplySink {
   /// Closes the connection and fails its requests. It stays closed until PeerLink::start().
   void stop();
   /// As Network::send().
+  /// Returns false, and never calls `on_reply`, if nothing was sent. Otherwise `on_reply` runs once
+  /// after this has returned, with the reply or with nothing after a timeout or a lost connection.
   bool send(MessageType type, std::string_view payload, base::Millis timeout,
             Network::ReplyHandler& on_reply);
 

@@ -1,6 +1,8 @@
 // PeerGate: stands before a target of the peers' plain requests. It answers the greeting, and
 // refuses writes without a version once every member has switched to versions, and while the node
 // refuses its own clients.
+// A plain request is a Redis or memcached command without a version. The greeting is the request by
+// which a peer asks whether this node has `convergence: on`. Other requests go to `target`.
 //
 // Threads: one worker.
 #pragma once

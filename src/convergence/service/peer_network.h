@@ -1,4 +1,5 @@
 // PeerNetwork: the engine's Network, with one MessageLink per peer and channel.
+// The engine versions a ring's keys. Each peer has one connection for requests and one for repair.
 //
 // Threads: the first worker.
 #pragma once
@@ -29,6 +30,8 @@ class PeerNetwork final : public Network {
  public:
   using OnLink = std::function<void(NodeId, LinkState)>;
 
+  /// `loop`, `calls` and `stats` must outlive the network. `on_link` runs whenever the combined
+  /// state of a peer's two connections changes.
   PeerNetwork(net::Loop& loop, call::CallPool& calls, ring::PeerStats& stats, OnLink on_link);
 
   /// Connects to new peers, and disconnects from those that are missing.

@@ -1,4 +1,6 @@
 // Turns a Redis request into the engine's Operation.
+// The engine versions a ring's keys. An overwrite is a write that does not depend on the old value,
+// and an update is any other write.
 //
 // Threads: pure functions, apart from the script cache.
 #pragma once
@@ -20,6 +22,7 @@ namespace kvferry::convergence {
 bool is_overwrite(const redis::Request& request);
 
 /// Returns the bytes of an overwrite, with a relative expiry time made absolute.
+/// is_overwrite() must hold for `request`.
 std::string overwrite_command(const redis::Request& request, std::int64_t unix_ms);
 
 /// Returns the error for a request that reaches beyond its declared keys or its database, and

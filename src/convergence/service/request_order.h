@@ -1,5 +1,6 @@
 // RequestOrder: makes the pipelined requests of one client take effect in their order, although
 // reads, overwrites and updates travel on different paths.
+// An overwrite is a write that does not depend on the old value, and an update is any other write.
 //
 // A request waits for the client's earlier ones that share a key with it, unless both are reads or
 // both are single-key updates. A request without a key waits for all of them. Reads of a client
@@ -9,6 +10,8 @@
 // store's connection before its turn, with an earlier read queued behind it.
 //
 // Threads: one worker.
+// Lifetime: The CallPool and the target must outlive this object, and a call must live until its
+//           reply. A request that has to wait is copied.
 #pragma once
 
 #include <cstddef>

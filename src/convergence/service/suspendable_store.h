@@ -1,5 +1,7 @@
 // SuspendableStore: makes a store look closed to the engine while an operator has taken the node
 // out of service. The replica then misses writes like one that is down, and is repaired afterwards.
+// The engine versions the node's keys and repairs replicas. During a suspension every operation
+// fails through its callback, which never runs before the call has returned.
 //
 // Threads: that of the engine.
 #pragma once

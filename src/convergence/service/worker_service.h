@@ -1,4 +1,6 @@
 // WorkerService: everything that `convergence: on` adds to a ring node on one worker.
+// The engine, which versions keys and repairs replicas, runs on the first worker. A plain request
+// bypasses it and has no version.
 //
 // Threads: one worker.
 #pragma once
@@ -24,6 +26,7 @@ class WorkerService {
     call::Target& datacenter;
   };
 
+  /// The objects that `context` refers to must outlive the service.
   WorkerService(std::shared_ptr<Hub> hub, const pool::PoolContext& context, bool is_redis,
                 const Targets& targets);
   ~WorkerService();

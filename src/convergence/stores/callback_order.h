@@ -1,5 +1,6 @@
 // CallbackOrder: runs the callbacks of a pool's operations in the order in which each server
 // finished them, although an operation that spans servers must wait for the slowest one.
+// The engine, which versions the keys of a ring node, relies on that order.
 //
 // Servers can disagree about the order of two such operations if one of them takes several round
 // trips, as an inspection with digests does. Only then does a callback run out of its turn.
@@ -30,6 +31,8 @@ class CallbackOrder {
   /// Whether a result that only concerns `server` may be passed on at once.
   bool is_clear(std::size_t server) const noexcept { return queues_[server].empty(); }
   /// Notes that `server` has finished its part of `operation`, and runs the callbacks that are due.
+  /// Call it once for each of the operation's servers. Every `server` must be below the
+  /// constructor's `server_count`.
   void on_arrival(std::size_t server, OperationPtr operation);
 
  private:

@@ -1,5 +1,7 @@
 // StoreChannel: a pipeline of commands to one store, whose replies come back in groups and in
 // order.
+// The store is the server that holds a ring node's replicas, and the engine versions and repairs
+// them.
 //
 // Lifetime: the replies are valid only during the callback that receives them.
 // Threads:  that of the engine.

@@ -1,4 +1,5 @@
 // ClockShift: how far a store's clock is ahead of the ring's.
+// The ring's clock is this machine's Unix time plus a correction that aligns it with other nodes.
 //
 // Both clocks are given as a base: their Unix milliseconds minus those of this machine's steady
 // clock. The shift is 0 while they agree, and otherwise changes rarely and by whole seconds.
@@ -26,6 +27,7 @@ class ClockShift {
   /// The first reading counts at once. A later change needs two in a row, because the ring's clock
   /// is wrong for a moment after this machine's clock has jumped.
   void on_store_reading(const Reading& reading, std::int64_t ring_base_ms) noexcept;
+  /// Recomputes the shift at once from the last reading, after the ring's clock has changed.
   void on_ring_corrected(std::int64_t ring_base_ms) noexcept;
   /// The next reading may come from another process, and is a first one again.
   void on_reconnected() noexcept { last_.reset(); }

@@ -1,4 +1,6 @@
 // Dialect: the commands with which a TableStore handles plain items, in one protocol.
+// A TableStore keeps a ring node's data in a server, and the versions of its keys in the node's
+// memory.
 //
 // A function that appends to `out` appends one command unless it returns their number.
 //
@@ -46,6 +48,8 @@ class Dialect {
   /// Returns a whole error reply.
   virtual std::string_view error_of(Refusal refusal) const = 0;
 
+  /// Appends the commands that ask for a key's presence and expiry, and with `with_value` its
+  /// value.
   virtual std::size_t append_probe(std::string& out, std::string_view key,
                                    bool with_value) const = 0;
   /// Removes the probe's replies. Returns nothing if they are not what was asked for.
@@ -59,6 +63,7 @@ class Dialect {
   virtual std::string_view append_client_command(std::string& out, std::string_view command,
                                                  std::optional<std::uint64_t> cas,
                                                  CommandNotes& notes) const = 0;
+  /// Whether `reply` shows that the key exists. It requires CommandNotes::shows_presence.
   virtual bool is_hit(std::string_view reply) const = 0;
   virtual bool has_changed_item(const CommandNotes& notes, std::string_view reply) const = 0;
   /// Returns the reply for the client, which shows `cas` instead of the store's own CAS value.

@@ -1,6 +1,11 @@
 // AntiEntropy: runs a round with each partner in turn, and derives `synced` and the horizon.
+// A partner is another node that holds replicas of this node's keys, and a round copies the keys
+// for which it has higher versions. `synced` is the start of the last complete round with all
+// partners. The horizon trails the lowest `synced` in the ring, and tombstones below it may be
+// purged.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +24,7 @@ class AntiEntropy {
  public:
   explicit AntiEntropy(Node& node);
 
+  /// Starts a round if one is due. The Node calls it whenever it wakes.
   void step();
   void schedule_now(NodeId peer);
   /// Starts a pass over all partners that are up, which progress() follows.

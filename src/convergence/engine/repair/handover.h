@@ -4,6 +4,7 @@
 // this replica alone has is deleted with it.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +25,10 @@ class Handover {
  public:
   explicit Handover(Node& node) : node_(node) {}
 
+  /// Starts a handover if one is needed and possible. The Node calls it whenever it wakes.
   void step();
   Progress progress() const;
+  /// Explains what the handover waits for, or is empty.
   const std::string& obstacle() const noexcept { return obstacle_; }
 
  private:

@@ -1,6 +1,9 @@
 // HintSender: tells replicas which keys they have missed, so that they need not wait for a round.
+// A hint names a key and a version, and the replica then copies the value itself. A round is the
+// periodic comparison of all keys with one peer.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -32,7 +35,10 @@ class HintSender {
 
   /// Delivers the stored hints of every replica that is up.
   void step();
+  /// Drops expired hints, and lets replicas that refused a message be tried again. It runs once a
+  /// second.
   void tick();
+  /// Drops the stored hints for all nodes.
   void forget_all();
 
   bool repairs_reads() const noexcept { return repairs_reads_; }

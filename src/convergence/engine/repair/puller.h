@@ -1,8 +1,11 @@
 // Puller: copies keys from another replica into this one. Every kind of repair ends here.
+// A tombstone is the version of a deleted key, and may be purged once it is below the horizon. A
+// replica is complete for the keys that it has fully recovered.
 //
 // A pull installs a key only if the source's version is higher, so it is safe at any time.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -70,7 +73,9 @@ class Puller {
   /// Whether an earlier pull found this very version too large to copy.
   bool is_too_large(const Record& record) const;
   std::size_t unrepairable_count() const noexcept { return unrepairable_.size(); }
+  /// Remembers and logs a key that is too large to copy, or that the store has rejected.
   void note_unrepairable(const Record& record, bool is_too_large);
+  /// Forgets that `key` was unrepairable, if it is now erased or has at least the missing version.
   void on_written(const std::string& key, const Version& version);
 
  private:

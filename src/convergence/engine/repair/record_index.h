@@ -1,9 +1,13 @@
 // RecordIndex: lists the store's records, and keeps the digests that anti-entropy compares.
+// A record is a key with its version, a segment is a group of keys by hash, and a partner is
+// another node that holds replicas of this node's keys.
 //
 // For each partner there is one digest per segment: the XOR of a hash of every record that both
 // nodes own. A write updates the digests, and every listing recomputes those of its segment.
 //
 // Threads: one.
+// Lifetime: The Node owns it. The vector that a Listed callback receives is valid only during the
+//           call.
 #pragma once
 
 #include <array>

@@ -1,10 +1,13 @@
 // Recovery: makes this replica complete for the ranges that it owns, after its store has lost data
 // or the ring has given it new ones.
+// A complete replica has recovered its keys, and may vote on their reads and writes. A round copies
+// the keys for which one peer has higher versions.
 //
 //   plan --> a round with each source --> refill records that have lost their value
 //        --> erase stale keys without a version --> vote again
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -29,6 +32,7 @@ class Recovery {
  public:
   explicit Recovery(Node& node) : node_(node) {}
 
+  /// Starts a recovery if one is needed and possible. The Node calls it whenever it wakes.
   void step();
   /// Lets the present recovery end with the sources that can be reached.
   void force();
@@ -38,6 +42,7 @@ class Recovery {
 
   bool is_running() const noexcept { return run_ != nullptr; }
   Progress progress() const;
+  /// Explains what the recovery waits for, or is empty.
   const std::string& obstacle() const noexcept { return obstacle_; }
   bool may_have_unversioned_keys() const;
   /// Whether the store refused the last attempt to walk its keys.

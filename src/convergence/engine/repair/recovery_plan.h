@@ -1,4 +1,6 @@
 // RecoveryPlan: the peers from which a replica must copy its missing ranges before it may vote.
+// A complete replica has fully recovered a range, and places are positions on the ring. Tombstones
+// below the horizon may have been purged.
 //
 // Every acknowledged write is on a majority of a datacenter's N replicas, so any N - majority + 1
 // complete ones have all of them. If there are fewer, the replica copies from every node that may

@@ -1,10 +1,13 @@
 // A round: finds the keys for which one peer has a higher version, and pulls them.
+// A segment is a group of keys by hash, and its digest is a hash of their names and versions. To
+// pull a key is to copy it from the peer.
 //
 //   descend the digest tree --> list the segments that differ on both sides --> pull
 //
 // When a round succeeds, this replica has every version that the peer had when it began.
 //
 // Threads: one.
+// Lifetime: Destroying `node` drops outstanding callbacks without calling them.
 #pragma once
 
 #include <memory>
@@ -34,6 +37,7 @@ struct RoundOptions {
 /// run before this returns.
 void run_round(Node& node, NodeId peer, RoundOptions options, StepDone done);
 
+/// These two answer the requests of a peer's round. `respond` may run before they return.
 void serve_digests(Node& node, NodeId sender, const Digests& request,
                    Respond<DigestsReply> respond);
 void serve_list(Node& node, NodeId sender, const List& request, Respond<ListReply> respond);

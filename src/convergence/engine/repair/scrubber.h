@@ -1,9 +1,11 @@
 // Scrubber: walks the store and compares the content of each key with the other replicas.
+// A key's leader is the replica that orders its updates.
 //
 // The leader gives a new version to every key that has none, or whose replicas differ at the same
 // version. The first scrub thereby adopts the data that was written before convergence was on.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -26,8 +28,12 @@ class Scrubber {
  public:
   explicit Scrubber(Node& node);
 
+  /// Starts a scrub if one is due and the replica has recovered. The Node calls it whenever it
+  /// wakes.
   void step();
+  /// Makes a scrub due now.
   void request();
+  /// Answers a peer's scrub with the content digests of the requested keys.
   void serve(const Inspect& request, Respond<InspectReply> respond);
   Progress progress() const;
 

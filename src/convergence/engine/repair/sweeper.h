@@ -1,4 +1,6 @@
 // Sweeper: removes the records of deleted, expired and evicted keys.
+// A record is a key with its version, and a tombstone is a record without a value. The horizon is a
+// time up to which all members have been repaired.
 //
 //   find tombstones below the horizon --> every replica confirms --> purge delay --> all remove
 //   them
@@ -7,6 +9,7 @@
 // afterwards. The delay outlasts every reply that was composed before the confirmation.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -28,7 +31,9 @@ class Sweeper {
  public:
   explicit Sweeper(Node& node);
 
+  /// Starts a sweep if one is due. The Node calls it whenever it wakes.
   void step();
+  /// Confirms or removes the tombstones that a sweep has proposed.
   void serve(Purge request, Respond<PurgeReply> respond);
   std::uint64_t tombstone_count() const noexcept { return last_count_; }
 

@@ -1,4 +1,6 @@
 // Batch: the submissions that a leader runs together on one key, or one multi-key command.
+// A leader orders the updates of a key with Paxos. It prepares a ballot by collecting promises from
+// a quorum of replicas, executes the commands, and asks the replicas to accept the result.
 //
 // After a refused accept, the commands may live on in some replica. The batch prepares again, and
 // the highest version that it then finds decides:
@@ -31,9 +33,12 @@ inline constexpr unsigned kPreparesPerBatchMax = 8;
 
 class Batch : public std::enable_shared_from_this<Batch> {
  public:
+  /// A shared_ptr must own the batch. `node` and `ballots` must be valid whenever it runs. The
+  /// caller must still pass `first` to take().
   Batch(Node& node, RecentKeys<HeldBallot>& ballots, const Submit& first, const Demand& demand);
 
   bool can_take(const Submit& request, const Demand& demand) const;
+  /// Adds a submission before start(). Except for the first one, can_take() must hold for it.
   void take(Submit request, Respond<SubmitReply> respond);
   /// Calls `on_end` when the next batch of these keys may start.
   void start(base::Callback<void()> on_end);

@@ -26,6 +26,7 @@ class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
   void run();
 
  protected:
+  /// A shared_ptr must own the request before run(). `node` must be valid whenever it runs.
   ClientRequest(Node& node, ring::Consistency level, OperationHandler done);
 
   virtual void attempt() = 0;
@@ -33,6 +34,7 @@ class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
   bool retry();
   /// Retries if more replicas are about to connect, and answers NotExecuted otherwise.
   void give_up_unreachable();
+  /// Calls `done`. The request must not have been answered yet.
   void answer(OperationResult::Outcome outcome, std::string reply = {});
   bool is_answered() const noexcept { return !done_; }
   /// What a quorum at this request's level consists of.

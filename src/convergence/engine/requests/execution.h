@@ -1,4 +1,6 @@
 // The leader's own step of a batch: runs its commands on the local store under a ballot.
+// A leader is the replica that orders the updates of a key, a batch is the commands that it runs
+// together, and a ballot is the logical timestamp under which it leads.
 //
 // Threads: one.
 #pragma once

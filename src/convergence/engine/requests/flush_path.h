@@ -1,7 +1,11 @@
 // A flush: the coordinator asks every member whether its store allows one, and only then makes all
 // of them enter a new epoch. No member can leave that epoch again.
+// The coordinator is the node that received the client's request. A node that enters a new epoch
+// empties its store.
 //
 // Threads: one.
+// Lifetime: Each callback runs once, possibly before its function returns, or never if `node` is
+//           destroyed first.
 #pragma once
 
 #include "convergence/engine/messenger.h"

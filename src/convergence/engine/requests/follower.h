@@ -1,8 +1,12 @@
 // What a replica does with the requests of coordinators and leaders.
+// A coordinator is the node that received a client's request, and a leader orders a key's updates
+// under a ballot, which is a logical timestamp. A key's bound is the timestamp below which the
+// replica refuses to vote.
 //
 // Each function calls `respond` exactly once, possibly before it returns.
 //
 // Threads: one.
+// Lifetime: Destroying `node` drops outstanding callbacks without calling them.
 #pragma once
 
 #include "convergence/engine/messenger.h"

@@ -1,4 +1,5 @@
 // Leader: orders the updates of a key with per-key Paxos, one batch at a time.
+// A batch is the commands that run together, and a ballot is the Paxos proposal number.
 //
 //   prepare --> pull the highest version --> execute locally --> accept --> acknowledge
 //      ^---------------------------- refused --------------------/
@@ -7,6 +8,7 @@
 // leaders of one key are safe, only slower.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
@@ -39,6 +41,8 @@ class Leader {
  public:
   explicit Leader(Node& node) : node_(node) {}
 
+  /// Queues an update, whose keys must not be empty. `respond` runs once, possibly before this
+  /// returns. It receives null if this node does not own the keys or its store is not ready.
   void submit(Submit request, Respond<SubmitReply> respond);
   void tick() { ballots_.age(); }
   bool is_idle() const noexcept { return turns_.empty(); }

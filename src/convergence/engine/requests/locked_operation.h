@@ -1,4 +1,5 @@
 // LockedOperation: the base of everything that a replica does to some keys under their locks.
+// Admission decides whether the replica may vote on the keys, and inspection reads their versions.
 //
 //   start() --> admission --> locks --> inspection --> proceed() ... finish()
 //                   \------------------------\--------> abstain()
@@ -22,6 +23,7 @@ class LockedOperation : public std::enable_shared_from_this<LockedOperation> {
   virtual ~LockedOperation() = default;
 
  protected:
+  /// A shared_ptr must own the operation before start(). `node` must be valid whenever it runs.
   explicit LockedOperation(Node& node);
 
   /// `keys` belong to the operation. It abstains if its admission is lower than `least`.
@@ -40,6 +42,7 @@ class LockedOperation : public std::enable_shared_from_this<LockedOperation> {
   Vote vote(bool is_granted) const { return vote(is_granted, bound()); }
   Vote vote(bool is_granted, const Stamp& bound) const;
   Stamp bound() const;
+  /// Whether the store is ready, and what the operation has read from it still holds.
   bool is_current() const;
 
   Node& node_;

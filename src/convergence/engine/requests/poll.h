@@ -1,6 +1,8 @@
 // Poll: one round of a leader's votes, for a prepare or an accept, and the moment at which it ends.
+// Prepare and accept are the two phases of Paxos, and the owners are the replicas of the keys.
 //
 // Threads: one.
+// Lifetime: A shared_ptr must own the poll. The Node and the Range must be valid while it runs.
 #pragma once
 
 #include <cstddef>
@@ -30,6 +32,8 @@ class Poll : public std::enable_shared_from_this<Poll> {
        StepDone done);
 
   /// Owner 0 is the leader itself, without whose vote the poll fails.
+  /// `owner` is an index into Range::owners, and each may be recorded once. `done` may run within
+  /// this call.
   void record(std::size_t owner, const Vote& vote);
   bool is_over() const noexcept { return !done_; }
 

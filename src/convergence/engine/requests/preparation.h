@@ -1,5 +1,7 @@
 // The first phase of a leader's batch: collects promises for a ballot, and brings the leader's
 // replica to the highest version that the promising replicas have.
+// This is the prepare phase of Paxos. The leader is the replica that orders a key's updates, and a
+// promise commits a replica to vote for nothing below the ballot.
 //
 // Threads: one.
 #pragma once

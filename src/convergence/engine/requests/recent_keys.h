@@ -22,6 +22,7 @@ class RecentKeys {
     }
     young_.insert_or_assign(key, std::move(value));
   }
+  /// Returns null for an unknown key. The pointer is valid until the next put(), erase() or age().
   const T* find(const std::string& key) const {
     for (const Map* map : {&young_, &old_}) {
       if (const auto found = map->find(key); found != map->end()) {

@@ -1,10 +1,13 @@
 // Submitter: the coordinator's side of an update. It finds the key's leader and hands it over.
+// The coordinator is the node that received the request, and the leader is the replica that orders
+// the key's updates.
 //
 // One submission per key is in flight at a time, which keeps a client's updates in order. Those
 // that arrive meanwhile travel together in the next one. A submission that a leader may have
 // received is never sent again.
 //
 // Threads: one.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -36,6 +39,7 @@ class Submitter {
 
   /// An update without a command makes the replicas' content equal. `abandoned` is the stamp under
   /// which an overwrite has already reached some replicas.
+  /// `operation` must have a key. `done` runs once, possibly before this returns.
   void submit(Operation operation, const Stamp& abandoned, OperationHandler done);
 
   /// Overwrites of a contended key go through its leader for the next second or two.

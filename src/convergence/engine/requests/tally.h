@@ -1,4 +1,6 @@
 // Tally: counts the votes of a key's owners in one round, and decides whether they form a quorum.
+// The owners are the key's replicas, and each `owner` argument is an index into Range::owners. A
+// view is a voter's hash of the owners, and only equal views form a quorum.
 //
 // Threads: plain value.
 #pragma once
