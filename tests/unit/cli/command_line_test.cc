@@ -118,14 +118,16 @@ TEST(CommandLine, SizesOfMemory) {
                {"1024kb", std::uint64_t{1} << 20},
                {"64MB", std::uint64_t{64} << 20},
                {"64mb", std::uint64_t{64} << 20},
+               {"64 mb", std::uint64_t{64} << 20},
+               {"1.5gb", std::uint64_t{3} << 29},
                {"2gb", std::uint64_t{2} << 30},
                {"1125899906842624", std::uint64_t{1} << 50},
                {"1048576gb", std::uint64_t{1} << 50}};
   for (const auto& row : table) {
     EXPECT_EQ(parse({"--memory", row.text}).server.store_memory_bytes, row.bytes) << row.text;
   }
-  for (const char* text : {"", "mb", "-1", "1.5gb", "64 mb", "1125899906842625", "1048577gb",
-                           "99999999999999999999"}) {
+  for (const char* text :
+       {"", "mb", "-1", "1.5", "64 xb", "1125899906842625", "1048577gb", "99999999999999999999"}) {
     const Printed printed = print({"--memory", text});
     EXPECT_EQ(printed.status, 2) << text;
     EXPECT_EQ(printed.err, "kvferry: --memory must be a size such as 64mb or 2gb, found '" +
