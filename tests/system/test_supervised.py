@@ -66,6 +66,11 @@ def manager(cleanup, monkeypatch):
         yield start
 
 
+def wait_for_child_of(pid: int) -> int:
+    return int(wait_for(lambda: "".join(file.read_text() for file in Path(f"/proc/{pid}/task").glob("*/children")),
+                        WAIT_SECONDS, f"process {pid} has a child"))
+
+
 def probe(port, path):
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=WAIT_SECONDS) as answer:
@@ -121,8 +126,8 @@ def test_a_signal_to_every_process_of_the_program_does_not_fail_an_upgrade(kvfer
     listener = manager()
     server = kvferry(store() + "kvferry: {takeover_socket: %s.takeover, takeover_timeout: 30s}\n" % listener.name)
     server.process.child.send_signal(signal.SIGUSR2)
-    waiting = int(server.wait_log(r"started a successor.*pid=(\d+)", WAIT_SECONDS)[1])
-    successor = int(wait_for(Path(f"/proc/{waiting}/task/{waiting}/children").read_text, WAIT_SECONDS, "the successor detaches"))
+    waiting = wait_for_child_of(server.process.pid)
+    successor = wait_for_child_of(waiting)
     wait_for(lambda: "T (stopped)" in Path(f"/proc/{successor}/status").read_text(), WAIT_SECONDS, "it is about to commit")
     try:
         os.kill(waiting, signal.SIGUSR1)
@@ -134,7 +139,7 @@ def test_a_signal_to_every_process_of_the_program_does_not_fail_an_upgrade(kvfer
 
 @needs_root
 @pytest.mark.parametrize("is_main", [True, False], ids=["its child", "an orphan"])
-def test_an_upgrade_is_refused_only_for_the_child_that_a_containers_init_waits_for(is_main, cleanup, manager, monkeypatch, tmp_path):
+def test_an_upgrade_is_refused_only_for_the_main_child_of_an_init(is_main, cleanup, manager, monkeypatch, tmp_path):
     path = manager().name + ".takeover"
     monkeypatch.delenv("NOTIFY_SOCKET")
     namespace = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -143,7 +148,8 @@ def test_an_upgrade_is_refused_only_for_the_child_that_a_containers_init_waits_f
     (tmp_path / "tini").symlink_to("/bin/sh")
     (tmp_path / "a.yml").write_text(store() + "kvferry: {takeover_socket: %s, takeover_timeout: 30s}\n" % path)
     script = ("" if is_main else "sleep infinity & ") + '"$@" & wait'
-    container = Process([*namespace, tmp_path / "tini", "-c", script, "tini", program(), "-c", tmp_path / "a.yml"], tmp_path / "log")
+    container = Process([*namespace, tmp_path / "tini", "-c", script, "tini", program(), "-c", tmp_path / "a.yml"],
+                        tmp_path / "log")
     cleanup.add(container.kill)
     wait_for(lambda: "configuration applied" in container.output() and os.path.exists(path), WAIT_SECONDS, "kvferry has started")
     done = run("upgrade", path)
