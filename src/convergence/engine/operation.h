@@ -26,7 +26,7 @@ struct Operation {
   /// Distinct, and all with the same owners. Single-key updates take effect in the order in which
   /// they are given to the engine. The caller orders all other requests of a client.
   std::vector<std::string> keys{};
-  std::string command{};
+  std::string command{};     // The whole request, in the store's protocol.
   bool runs_alone = false;   // The update must not share a batch, like memcached's `cas`.
   bool is_flushall = false;  // The flush is Redis's FLUSHALL, which a store may forbid separately.
 };

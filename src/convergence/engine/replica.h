@@ -49,7 +49,9 @@ class Replica {
   bool is_complete(const std::string& key) const;
   /// Calls `done`, usually before this returns. `keys` must stay valid until then.
   void admit(std::span<const std::string> keys, base::Callback<void(Admission)> done);
-  /// Returns the vote of an operation that was admitted in `generation`, as of now.
+  /// Returns the replica's vote as of now. `generation` is that of the node's state when admit()
+  /// was called, and the replica abstains if it has changed. `is_granted` says whether the caller's
+  /// checks of the operation's stamp have passed.
   Vote vote(std::span<const std::string> keys, Admission admission, std::uint64_t generation,
             bool is_granted, const Stamp& bound);
 
@@ -59,6 +61,7 @@ class Replica {
   bool permits_ballot(const Stamp& ballot, const Stamp& bound) const;
   /// Whether a write with this stamp is recent enough to be applied at all.
   bool is_above_horizon(const Stamp& stamp) const;
+  /// Records a promise for `ballot`, which permits_ballot() must have allowed.
   /// Returns an upper bound of the ballots that the replica has promised to other leaders for these
   /// keys, or has accepted from them, since it last stored an update of this ballot's leader.
   Stamp promise(std::span<const std::string> keys, std::span<const KeyState> states,
@@ -69,14 +72,15 @@ class Replica {
   bool is_suspect(const std::string& key) const { return suspects_.contains(key); }
   void mark_suspect(std::span<const std::string> keys);
 
-  /// The caller keeps the keys and `write.before` valid until `done` has run.
+  /// The caller holds the keys' locks, and keeps the keys and `write.before` valid until `done`.
   void write(const Write& write, Store::Done<Written> done);
   /// Replaces a key with a copy from another replica. For this function and erase(), the caller
   /// must hold the key's lock and pass its present version as `before`. `done` never runs within
   /// the call.
   void install(const std::string& key, const Version& before, const Item& item,
                Store::Done<StoreOutcome> done);
-  /// Removes the key and its record if `should_erase` agrees, given the key's state under its lock.
+  /// Removes the key and its record if `should_erase` agrees, given the key's state.
+  /// This function takes the key's lock itself.
   void erase_if(const std::string& key, base::Callback<bool(const KeyState&)> should_erase,
                 StepDone done);
   void erase(const std::string& key, const Version& before, Store::Done<StoreOutcome> done);

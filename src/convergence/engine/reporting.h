@@ -1,15 +1,18 @@
 // What a node's state looks like from outside: to its peers, its workers and its operators.
 // Each function returns a copy of the present state, and changes nothing.
 //
-// Threads: one.
+// Threads: the one that runs `node`.
 #pragma once
 
 #include "convergence/engine/engine.h"
 
 namespace kvferry::convergence {
 
+/// Returns the state that the node announces to its peers.
 Condition condition_of(const Node& node);
+/// Returns what the workers need to choose a node for each request.
 Routing routing_of(const Node& node);
+/// Returns the state and counters for `ring status` and the metrics.
 Report report_of(const Node& node);
 
 }  // namespace kvferry::convergence

@@ -31,7 +31,7 @@ class DurableStores {
   /// Chooses the databases of `wanted`. It opens the new ones, unless a predecessor still has them.
   /// The running databases are not affected.
   base::Result<void> prepare(const Configuration& wanted, bool has_predecessor);
-  /// Opens the databases that prepare() has chosen.
+  /// Call this only after prepare() with a predecessor, once that has released the databases.
   base::Result<void> open_prepared();
   /// Makes the prepared databases the running ones.
   void commit(const Configuration& running);
@@ -39,7 +39,8 @@ class DurableStores {
 
   /// Unlocks all directories for a successor. Requests wait until maintain() or close().
   void release();
-  /// Closes unused databases and reopens released ones. Call this about every 100 ms.
+  /// Closes unused databases and reopens released ones. Call this about every 100 ms, but
+  /// not after release() unless the upgrade has failed.
   void maintain();
   /// Closes all databases for good.
   void close();

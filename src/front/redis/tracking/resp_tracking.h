@@ -40,7 +40,9 @@ class RespClient::Tracking final : private call::ChangeListener {
   /// Joins the sources that `mode` needs. Returns the error text if they cannot report changes.
   std::string_view prepare(const TrackingMode& mode);
   /// If a source is still starting, holds the session until it has started, and returns true.
+  /// The caller then runs CLIENT TRACKING again from its beginning, including prepare().
   bool holds_for_start();
+  /// Call this once prepare() has succeeded without a hold, or to change a mode that is on.
   void set_mode(TrackingMode mode);
   const TrackingMode& mode() const { return mode_; }
   bool is_redirect_broken() const { return is_redirect_broken_; }
