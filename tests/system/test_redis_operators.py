@@ -239,6 +239,7 @@ def test_a_pause_holds_clients_of_all_workers(ports, redis_wire):
         operator, clients = redis_wire(port), [redis_wire(port) for _ in range(CLIENTS)]
         assert operator.value("CLIENT", "PAUSE", 60000, "WRITE") == b"OK"
         assert all(client.command("GET", "none")[:2] in (b"$-", b"_\r") for client in clients), "reads do not wait"
+        assert clients[0].command("SET", "a").startswith(b"-ERR wrong number"), "malformed writes do not wait"
         for client in clients:
             client.send(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n")
         for client in clients:

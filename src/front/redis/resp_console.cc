@@ -33,7 +33,12 @@ bool RespClient::waits_for_pause(const resp::RequestRun& run) {
   if (mode == ClientPause::Mode::Off || run.args.empty() || session_.is_draining_) {
     return false;
   }
-  const Command& command = *look_up_command(options(), run.args, run.arg_count).command;
+  const redis::Resolution found = look_up_command(options(), run.args, run.arg_count);
+  if (run.args.size() == run.arg_count &&
+      !check_name_and_arity(options(), found, run.args, service_.resp_scratch_)) {
+    return false;  // A server rejects a malformed command at once too.
+  }
+  const Command& command = *found.command;
   if (command.id == Id::ClientPause || command.id == Id::ClientUnpause) {
     return false;  // The pause must not block the commands that end it.
   }
