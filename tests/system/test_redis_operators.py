@@ -144,6 +144,16 @@ def test_monitor_omits_the_commands_of_a_transaction_that_does_not_run(ports, re
         assert [LINE.fullmatch(monitor.receive_line())[2] for _ in range(2)] == [b'"MULTI"', b'"%s"' % end.encode()]
 
 
+def test_monitor_omits_a_transaction_whose_watched_key_has_changed(ports, redis_wire):
+    lines = [b"WATCH w", b"SET w 1", b"MULTI", b"GET aborted", b"EXEC", b"MULTI", b"GET run", b"EXEC", b"PING"]
+    shown = [b" ".join(b'"%s"' % word for word in line.split()) for line in lines if line != b"GET aborted"]
+    for port in ports:
+        monitor, client = redis_wire(port), redis_wire(port)
+        monitor.ask(b"*1\r\n$7\r\nMONITOR\r\n", b"+OK\r\n")
+        client.send(b"".join(line + b"\r\n" for line in lines))
+        assert [LINE.fullmatch(monitor.receive_line())[2] for _ in shown] == shown
+
+
 def test_monitor_shows_requests_of_all_workers_to_a_library(proxy, redis_wire):
     library = redis.Redis(port=proxy.port())
     with library.monitor() as monitor:

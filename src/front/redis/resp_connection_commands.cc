@@ -108,19 +108,14 @@ void RespClient::multi(ReplyWriter& reply) {
 }
 
 void RespClient::exec(Args args, ReplyWriter& reply) {
-  const bool runs = transaction().check_exec(is_in_multi() && may_exec(), reply);
-  if (is_monitored()) {  // Like a server, MONITOR omits the commands of an aborted transaction.
-    if (runs) {
-      request_log().monitor_transaction(transaction_->block());
-    }
-    request_log().monitor(redis::command(redis::Id::Exec), args);
-  }
-  if (runs) {
+  if (transaction().check_exec(is_in_multi() && may_exec(), reply)) {
     call::Call& call = make_call(redis::Id::Exec);
     if (tracking_ != nullptr) {
       tracking_->on_exec(call);
     }
-    transaction_->execute(call);
+    transaction_->execute(call, args[0]);
+  } else if (is_monitored()) {
+    request_log().monitor(redis::command(redis::Id::Exec), args);
   }
 }
 

@@ -40,8 +40,12 @@ RespTransaction::RespTransaction(RespConnection& connection, redis::KeyPlaces& k
       idle_timer_(net::Timer::Callback::to<&RespTransaction::on_idle>(this)) {}
 
 redis::Block RespTransaction::block() const {
-  return {.commands = queue_.commands,
-          .bytes = queue_.bytes,
+  return block_of(queue_);
+}
+
+redis::Block RespTransaction::block_of(const Queue& queue) const {
+  return {.commands = queue.commands,
+          .bytes = queue.bytes,
           .version = connection_.version(),
           .database = connection_.database()};
 }
@@ -187,8 +191,12 @@ bool RespTransaction::check_exec(bool is_permitted, ReplyWriter& reply) {
   return false;
 }
 
-void RespTransaction::execute(Call& call) {
+void RespTransaction::execute(Call& call, std::string_view name) {
   const Queue queue = close_queue();
+  if (connection_.is_monitored()) [[unlikely]] {
+    monitored_ = std::make_unique<Monitored>(
+        Monitored{.call = &call, .queue = queue, .exec_name = std::string(name)});
+  }
   if (queue.selected) {
     selecting_ = queue.selected;  // The database of later requests depends on the reply.
     connection_.hold_later_requests();
@@ -197,9 +205,7 @@ void RespTransaction::execute(Call& call) {
   if (is_pinned && is_queued_by_backend()) {
     send_on_pin(call, std::array{redis::command(Id::Exec).name});
   } else {
-    redis::Block block = this->block();
-    block.commands = queue.commands;
-    block.bytes = queue.bytes;
+    redis::Block block = block_of(queue);
     block.client_id = connection_.card().id();
     connection_.observe(call, block);
     if (is_pinned) {
@@ -208,7 +214,7 @@ void RespTransaction::execute(Call& call) {
       connection_.target().execute(call, block);
     }
   }
-  if (is_pinned) {
+  if (is_pinned || monitored_ != nullptr) {  // MONITOR must show later requests after these.
     connection_.hold_later_requests();
   }
 }
@@ -317,7 +323,19 @@ void RespTransaction::abandon_pin() {
   }
 }
 
+void RespTransaction::show_monitored(const Monitored& monitored,
+                                     const call::ReplyPart& part) const {
+  const RequestLog log = connection_.request_log();
+  if (part.code == memcache::ReplyCode::Value || (part.failure && part.failure.may_have_run)) {
+    log.monitor_transaction(block_of(monitored.queue));
+  }
+  log.monitor(redis::command(Id::Exec), std::array{std::string_view(monitored.exec_name)});
+}
+
 void RespTransaction::on_reply(const Call& call, const call::ReplyPart& part) {
+  if (monitored_ != nullptr && monitored_->call == &call) [[unlikely]] {
+    show_monitored(*std::exchange(monitored_, nullptr), part);
+  }
   const redis::CommandId id = call.redis_command;
   const bool is_error = memcache::is_error(part.code);
   if (id == Id::Watch && !is_error) {

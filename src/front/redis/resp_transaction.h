@@ -19,8 +19,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "call/target.h"
@@ -58,8 +60,8 @@ class RespTransaction {
   /// reply is written. `is_permitted` is false if ACL rules no longer allow a queued command.
   bool check_exec(bool is_permitted, resp::ReplyWriter& reply);
   /// Sends the transaction with `call`, and ends it. Call it only if check_exec() has returned
-  /// true.
-  void execute(call::Call& call);
+  /// true. `name` is EXEC as the client has spelled it.
+  void execute(call::Call& call, std::string_view name);
   void discard(resp::ReplyWriter& reply);
   void watch(const redis::Request& request);
   /// Forwards an ordinary command of a client for which is_bound() is true.
@@ -104,7 +106,15 @@ class RespTransaction {
     bool is_watching = false;  // A WATCH has succeeded.
     bool has_backlog = false;  // The backend has yet to receive the buffered commands.
   };
+  /// A transaction that MONITOR shows with its reply, because only the reply says whether it ran.
+  struct Monitored {
+    const call::Call* call = nullptr;  // It is only compared.
+    Queue queue;
+    std::string exec_name;
+  };
 
+  redis::Block block_of(const Queue& queue) const;
+  void show_monitored(const Monitored& monitored, const call::ReplyPart& part) const;
   bool is_pin_lost() const;
   bool acquire_pin(call::Call& call, const redis::Request& request);
   void forget_pin();
@@ -120,6 +130,7 @@ class RespTransaction {
   redis::KeyPlaces& keys_;
   Queue queue_;
   Pin pin_;
+  std::unique_ptr<Monitored> monitored_;
   net::Timer idle_timer_;                   // For the open transaction, or else for WATCH.
   std::optional<std::uint32_t> selecting_;  // Takes effect if the outstanding call succeeds.
 };
