@@ -150,7 +150,7 @@ def test_monitor_omits_a_transaction_whose_watched_key_has_changed(ports, redis_
     for port in ports:
         monitor, client = redis_wire(port), redis_wire(port)
         monitor.ask(b"*1\r\n$7\r\nMONITOR\r\n", b"+OK\r\n")
-        client.send(b"".join(line + b"\r\n" for line in lines))
+        client.send(b"".join(request(*line.split()) for line in lines))
         assert [LINE.fullmatch(monitor.receive_line())[2] for _ in shown] == shown
 
 
