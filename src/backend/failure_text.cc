@@ -5,6 +5,8 @@
 #include <string_view>
 #include <system_error>
 
+#include "base/printable.h"
+
 namespace kvferry::backend {
 
 std::string_view failure_name(FailureKind kind) noexcept {
@@ -148,7 +150,8 @@ std::string redis_failure_line(const PoolOptions& options, const std::string& la
   if (options.error_style == ErrorStyle::Twemproxy) {
     return "-ERR " + std::generic_category().message(twemproxy_error(failure)) + "\r\n";
   }
-  return "-" + redis_reason(options, failure) + redis_place(options, label) + "\r\n";
+  return "-" + base::printable(redis_reason(options, failure)) + redis_place(options, label) +
+         "\r\n";
 }
 
 }  // namespace
@@ -158,11 +161,12 @@ std::string redis_place(const PoolOptions& options, const std::string& label) {
     case ErrorDetail::None:
       return {};
     case ErrorDetail::Pool:
-      return " (pool " + options.name + ")";
+      return base::printable(" (pool " + options.name + ")");
     case ErrorDetail::Full:
       break;
   }
-  return " (pool " + options.name + (label.empty() ? "" : ", backend " + label) + ")";
+  return base::printable(" (pool " + options.name + (label.empty() ? "" : ", backend " + label) +
+                         ")");
 }
 
 std::string failure_line(const PoolOptions& options, const std::string& label,
@@ -181,7 +185,7 @@ std::string failure_line(const PoolOptions& options, const std::string& label,
   if (!label.empty()) {
     line += ", backend " + label;
   }
-  return line + ")\r\n";
+  return base::printable(line) + ")\r\n";
 }
 
 void answer_no_backend(call::Call& call, const PoolOptions& options) {

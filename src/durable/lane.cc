@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/printable.h"
 #include "call/reordering.h"
 #include "call/target.h"
 #include "durable/workspace.h"
@@ -26,7 +27,7 @@ void fail_exchange(Exchange& exchange, std::string_view reason, call::Failure fa
     return;
   }
   const std::string line = std::string(exchange.is_redis() ? "-ERR" : "SERVER_ERROR") +
-                           " kvferry: " + std::string(reason) + "\r\n";
+                           " kvferry: " + base::printable(reason) + "\r\n";
   const bool has_begun = exchange.cursor != 0;
   call->sink->on_reply(*call, {.bytes = line,
                                .code = memcache::ReplyCode::ServerError,

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/printable.h"
 #include "convergence/stores/durable/disk_state.h"
 #include "convergence/stores/durable/replica_jobs.h"
 #include "convergence/stores/server_store.h"
@@ -169,7 +170,7 @@ class DurableStore final : public ServerStore {
 
   std::string error_reply(std::string_view error) const {
     return (context_.options.is_redis ? "-ERR kvferry: " : "SERVER_ERROR kvferry: ") +
-           std::string(error) + "\r\n";
+           base::printable(error) + "\r\n";
   }
 
   /// Closes the store unless the job has a result.
