@@ -73,6 +73,29 @@ void write_json_value(JsonWriter& out, std::string_view key, const MetricValue& 
   }
 }
 
+void write_member(JsonWriter& out, const StateMember& member,
+                  const std::vector<const MetricRecord*>& records) {
+  out.key(member.key);
+  if (!member.is_array) {
+    out.open('{');
+    for (const MetricRecord* const record : records) {
+      write_record(out, *record);
+    }
+    out.close('}');
+    return;
+  }
+  out.open('[');
+  for (const MetricRecord* const record : records) {
+    out.open('{');
+    if (!member.label_key.empty()) {
+      out.field(member.label_key, record->labels.front());
+    }
+    write_record(out, *record);
+    out.close('}');
+  }
+  out.close(']');
+}
+
 /// Removes the first name from a list such as "pool, backend", and returns it.
 std::string_view take_label_name(std::string_view& names) {
   const std::string_view name = names.substr(0, names.find(", "));
@@ -237,25 +260,7 @@ std::string compose_state_json(const MetricsModel& model) {
     if (member.is_optional && records.empty()) {
       continue;
     }
-    out.key(member.key);
-    if (member.is_array) {
-      out.open('[');
-      for (const MetricRecord* const record : records) {
-        out.open('{');
-        if (!member.label_key.empty()) {
-          out.field(member.label_key, record->labels.front());
-        }
-        write_record(out, *record);
-        out.close('}');
-      }
-      out.close(']');
-    } else {
-      out.open('{');
-      for (const MetricRecord* const record : records) {
-        write_record(out, *record);
-      }
-      out.close('}');
-    }
+    write_member(out, member, records);
   }
   out.close('}');
   return out.take() + "\n";
