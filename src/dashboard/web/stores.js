@@ -69,6 +69,11 @@ function ringRow(store, nodeState) {
   };
 }
 
+/** @param {Row} row */
+function usageCell({ usedBytes, limitBytes }) {
+  return limitBytes > 0 ? share(Math.round(1000 * usedBytes / limitBytes) / 1000) : NO_VALUE;
+}
+
 /** @param {Stats} stats */
 export function showStores({ store, durable_stores: durable = [], ring_store: ring, convergence }) {
   const rows = [
@@ -86,7 +91,7 @@ export function showStores({ store, durable_stores: durable = [], ring_store: ri
     { title: "Size", classes: "number", cell: (row) => bytes(row.usedBytes) },
     { title: "Limit", classes: "number detail", cell: (row) => bytes(row.limitBytes || null),
       help: "For a durable store, the size at which its volume will be full." },
-    { title: "Usage", classes: "number detail", cell: (row) => row.limitBytes > 0 ? share(row.usedBytes / row.limitBytes) : NO_VALUE },
+    { title: "Usage", classes: "number detail", cell: usageCell },
     { title: "Evictions", classes: "number", cell: (row) => row.evictions, help: "Since the store started." },
     { title: "Disk errors", classes: "number detail", cell: (row) => failures(row.diskErrors), help: "Since the store started." },
   ], rows));
