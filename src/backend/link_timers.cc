@@ -15,8 +15,6 @@ namespace kvferry::backend {
 
 using base::Millis;
 using call::Call;
-using call::ReplyPart;
-using memcache::ReplyCode;
 
 void Link::on_timer() {
   switch (phase_) {

@@ -3,7 +3,7 @@
 namespace kvferry::base {
 namespace {
 
-using TrimmedPools = List<TrimmedPool, TrimmedPool>;
+using TrimmedPools = List<TrimmedPool, TrimmedPoolTag>;
 
 /// A pool may outlive its thread.
 struct ThreadPools {

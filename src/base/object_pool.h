@@ -25,8 +25,10 @@ inline constexpr std::size_t kFreeObjectsKept = 64;
 /// Trims the pools of this thread. No function of a pooled object may be running.
 void trim_object_pools();
 
+struct TrimmedPoolTag;
+
 /// The part of an ObjectPool that does not depend on its type.
-class TrimmedPool : public ListHook<TrimmedPool> {
+class TrimmedPool : public ListHook<TrimmedPoolTag> {
  public:
   TrimmedPool() = default;
   TrimmedPool(const TrimmedPool&) = delete;

@@ -206,7 +206,7 @@ base::Result<void> Server::run() {
   control_loop().run();
   workers_.stop();
   durable_.close();
-  base::Result<void> saved = store_.save_snapshot();
+  const base::Result<void> saved = store_.save_snapshot();
   log().write(base::LogLevel::Notice, "app", "ended");
   log().flush();
   return saved ? durable_.close_result() : saved;

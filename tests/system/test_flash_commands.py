@@ -49,9 +49,10 @@ def fixture_server(request, tmp_path_factory, io):
 
 
 @pytest.fixture(scope="module", name="twin")
-def fixture_twin(tmp_path_factory, io):
-    with serving(tmp_path_factory.mktemp("twin"), io, "memory: 256mb") as server:
-        yield server
+def fixture_twin(tmp_path_factory, io, server):
+    """Depends on `server`, so that both begin empty for each of its parameters."""
+    with serving(tmp_path_factory.mktemp("twin"), io, "memory: 256mb") as twin:
+        yield twin
 
 
 def compare(server, twin, prefix: str, count: int, converse):

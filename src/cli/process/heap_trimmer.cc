@@ -26,7 +26,7 @@ void limit_heap_ends() {
   mallopt(M_MMAP_THRESHOLD, kHeapBlockBytesMax);  // NOLINT(concurrency-mt-unsafe): glibc locks
 }
 void release_free_pages() {
-  malloc_trim(0);
+  static_cast<void>(malloc_trim(0));
 }
 #else
 void limit_heap_ends() {}
@@ -35,7 +35,7 @@ void release_free_pages() {}
 
 base::Nanos cpu_time_of(clockid_t clock) {
   timespec time{};
-  clock_gettime(clock, &time);
+  static_cast<void>(clock_gettime(clock, &time));
   return base::Seconds(time.tv_sec) + base::Nanos(time.tv_nsec);
 }
 

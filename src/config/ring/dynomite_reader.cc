@@ -176,7 +176,7 @@ void check_tokens(const NodeDraft& draft, Reader& reader) {
     const std::string name = ring::NodeAddress{.host = seed.host, .port = seed.port}.to_string();
     if (const Rack rack(seed.datacenter, seed.rack);
         racks.try_emplace(name, rack).first->second != rack) {
-      reader.fail(*draft.seed_nodes[at], "E-dup", "dyn_seeds", name + " is named in two racks",
+      reader.fail(*draft.seed_nodes[at], "E-dup", "dyn_seeds", name + " is listed in two racks",
                   "it would get each write twice; remove one of the lines");
     }
     for (const Token& token : seed.tokens) {

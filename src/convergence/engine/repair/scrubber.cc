@@ -145,10 +145,7 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
     }
     if (own[i].version.is_zero()) {
       if (own[i].is_present()) {
-        reconcile(keys[i], [this, step = compared->branch()](bool is_done) {
-          node_.counters.adopted_keys += is_done ? 1U : 0U;
-          step(is_done);
-        });
+        adopt(keys[i], compared->branch());
       }
       continue;
     }
@@ -195,6 +192,13 @@ void Scrubber::reconcile(const std::string& key, StepDone done) {
                          {}, [done = std::move(done)](OperationResult&& result) mutable {
                            done(result.outcome == OperationResult::Outcome::Done);
                          });
+}
+
+void Scrubber::adopt(const std::string& key, StepDone done) {
+  reconcile(key, [this, done = std::move(done)](bool is_done) mutable {
+    node_.counters.adopted_keys += is_done ? 1U : 0U;
+    done(is_done);
+  });
 }
 
 void Scrubber::end(bool is_done) {

@@ -47,6 +47,8 @@ class Scrubber {
                        const std::vector<KeyState>& theirs, std::set<std::string>& suspects);
   bool differs(const KeyState& own, const KeyState& theirs) const;
   void reconcile(const std::string& key, StepDone done);
+  /// Gives a version to a key that the store has without one.
+  void adopt(const std::string& key, StepDone done);
   void end(bool is_done);
 
   Node& node_;
