@@ -30,7 +30,7 @@ DnsSource::Entry::Entry(DnsSource& owner, const placement::ServerOptions& config
   origin = origin_of(options);
   is_awaited = true;
   if (source.context_.before == nullptr) {
-    is_unknown = true;
+    first_lookups_left = kFirstLookupsMax;
     return;
   }
   for (const Shard& shard : source.context_.before->shards) {
@@ -97,7 +97,7 @@ void DnsSource::on_answer(Entry& entry, DnsServers servers, std::optional<base::
   context_.loop.timers().arm(entry.timer,
                              context_.loop.now() + (servers ? lifetime : kDnsRetryInterval));
   entry.is_awaited = false;
-  entry.is_unknown = entry.is_unknown && !is_definite(servers);
+  entry.first_lookups_left = is_definite(servers) ? 0 : std::max(entry.first_lookups_left - 1, 0);
   entry.problem = servers ? "" : servers.error().text();
   if (servers) {
     entry.servers = std::move(*servers);
@@ -113,8 +113,9 @@ void DnsSource::on_answer(Entry& entry, DnsServers servers, std::optional<base::
     }
   }
   // Once the pool has a layout, one failing name must not hold back the changes of the others.
-  if (Layout now = layout(); !now.shards.empty() && now != reported_ &&
-                             std::ranges::none_of(entries_, &Entry::is_unknown)) {
+  const bool waits =
+      std::ranges::any_of(entries_, [](const auto& each) { return each->first_lookups_left > 0; });
+  if (Layout now = layout(); !waits && !now.shards.empty() && now != reported_) {
     context_.on_layout(reported_.emplace(std::move(now)));
   }
   if (!problems.empty()) {

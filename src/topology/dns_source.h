@@ -4,7 +4,7 @@
 //
 // Each name is looked up again when its TTL expires, within the limits of net::DnsIntervals. It
 // keeps its last good answer after a failure or an empty answer, also across a reload. The first
-// layout waits until the name server has answered for every name.
+// layout waits for an answer about every name, for at most kFirstLookupsMax lookups of each.
 //
 // Threads: control.
 #pragma once
@@ -25,6 +25,7 @@ namespace kvferry::topology {
 
 /// The interval between the lookups of a name that fails, or does not exist yet.
 inline constexpr base::Millis kDnsRetryInterval{1000};
+inline constexpr int kFirstLookupsMax = 3;
 
 class DnsSource final : public Source {
  public:
@@ -45,8 +46,8 @@ class DnsSource final : public Source {
     std::string origin;  // Empty for a fixed server.
     net::Timer timer;    // It is armed between lookups.
     base::SteadyTime earliest_refresh{};
-    bool is_awaited = false;  // Its first lookup has not ended.
-    bool is_unknown = false;  // The pool has no layout, and each lookup of this name has failed.
+    bool is_awaited = false;     // Its first lookup has not ended.
+    int first_lookups_left = 0;  // The failed lookups for which the first layout still waits.
     std::vector<placement::ServerOptions> servers;
     std::string problem;
   };

@@ -28,7 +28,8 @@ def without_lru_moves(memcached):
 def test_a_dump_has_the_items_of_all_servers(kvferry, memcached, wire):
     port = kvferry(pool("main", [without_lru_moves(memcached).port for _ in range(2)], admin=True)).port()
     keys = fill(wire(port), 100)
-    assert sorted(line.split()[1].decode() for line in run_tool(port, "dump").splitlines() if line.startswith(b"add ")) == sorted(keys)
+    lines = run_tool(port, "dump").splitlines()
+    assert sorted(line.split()[1].decode() for line in lines if line.startswith(b"add ")) == sorted(keys)
 
 
 def test_a_client_that_reads_late_gets_the_whole_list(kvferry, memcached, wire):

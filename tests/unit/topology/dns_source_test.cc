@@ -114,6 +114,20 @@ TEST_F(DnsSourceTest, TheFirstLayoutWaitsForANameThatGotNoAnswer) {
   EXPECT_EQ(servers(), "10.0.0.1:7*1 10.0.0.2:7*1 ");
 }
 
+TEST_F(DnsSourceTest, ANameThatNeverGetsAnAnswerDoesNotKeepThePoolDown) {
+  add("a", Discovery::Addresses);
+  add("b", Discovery::Addresses);
+  start();
+  wait_for_lookups(2);
+  resolver_.answer(0, {"10.0.0.1"});
+  for (std::size_t lookup = 1; lookup <= kFirstLookupsMax; ++lookup) {
+    EXPECT_EQ(layout_, nullptr);
+    wait_for_lookups(lookup + 1);
+    resolver_.callbacks.at(lookup)(base::Error(base::ErrorCode::TimedOut, "silence"));
+  }
+  EXPECT_EQ(servers(), "10.0.0.1:7*1 ");
+}
+
 TEST(DnsServers, AFailedFamilyCountsOnlyIfItIsInUse) {
   const placement::ServerOptions entry;
   const auto answer = [](const char* address, int failed_family) {
