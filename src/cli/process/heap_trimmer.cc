@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <ctime>
 #include <malloc.h>
+
+#include "base/cpu_time.h"
 
 namespace kvferry::cli {
 namespace {
@@ -33,12 +34,6 @@ void limit_heap_ends() {}
 void release_free_pages() {}
 #endif
 
-base::Nanos cpu_time_of(clockid_t clock) {
-  timespec time{};
-  static_cast<void>(clock_gettime(clock, &time));
-  return base::Seconds(time.tv_sec) + base::Nanos(time.tv_nsec);
-}
-
 }  // namespace
 
 base::Nanos heap_trim_interval(double load, base::Nanos cost) {
@@ -53,14 +48,14 @@ HeapTrimmer::HeapTrimmer(net::Loop& loop)
 }
 
 void HeapTrimmer::on_timer() {
-  const std::chrono::duration<double> used = cpu_time_of(CLOCK_PROCESS_CPUTIME_ID) - process_time_;
+  const std::chrono::duration<double> used = base::process_cpu_time() - process_time_;
   if (loop_.now() - trimmed_at_ >= heap_trim_interval(used / kLoadSampleInterval, cost_)) {
-    const base::Nanos before = cpu_time_of(CLOCK_THREAD_CPUTIME_ID);
+    const base::Nanos before = base::thread_cpu_time();
     release_free_pages();
-    cost_ = cpu_time_of(CLOCK_THREAD_CPUTIME_ID) - before;
+    cost_ = base::thread_cpu_time() - before;
     trimmed_at_ = loop_.now();
   }
-  process_time_ = cpu_time_of(CLOCK_PROCESS_CPUTIME_ID);
+  process_time_ = base::process_cpu_time();
   loop_.timers().arm(timer_, loop_.now() + kLoadSampleInterval);
 }
 

@@ -10,7 +10,9 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/cpu_time.h"
 #include "base/object_pool.h"
+#include "net/wait_trial.h"
 #include "observe/sampler.h"
 #include "pool/redis/redis_pool.h"
 #include "runtime/stores/listener_commands.h"
@@ -110,6 +112,16 @@ struct Worker::Room {
     call::Target* const ring = node.find(name);
     return ring != nullptr ? *ring : pool_or_store(name);
   }
+  base::Micros trial_interval() {
+    if (trial && trial->needs_sample(loop->now())) [[unlikely]] {
+      std::uint64_t bytes = 0;
+      for (const ServiceSlot& slot : services) {
+        bytes += slot.service->shared_stats()->bytes_received.get();
+      }
+      trial->note({.time = loop->now(), .cpu_time = base::thread_cpu_time(), .work = bytes});
+    }
+    return trial && trial->is_running() ? net::kAutoIntervalMin : base::Micros(0);
+  }
 
   std::unique_ptr<net::Loop> loop;
   call::CallPool calls;
@@ -132,8 +144,9 @@ struct Worker::Room {
   std::unordered_set<std::string> binary_hosts;                  // Told of in the log.
   net::Timer house_timer;
   net::Timer drain_timer;
-  base::Micros flush_delay{0};  // The longest that a pool asks for.
-  std::uint64_t waiting = 0;    // Requests for something that is to come (BLPOP), a moment ago.
+  std::optional<net::WaitTrial> trial;  // Only with `batching: auto`.
+  base::Micros flush_delay{0};          // The longest that a pool asks for.
+  std::uint64_t waiting = 0;  // Requests for something that is to come (BLPOP), a moment ago.
   base::SteadyTime drain_deadline{};
   base::SteadyTime script_deadline{};  // No client is left; functions may end what they do.
   bool is_draining = false;
@@ -244,6 +257,7 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
     return;
   }
   loop_->batcher().configure(plan.batching);
+  room_->trial = plan.batching ? std::nullopt : std::optional(net::WaitTrial());
   take_over_pools(plan);
   const auto find_pool = [this](std::string_view name) -> call::Target& {
     return room_->target(std::string(name));
@@ -653,7 +667,8 @@ base::Micros Worker::pace() {
   const std::size_t live = room_->calls.live();
   const std::size_t in_flight = live - std::min<std::size_t>(live, room_->waiting);
   const base::Micros interval = loop_->batcher().interval(loop_->now(), in_flight);
-  return in_flight > 0 ? std::max(interval, room_->flush_delay) : interval;
+  return in_flight > 0 ? std::max({interval, room_->flush_delay, room_->trial_interval()})
+                       : interval;
 }
 
 void Worker::set_verbosity(unsigned level) {
