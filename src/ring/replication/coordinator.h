@@ -173,6 +173,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   RingNodes& nodes() override { return nodes_; }
   PendingReads& pending_reads() override { return *pending_reads_; }
   const ScanCursors& scan_cursors() const override { return cursors_; }
+  std::size_t& lingering_bytes() override { return lingering_bytes_; }
   void on_over(RingCall& call, const Quorum* quorum) override;
 
   call::CallPool& calls_;
@@ -188,6 +189,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   std::shared_ptr<PendingReads> pending_reads_ = std::make_shared<PendingReads>();
   base::ObjectPool<RingCall> ring_calls_;
   std::size_t live_ = 0;
+  std::size_t lingering_bytes_ = 0;
   CasQueue cas_queue_{calls_, [this]() -> RingCall& { return take_ring_call(); }};
   PopQueue pop_queue_{*this, calls_};
   // Scratch space for the request being sent.

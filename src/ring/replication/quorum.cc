@@ -6,6 +6,13 @@
 #include "base/check.h"
 
 namespace kvferry::ring {
+namespace {
+
+/// These stand for forgotten values that were like the answer, and for the others.
+constexpr std::string_view kForgottenAlike = "+alike\r\n";
+constexpr std::string_view kForgottenOther = "+other\r\n";
+
+}  // namespace
 
 void Quorum::begin(const Terms& terms, std::span<const Replica> replicas) {
   KVF_DCHECK(!replicas.empty());
@@ -15,7 +22,7 @@ void Quorum::begin(const Terms& terms, std::span<const Replica> replicas) {
   missed_.clear();
   answer_.reset();
   known_ = chosen_ = waiting_ = 0;
-  is_timed_out_ = has_errors_ = false;
+  is_timed_out_ = has_errors_ = has_forgotten_ = false;
   find_datacenters();
   choose_first();
   // All are chosen by now, so that a write goes to everybody whose turn it is, whatever is decided.
@@ -131,7 +138,7 @@ void Quorum::on_reply(std::uint32_t replica, Word word, std::string_view bytes) 
   learn(replica, Phase::Answered);
   Vote& vote = votes_[replica];
   vote.word = word;
-  vote.bytes = bytes;
+  vote.bytes = has_forgotten_ && word == Word::Value ? kForgottenAlike : bytes;
   if (word == Word::Declined) {
     vote.failure = Failure::Declined;
     replace(replica);
@@ -156,6 +163,20 @@ void Quorum::on_timeout() {
       on_failure(replica, replicas_[replica].is_own ? Failure::NoStore : Failure::Lost);
     }
   }
+}
+
+void Quorum::forget_values() {
+  if (!answer_ || std::exchange(has_forgotten_, true)) {
+    return;
+  }
+  for (Vote& vote : votes_) {
+    if (vote.is_value()) {
+      const bool is_alike = are_alike(terms_.match, vote.bytes, answer_->reply);
+      vote.bytes = is_alike ? kForgottenAlike : kForgottenOther;
+    }
+  }
+  answer_->reply = answer_->reply.empty() ? std::string_view() : kForgottenAlike;
+  std::string().swap(composed_);
 }
 
 /// A store that refuses a write which another one takes, for want of memory say, has missed it.

@@ -20,7 +20,7 @@
 // remain. The client is answered as soon as the outcome is certain.
 //
 // Source: scenarios recorded from Netflix Dynomite (tests/data/ring_cases).
-// Lifetime: the caller must keep reply bytes valid until is_over() or the next begin().
+// Lifetime: the caller must keep reply bytes valid until is_over(), forget_values() or begin().
 // Memory: buffers are reused for the next request.
 // Threads: one at a time.
 #pragma once
@@ -122,6 +122,11 @@ class Quorum {
   /// From now on, a read whose replica fails is not sent to another one.
   void stop_failover() noexcept { terms_.fails_over = false; }
 
+  /// Stops referring to the values that have arrived, once the answer has been sent. Later values
+  /// are then not compared with it.
+  void forget_values();
+  bool has_value(std::uint32_t replica) const noexcept { return votes_[replica].is_value(); }
+
   /// Returns the client's answer, or nothing while it is undecided. Once set, it does not change.
   const std::optional<Answer>& answer() const noexcept { return answer_; }
   /// Whether the answer is decided, and every replica that was asked has replied or failed.
@@ -193,6 +198,7 @@ class Quorum {
   std::uint32_t chosen_ = 0;   // Chosen replicas that next_ask() has yet to return.
   std::uint32_t waiting_ = 0;  // Chosen or asked replicas without an outcome.
   bool is_timed_out_ = false;
+  bool has_forgotten_ = false;
   bool has_errors_ = false;  // A store has returned an error.
 };
 

@@ -170,7 +170,10 @@ void RingCall::proceed_by_ballot() {
     answer_parent();
   }
   // What the parent's sink does may not end this one: it is nobody's before on_over().
-  if (is_over) {
+  if (!is_over && parent_ == nullptr) {
+    linger();
+  } else if (is_over) {
+    home_.lingering_bytes() -= std::exchange(ballot_->lingering_bytes, 0);
     home_.nodes().on_decided({.span = span_, .quorum = quorum, .replicas = ballot_->replicas});
     finish(&quorum);
     // Not before: the quorum views them.
@@ -179,6 +182,26 @@ void RingCall::proceed_by_ballot() {
       if (reply.capacity() > kReplyBytesKept) {
         std::string().swap(reply);
       }
+    }
+  }
+}
+
+/// A frozen replica would otherwise keep every value that is read until its timeout.
+void RingCall::linger() {
+  std::size_t& total = home_.lingering_bytes();
+  total -= std::exchange(ballot_->lingering_bytes, 0);
+  std::size_t bytes = 0;
+  for (const std::string& reply : ballot_->replies) {
+    bytes += reply.capacity() > kReplyBytesKept ? reply.capacity() : 0;
+  }
+  if (bytes == 0 || total + bytes <= kLingeringBytesMax) {
+    total += ballot_->lingering_bytes = bytes;
+    return;
+  }
+  ballot_->quorum.forget_values();
+  for (std::uint32_t replica = 0; replica < ballot_->replicas.size(); ++replica) {
+    if (ballot_->quorum.has_value(replica)) {
+      std::string().swap(ballot_->replies[replica]);
     }
   }
 }

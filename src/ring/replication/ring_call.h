@@ -36,6 +36,9 @@ class RingCall;
 /// The largest reply that can be compared. A larger one counts as an error.
 inline constexpr std::size_t kRingReplyBytesMax = std::size_t{64} << 20;
 
+/// Answered calls keep values up to this total, to compare those of late replicas with them.
+inline constexpr std::size_t kLingeringBytesMax = std::size_t{4} << 20;
+
 /// The owner of RingCalls, which supplies their resources and takes them back.
 class RingCallHome {
  public:
@@ -43,6 +46,8 @@ class RingCallHome {
   virtual RingNodes& nodes() = 0;
   virtual PendingReads& pending_reads() = 0;
   virtual const ScanCursors& scan_cursors() const = 0;
+  /// The size of the values that its answered calls keep.
+  virtual std::size_t& lingering_bytes() = 0;
   /// Reports that all of the call's replicas have replied or failed. `quorum` has the outcome, and
   /// is null if all replies were equal. The call must not be reused before this returns.
   virtual void on_over(RingCall& call, const Quorum* quorum) = 0;
@@ -75,6 +80,7 @@ class RingCall final : public call::Relay {
     std::vector<Replica> replicas;
     std::vector<std::string> replies;     // Parallel to `replicas`.
     std::vector<call::Failure> failures;  // Parallel to `replicas`.
+    std::size_t lingering_bytes = 0;      // Its part of RingCallHome::lingering_bytes().
   };
 
   /// Continues start(), with `request` in the form that the stores receive.
@@ -84,6 +90,7 @@ class RingCall final : public call::Relay {
   Quorum& open_ballot(std::span<const Replica> replicas);
   void proceed();
   void proceed_by_ballot();
+  void linger();
   void finish(const Quorum* quorum);
   void tell(std::string_view reply);
   call::Call& make_call(std::uint32_t replica);

@@ -294,5 +294,20 @@ TEST_F(QuorumTest, TimeOutIsToldInTheWordsOfWhoeverIsMissing) {
   EXPECT_EQ(answer(), "Peer: Peer Node refused connection");
 }
 
+TEST_F(QuorumTest, ForgottenValuesAreNotReadAgainAndKeepTheirVerdicts) {
+  begin(terms(Consistency::DcSafeQuorum), {5});
+  EXPECT_EQ(asked(), "0 1 2 3 4");
+  std::vector<std::string> values = {"+new", "+old", "+new", "+new"};
+  for (std::uint32_t replica = 0; replica < values.size(); ++replica) {
+    reply(replica, values[replica]);
+  }
+  quorum_.forget_values();
+  values.assign(values.size(), "+???");
+  reply(4, "+new");
+  EXPECT_TRUE(quorum_.is_over());
+  EXPECT_EQ(quorum_.divergent_count(), 1U);
+  EXPECT_EQ(quorum_.outcome_of(1), "divergent");
+}
+
 }  // namespace
 }  // namespace kvferry::ring::quorum_test
