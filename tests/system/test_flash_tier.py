@@ -46,7 +46,7 @@ def test_more_values_than_memory_all_read_back(memcached_mode, tmp_path):
 
 @pytest.mark.parametrize("options, message", [
     ("ext_path=@/f", "must be a file and a size"), ("ext_path=@/f:0m", "must be a file and a size"),
-    ("ext_path=@/f:1GB", "must be a file and a size"), ("ext_path=@/f:1g:fast", "one of the buckets"),
+    ("ext_path=@/f:1000", "must be a file and a size"), ("ext_path=@/f:1g:fast", "one of the buckets"),
     ("ext_path=@/f:8m", "is smaller than -o ext_page_size (64mb)"), ("ext_path=@/f:1g,ext_wbuf_size=3", "must be a multiple of"),
     ("ext_path=@/f:1g,ext_wbuf_size=1 -I 2m", "-I (2mb) cannot be larger than -o ext_wbuf_size (1mb)"),
     ("ext_max_frag=nan", "a fraction from 0 to 1"), ("ext_threads=0", "a number from 1 to"),

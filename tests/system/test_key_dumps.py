@@ -10,6 +10,11 @@ from support.wire import storage
 TOOL = "/usr/share/memcached/scripts/memcached-tool"
 
 
+def admin_pool(servers, is_admin=True, **keys) -> str:
+    listener = "listen: {address: '127.0.0.1:0', admin: %s}" % str(is_admin).lower()
+    return pool("main", servers, **keys).replace("listen: 127.0.0.1:0", listener)
+
+
 def run_tool(port: int, mode: str) -> bytes:
     return subprocess.run(["perl", TOOL, "127.0.0.1:%d" % port, mode], capture_output=True, check=True, timeout=30).stdout
 
@@ -26,14 +31,14 @@ def without_lru_moves(memcached):
 
 
 def test_a_dump_has_the_items_of_all_servers(kvferry, memcached, wire):
-    port = kvferry(pool("main", [without_lru_moves(memcached).port for _ in range(2)], admin=True)).port()
+    port = kvferry(admin_pool([without_lru_moves(memcached).port for _ in range(2)])).port()
     keys = fill(wire(port), 100)
     lines = run_tool(port, "dump").splitlines()
     assert sorted(line.split()[1].decode() for line in lines if line.startswith(b"add ")) == sorted(keys)
 
 
 def test_a_client_that_reads_late_gets_the_whole_list(kvferry, memcached, wire):
-    port = kvferry(pool("main", [without_lru_moves(memcached).port for _ in range(2)], admin=True, timeout="20s")).port()
+    port = kvferry(admin_pool([without_lru_moves(memcached).port for _ in range(2)], timeout="20s")).port()
     keys = fill(wire(port, seconds=60), 20_000)
     client = wire(port, receive_buffer=4096)
     client.send(b"lru_crawler metadump all\r\nmn\r\n")
@@ -43,14 +48,14 @@ def test_a_client_that_reads_late_gets_the_whole_list(kvferry, memcached, wire):
 
 
 def test_a_server_that_refuses_ends_the_dump_with_an_error(kvferry, memcached, wire):
-    client = wire(kvferry(pool("main", [memcached().port, memcached("-X").port], admin=True)).port())
+    client = wire(kvferry(admin_pool([memcached().port, memcached("-X").port])).port())
     client.send(b"lru_crawler metadump all\r\n")
     assert client.receive_all().startswith(b"SERVER_ERROR kvferry: cannot list the keys of backend ")
 
 
 @pytest.mark.parametrize("is_admin", [False, True])
 def test_no_mode_of_the_tool_waits_forever(kvferry, memcached, is_admin):
-    port = kvferry(pool("main", [memcached().port], admin=is_admin)).port()
+    port = kvferry(admin_pool([memcached().port], is_admin)).port()
     for mode in ("display", "stats", "settings", "sizes", "keys", "dump"):
         run_tool(port, mode)
 

@@ -33,13 +33,16 @@ def expect_failover_shown(admin: AdminPort, client, dead, promoted):
 
 
 def test_a_cluster_that_has_failed_over(kvferry, redis_wire, tmp_path):
-    with RedisCluster(tmp_path, primaries=1, replicas=1) as cluster:
-        admin, (primary, replica) = AdminPort(), cluster.nodes
+    # Redis 7.0 marks a node as failed only when it gets gossip about it, so the cluster needs a third node.
+    with RedisCluster(tmp_path, primaries=1, replicas=1, empty=1) as cluster:
+        admin, (primary,) = AdminPort(), cluster.primaries
+        (replica,) = cluster.replicas_of(primary)
         proxy = kvferry("kvferry:\n" + admin.settings + cluster_config(cluster, **KEYS))
         wait_figures(admin, replicas=1, replicas_unusable=0, servers_down=0, shards_without_replica=0)
         primary.kill()
         cluster.promote(replica)
-        replica.run("CONFIG", "SET", "cluster-node-timeout", 100)
+        for node in cluster.running():
+            node.run("CONFIG", "SET", "cluster-node-timeout", 100)
         proxy.wait_log("%s is a primary without slots.*it has failed" % primary.address, SETTLE_SECONDS)
         expect_failover_shown(admin, redis_wire(proxy.port("main")), primary, replica)
 

@@ -45,7 +45,7 @@ def test_a_zone_pattern_that_matches_no_server_is_logged_once(kvferry, pair):
     pair[0].replies["ROLE"], pair[1].replies["ROLE"] = ["slave"], ["master"]
     wait_state(proxy, pair[1], "is the primary of g.*")
     proxy.stop()
-    assert proxy.log().count("matches no server") == 1
+    assert proxy.log().count("a pattern in 'zones' has no effect") == 1
 
 
 def test_a_failing_refresh_that_changes_the_layout_is_no_success(kvferry, redis_wire, pair):
