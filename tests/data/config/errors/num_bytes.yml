@@ -1,5 +1,5 @@
 kvferry:
-  memory_limit: 2gib
+  memory_limit: 2gigs
 alpha:
   listen: 127.0.0.1:22121
   timeout: 400

@@ -463,7 +463,7 @@ TEST_P(Pool, AWipeThatMissedAServerShowsTheStateFromBeforeIt) {
   node.save("before");
   node.servers[1]->ask("ACL SETUSER default -flushdb\r\n");
   EXPECT_EQ(node.wipe("after"), kFailed);
-  EXPECT_THAT(node.reason, HasSubstr("ACL SETUSER"));
+  EXPECT_THAT(node.reason, HasSubstr("allow FLUSHDB"));
   node.await_reopening();
   // The other server's connection may have been closed before that server ran the wipe.
   const bool is_wiped =

@@ -54,6 +54,8 @@ TEST_P(RespConsoleTest, MonitorShowsATransactionWhenItRuns) {
   client.send(request({"MULTI"}) + request({"SET", "a", "1"}));
   EXPECT_EQ(monitored(monitor, 1), Lines{"0 \"MULTI\""});
   client.send(request({"EXEC"}));
+  ASSERT_TRUE(wait_for_redis(1));
+  redis_.reply(0, "*1\r\n+OK\r\n");
   EXPECT_EQ(monitored(monitor, 2), (Lines{"0 \"SET\" \"a\" \"1\"", "0 \"EXEC\""}));
 }
 
