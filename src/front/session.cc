@@ -258,6 +258,7 @@ void Session::die(std::string_view reason, Farewell farewell) {
   stream_.reset();
   stall_timer_.reset();
   login_timer_.reset();
+  dump_timer_.reset();
   look_timer_.reset();
   task_.cancel();
   if (!is_parsing_) {

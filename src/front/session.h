@@ -135,6 +135,7 @@ class Session final : public net::StreamHandler,
   void give_up_unfinished(std::string_view line);
   void await_login();
   void on_login_late();
+  void limit_wait_for_dump();
   std::size_t on_parse_failure(const memcache::ParseFailure& failure, std::string_view bytes);
   /// Returns false if the request must wait. Nothing of it is consumed then.
   bool dispatch(const memcache::Request& request);
@@ -246,6 +247,7 @@ class Session final : public net::StreamHandler,
   std::unique_ptr<net::Timer> look_timer_;   // Checks a Redis client that is not reading.
   std::unique_ptr<net::Timer> body_timer_;   // Limits the wait for the rest of a request.
   std::unique_ptr<net::Timer> login_timer_;  // Limits the wait for a Redis client's login.
+  std::unique_ptr<net::Timer> dump_timer_;   // Limits the silence after a refused key dump.
   call::Call* body_call_ = nullptr;          // The call whose value is being streamed.
   std::uint64_t body_left_ = 0;              // Its missing bytes, including the line end.
   std::uint64_t skip_left_ = 0;              // Input bytes to discard.

@@ -15,8 +15,8 @@ namespace {
 
 constexpr std::string_view kErrorLine = "ERROR\r\n";
 constexpr std::string_view kBadLine = "CLIENT_ERROR bad command line format\r\n";
-constexpr std::string_view kNoDumpLine =
-    "ERROR metadump not allowed; it needs a memcached pool whose listener has admin: true\r\n";
+/// After a refused dump, a client that sends nothing more for this long is closed.
+constexpr base::Millis kRefusedDumpWait{2'000};
 constexpr std::string_view kUnauthenticatedLine = "CLIENT_ERROR unauthenticated\r\n";
 
 /// The words after the command, blanks at both ends cut off.
@@ -70,10 +70,8 @@ void Session::answer_locally(const memcache::Request& request) {
         return;
       }
       if (is_dump(request)) {
-        call::answer(make_call(request), kNoDumpLine, ReplyCode::Error);
-        return;
-      }
-      if (service_.options_.allows_admin && administer(request)) {
+        limit_wait_for_dump();
+      } else if (service_.options_.allows_admin && administer(request)) {
         return;
       }
       break;
@@ -96,6 +94,13 @@ void Session::answer_locally(const memcache::Request& request) {
   if (!request.noreply || request.command == memcache::Command::Quit) {
     answer_with(kErrorLine, ReplyCode::Error);
   }
+}
+
+/// memcached-tool skips every line until END, so only a close ends its wait.
+void Session::limit_wait_for_dump() {
+  net::Loop& loop = service_.context_.loop;
+  dump_timer_ = std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::end>(this));
+  loop.timers().arm(*dump_timer_, loop.now() + kRefusedDumpWait);
 }
 
 bool Session::may_flush() const {

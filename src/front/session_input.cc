@@ -112,6 +112,9 @@ std::size_t Session::consume_one(std::string_view bytes) {
     case Wire::Resp:
       return resp_->consume(bytes);
     default:
+      if (dump_timer_ != nullptr) [[unlikely]] {
+        dump_timer_.reset();
+      }
       return consume_line(bytes);
   }
 }

@@ -60,7 +60,13 @@ def test_no_mode_of_the_tool_waits_forever(kvferry, memcached, is_admin):
         run_tool(port, mode)
 
 
-def test_a_listener_without_admin_says_what_a_dump_needs(kvferry, memcached, wire):
-    client = wire(kvferry(pool("main", [memcached().port])).port())
-    client.send(b"mg k\r\nlru_crawler metadump all\r\n")
-    client.expect_closed(b"EN\r\nERROR metadump not allowed; it needs a memcached pool whose listener has admin: true\r\n")
+def test_after_a_refused_dump_only_a_client_that_keeps_waiting_is_closed(kvferry, memcached, wire):
+    port = kvferry(pool("main", [memcached().port])).port()
+    pipelining, continuing, waiting = wire(port), wire(port), wire(port)
+    pipelining.ask(b"lru_crawler metadump all\r\nmn\r\n", b"ERROR\r\nMN\r\n")
+    continuing.ask(b"lru_crawler metadump all\r\n", b"ERROR\r\n")
+    continuing.ask(b"mg k\r\n", b"EN\r\n")
+    waiting.send(b"mg k\r\nlru_crawler metadump all\r\n")
+    waiting.expect_closed(b"EN\r\nERROR\r\n")
+    for client in (pipelining, continuing):
+        client.ask(b"mn\r\n", b"MN\r\n")
