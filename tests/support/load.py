@@ -19,15 +19,15 @@ def binary() -> Path:
     return Path(given) if given else built_tool("kvferry-load", SOURCES)
 
 
-def built_tool(tool: str, sources: list) -> Path:
-    bench = ROOT / "bench"
+def built_tool(tool: str, sources: list, base: Path = ROOT / "bench", headers: str = "load/*.h") -> Path:
+    """`sources`, `headers` and the includes are relative to `base`."""
     built = ROOT / "build" / "tools" / tool
-    inputs = [bench / name for name in sources] + list((bench / "load").glob("*.h"))
+    inputs = [base / name for name in sources] + list(base.glob(headers))
     if not built.exists() or built.stat().st_mtime < max(path.stat().st_mtime for path in inputs):
         built.parent.mkdir(parents=True, exist_ok=True)
         fresh = built.with_name("%s.%d" % (tool, os.getpid()))
-        subprocess.run(["g++", "-std=c++20", "-O2", "-iquote", str(bench), "-o", str(fresh)]
-                       + [str(bench / name) for name in sources], check=True)
+        subprocess.run(["g++", "-std=c++20", "-O2", "-iquote", str(base), "-o", str(fresh)]
+                       + [str(base / name) for name in sources], check=True)
         fresh.rename(built)
     return built
 
