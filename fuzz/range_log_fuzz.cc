@@ -1,0 +1,97 @@
+// The log of a range: no sequence of messages from its peers, however inconsistent, crashes a
+// replica, and whatever parses is encoded to bytes that parse again. Byte 0 chooses the replica's
+// standing. Each step is a byte that chooses the event, a length byte, and a message.
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "convergence/log/replica.h"
+#include "fuzz/fuzz_support.h"
+
+namespace kvferry::convergence::log {
+namespace {
+
+class FuzzedReplica final : private Storage, private Outbox {
+ public:
+  explicit FuzzedReplica(Standing standing)
+      : replica_({.group = group_, .tuning = {.tail_bytes_max = 300}, .marks = {standing}}, *this,
+                 *this, now_) {}
+
+  /// The bits of `event` choose the sender, the passing time, and what the store completes.
+  void step(unsigned event, std::string_view bytes) {
+    if (std::optional<Message> message = parse_message(bytes, group_)) {
+      std::string encoded;
+      append_message(encoded, *message);
+      fuzz::require(parse_message(encoded, group_).has_value());
+      // No fuzzer guesses the random id of a request.
+      if (auto* const reply = std::get_if<PositionReply>(&*message)) {
+        reply->id ^= request_id_;
+      }
+      replica_.on_message(1 + (event & 3U), std::move(*message), now_);
+    }
+    now_.steady += base::Millis((event & 4U) != 0 ? 450 : 1);
+    while ((event & 8U) != 0 && !results_.empty()) {
+      StorageResult result = std::move(results_.front());
+      results_.pop_front();
+      replica_.on_stored(std::move(result));
+    }
+    if ((event & 16U) != 0 && std::exchange(is_copying_, false)) {
+      replica_.on_copied((event & 32U) == 0);
+    }
+    replica_.step(now_);
+  }
+
+ private:
+  void send(NodeId /*to*/, const Message& message) override {
+    if (const auto* const request = std::get_if<PositionRequest>(&message)) {
+      request_id_ = request->id;
+    }
+  }
+  void execute(std::string_view requests, const Version&, const Marks&) override {
+    results_.push_back({.effects = std::string(requests)});
+  }
+  void read(std::string_view /*requests*/) override { results_.emplace_back(); }
+  void apply(std::span<const Entry> /*entries*/, const Marks& marks) override {
+    fuzz::require(marks.lineage.is_well_formed() && marks.lineage.contains(marks.position));
+    results_.emplace_back();
+  }
+  /// Keys of an odd length contain every entry.
+  void inspect(std::span<const std::string> keys) override {
+    StorageResult& result = results_.emplace_back();
+    for (const std::string& key : keys) {
+      result.versions.push_back({.stamp = {.time = key.size() % 2 == 0 ? 0 : ~std::uint64_t{0}}});
+    }
+  }
+  void copy_all(NodeId /*source*/) override { fuzz::require(!std::exchange(is_copying_, true)); }
+  void copy_keys(NodeId source, std::span<const std::string> /*keys*/) override {
+    copy_all(source);
+  }
+
+  Group group_{.members = {{.id = 1}, {.id = 2}, {.id = 3}, {.id = 4, .datacenter = 1}}};
+  Now now_;
+  std::deque<StorageResult> results_;
+  std::uint64_t request_id_ = 0;
+  bool is_copying_ = false;
+  Replica replica_;
+};
+
+}  // namespace
+}  // namespace kvferry::convergence::log
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  namespace range_log = kvferry::convergence::log;
+  if (size == 0) {
+    return 0;
+  }
+  range_log::FuzzedReplica replica(static_cast<range_log::Standing>(data[0] % 4));
+  for (std::size_t at = 1; at + 2 <= size;) {
+    const std::size_t length = std::min<std::size_t>(data[at + 1], size - at - 2);
+    replica.step(data[at], {reinterpret_cast<const char*>(data + at + 2), length});
+    at += 2 + length;
+  }
+  return 0;
+}

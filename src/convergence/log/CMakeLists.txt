@@ -1,0 +1,1 @@
+kvferry_library(convergence_log DEPS base convergence_model)

@@ -1,0 +1,60 @@
+// Feeds: what the leader of one term sends to each follower, and what these have confirmed.
+//
+// Lifetime: The Leader owns it.
+// Threads:  one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "convergence/log/context.h"
+
+namespace kvferry::convergence::log {
+
+class Feeds {
+ public:
+  struct Feed {
+    Sequence sent = 0;
+    Sequence stored = 0;     // Also by a follower that is copying.
+    Sequence confirmed = 0;  // It counts for majorities.
+    Round sent_round = 0;
+    Round confirmed_round = 0;
+    bool wants_entries = false;
+    base::SteadyTime heard_at{};
+    base::SteadyTime heartbeat_at{};
+    /// Since when the follower has been current, reachable and willing to lead.
+    std::optional<base::SteadyTime> fit_since{};
+  };
+
+  explicit Feeds(Context& context);
+
+  const Feed& of(Seat seat) const { return feeds_[seat]; }
+  void on_progress(Seat from, const Progress& progress);
+  /// Returns a round that begins after this call.
+  Round request_round() noexcept {
+    wants_round_ = true;
+    return round_ + 1;
+  }
+  /// Sends the entries, rounds and heartbeats that are due.
+  void step();
+
+  /// Returns the last entry that a majority of the datacenter has stored.
+  Sequence stored_in(std::uint32_t datacenter) const;
+  Round confirmed_round() const;
+  /// Whether a majority has been heard from within the election timeout.
+  bool has_majority() const;
+
+ private:
+  void feed(Seat seat, Feed& feed);
+  /// Returns the highest value that a majority of the datacenter has reached.
+  template <typename Value>
+  Value majority_of(std::uint32_t datacenter, Value Feed::* member, Value own) const;
+
+  Context& context_;
+  std::vector<Feed> feeds_;  // By seat. The leader's own is unused.
+  Round round_ = 0;
+  bool wants_round_ = false;
+};
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,101 @@
+#include "convergence/log/messages.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "convergence/model/codec.h"
+
+namespace kvferry::convergence::log {
+namespace {
+
+/// Numbers from other nodes stay far enough from the end of their range to be counted up.
+constexpr Term kTermMax = std::numeric_limits<Term>::max() / 2;
+constexpr std::uint64_t kCounterMax = std::numeric_limits<std::uint64_t>::max() / 2;
+
+bool is_sound(const Position& position, Term term) {
+  return position.term <= term && position.sequence <= kCounterMax;
+}
+
+bool is_sound(const Append& append) {
+  const auto is_broken = [](const Entry& first, const Entry& second) {
+    return second.position.sequence != first.position.sequence + 1 ||
+           second.position.term < first.position.term;
+  };
+  const auto is_in_range = [&append](const Entry& entry) {
+    return is_sound(entry.position, append.term) && entry.time <= kCounterMax;
+  };
+  return std::ranges::all_of(append.entries, is_in_range) &&
+         std::ranges::adjacent_find(append.entries, is_broken) == append.entries.end();
+}
+bool is_sound(const Heartbeat& heartbeat) {
+  return heartbeat.lineage.is_well_formed() &&
+         heartbeat.lineage.contains({heartbeat.term, kCounterMax});
+}
+bool is_sound(const PositionReply& reply) {
+  return is_sound(reply.executed, reply.term) && reply.time <= kCounterMax;
+}
+bool is_sound(const Answer& answer) {
+  return answer.kind <= Answer::Kind::TooOld;
+}
+bool is_sound(const auto& /*message*/) {
+  return true;
+}
+
+template <typename Body>
+bool is_valid(const Body& body, const Group& group) {
+  if constexpr (requires { body.term; }) {
+    if (body.term > kTermMax) {
+      return false;
+    }
+  }
+  if constexpr (requires { body.incarnations; }) {
+    if (body.incarnations.size() != group.members.size() ||
+        std::ranges::max(body.incarnations) > kCounterMax) {
+      return false;
+    }
+  }
+  return is_sound(body);
+}
+
+template <std::size_t Index = 0>
+std::optional<Message> parse_body(std::size_t index, std::string_view bytes, const Group& group) {
+  if constexpr (Index == std::variant_size_v<Message>) {
+    return std::nullopt;
+  } else {
+    if (index != Index) {
+      return parse_body<Index + 1>(index, bytes, group);
+    }
+    std::variant_alternative_t<Index, Message> body;
+    if (!decode(bytes, body) || !is_valid(body, group)) {
+      return std::nullopt;
+    }
+    return Message(std::move(body));
+  }
+}
+
+}  // namespace
+
+void append_message(std::string& out, const Message& message) {
+  out += static_cast<char>(message.index());
+  std::visit([&out](const auto& body) { Encoder(out).put(body); }, message);
+}
+
+std::optional<Message> parse_message(std::string_view bytes, const Group& group) {
+  if (bytes.empty()) {
+    return std::nullopt;
+  }
+  return parse_body(static_cast<std::uint8_t>(bytes.front()), bytes.substr(1), group);
+}
+
+std::optional<std::vector<Effect>> parse_effects(std::string_view bytes) {
+  std::vector<Effect> effects;
+  for (Decoder decoder(bytes); !decoder.rest().empty();) {
+    if (!decoder.get(effects.emplace_back())) {
+      return std::nullopt;
+    }
+  }
+  return effects;
+}
+
+}  // namespace kvferry::convergence::log

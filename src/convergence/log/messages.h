@@ -1,0 +1,182 @@
+// The messages of one range's log. Each travels one way, and may be lost, delayed or overtaken, but
+// never arrives twice.
+//
+// Threads: plain values and pure functions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <variant>
+#include <vector>
+
+#include "convergence/log/entry.h"
+#include "convergence/log/group.h"
+
+namespace kvferry::convergence::log {
+
+/// A leader numbers the rounds in which its followers confirm that its term is still the latest.
+using Round = std::uint64_t;
+
+/// From the leader, at regular intervals.
+struct Heartbeat {
+  Term term = 0;
+  Round round = 0;
+  Lineage lineage{};
+  Sequence oldest = 0;  // The leader can send the entries after this one.
+  Sequence sent = 0;    // The last entry that it has sent to this follower.
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.round, self.lineage, self.oldest, self.sent);
+  }
+};
+
+/// From the leader: consecutive entries, or only a new round.
+struct Append {
+  Term term = 0;
+  Round round = 0;
+  std::vector<Entry> entries{};
+
+  static auto fields(auto& self) { return std::tie(self.term, self.round, self.entries); }
+};
+
+/// From a follower. One that has a later term sends only that.
+struct Progress {
+  Term term = 0;
+  Round round = 0;
+  Sequence received = 0;
+  Sequence stored = 0;
+  bool wants_entries = false;  // Those after `received`.
+  bool has_gap = false;        // Some entries that the leader has sent have not arrived.
+  bool confirms = false;       // `round` and `stored` count for a majority.
+  bool may_lead = false;
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.round, self.received, self.stored, self.wants_entries,
+                    self.has_gap, self.confirms, self.may_lead);
+  }
+};
+
+/// From the leader: the receiver has all entries, and should start an election at once.
+struct Handover {
+  Term term = 0;
+
+  static auto fields(auto& self) { return std::tie(self.term); }
+};
+
+/// From a copying replica to the leader.
+struct PositionRequest {
+  Term term = 0;
+  std::uint64_t id = 0;
+  bool wants_pause = false;  // The leader should hold writes back until the copy has ended.
+
+  static auto fields(auto& self) { return std::tie(self.term, self.id, self.wants_pause); }
+};
+
+struct PositionReply {
+  Term term = 0;
+  std::uint64_t id = 0;
+  Position executed{};     // The leader's store contains at least this entry,
+  Sequence assigned = 0;   // and none after this one.
+  std::uint64_t time = 0;  // That of `assigned`.
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.id, self.executed, self.assigned, self.time);
+  }
+};
+
+struct VoteRequest {
+  Term term = 0;
+  bool is_trial = false;  // A pre-vote: it asks what the vote would be, and changes nothing.
+  Position position{};
+
+  static auto fields(auto& self) { return std::tie(self.term, self.is_trial, self.position); }
+};
+
+struct Vote {
+  Term term = 0;  // That of the request, or the voter's own if it is refused for being too low.
+  bool is_trial = false;
+  bool is_granted = false;
+  bool is_witness = false;  // The voter's position covers all that it has confirmed.
+  Incarnations incarnations{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.is_trial, self.is_granted, self.is_witness, self.incarnations);
+  }
+};
+
+/// From a replica whose store has lost data, with its new incarnation.
+struct TermRequest {
+  Incarnations incarnations{};
+
+  static auto fields(auto& self) { return std::tie(self.incarnations); }
+};
+
+struct TermReply {
+  Term term = 0;
+  Incarnations incarnations{};
+
+  static auto fields(auto& self) { return std::tie(self.term, self.incarnations); }
+};
+
+/// From a coordinator to the leader.
+struct Submission {
+  SubmissionId id{};
+  Term term = 0;  // Only the leader of this term accepts it.
+  /// No earlier attempt that may have been accepted has an entry at or before this position.
+  Position after{};
+  Datacenters datacenters = 0;  // Besides the voters, a majority in each must store the entry.
+  bool is_read = false;
+  bool confirms_term = false;  // The coordinator is a voter, and follows this term.
+  std::string requests{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read,
+                    self.confirms_term, self.requests);
+  }
+};
+
+struct LeaderRequest {
+  static auto fields(auto& /*self*/) { return std::tie(); }
+};
+
+/// What a replica knows of the leader.
+struct LeaderNews {
+  NodeId leader = 0;  // 0 if it knows none.
+  /// The replica's term, with a sequence number that this term's leader has passed, or 0.
+  Position position{};
+
+  static auto fields(auto& self) { return std::tie(self.leader, self.position); }
+};
+
+struct Answer {
+  enum class Kind : std::uint8_t {
+    Done,
+    Refused,  // The receiver does not lead that term. This attempt has had no effect.
+    TooOld,   // The same, because the leader's tail does not reach back to Submission::after.
+  };
+
+  std::uint64_t number = 0;  // Of the SubmissionId.
+  Kind kind = Kind::Done;
+  LeaderNews news{};
+  std::string replies{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.number, self.kind, self.news, self.replies);
+  }
+};
+
+/// The index of an alternative is the first byte of its encoding.
+using Message =
+    std::variant<Heartbeat, Append, Progress, Handover, PositionRequest, PositionReply, VoteRequest,
+                 Vote, TermRequest, TermReply, Submission, LeaderRequest, LeaderNews, Answer>;
+
+void append_message(std::string& out, const Message& message);
+/// Returns nothing for bytes that no member of `group` would send.
+std::optional<Message> parse_message(std::string_view bytes, const Group& group);
+/// Returns nothing if Entry::effects is malformed.
+std::optional<std::vector<Effect>> parse_effects(std::string_view bytes);
+
+}  // namespace kvferry::convergence::log
