@@ -112,15 +112,15 @@ struct Worker::Room {
     call::Target* const ring = node.find(name);
     return ring != nullptr ? *ring : pool_or_store(name);
   }
-  base::Micros trial_interval() {
-    if (trial && trial->needs_sample(loop->now())) [[unlikely]] {
-      std::uint64_t bytes = 0;
-      for (const ServiceSlot& slot : services) {
-        bytes += slot.service->shared_stats()->bytes_received.get();
-      }
-      trial->note({.time = loop->now(), .cpu_time = base::thread_cpu_time(), .work = bytes});
+  /// A running trial replaces the batcher's automatic interval by the shortest one.
+  void step_trial(net::WaitTrial& present) {
+    std::uint64_t bytes = 0;
+    for (const ServiceSlot& slot : services) {
+      bytes += slot.service->shared_stats()->bytes_received.get();
     }
-    return trial && trial->is_running() ? net::kAutoIntervalMin : base::Micros(0);
+    present.note({.time = loop->now(), .cpu_time = base::thread_cpu_time(), .work = bytes});
+    loop->batcher().configure(present.is_running() ? std::optional(net::kAutoIntervalMin)
+                                                   : std::nullopt);
   }
 
   std::unique_ptr<net::Loop> loop;
@@ -666,9 +666,12 @@ base::Micros Worker::pace() {
   // Those that wait are no load, however many they are.
   const std::size_t live = room_->calls.live();
   const std::size_t in_flight = live - std::min<std::size_t>(live, room_->waiting);
+  if (std::optional<net::WaitTrial>& trial = room_->trial;
+      trial && trial->needs_sample(loop_->now()) && (in_flight > 0 || trial->is_running())) {
+    room_->step_trial(*trial);
+  }
   const base::Micros interval = loop_->batcher().interval(loop_->now(), in_flight);
-  return in_flight > 0 ? std::max({interval, room_->flush_delay, room_->trial_interval()})
-                       : interval;
+  return in_flight > 0 ? std::max(interval, room_->flush_delay) : interval;
 }
 
 void Worker::set_verbosity(unsigned level) {
