@@ -14,7 +14,8 @@ constexpr int kBusyWindowsMin = 3;
 constexpr double kSpeedupMin = 1.1;
 /// A trial that has gained this much has succeeded. It also bounds the credit for bad windows.
 constexpr double kGainMax = 2.0;
-constexpr double kLossMax = 0.15;
+/// One window can lose this much to the scheduler alone.
+constexpr double kLossMax = 0.45;
 
 }  // namespace
 

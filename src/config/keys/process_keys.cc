@@ -133,7 +133,8 @@ constexpr Key<Process> kProcessKeys[] = {
       .type = ValueType::Text,
       .default_text = "auto",
       .doc = "Wait between event-loop iterations, to save CPU time. `auto` waits up to 500us while "
-             "requests queue at every backend in use, `off` never, and a time (`1us` to `5ms`) "
+             "requests queue at every backend in use or while waiting raises throughput, `off` "
+             "never, and a time (`1us` to `5ms`) "
              "whenever waiting gathers several events, even if it adds latency."},
      {set_batching, write_batching}},
     {{.name = "memory_limit",

@@ -42,7 +42,7 @@ TEST_F(WaitTrialTest, ALoopWithTimeToSpareNeverWaits) {
 
 TEST_F(WaitTrialTest, TrialsBecomeRareAtAFixedRateAndWhenTheyHurt) {
   run({.plain = 500, .waiting = 500}, 1000);
-  EXPECT_LT(run({.plain = 500, .waiting = 500}, 10000), 50);
+  EXPECT_LT(run({.plain = 500, .waiting = 500}, 10000), 110);
   EXPECT_LT(run({.plain = 500, .waiting = 100}, 10000), 25);
 }
 
