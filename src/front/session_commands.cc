@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view kErrorLine = "ERROR\r\n";
 constexpr std::string_view kBadLine = "CLIENT_ERROR bad command line format\r\n";
-/// After a refused dump, a client that sends nothing more for this long is closed.
+/// After a refused or failed dump, a client that sends nothing more for this long is closed.
 constexpr base::Millis kRefusedDumpWait{2'000};
 constexpr std::string_view kUnauthenticatedLine = "CLIENT_ERROR unauthenticated\r\n";
 

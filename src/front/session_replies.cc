@@ -35,11 +35,11 @@ Flow Session::on_reply(Call& call, const ReplyPart& part) {
       RequestLog(service_.context_, peer_, nullptr, 0)
           .record_memcached(call, taken, service_.pool_id_);
     }
-    // memcached-tool skips every line of a dump until END, so only a close ends its wait.
     if (call.command == memcache::Command::LruCrawler &&
         service_.options_.words == memcache::ErrorWords::Proxy &&
-        (part.failure || memcache::is_error(part.code))) [[unlikely]] {
-      end();
+        (part.failure || memcache::is_error(part.code)) && call.next_at_owner == nullptr)
+        [[unlikely]] {
+      limit_wait_for_dump();
     }
   }
   return take_reply(call, part);
