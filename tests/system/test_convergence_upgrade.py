@@ -14,6 +14,8 @@ from support.converging_ring import ConvergingRing, Reader, name_of, write_every
 from support.dnode_peer import playing
 from support.dnode_wire import REQUEST
 from support.history import VALUE_STEP, Request, Workload
+from support.kvferry import run
+from support.memcached import Memcached
 from support.redis import ReplyError
 from support.ring import WORKERS, engine_in_turn
 
@@ -161,3 +163,13 @@ def test_the_greeting_is_harmless_to_a_node_of_the_c_implementation(tmp_path, ki
             assert {frame.type for frame in played.frames} == {REQUEST}
             assert played.connection_count == WORKERS + 2  # The engine has two, and none was opened again.
             assert ring.report(ours)["state"] == "waiting"
+
+
+def test_status_names_why_the_items_of_a_memcached_cannot_be_adopted(tmp_path):
+    with ConvergingRing(tmp_path, engine_in_turn(0), kind="memcached", played=range(3),
+                        store=lambda _: Memcached(tmp_path, "-X")) as ring:
+        start_old_ring(ring)
+        for node in ring.nodes:
+            switch_on(ring, node)
+        address = "127.0.0.1:%d" % ring.nodes[0].console_port
+        ring.wait(lambda: "without -X" in run("ring", "status", address).stdout, "status names the cause")

@@ -38,16 +38,19 @@ def test_a_file_adds_and_removes_nodes_and_a_bad_one_changes_nothing(tmp_path, i
         assert [figure(a, name) for name in ("up", "joined", "peers", "changes")] == [1, 1, 1, 2]
 
 
-def test_a_file_may_be_utf16_and_a_no_break_space_in_it_is_named(tmp_path, io):
+def test_a_file_may_be_utf16_or_have_any_line_ends_and_a_no_break_space_in_it_is_named(tmp_path, io):
     file = tmp_path / "seeds"
     with SeededRing(tmp_path, io, "file", {"file": file}) as ring:
-        a, b, _ = ring.nodes
+        a, b, c = ring.nodes
         file.write_text("\u00a0" + a.seed, encoding="utf-8")
         ring.start(a)
         a.server.wait_log("line 1: .*the line has a no-break space", PATIENCE_SECONDS)
         file.with_suffix(".new").write_bytes(("%s \r\n\r\n%s\r\n" % (a.seed, b.seed)).encode("utf-16"))
         file.with_suffix(".new").rename(file)
         wait_ring(a, b)
+        file.with_suffix(".new").write_bytes(("# all\r%s\r%s\r%s\r" % (a.seed, b.seed, c.seed)).encode())
+        file.with_suffix(".new").rename(file)
+        wait_ring(a, b, c)
 
 
 def test_dyn_seeds_hold_until_a_provider_replaces_them_even_by_a_name_of_the_hosts_file(tmp_path, io):

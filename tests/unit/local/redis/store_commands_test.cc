@@ -112,6 +112,7 @@ TEST_F(StoreCommandsTest, SaysWhereTheOtherCommandsOfRedisAre) {
         "-ERR unknown command '" + name +
         "', with args beginning with: 'k' (kvferry: this store holds only strings"))
         << reply;
+    EXPECT_NE(reply.find("a pool or ring of Redis servers serves"), std::string::npos) << reply;
   }
 }
 
