@@ -4,7 +4,8 @@
 // Each line is one operation, with these fields separated by tabs: the client, the time at which it
 // began, the time at which it ended or "?", its replies with a space for each CR LF, and then each
 // command as words with spaces between them.
-#include <cstdlib>
+#include <charconv>
+#include <cstdint>
 #include <iostream>
 #include <optional>
 #include <sstream>
@@ -27,15 +28,24 @@ std::vector<std::string> split(const std::string& text, char separator) {
   return parts;
 }
 
+std::optional<std::int64_t> parse_time(const std::string& text) {
+  std::int64_t time = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), time);
+  const bool is_whole = error == std::errc() && end == text.data() + text.size();
+  return is_whole ? std::optional(time) : std::nullopt;
+}
+
 std::optional<Operation> parse_operation(const std::string& line) {
   const std::vector<std::string> fields = split(line, '\t');
   if (fields.size() <= kFieldsBeforeCommands) {
     return std::nullopt;
   }
-  Operation operation{.client = fields[0], .began = std::strtoll(fields[1].c_str(), nullptr, 10)};
-  if (fields[2] != "?") {
-    operation.ended = std::strtoll(fields[2].c_str(), nullptr, 10);
+  const std::optional<std::int64_t> began = parse_time(fields[1]);
+  const std::optional<std::int64_t> ended = parse_time(fields[2]);
+  if (!began || (fields[2] != "?" && ended < began)) {
+    return std::nullopt;
   }
+  Operation operation{.client = fields[0], .began = *began, .ended = ended};
   for (const std::string& part : split(fields[3], ' ')) {
     operation.replies += part + "\r\n";
   }
@@ -59,6 +69,10 @@ int main() {
       return 2;
     }
     history.push_back(*operation);
+  }
+  if (history.empty()) {
+    std::cout << "the history is empty\n";
+    return 2;
   }
   const std::string anomaly = kvferry::history::find_anomaly(history);
   std::cout << anomaly;

@@ -49,6 +49,7 @@ std::optional<Position> Copier::received() const {
 void Copier::on_heartbeat(Sequence oldest) {
   const std::optional<Position> last = received();
   if (last && last->sequence < oldest && stage_ == Stage::Replaying) {
+    ++fetches_;
     start_over();
   }
 }
@@ -134,8 +135,7 @@ bool Copier::step() {
   if (is_asking && context_.now.steady >= repeat_at_) {
     repeat_at_ = context_.now.steady + context_.tuning.repeat_interval;
     // Entries with several keys can call for new fetches forever, unless the writes stop.
-    const bool wants_pause =
-        stage_ == Stage::Locating && fetches_ >= context_.tuning.fetches_before_pause;
+    const bool wants_pause = fetches_ >= context_.tuning.fetches_before_pause;
     context_.send(
         leader_, PositionRequest{
                      .term = context_.marks().term, .id = request_id_, .wants_pause = wants_pause});

@@ -5,20 +5,12 @@
 
 namespace kvferry::convergence::log {
 
-Elector::Elector(Context& context) : context_(context), replies_(context.group.members.size()) {
-  restart_timer(context_.tuning.election_stagger);
-  if (context_.marks().standing == Standing::Lost) {
-    renew_incarnation(incarnation());
-  }
-}
-
-/// The random half keeps the replies to an earlier attempt from counting for this one.
-void Elector::renew_incarnation(std::uint64_t above) {
-  constexpr unsigned kRandomBits = 32;
-  context_.journal.edit().incarnations[context_.self] =
-      (((above >> kRandomBits) + 1) << kRandomBits) | context_.draw();
-  std::ranges::fill(replies_, std::nullopt);
-  repeat_at_ = {};
+/// A replica that has just started has no tail, so all its followers that lag would have to copy.
+/// It therefore lets the others go first.
+Elector::Elector(Context& context) : context_(context), votes_(context) {
+  const Tuning& tuning = context_.tuning;
+  restart_timer(tuning.election_timeout +
+                (tuning.election_stagger * static_cast<int>(context_.group.voters())));
 }
 
 void Elector::restart_timer(base::Millis least) {
@@ -64,8 +56,8 @@ void Elector::begin(Stage stage) {
     context_.journal.edit().voted_for = context_.id();
     own_vote_ = context_.journal.save();
   }
-  std::ranges::fill(replies_, std::nullopt);
-  replies_[context_.self] = Reply{.incarnation = incarnation()};
+  votes_.clear();
+  votes_.add(context_.self, context_.marks().incarnations[context_.self], true);
   repeat_at_ = {};
   restart_timer(context_.tuning.election_timeout);
 }
@@ -104,61 +96,23 @@ void Elector::on_message(Seat from, const VoteRequest& request) {
 }
 
 void Elector::on_message(Seat from, const Vote& vote) {
-  context_.journal.learn(vote.incarnations);
   const bool is_for_this_campaign =
       vote.term == term_ && stage_ == (vote.is_trial ? Stage::Trial : Stage::Election);
   if (vote.is_granted && is_for_this_campaign) {
-    replies_[from] = Reply{.incarnation = vote.incarnations[from], .is_witness = vote.is_witness};
+    votes_.add(from, vote.incarnations[from], vote.is_witness);
   }
 }
 
-void Elector::on_message(Seat from, const TermRequest& request) {
-  context_.journal.learn(request.incarnations);
+void Elector::on_message(Seat from, const TermRequest& /*request*/) {
   promise(from,
           TermReply{.term = context_.marks().term, .incarnations = context_.marks().incarnations});
-}
-
-void Elector::on_message(Seat from, const TermReply& reply) {
-  const std::uint64_t known = reply.incarnations[context_.self];
-  if (known > incarnation()) {
-    renew_incarnation(known);
-  } else if (known == incarnation()) {
-    context_.journal.learn(reply.incarnations);
-    if (context_.tuning.has(Safeguard::LearnTermAfterLoss)) {
-      context_.journal.edit().term = std::max(context_.marks().term, reply.term);
-    }
-    replies_[from] = Reply{.incarnation = reply.incarnations[from]};
-  }
-}
-
-std::size_t Elector::count(bool only_witnesses) const {
-  std::size_t found = 0;
-  for (Seat seat = 0; seat < replies_.size(); ++seat) {
-    const std::optional<Reply>& reply = replies_[seat];
-    if (reply && context_.group.is_voter(seat) && (reply->is_witness || !only_witnesses) &&
-        (reply->incarnation >= context_.marks().incarnations[seat] ||
-         !context_.tuning.has(Safeguard::CurrentVoters))) {
-      ++found;
-    }
-  }
-  return found;
 }
 
 /// With an even number of voters, the witnesses are fewer than a majority. So two replicas can
 /// elect the one that still has its data.
 bool Elector::has_majority() const {
-  return count(false) >= context_.group.majority() && count(true) >= context_.group.witnesses();
-}
-
-void Elector::step_lost() {
-  if (count(false) >= context_.group.witnesses()) {
-    Marks& marks = context_.journal.edit();
-    marks.standing = Standing::Emptied;
-    marks.voted_for = context_.id();  // It may have voted in this term.
-  } else if (context_.now.steady >= repeat_at_) {
-    repeat_at_ = context_.now.steady + context_.tuning.repeat_interval;
-    context_.send_to_other_voters(TermRequest{.incarnations = context_.marks().incarnations});
-  }
+  return votes_.voters() >= context_.group.majority() &&
+         votes_.witnesses() >= context_.group.witnesses();
 }
 
 bool Elector::step() {
@@ -167,10 +121,6 @@ bool Elector::step() {
     context_.send(promises_.front().to, promises_.front().message);
   }
   const Marks& marks = context_.marks();
-  if (marks.standing == Standing::Lost) {
-    step_lost();
-    return false;
-  }
   if (!can_lead() || term_ != marks.term + (stage_ == Stage::Trial ? 1 : 0)) {
     stage_ = Stage::Idle;
   }
@@ -191,8 +141,10 @@ bool Elector::step() {
   }
   if (context_.now.steady >= repeat_at_) {
     repeat_at_ = context_.now.steady + context_.tuning.repeat_interval;
-    context_.send_to_other_voters(
-        VoteRequest{.term = term_, .is_trial = stage_ == Stage::Trial, .position = marks.position});
+    context_.send_to_other_voters(VoteRequest{.term = term_,
+                                              .is_trial = stage_ == Stage::Trial,
+                                              .position = marks.position,
+                                              .incarnations = marks.incarnations});
   }
   return false;
 }

@@ -16,7 +16,7 @@ void Feeds::on_progress(Seat from, const Progress& progress) {
   }
   Feed& feed = feeds_[from];
   const base::SteadyTime now = context_.now.steady;
-  if (!progress.may_lead) {
+  if (!progress.may_lead || feed.is_lagging) {
     feed.fit_since.reset();
   } else if (!feed.fit_since) {
     feed.fit_since = now;
@@ -46,11 +46,11 @@ void Feeds::feed(Seat seat, Feed& feed) {
   const Tail& tail = context_.journal.tail();
   const Tuning& tuning = context_.tuning;
   const base::SteadyTime now = context_.now.steady;
-  if (now - feed.heard_at > tuning.election_timeout) {
+  if (feed.is_lagging || now - feed.heard_at > tuning.election_timeout) {
     feed.fit_since.reset();
   }
   Append append{.term = context_.marks().term, .round = round_};
-  while (feed.wants_entries && feed.sent >= tail.base().sequence &&
+  while (feed.wants_entries && std::min(feed.sent, feed.stored) >= tail.base().sequence &&
          feed.sent < tail.last().sequence &&
          tail.bytes_after(feed.stored) - tail.bytes_after(feed.sent) < tuning.window_bytes_max) {
     append.entries.push_back(tail.at(++feed.sent));
@@ -61,6 +61,7 @@ void Feeds::feed(Seat seat, Feed& feed) {
   }
   if (now >= feed.heartbeat_at) {
     feed.heartbeat_at = now + tuning.heartbeat_interval;
+    feed.is_lagging = feed.confirmed < std::exchange(feed.due, tail.last().sequence);
     context_.send(seat, Heartbeat{.term = context_.marks().term,
                                   .round = round_,
                                   .lineage = context_.marks().lineage,

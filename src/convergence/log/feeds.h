@@ -20,10 +20,12 @@ class Feeds {
     Sequence confirmed = 0;  // It counts for majorities.
     Round sent_round = 0;
     Round confirmed_round = 0;
+    Sequence due = 0;  // The end of the log at the last heartbeat.
     bool wants_entries = false;
+    bool is_lagging = false;  // It had not confirmed `due` by the next heartbeat.
     base::SteadyTime heard_at{};
     base::SteadyTime heartbeat_at{};
-    /// Since when the follower has been current, reachable and willing to lead.
+    /// Since when the follower has kept up, and been willing to lead.
     std::optional<base::SteadyTime> fit_since{};
   };
 

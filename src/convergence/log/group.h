@@ -76,8 +76,10 @@ struct Tuning {
   base::Millis repeat_interval{50};
   /// A leader hands the range to a more preferred voter once that has kept up for this long.
   base::Millis handover_delay{2'000};
-  /// How long a leader holds writes back for a handover or for the end of a copy.
-  base::Millis pause_max{200};
+  /// How long a leader holds writes back for a handover or for the end of a copy. Each pause that
+  /// is too short for a copy doubles the next one.
+  base::Millis pause_min{200};
+  base::Millis pause_max{800};
   /// A coordinator sends a submission to the same leader again after this time.
   base::Millis resubmit_interval{500};
   base::Millis submission_timeout{5'000};
@@ -85,7 +87,10 @@ struct Tuning {
   std::size_t tail_bytes_max = std::size_t{64} << 20;
   /// The entries that a follower has been sent and has not stored yet. One entry may be larger.
   std::size_t window_bytes_max = std::size_t{4} << 20;
-  /// After this many fetches during its replay, a copying replica asks the leader for a pause.
+  /// A leader refuses submissions beyond this many unanswered ones, or a tail of uncommitted
+  /// entries.
+  std::size_t unanswered_max = 10'000;
+  /// After this many fetches or new starts, a copying replica asks the leader for a pause.
   unsigned fetches_before_pause = 3;
   Safeguard removed_for_test = Safeguard::None;
 

@@ -14,14 +14,6 @@ Ticket Journal::save() {
   return is_dirty_ ? replay({}) : issued_;
 }
 
-void Journal::learn(const Incarnations& others) {
-  for (Seat seat = 0; seat < others.size(); ++seat) {
-    if (others[seat] > marks_.incarnations[seat]) {
-      edit().incarnations[seat] = others[seat];
-    }
-  }
-}
-
 void Journal::restart_tail(const Position& last) {
   executing_.clear();
   tail_ = Tail(last);

@@ -34,8 +34,6 @@ class Journal {
   }
   /// Stores the marks if they have changed. Returns a ticket that covers all earlier operations.
   Ticket save();
-  /// Raises each known incarnation to that in `others`.
-  void learn(const Incarnations& others);
 
   /// While the replica is current, the tail ends at its position, apart from pending execute()s.
   Tail& tail() noexcept { return tail_; }

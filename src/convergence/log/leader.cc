@@ -12,7 +12,10 @@ constexpr int kWorkPerPause = 4;
 }  // namespace
 
 Leader::Leader(Context& context)
-    : context_(context), feeds_(context), first_(context.marks().position.sequence + 1) {
+    : context_(context),
+      feeds_(context),
+      first_(context.marks().position.sequence + 1),
+      copy_pause_(context.tuning.pause_min) {
   context_.journal.execute({}, {}, context_.now.unix_ms);
 }
 
@@ -26,8 +29,18 @@ void Leader::answer(const SubmissionId& id, Answer::Kind kind, std::string repli
       Answer{.number = id.number, .kind = kind, .news = news(), .replies = std::move(replies)});
 }
 
+bool Leader::is_overloaded() const {
+  const std::size_t unanswered =
+      held_.size() + executing_.size() + executed_.size() + awaiting_datacenters_.size();
+  return unanswered >= context_.tuning.unanswered_max ||
+         context_.journal.tail().bytes_after(std::max(committed(), first_)) >
+             std::max(context_.tuning.tail_bytes_max, context_.tuning.window_bytes_max);
+}
+
 void Leader::on_submission(Submission submission) {
-  if (submission.is_read) {
+  if (is_overloaded()) {
+    answer(submission.id, Answer::Kind::Refused);
+  } else if (submission.is_read) {
     accept_read(submission);
   } else if (pause_) {
     held_.push_back(std::move(submission));
@@ -55,13 +68,13 @@ void Leader::accept_write(const Submission& submission) {
   if (open_writes_.contains(submission.id)) {
     return;
   }
-  Waiter waiter{.id = submission.id, .datacenters = others};
+  Waiter waiter{.id = submission.id, .datacenters = others, .began = context_.now.steady};
   if (const Entry* const entry = tail.find(submission.id);
       entry != nullptr && context_.tuning.has(Safeguard::StoredReplies)) {
     ++context_.counters.stored_replies;
     waiter.sequence = entry->position.sequence;
     waiter.replies = entry->replies;
-    (others == 0 ? executed_ : awaiting_datacenters_).push_back(std::move(waiter));
+    await_commit(std::move(waiter));
   } else if (tail.base() > submission.after && context_.tuning.has(Safeguard::RetryWithinTail)) {
     answer(submission.id, Answer::Kind::TooOld);
     return;
@@ -75,11 +88,19 @@ void Leader::accept_write(const Submission& submission) {
   open_writes_.insert(submission.id);
 }
 
+void Leader::await_commit(Waiter waiter) {
+  if (waiter.datacenters == 0) {
+    executed_.push_back(std::move(waiter));
+  } else {
+    awaiting_datacenters_.push_back(std::move(waiter));
+  }
+}
+
 void Leader::on_stored(Ticket ticket, StorageResult&& result) {
   if (!executing_.empty() && executing_.front().ticket == ticket) {
     Waiter& waiter = executing_.front();
     waiter.replies = std::move(result.replies);
-    (waiter.datacenters == 0 ? executed_ : awaiting_datacenters_).push_back(std::move(waiter));
+    await_commit(std::move(waiter));
     executing_.pop_front();
   }
 }
@@ -87,7 +108,7 @@ void Leader::on_stored(Ticket ticket, StorageResult&& result) {
 void Leader::on_position_request(Seat from, const PositionRequest& request) {
   if (request.wants_pause && !pause_ && context_.now.steady >= next_pause_at_) {
     ++context_.counters.copy_pauses;
-    pause_ = Pause{.follower = from, .end = context_.now.steady + context_.tuning.pause_max};
+    pause_ = Pause{.follower = from, .end = context_.now.steady + copy_pause_};
   }
   context_.send(from, PositionReply{.term = request.term,
                                     .id = request.id,
@@ -112,11 +133,23 @@ bool Leader::is_safe(const Waiter& waiter) const {
          std::ranges::none_of(context_.group.members, lacks_it);
 }
 
-void Leader::answer_safe(std::deque<Waiter>& waiters) {
-  for (; !waiters.empty() && is_safe(waiters.front()); waiters.pop_front()) {
-    Waiter& waiter = waiters.front();
-    open_writes_.erase(waiter.id);
-    answer(waiter.id, Answer::Kind::Done, std::move(waiter.replies));
+void Leader::answer_waiter(Waiter& waiter) {
+  open_writes_.erase(waiter.id);
+  answer(waiter.id, Answer::Kind::Done, std::move(waiter.replies));
+}
+
+void Leader::answer_safe() {
+  for (; !executed_.empty() && is_safe(executed_.front()); executed_.pop_front()) {
+    answer_waiter(executed_.front());
+  }
+  for (Waiter& waiter : std::exchange(awaiting_datacenters_, {})) {
+    if (is_safe(waiter)) {
+      answer_waiter(waiter);
+    } else if (context_.now.steady - waiter.began < context_.tuning.submission_timeout) {
+      awaiting_datacenters_.push_back(std::move(waiter));
+    } else {
+      open_writes_.erase(waiter.id);  // Its coordinator has given up.
+    }
   }
 }
 
@@ -134,10 +167,10 @@ std::optional<Seat> Leader::find_successor() const {
 
 void Leader::step_pause() {
   const base::SteadyTime now = context_.now.steady;
-  const base::Millis length = context_.tuning.pause_max;
+  const Tuning& tuning = context_.tuning;
   if (!pause_ && now >= next_pause_at_) {
     if (const std::optional<Seat> successor = find_successor()) {
-      pause_ = Pause{.follower = *successor, .end = now + length, .is_handover = true};
+      pause_ = Pause{.follower = *successor, .end = now + tuning.pause_min, .is_handover = true};
     }
   }
   if (!pause_) {
@@ -145,7 +178,11 @@ void Leader::step_pause() {
   }
   const bool has_all = feeds_.of(pause_->follower).confirmed == context_.marks().position.sequence;
   if (now >= pause_->end || (has_all && !pause_->is_handover)) {
-    next_pause_at_ = now >= pause_->end ? now + (length * kWorkPerPause) : now;
+    const bool has_run_out = now >= pause_->end;
+    next_pause_at_ = has_run_out ? now + (copy_pause_ * kWorkPerPause) : now;
+    if (!pause_->is_handover) {
+      copy_pause_ = has_run_out ? std::min(2 * copy_pause_, tuning.pause_max) : tuning.pause_min;
+    }
     pause_.reset();
     for (const Submission& submission : take_held()) {
       accept_write(submission);
@@ -157,8 +194,7 @@ void Leader::step_pause() {
 }
 
 bool Leader::step() {
-  answer_safe(executed_);
-  answer_safe(awaiting_datacenters_);
+  answer_safe();
   step_pause();
   feeds_.step();
   context_.journal.tail().trim(context_.tuning.tail_bytes_max, committed());

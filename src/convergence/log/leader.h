@@ -45,6 +45,7 @@ class Leader {
     Datacenters datacenters = 0;
     Round round = 0;  // and this round confirmed.
     std::string replies{};
+    base::SteadyTime began{};
   };
   /// Writes wait, so that one follower can reach the end of the log.
   struct Pause {
@@ -56,10 +57,13 @@ class Leader {
 
   void accept_read(const Submission& submission);
   void accept_write(const Submission& submission);
+  void await_commit(Waiter waiter);
   void answer(const SubmissionId& id, Answer::Kind kind, std::string replies = {});
   Sequence committed() const;
   bool is_safe(const Waiter& waiter) const;
-  void answer_safe(std::deque<Waiter>& waiters);
+  bool is_overloaded() const;
+  void answer_waiter(Waiter& waiter);
+  void answer_safe();
   std::optional<Seat> find_successor() const;
   void step_pause();
 
@@ -68,11 +72,12 @@ class Leader {
   Sequence first_;  // The empty entry.
   std::deque<Waiter> executing_;
   std::deque<Waiter> executed_;
-  std::deque<Waiter> awaiting_datacenters_;  // Apart, so that they do not delay the others.
+  std::vector<Waiter> awaiting_datacenters_;  // Apart, so that they do not delay the others.
   std::unordered_set<SubmissionId, SubmissionIdHash> open_writes_;
   std::optional<Pause> pause_;
   std::vector<Submission> held_;
   base::SteadyTime next_pause_at_{};
+  base::Millis copy_pause_;
 };
 
 }  // namespace kvferry::convergence::log

@@ -35,8 +35,11 @@ bool is_sound(const Heartbeat& heartbeat) {
 bool is_sound(const PositionReply& reply) {
   return is_sound(reply.executed, reply.term) && reply.time <= kCounterMax;
 }
+bool is_sound(const LeaderNews& news) {
+  return is_sound(news.position, kTermMax);
+}
 bool is_sound(const Answer& answer) {
-  return answer.kind <= Answer::Kind::TooOld;
+  return answer.kind <= Answer::Kind::TooOld && is_sound(answer.news);
 }
 bool is_sound(const auto& /*message*/) {
   return true;

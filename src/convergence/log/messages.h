@@ -1,5 +1,5 @@
 // The messages of one range's log. Each travels one way, and may be lost, delayed or overtaken, but
-// never arrives twice.
+// never arrives twice: a transport must not send one again after it has reconnected.
 //
 // Threads: plain values and pure functions.
 #pragma once
@@ -91,8 +91,11 @@ struct VoteRequest {
   Term term = 0;
   bool is_trial = false;  // A pre-vote: it asks what the vote would be, and changes nothing.
   Position position{};
+  Incarnations incarnations{};
 
-  static auto fields(auto& self) { return std::tie(self.term, self.is_trial, self.position); }
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.is_trial, self.position, self.incarnations);
+  }
 };
 
 struct Vote {
@@ -154,7 +157,8 @@ struct LeaderNews {
 struct Answer {
   enum class Kind : std::uint8_t {
     Done,
-    Refused,  // The receiver does not lead that term. This attempt has had no effect.
+    Refused,  // The receiver does not lead that term, or is overloaded. This attempt has had no
+              // effect.
     TooOld,   // The same, because the leader's tail does not reach back to Submission::after.
   };
 
@@ -174,7 +178,7 @@ using Message =
                  Vote, TermRequest, TermReply, Submission, LeaderRequest, LeaderNews, Answer>;
 
 void append_message(std::string& out, const Message& message);
-/// Returns nothing for bytes that no member of `group` would send.
+/// Returns nothing for a malformed message. It does not look into requests, replies or effects.
 std::optional<Message> parse_message(std::string_view bytes, const Group& group);
 /// Returns nothing if Entry::effects is malformed.
 std::optional<std::vector<Effect>> parse_effects(std::string_view bytes);

@@ -39,8 +39,9 @@ struct StorageResult {
 };
 
 /// The first four operations are atomic. They take effect in the order of their calls, and each
-/// ends with Replica::on_stored() in that order. If one fails, the owner destroys the replica, and
-/// makes a new one from the stored marks once no operation can take effect any more.
+/// ends with Replica::on_stored() in that order. If one fails or times out, the owner destroys
+/// the replica, which would otherwise keep leading with a store that hangs. It makes a new one from
+/// the stored marks once no operation can take effect any more.
 class Storage {
  public:
   /// Runs the requests, gives `version` to the keys that they change, and stores `marks`.

@@ -23,6 +23,7 @@ Replica::Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, const Now
                .journal = Journal(storage, with_seats(std::move(setup.marks), setup.group)),
                .random = setup.seed,
                .now = now},
+      registrar_(context_),
       elector_(context_) {}
 
 LeaderNews Replica::news() const {
@@ -84,8 +85,14 @@ void Replica::on_message(NodeId from, Message message, const Now& now) {
   } else if (std::holds_alternative<LeaderRequest>(message)) {
     context_.outbox.send(from, news());
   } else if (seat && *seat != context_.self &&
-             is_lost == std::holds_alternative<TermReply>(message)) {
-    std::visit([this, &seat](auto& body) { this->handle(*seat, body); }, message);
+             (!is_lost || std::holds_alternative<TermReply>(message))) {
+    const auto take = [this, member = *seat](auto& body) {
+      if constexpr (requires { body.incarnations; }) {
+        registrar_.learn(body.incarnations);
+      }
+      this->handle(member, body);
+    };
+    std::visit(take, message);
   }
 }
 
@@ -125,7 +132,7 @@ void Replica::handle(Seat /*from*/, Handover handover) {
   }
 }
 
-void Replica::handle(Seat from, VoteRequest request) {
+void Replica::handle(Seat from, VoteRequest& request) {
   if (!request.is_trial) {
     observe(request.term);
   }
@@ -168,6 +175,7 @@ void Replica::step(const Now& now) {
   if (leader_) {
     elector_.on_leader_heard();
   }
+  registrar_.step();
   const Term term = marks().term;
   const bool has_won = elector_.step();
   if (marks().term != term) {

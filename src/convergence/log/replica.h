@@ -14,6 +14,7 @@
 #include "convergence/log/elector.h"
 #include "convergence/log/follower.h"
 #include "convergence/log/leader.h"
+#include "convergence/log/registrar.h"
 
 namespace kvferry::convergence::log {
 
@@ -58,7 +59,8 @@ class Replica {
   void handle(Seat from, Progress progress);
   void handle(Seat from, PositionRequest request);
   void handle(Seat from, Handover handover);
-  void handle(Seat from, VoteRequest request);
+  void handle(Seat from, VoteRequest& request);
+  void handle(Seat from, TermReply& reply) { registrar_.on_reply(from, reply); }
   void handle(Seat from, Vote& vote);
 
   /// Enters `term` if it is later than the own one. Returns whether it is the own one now.
@@ -67,6 +69,7 @@ class Replica {
   void refuse(const Submission& submission);
 
   Context context_;
+  Registrar registrar_;
   Elector elector_;
   std::optional<Leader> leader_;
   std::optional<Follower> follower_;

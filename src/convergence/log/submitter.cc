@@ -19,9 +19,8 @@ void Submitter::submit(Batch batch, base::Callback<void(Outcome&&)> done, const 
 }
 
 void Submitter::on_news(const LeaderNews& news) {
-  if (news.position.term > news_.position.term) {
-    news_ = news;
-  } else if (news.position.term == news_.position.term && news.leader != 0) {
+  // A later term without a leader proves nothing: its only candidate may die before it asks anyone.
+  if (news.leader != 0 && news.position.term >= news_.position.term) {
     news_ = {.leader = news.leader, .position = std::max(news_.position, news.position)};
   }
 }
@@ -42,7 +41,7 @@ void Submitter::on_answer(Answer answer) {
     finish(found, {.kind = Outcome::Kind::Unknown});
   } else if (answer.kind == Answer::Kind::TooOld) {
     open.resend_at = {};
-  } else if (answer.news.leader == 0 && answer.news.position.term == news_.position.term) {
+  } else if (answer.news.leader == 0 && answer.news.position.term >= news_.position.term) {
     news_.leader = 0;
   }
 }

@@ -175,6 +175,64 @@ TEST(LogAvailability, ACopyEndsWhileEachWriteJoinsTwoOfAFewKeys) {
   EXPECT_GT(stage.node(0).replica()->counters().copy_pauses, 0U);
 }
 
+TEST(LogAvailability, AnInterruptedReturnDoesNotOutrankTheNextOne) {
+  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    Stage stage(seed, {.voters = 2});
+    std::optional<Message> delayed;
+    stage.drops = [&](const Transmission& sent) {
+      delayed = sent.as<TermRequest>() != nullptr ? sent.message : delayed;
+      return true;
+    };
+    stage.node(0).kill();
+    stage.node(0).lose_store();
+    stage.node(0).start();
+    stage.run_for(Millis(1));
+    stage.node(0).kill();
+    stage.node(0).start();
+    stage.drops = [](const Transmission& sent) { return sent.as<VoteRequest>() != nullptr; };
+    stage.run_for(Millis(100));
+    stage.node(1).receive(0, delayed.value_or(LeaderRequest{}));
+    EXPECT_TRUE(delayed.has_value());
+    EXPECT_EQ(stage.finish(), "") << "seed " << seed;
+  }
+}
+
+TEST(LogAvailability, NewsOfATermWithoutALeaderDoesNotHideThePresentOne) {
+  Stage stage(1, {});
+  stage.node(stage.cluster.outsider()).receive(1, LeaderNews{.position = {99, 0}});
+  stage.ask(stage.cluster.outsider(), {"INCR", "n"});
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST(LogAvailability, AFollowerThatLagsIsSentOnlyAWindowAndIsNotMadeLeader) {
+  Stage stage(1, {.tuning = {.tail_bytes_max = 4'000, .window_bytes_max = 1'000}});
+  stage.node(0).replica()->set_may_lead(false);
+  stage.elect(1);
+  stage.only_candidate.reset();
+  stage.node(0).replica()->set_may_lead(true);
+  // The leader hears from seat 0, but never that it has stored anything new.
+  const Progress stalled{.term = stage.node(1).replica()->marks().term,
+                         .received = 1,
+                         .stored = 1,
+                         .wants_entries = true,
+                         .confirms = true,
+                         .may_lead = true};
+  std::size_t entries_sent = 0;
+  stage.drops = [&](const Transmission& sent) {
+    if (const auto* const append = sent.as<Append>(); append != nullptr && sent.to == 0) {
+      entries_sent += append->entries.size();
+    } else if (sent.as<Heartbeat>() != nullptr && sent.to == 0) {
+      stage.cluster.world().after({}, [&] { stage.node(1).receive(0, stalled); });
+    }
+    return sent.to == 0 || sent.from == 0;
+  };
+  const Millis wait = longest_wait_during(stage, {1}, [&] {
+    stage.run_for(2 * Tuning().handover_delay);
+    EXPECT_LE(entries_sent, 1'000 / sizeof(Entry) + 1);
+  });
+  EXPECT_LT(wait, Tuning().pause_min);
+}
+
 TEST(LogAvailability, AFollowerOfThreeAnswersItsClientsAfterOneRoundTrip) {
   Stage stage(1, {});
   stage.drops = [](const Transmission& sent) { return sent.as<Progress>() != nullptr; };

@@ -110,13 +110,9 @@ void Clients::check() {
   if (!await_all()) {
     return;
   }
-  const std::size_t first_final = requests_.size();
   for (const Command& command : std::exchange(final_reads_, {})) {
-    send(cluster_.outsider(), {command});
-  }
-  await_all();
-  for (std::size_t i = first_final; i < requests_.size(); ++i) {
-    if (!requests_[i].is_done()) {
+    const Request& read = send(cluster_.outsider(), {command});
+    if (await_all() && !read.is_done()) {
       cluster_.fail("a read fails although all faults have ended");
     }
   }

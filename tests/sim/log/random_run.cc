@@ -38,6 +38,7 @@ Plan random_plan(World world, const Weakness& weakness) {
             .neglect = weakness.neglect};
   plan.tuning.tail_bytes_max = one_of<std::size_t>(world, {4'000, 20'000, 1'000'000});
   plan.tuning.window_bytes_max = one_of<std::size_t>(world, {1, 1'000, 1'000'000});
+  plan.tuning.unanswered_max = one_of<std::size_t>(world, {3, 10'000, 10'000});
   plan.tuning.fetches_before_pause = one_of(world, {1U, 3U});
   plan.tuning.handover_delay = Millis(one_of(world, {100, 2'000}));
   plan.tuning.submission_timeout = Millis(one_of(world, {700, 5'000, 5'000}));
@@ -52,6 +53,10 @@ class RandomRun {
 
   void play() {
     const Millis length(one_of(world_, {1'000, 2'500, 4'000}));
+    if (world_.chance(0.9)) {
+      cluster_.await("the first leader is elected",
+                     [this] { return cluster_.leader().has_value(); });
+    }
     end_ = world_.now() + length;
     choose_weather();
     const Micros pause = length / one_of(world_, {10, 40, 150});
@@ -214,7 +219,13 @@ class RandomRun {
       }
       return true;
     };
-    const auto is_stuck = [this] { return has_lost_store_ && !is_leader_possible(); };
+    const auto is_stuck = [this] {
+      bool is_copying = false;
+      for (Seat seat = 0; seat < cluster_.plan().voters; ++seat) {
+        is_copying = is_copying || cluster_.node(seat).disk().marks.standing == Standing::Copying;
+      }
+      return has_lost_store_ && is_copying && !is_leader_possible();
+    };
     cluster_.await("all replicas are current", [&] { return are_all_current() || is_stuck(); });
     if (!are_all_current()) {
       cluster_.count("runs that end without a possible leader");
