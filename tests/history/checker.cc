@@ -123,9 +123,10 @@ class Search {
     if (placed == answered_.size()) {
       return true;
     }
-    if (steps_left_ == 0 || --steps_left_ == 0 || !is_new(keyspace)) {
+    if (steps_left_ == 0 || !is_new(keyspace)) {
       return false;
     }
+    --steps_left_;
     const Frontier next = frontier();
     if (unexplained_ == nullptr || placed > most_placed_) {
       most_placed_ = placed;

@@ -1,7 +1,7 @@
 // Journal: one replica's copy of the log: its marks, its tail, and its store's pending operations.
 //
-// The marks run ahead of the store. Whoever promises something that they record, such as a vote,
-// first waits for the Ticket of the operation that stores them.
+// The marks run ahead of the store. A role that promises something that they record, such as a
+// vote, first waits for the Ticket of the operation that stores them.
 //
 // Lifetime: The Storage outlives it.
 // Threads:  one.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <ranges>
 
 #include "base/check.h"
 
@@ -38,11 +39,11 @@ bool Lineage::contains(const Position& position) const noexcept {
 std::optional<Position> Lineage::last_common(const Position& last,
                                              const Lineage& other) const noexcept {
   Sequence end = last.sequence;
-  for (auto start = starts_.rbegin(); start != starts_.rend(); ++start) {
-    if (other.contains(*start)) {
-      return Position{start->term, std::min(end, other.end_of(start->term).value_or(end))};
+  for (const Position& start : std::views::reverse(starts_)) {
+    if (other.contains(start)) {
+      return Position{start.term, std::min(end, other.end_of(start.term).value_or(end))};
     }
-    end = start->sequence - 1;
+    end = start.sequence - 1;
   }
   return std::nullopt;
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdlib>
 #include <iostream>
+#include <ranges>
 
 #include "base/check.h"
 #include "convergence/model/codec.h"
@@ -69,10 +70,10 @@ Cluster::~Cluster() {
 }
 
 std::optional<Seat> Cluster::leader() {
-  for (auto known = leaders_.rbegin(); known != leaders_.rend(); ++known) {
-    const Replica* const replica = node(known->second).replica();
-    if (replica != nullptr && replica->is_leader() && replica->marks().term == known->first) {
-      return known->second;
+  for (const auto& [term, seat] : std::views::reverse(leaders_)) {
+    const Replica* const replica = node(seat).replica();
+    if (replica != nullptr && replica->is_leader() && replica->marks().term == term) {
+      return seat;
     }
   }
   return std::nullopt;
