@@ -291,10 +291,12 @@ class StoreModel {
     }
     std::uint64_t number = 0;
     const std::string& text = item->value;
-    const auto digits = text.substr(0, text.find_last_not_of(' ') + 1);
+    // As in memcached, anything may follow a space, such as what was appended to a padded number.
+    const auto digits = text.substr(0, text.find(' '));
     const auto [stop, error] =
         std::from_chars(digits.data(), digits.data() + digits.size(), number);
-    if (error != std::errc{} || stop != digits.data() + digits.size()) {
+    if (error != std::errc{} || stop != digits.data() + digits.size() ||
+        Record::is_large_value(text.size())) {
       return result.status == ArithStatus::NonNumeric ? "" : "arith of no number";
     }
     if (options.is_decrement) {
