@@ -213,12 +213,14 @@ def test_the_example_survives_the_loss_of_all_its_processes(tmp_path, convergenc
     @contextlib.contextmanager
     def running_ring():
         with contextlib.ExitStack() as ends:
-            nodes = []
+            nodes, log = [], tmp_path / "1.log"
+            log.unlink(missing_ok=True)
             for number in "123":
                 environment = {**os.environ, "NODE": number, "DATA": str(tmp_path)}
                 nodes.append(Process([program(), "-c", file, "--workers", 1], tmp_path / (number + ".log"), env=environment))
                 ends.callback(nodes[-1].kill)
-            nodes[0].wait_listening(ports["8602"])
+            # With io_uring, the socket of a killed process can accept connections for a moment longer.
+            wait_for(lambda: b"configuration applied" in log.read_bytes(), PATIENCE_SECONDS, "the first node listens")
             yield ends.enter_context(Strings(RedisWire(ports["8602"], seconds=PATIENCE_SECONDS)))
 
     def is_healthy():
