@@ -159,6 +159,10 @@ void Engine::execute(Operation operation, OperationHandler done) {
   }
 }
 
+void Engine::submit(RequestBatch /*batch*/, BatchHandler /*done*/) {}
+
+void Engine::on_post(std::string_view /*payload*/) {}
+
 base::Result<void> Engine::command(const OperatorCommand& command) {
   Node& node = *node_;
   using Kind = OperatorCommand::Kind;

@@ -43,6 +43,12 @@ struct Routing {
   std::uint64_t members_sum = 0;
   std::int64_t clock_correction_ms = 0;  // To add to the wall clock for expiry times.
 
+  /// The datacenter that leads the logs; empty while the ring has none. They serve the requests for
+  /// which needs_log() holds, unless a key's bucket type is among `unlogged_buckets`.
+  std::string log_datacenter{};
+  bool is_in_log_datacenter = false;
+  std::vector<std::string> unlogged_buckets{};  // Another datacenter orders their keys.
+
   friend bool operator==(const Routing&, const Routing&) = default;
 };
 
@@ -94,6 +100,11 @@ class Engine {
 
   /// `done` runs exactly once, possibly before this returns. It fails before phase Switched.
   void execute(Operation operation, OperationHandler done);
+  /// The same for the requests that the logs serve (see Routing), at a much lower cost. Either
+  /// function is correct for every request with keys, so a stale routing does no harm.
+  void submit(RequestBatch batch, BatchHandler done);
+  /// Handles what a peer has sent with Network::post().
+  void on_post(std::string_view payload);
 
   /// The error explains to the operator why the command was refused.
   base::Result<void> command(const OperatorCommand& command);

@@ -44,4 +44,39 @@ struct OperationResult {
 
 using OperationHandler = base::Callback<void(OperationResult&&)>;
 
+/// A worker takes no more requests into a batch once it has reached either limit.
+inline constexpr std::size_t kBatchRequestsMax = 1024;
+inline constexpr std::size_t kBatchRequestBytesMax = std::size_t{256} << 10;
+
+/// Requests for a range's log. Those that share a range take effect in their order. Batches that
+/// are open at the same time may take effect in any order.
+struct RequestBatch {
+  ring::Consistency level = ring::Consistency::DcQuorum;
+  std::string requests{};  // Encoded LogRequests (model/batch.h), normally of one range.
+  // How many there are of each kind.
+  std::uint32_t reads = 0;
+  std::uint32_t overwrites = 0;
+  std::uint32_t updates = 0;
+
+  std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }
+  bool is_read() const noexcept { return reads == size(); }
+};
+
+struct BatchResult {
+  std::string replies{};  // One encoded string for each request, which is empty unless it is Done.
+  std::vector<OperationResult::Outcome> outcomes{};  // Of each request; empty if all are Done.
+};
+
+using BatchHandler = base::Callback<void(BatchResult&&)>;
+
+/// Whether a range's log serves such a request. The others need no leader.
+constexpr bool needs_log(Operation::Kind kind, ring::Consistency level,
+                         bool is_in_ordering_datacenter) noexcept {
+  if (kind == Operation::Kind::Read && level == ring::Consistency::DcOne) {
+    return false;
+  }
+  return is_in_ordering_datacenter || kind == Operation::Kind::Update ||
+         level == ring::Consistency::DcEachSafeQuorum;
+}
+
 }  // namespace kvferry::convergence

@@ -39,9 +39,6 @@ struct Effect {
   static auto fields(auto& self) { return std::tie(self.written, self.read, self.command); }
 };
 
-/// The count in the version of a key that the log has written. Its stamp's origin is the term.
-inline constexpr std::uint32_t kLoggedCount = std::numeric_limits<std::uint32_t>::max();
-
 /// The result of one submission. Each term begins with an entry that has no submission.
 struct Entry {
   Position position{};

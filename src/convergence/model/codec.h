@@ -43,7 +43,7 @@ class Encoder {
   void put(T value) {
     out_.append(reinterpret_cast<const char*>(&value), sizeof(value));
   }
-  void put(const std::string& text) {
+  void put(std::string_view text) {
     put_length(text.size());
     out_ += text;
   }
@@ -96,14 +96,21 @@ class Decoder {
     rest_.remove_prefix(sizeof(value));
     return true;
   }
-  bool get(std::string& text) {
+  /// The result is a view into the input.
+  bool get(std::string_view& text) noexcept {
     std::size_t length = 0;
     if (!get_length(length)) {
       return false;
     }
-    text.assign(rest_.substr(0, length));
+    text = rest_.substr(0, length);
     rest_.remove_prefix(length);
     return true;
+  }
+  bool get(std::string& text) {
+    std::string_view view;
+    const bool is_sound = get(view);
+    text.assign(view);
+    return is_sound;
   }
   /// The vector grows as elements are read, so a false length cannot reserve memory.
   template <typename T>

@@ -47,13 +47,15 @@ enum class MessageType : std::uint8_t {
   List = 74,
   Inspect = 75,
   Flush = 76,
+  Log = 77,  // It has no reply.
+  Survey = 78,
 };
 
 /// Each peer has one connection per channel, so that large copies do not delay requests.
 enum class Channel : std::uint8_t { Requests, Repair };
 
 constexpr Channel channel_of(MessageType type) noexcept {
-  return type < MessageType::Fetch || type == MessageType::Flush ? Channel::Requests
+  return type < MessageType::Fetch || type >= MessageType::Flush ? Channel::Requests
                                                                  : Channel::Repair;
 }
 
@@ -78,6 +80,9 @@ class Network {
   /// `payload` needs to live only during the call.
   virtual bool send(NodeId peer, MessageType type, std::string_view payload, base::Millis timeout,
                     ReplyHandler& on_reply) = 0;
+  /// Sends a message of the type Log, which the peer passes to Engine::on_post(). It arrives at
+  /// most once, and in order with the requests of its channel. Returns false if it was not sent.
+  virtual bool post(NodeId /*peer*/, std::string_view /*payload*/) { return false; }
   /// Closes the connections to an unresponsive peer, which fails their requests, and reconnects.
   virtual void reset(NodeId peer) = 0;
   /// The peer is known to run, so the next connection attempt should not wait for its back-off.

@@ -52,7 +52,7 @@ struct Counters {
   std::uint64_t reads = 0;
   std::uint64_t reads_without_quorum = 0;
   std::uint64_t writes_without_quorum = 0;
-  std::uint64_t prepares = 0;
+  std::uint64_t prepares = 0;  // Batches of writes that this node has begun to order as a leader.
   std::uint64_t unknown_outcomes = 0;
   std::array<std::uint64_t, kRepairCauseNames.size()> repaired_keys{};
   // Payload bytes that this node sent and received to repair itself, by kind.
@@ -67,6 +67,14 @@ struct Counters {
   std::uint64_t conflicts = 0;
   std::uint64_t adopted_keys = 0;
   std::uint64_t malformed_messages = 0;
+  // Of the logs of this node's ranges.
+  std::uint64_t elections_won = 0;
+  std::uint64_t leader_handovers = 0;
+  std::uint64_t logs_founded = 0;
+  std::uint64_t rollbacks = 0;
+  std::uint64_t log_copies = 0;      // Times that a replica has caught up by comparing all keys.
+  std::uint64_t log_gaps = 0;        // Times that a follower had to be sent entries again.
+  std::uint64_t stored_replies = 0;  // Retries that were answered from the log.
 };
 
 struct HintCounters {
@@ -103,6 +111,28 @@ struct MemberReport {
   bool refuses_writes = false;   // Its store is full or read-only.
 };
 
+struct RangeReplicaReport {
+  enum class Role : std::uint8_t { Leader, Follower, Copying, Down };
+
+  std::string name{};  // As in MemberReport.
+  Role role = Role::Down;
+  bool is_voter = true;  // It is in the ordering datacenter.
+  /// The entries that it has yet to confirm, by the leader's last report; not set without a leader.
+  std::optional<std::uint64_t> behind_entries{};
+};
+
+inline constexpr std::array<std::string_view, 4> kRoleNames = {"leader", "follower", "copying",
+                                                               "down"};
+
+/// The log of the keys that have the same owners.
+struct RangeReport {
+  std::string name{};    // The last place of the range's first arc on the ring.
+  bool is_own = false;   // The reporting node has a replica.
+  std::string leader{};  // A MemberReport's name; empty if the range has none.
+  std::uint64_t term = 0;
+  std::vector<RangeReplicaReport> replicas{};  // Sorted by name.
+};
+
 struct Report {
   std::string name{};
   Condition condition = Condition::Starting;
@@ -110,7 +140,9 @@ struct Report {
   std::string blocked_by{};
   std::vector<MemberReport> members{};  // Sorted by name, including this node.
   std::uint64_t records = 0;
-  std::uint64_t tombstones = 0;  // As of the last sweep.
+  std::uint32_t protocol = 1;         // 2 once the ring has switched to logs.
+  std::vector<RangeReport> ranges{};  // All ranges of the ring; empty if it has no logs.
+  std::uint64_t tombstones = 0;       // As of the last sweep.
   std::uint64_t unrepairable_keys = 0;
   std::optional<double> horizon_age_seconds{};  // Not set while the horizon is 0.
   bool repairs_reads = true;

@@ -140,6 +140,58 @@ struct FlushRefusals {
   static auto fields(auto& self) { return std::tie(self.any, self.flushall); }
 };
 
+/// One batch of a range's log, in the encoding of batch.h, which the engine has checked.
+struct LogStep {
+  std::string_view bytes{};  // Requests for execute(), and effects for apply(). It may be empty.
+  Version version{};         // For the keys that it changes. It is zero if all requests are reads.
+};
+
+/// The steps and the marks take effect together: no other operation, and no opening after a crash,
+/// finds only a part of them on one server. All views stay valid until the callback has run, or
+/// until the engine is destroyed, after which the store is destroyed at once.
+///
+/// The engine has one such operation outstanding for each slot, and different slots have different
+/// keys. Unless it only reads, no write(), install() or erase() is outstanding meanwhile.
+struct LogWork {
+  std::uint64_t slot = 0;  // Names the marks.
+  /// The log's position and votes. If it is empty, execute() only reads, and apply() has no steps
+  /// and removes the slot. Marks alone can be stored in a full store too.
+  std::string_view marks{};
+  std::span<const LogStep> steps{};
+  /// Without this, a full store rejects the work as a whole. With it, execute() refuses only the
+  /// requests that need memory, and apply() exceeds the store's limit if it can.
+  bool is_forced = false;
+};
+
+struct LogExecuted {
+  struct Step {
+    std::string replies{};  // One for each request. An error is a reply like any other.
+    /// In order. Each overwrite that succeeds has one. An update that has failed or has changed
+    /// nothing has none, and leaves the versions of its keys as they were.
+    std::string effects{};
+  };
+
+  /// Rejected means that neither data nor marks have changed. With LogWork::is_forced, `steps` then
+  /// still has the replies of the reads, and the store's error for each write.
+  StoreOutcome outcome = StoreOutcome::Failed;
+  std::vector<Step> steps{};
+  bool is_full = false;  // The store has refused something because it is full or read-only.
+};
+
+struct LogApplied {
+  StoreOutcome outcome = StoreOutcome::Failed;  // Rejected: the store is full or read-only.
+  /// For each written key of each effect, whether it had a record just before.
+  std::vector<bool> had_record{};
+  /// The effects, numbered across all steps, that may have had another result than on the leader:
+  /// a key that the leader had found was missing, or the command failed. Their versions are set.
+  std::vector<std::size_t> missed{};
+};
+
+struct StoredMarks {
+  std::uint64_t slot = 0;
+  std::string bytes{};
+};
+
 struct StoreOpening {
   /// What save() or wipe() last stored, as far as the store still has it; otherwise empty.
   std::string state{};
@@ -153,6 +205,9 @@ struct StoreOpening {
   /// Names the server's serialization, such as "redis 7.0.15". Stores with equal formats may
   /// exchange values in that serialization.
   std::string format{};
+  /// The last marks of each slot. If the servers of a pool disagree, a slot appears once for each
+  /// different value, which is empty for a server that lacks it. wipe() removes all slots.
+  std::vector<StoredMarks> marks{};
 };
 
 class StoreListener {
@@ -188,6 +243,13 @@ class Store {
   /// `reply`, such as SREM for SPOP. Nothing means `command` itself, and "" means no command.
   virtual std::optional<std::string> replay_form(std::string_view command,
                                                  std::string_view reply) const = 0;
+
+  /// Runs requests in order, as the leader of a range.
+  virtual void execute(const LogWork& /*work*/, Done<LogExecuted> /*done*/) {}
+  /// Runs effects in order, as a follower. Except for an Overwrite, it first deletes each key that
+  /// has a version and the expiry kAbsent. After KeepsExpiry it sets the key's expiry time again,
+  /// if there is one, because the key may have expired just before.
+  virtual void apply(const LogWork& /*work*/, Done<LogApplied> /*done*/) {}
 
   /// Reads a key for a store whose StoreOpening::format is `format`.
   virtual void load(const std::string& key, std::string_view format, Done<Loaded> done) = 0;

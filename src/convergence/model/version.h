@@ -37,6 +37,9 @@ struct Stamp {
   friend constexpr auto operator<=>(const Stamp&, const Stamp&) = default;
 };
 
+/// The count of a version that a range's log has given. Its stamp's origin identifies the term.
+inline constexpr std::uint32_t kLoggedCount = 0xffff'0000;
+
 /// Count 0 marks a value that does not depend on any earlier one. A leader counts its batches from
 /// 1 under each ballot. A key without a record has the zero version.
 struct Version {
@@ -44,6 +47,7 @@ struct Version {
   std::uint32_t count = 0;
 
   constexpr bool is_zero() const noexcept { return stamp.is_zero(); }
+  constexpr bool is_logged() const noexcept { return count == kLoggedCount; }
 
   static auto fields(auto& self) { return std::tie(self.stamp, self.count); }
   friend constexpr auto operator<=>(const Version&, const Version&) = default;
