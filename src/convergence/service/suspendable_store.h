@@ -41,6 +41,8 @@ class SuspendableStore final : public Store, private StoreListener {
                                          std::string_view reply) const override {
     return store_.replay_form(command, reply);
   }
+  void execute(const LogWork& work, Done<LogExecuted> done) override;
+  void apply(const LogWork& work, Done<LogApplied> done) override;
   void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
     is_suspended() ? fail(std::move(done)) : store_.load(key, format, std::move(done));
   }
@@ -60,18 +62,18 @@ class SuspendableStore final : public Store, private StoreListener {
   }
   void save(std::string_view state, Done<StoreOutcome> done) override {
     is_suspended() ? fail(std::move(done), StoreOutcome::Failed)
-                   : store_.save(state, noting(state, std::move(done)));
+                   : store_.save(state, noting(state, false, std::move(done)));
   }
   void check_wipe(Done<FlushRefusals> done) override {
     is_suspended() ? fail(std::move(done)) : store_.check_wipe(std::move(done));
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     is_suspended() ? fail(std::move(done), StoreOutcome::Failed)
-                   : store_.wipe(state, noting(state, std::move(done)));
+                   : store_.wipe(state, noting(state, true, std::move(done)));
   }
 
  private:
-  bool is_suspended() const noexcept { return !reason_.empty(); }
+  bool is_suspended() const noexcept { return !reason_.empty() || is_resuming_; }
 
   template <typename Result>
   void fail(Done<Result> done, Result failure = {}) {
@@ -79,7 +81,12 @@ class SuspendableStore final : public Store, private StoreListener {
                        [done = std::move(done), failure]() mutable { done(std::move(failure)); });
   }
   /// Keeps `opening_` equal to what the store would report if it opened now.
-  Done<StoreOutcome> noting(std::string_view state, Done<StoreOutcome> done);
+  Done<StoreOutcome> noting(std::string_view state, bool wipes, Done<StoreOutcome> done);
+  template <typename Result>
+  Done<Result> noting(const LogWork& work, Done<Result> done);
+  void note_marks(std::uint64_t slot, std::string_view marks);
+  /// A suspension ends only when no marks are on their way, so that the opening has the last ones.
+  void resume_if_due();
 
   void on_store_opened(StoreOpening opening) override;
   void on_store_closed(std::string_view reason) override;
@@ -92,6 +99,8 @@ class SuspendableStore final : public Store, private StoreListener {
   StoreListener* listener_ = nullptr;
   std::optional<StoreOpening> opening_;  // Set while the store is open.
   std::string reason_;
+  std::size_t marks_outstanding_ = 0;
+  bool is_resuming_ = false;
 };
 
 }  // namespace kvferry::convergence

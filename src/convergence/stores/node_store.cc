@@ -3,6 +3,7 @@
 #include "convergence/stores/node_store.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -81,6 +82,21 @@ class PoolStore final : public NodeStore {
   std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view reply) const override {
     return members_.empty() ? std::nullopt : group_->server(0).replay_form(command, reply);
+  }
+
+  void execute(const LogWork& work, Done<LogExecuted> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      execute_in_ring_time(group_->server(0), work, std::move(done));
+    }
+  }
+  void apply(const LogWork& work, Done<LogApplied> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      apply_in_ring_time(group_->server(0), work, std::move(done));
+    }
   }
 
   void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
@@ -280,11 +296,31 @@ class PoolStore final : public NodeStore {
     listener_->on_store_opened(std::move(opening));
   }
 
+  std::vector<StoredMarks> merge_marks() const {
+    std::map<std::uint64_t, std::vector<std::string_view>> by_slot;
+    for (const std::unique_ptr<Member>& member : members_) {
+      for (const StoredMarks& marks : member->opening.marks) {
+        by_slot[marks.slot].push_back(marks.bytes);
+      }
+    }
+    std::vector<StoredMarks> merged;
+    for (auto& [slot, values] : by_slot) {
+      values.resize(std::max(values.size(), members_.size()));
+      std::ranges::sort(values);
+      values.erase(std::ranges::unique(values).begin(), values.end());
+      for (const std::string_view value : values) {
+        merged.push_back({slot, std::string(value)});
+      }
+    }
+    return merged;
+  }
+
   StoreOpening merge_openings() {
     StoreOpening merged{.is_intact = !has_moved_keys_,
                         .has_records = false,
                         .has_data = false,
-                        .format = members_.front()->opening.format};
+                        .format = members_.front()->opening.format,
+                        .marks = merge_marks()};
     std::vector<PoolState> states;
     for (const std::unique_ptr<Member>& member : members_) {
       const StoreOpening& opening = member->opening;

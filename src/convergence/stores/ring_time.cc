@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <memory>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "base/line_end.h"
+#include "convergence/model/batch.h"
 #include "convergence/stores/dialect.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
@@ -34,7 +37,16 @@ std::int64_t absolute_time_unit(std::span<const std::string_view> words, std::si
   const auto is = [words](std::size_t index, std::string_view name) {
     return resp::is_word(words[index], name);
   };
-  const bool is_option = (is(0, "set") && at > 3) || (is(0, "getex") && at > 2);
+  const auto has = [words](std::size_t begin, std::size_t end, std::string_view name) {
+    return begin < end && std::ranges::any_of(
+                              words.subspan(begin, end - begin),
+                              [name](auto word) { return resp::is_word(word, name); });
+  };
+  if (is(0, "restore")) {
+    return at == 2 && has(4, words.size(), "absttl") ? kMillisPerSecond : 0;
+  }
+  const bool is_option = (is(0, "set") && at > 3) || (is(0, "getex") && at > 2) ||
+                         ((is(0, "hsetex") || is(0, "hgetex")) && at > 2 && !has(2, at, "fields"));
   if (is_option ? is(at - 1, "exat") : at == 2 && (is(0, "expireat") || is(0, "hexpireat"))) {
     return 1;
   }
@@ -93,6 +105,44 @@ std::string shifted_memcached_command(std::string_view command, std::int64_t sec
   }
   out += command.substr(copied);
   return out;
+}
+
+/// Returns a batch of LogRequest or Effect with `seconds` added to its expiry times.
+template <typename Element>
+std::string shifted_batch(std::string_view bytes, std::int64_t seconds) {
+  std::string out;
+  Element element;
+  for_each_in(bytes, element, [&] {
+    const std::string command = with_shifted_expiry(element.command, seconds);
+    element.command = command;
+    if constexpr (std::is_same_v<Element, Effect>) {
+      for (EffectKey& key : element.keys) {
+        key.expiry = shifted_expiry(key.expiry, seconds);
+      }
+    }
+    Encoder(out).put(element);
+  });
+  return out;
+}
+
+/// A LogWork in a server's time, with the memory to which its steps refer.
+struct ShiftedWork {
+  std::vector<std::string> batches;
+  std::vector<LogStep> steps;
+  LogWork work;
+};
+
+template <typename Element>
+std::unique_ptr<ShiftedWork> shifted_work(const LogWork& work, std::int64_t seconds) {
+  auto shifted = std::make_unique<ShiftedWork>();
+  shifted->batches.reserve(work.steps.size());
+  for (const LogStep& step : work.steps) {
+    shifted->steps.push_back(
+        {shifted->batches.emplace_back(shifted_batch<Element>(step.bytes, seconds)), step.version});
+  }
+  shifted->work = work;
+  shifted->work.steps = shifted->steps;
+  return shifted;
 }
 
 }  // namespace
@@ -166,6 +216,35 @@ void install_in_ring_time(ServerStore& server, const std::string& key, const Ite
   Item shifted = item;
   shifted.expiry = shifted_expiry(item.expiry, seconds);
   server.install(key, shifted, std::move(done));
+}
+
+void execute_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogExecuted> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.execute(work, std::move(done));
+    return;
+  }
+  std::unique_ptr<ShiftedWork> shifted = shifted_work<LogRequest>(work, seconds);
+  const LogWork& own = shifted->work;
+  server.execute(own, [seconds, kept = std::move(shifted),
+                       finish = std::move(done)](LogExecuted&& executed) mutable {
+    for (LogExecuted::Step& step : executed.steps) {
+      step.effects = shifted_batch<Effect>(step.effects, -seconds);
+    }
+    finish(std::move(executed));
+  });
+}
+
+void apply_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogApplied> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.apply(work, std::move(done));
+    return;
+  }
+  std::unique_ptr<ShiftedWork> shifted = shifted_work<Effect>(work, seconds);
+  const LogWork& own = shifted->work;
+  server.apply(own, [kept = std::move(shifted), finish = std::move(done)](
+                        LogApplied&& applied) mutable { finish(std::move(applied)); });
 }
 
 }  // namespace kvferry::convergence

@@ -27,5 +27,8 @@ void load_in_ring_time(ServerStore& server, const std::string& key, std::string_
                        Store::Done<Loaded> done);
 void install_in_ring_time(ServerStore& server, const std::string& key, const Item& item,
                           Store::Done<StoreOutcome> done);
+/// The same for execute() and apply(), whose views must live until `done` has run.
+void execute_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogExecuted> done);
+void apply_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogApplied> done);
 
 }  // namespace kvferry::convergence
