@@ -43,6 +43,12 @@ enum class Trait : std::uint8_t {
   ChangesConnection,
   /// The command changes the client's session although its routing is not Routing::Session.
   ChangesSession,
+  /// The command has changed nothing if it returns a null, an empty array, 0 or -1.
+  ReportsChange,
+  /// The command can give its key an expiry time.
+  SetsExpiry,
+  /// The command can give hash fields an expiry time.
+  SetsFieldExpiry,
 };
 
 /// How a ring compares the replies of replicas (ring/replication/reply_match.h).
