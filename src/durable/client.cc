@@ -11,7 +11,8 @@ Client::Client(net::Loop& loop, std::shared_ptr<Database> database)
     : loop_(loop),
       database_(std::move(database)),
       port_(std::make_shared<Port>()),
-      task_(net::Task::Callback::to<&Client::send_jobs>(this)) {
+      task_(net::Task::Callback::to<&Client::send_jobs>(this)),
+      read_task_(net::Task::Callback::to<&Client::finish_reads>(this)) {
   port_->mailbox = loop.mailbox();
 }
 
@@ -26,6 +27,25 @@ void Client::submit(std::unique_ptr<Job> job) {
   if (!task_.is_queued()) {
     loop_.defer(task_);
   }
+}
+
+void Client::submit_read(std::unique_ptr<Job> job) {
+  std::unique_lock lock(port_->mutex);
+  const bool is_next = port_->outstanding == port_->finished.size();
+  lock.unlock();
+  if (!is_next || !database_->try_read(*job)) {
+    submit(std::move(job));
+    return;
+  }
+  ++port_->outstanding;
+  lock.lock();
+  port_->finished.push_back({.job = std::move(job)});
+  loop_.defer(read_task_);
+}
+
+void Client::finish_reads() {
+  const std::shared_ptr<Port> port = port_;  // A job may destroy the client.
+  deliver_finished(*port);
 }
 
 std::size_t Client::outstanding() const noexcept {

@@ -29,18 +29,23 @@ class Client {
 
   /// Runs `job` on the database's thread. Its finish() runs on the loop, after this call returns.
   void submit(std::unique_ptr<Job> job);
+  /// The same for a job that only reads. It runs within this call if the database is idle and has
+  /// the data in memory, which saves two thread switches.
+  void submit_read(std::unique_ptr<Job> job);
   /// Returns the number of jobs that have been submitted and have not finished.
   std::size_t outstanding() const noexcept;
   const std::shared_ptr<Database>& database() const noexcept { return database_; }
 
  private:
   void send_jobs();
+  void finish_reads();
 
   net::Loop& loop_;
   std::shared_ptr<Database> database_;
   std::shared_ptr<Port> port_;
   std::vector<std::unique_ptr<Job>> unsent_;
   net::Task task_;
+  net::Task read_task_;
 };
 
 }  // namespace kvferry::durable

@@ -125,6 +125,12 @@ std::future<base::Result<std::string>> Database::back_up() {
   return outcome;
 }
 
+bool Database::try_read(Job& job) {
+  const std::lock_guard lock(shared_->mutex);
+  Executor* const executor = shared_->sleeping_executor;
+  return executor != nullptr && shared_->inbox.empty() && executor->try_read(job);
+}
+
 void Database::enqueue(const std::shared_ptr<Port>& port, std::vector<std::unique_ptr<Job>>& jobs) {
   {
     const std::lock_guard lock(shared_->mutex);

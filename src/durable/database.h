@@ -118,6 +118,8 @@ class Database {
  private:
   friend class Client;
 
+  /// Returns whether the job has run to its end on the calling thread.
+  bool try_read(Job& job);
   void enqueue(const std::shared_ptr<Port>& port, std::vector<std::unique_ptr<Job>>& jobs);
 
   std::unique_ptr<Shared> shared_;

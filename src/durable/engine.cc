@@ -110,7 +110,13 @@ base::Result<std::unique_ptr<Engine>> Engine::open(const Options& options) {
 }
 
 Engine::Engine(const RocksApi& api, rocksdb_t* handle)
-    : api_(api), handle_(handle), read_options_(api.readoptions_create()) {}
+    : api_(api),
+      handle_(handle),
+      read_options_(api.readoptions_create()),
+      memory_read_options_(api.readoptions_create()) {
+  constexpr int kBlockCacheTier = 1;
+  api.readoptions_set_read_tier(memory_read_options_, kBlockCacheTier);
+}
 
 Engine::~Engine() {
   if (compaction_.valid()) {
@@ -120,14 +126,16 @@ Engine::~Engine() {
     compaction_.wait();
   }
   api_.readoptions_destroy(read_options_);
+  api_.readoptions_destroy(memory_read_options_);
   api_.close(handle_);
 }
 
-base::Result<bool> Engine::get(std::string_view key, std::string& value) const {
+base::Result<bool> Engine::get(std::string_view key, std::string& value, Reach reach) const {
   disable_thread_counters(api_);
   char* message = nullptr;
   const RocksPtr<rocksdb_pinnableslice_t> found(
-      api_.get_pinned(handle_, read_options_, key.data(), key.size(), &message),
+      api_.get_pinned(handle_, reach == Reach::Disk ? read_options_ : memory_read_options_,
+                      key.data(), key.size(), &message),
       api_.pinnableslice_destroy);
   if (message != nullptr) {
     return result_of(api_, message).error();

@@ -84,8 +84,10 @@ class Engine {
   Engine(const Engine&) = delete;
   Engine& operator=(const Engine&) = delete;
 
+  /// A read that may reach only the write buffers and the block cache fails if it needs more.
+  enum class Reach : std::uint8_t { Disk, Memory };
   /// Returns whether `key` exists, and then replaces `value`.
-  base::Result<bool> get(std::string_view key, std::string& value) const;
+  base::Result<bool> get(std::string_view key, std::string& value, Reach reach = Reach::Disk) const;
   /// Calls `visit` for the pairs of `range` in key order, within this call.
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
 
@@ -118,6 +120,7 @@ class Engine {
   const RocksApi& api_;
   rocksdb_t* handle_;
   rocksdb_readoptions_t* read_options_;
+  rocksdb_readoptions_t* memory_read_options_;
   std::future<void> compaction_;
 };
 

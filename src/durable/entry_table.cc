@@ -28,15 +28,38 @@ Entry* EntryTable::find(std::string_view key, std::uint64_t hash) const noexcept
   return count_ == 0 ? nullptr : slots_[place_of(key, hash)].entry;
 }
 
+void EntryTable::prefetch_slot(std::uint64_t hash) const noexcept {
+  if (count_ != 0) {
+    __builtin_prefetch(&slots_[hash & (slots_.size() - 1)]);
+  }
+}
+
+void EntryTable::prefetch_entry(std::uint64_t hash) const noexcept {
+  constexpr std::size_t kLineBytes = 64;
+  const std::size_t mask = slots_.size() - 1;
+  for (std::size_t at = hash & mask; count_ != 0 && slots_[at].entry != nullptr;
+       at = (at + 1) & mask) {
+    if (slots_[at].hash == hash) {
+      const char* const bytes = reinterpret_cast<const char*>(slots_[at].entry);
+      __builtin_prefetch(bytes);
+      __builtin_prefetch(bytes + kLineBytes);
+      __builtin_prefetch(bytes + (2 * kLineBytes));
+      return;
+    }
+  }
+}
+
 Entry& EntryTable::add(std::string_view key, std::uint64_t hash, Entry::Kind kind,
-                       std::string_view value) {
+                       std::string_view value, std::size_t spare_bytes) {
   if (2 * count_ >= slots_.size()) {
     grow_index();
   }
-  char* const memory = allocate(sizeof(Entry) + key.size() + value.size());
-  Entry& entry = *new (memory) Entry{.key_bytes = static_cast<std::uint32_t>(key.size()),
-                                     .value_bytes = static_cast<std::uint32_t>(value.size()),
-                                     .kind = kind};
+  char* const memory = allocate(sizeof(Entry) + key.size() + value.size() + spare_bytes);
+  Entry& entry =
+      *new (memory) Entry{.key_bytes = static_cast<std::uint32_t>(key.size()),
+                          .value_bytes = static_cast<std::uint32_t>(value.size()),
+                          .capacity_bytes = static_cast<std::uint32_t>(value.size() + spare_bytes),
+                          .kind = kind};
   key.copy(memory + sizeof(Entry), key.size());
   value.copy(entry.value_data(), value.size());
   Slot& slot = slots_[place_of(key, hash)];

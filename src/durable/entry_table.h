@@ -23,8 +23,10 @@ struct Entry {
 
   std::uint32_t key_bytes = 0;
   std::uint32_t value_bytes = 0;
+  std::uint32_t capacity_bytes = 0;  // The value may grow to this size.
   Kind kind = Kind::Unknown;
   bool is_dirty = false;  // The next commit must write it.
+  bool is_saved = false;  // The undo log can restore the key.
 
   std::string_view key() const noexcept {
     return {reinterpret_cast<const char*>(this + 1), key_bytes};
@@ -41,7 +43,11 @@ class EntryTable {
   Entry* find(std::string_view key, std::uint64_t hash) const noexcept;
   /// Adds an entry, which hides any earlier one of its key.
   /// It copies `key` and `value`. The entry is valid until clear().
-  Entry& add(std::string_view key, std::uint64_t hash, Entry::Kind kind, std::string_view value);
+  Entry& add(std::string_view key, std::uint64_t hash, Entry::Kind kind, std::string_view value,
+             std::size_t spare_bytes = 0);
+  /// The first starts to load the slot of `hash` into the CPU cache, and the second its entry.
+  void prefetch_slot(std::uint64_t hash) const noexcept;
+  void prefetch_entry(std::uint64_t hash) const noexcept;
   /// Forgets all entries, and keeps up to `kept_bytes` of their memory for the next ones.
   void clear(std::size_t kept_bytes);
   /// Returns the memory that the entries take, including hidden ones and the index.

@@ -92,6 +92,21 @@ void Executor::run() {
   finish();
 }
 
+bool Executor::try_read(Job& job) {
+  if (!committer_.is_idle() || group_has_writes_ || !waiting_.empty() || refusal_ != nullptr) {
+    return false;
+  }
+  overlay_.set_reach(Engine::Reach::Memory);
+  workspace_.set_writable(false);
+  workspace_.begin_job(shared_.options.now_ms());
+  job.run(workspace_);
+  const Keyspace::JobEffect effect = workspace_.end_job();
+  workspace_.set_writable(true);
+  overlay_.set_reach(Engine::Reach::Disk);
+  overlay_.seal();
+  return effect.fault == Fault::None && !effect.needs_fsync;
+}
+
 bool Executor::can_run_jobs() const {
   return !unmet_demand_ && group_.size() < kGroupJobsMax &&
          (overlay_.growth_bytes() < kGroupBytesMax || refusal_ != nullptr);
@@ -102,11 +117,13 @@ void Executor::wait_for_work() {
       unmet_demand_ ? std::chrono::steady_clock::now() + kRoomPollInterval : next_sweep_;
   {
     std::unique_lock lock(shared_.mutex);
+    shared_.sleeping_executor = this;
     shared_.wakes_executor.wait_until(lock, end, [this] {
       const bool has_jobs = !waiting_.empty() || (!is_stopping_ && !shared_.inbox.empty());
       return (has_jobs && can_run_jobs()) || committer_.is_done() ||
              shared_.should_stop != is_stopping_ || !shared_.wanted_backups.empty();
     });
+    shared_.sleeping_executor = nullptr;
     // Jobs that arrive after the request to stop wait for the next open().
     if (!std::exchange(is_stopping_, shared_.should_stop)) {
       arrived_.swap(shared_.inbox);

@@ -9,7 +9,7 @@
 //
 // A job is an atomic piece of work, and the engine is the open RocksDB database.
 //
-// Threads: the database's, from construction to destruction.
+// Threads: the database's, from construction to destruction, except for try_read().
 #pragma once
 
 #include <cstdint>
@@ -38,6 +38,10 @@ class Executor {
 
   /// Serves jobs until Shared::should_stop is set and the jobs before that have finished.
   void run();
+  /// Runs a job on the calling thread, which must have locked Shared::mutex and found the executor
+  /// asleep. Returns false if the job must run in the usual way, because it writes, needs the disk
+  /// or could see uncommitted changes.
+  bool try_read(Job& job);
 
  private:
   void wait_for_work();

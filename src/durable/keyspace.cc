@@ -40,6 +40,7 @@ void Keyspace::reset(const State& state) {
 
 void Keyspace::begin_job(std::int64_t now_ms) {
   now_ms_ = now_ms;
+  has_size_limit_ = true;
   state_before_ = state_;
   overlay_.set_save_point();
   growth_before_bytes_ = overlay_.growth_bytes();
@@ -83,8 +84,8 @@ void Keyspace::roll_back() {
 bool Keyspace::begin_write() {
   if (!is_writable_) {
     fail(Fault::NotWritable);
-  } else if (overlay_.growth_bytes() - growth_before_bytes_ >
-             kJobBytesMax + kLargestItemsPerJob * item_bytes_max_) {
+  } else if (has_size_limit_ && overlay_.growth_bytes() - growth_before_bytes_ >
+                                    kJobBytesMax + kLargestItemsPerJob * item_bytes_max_) {
     fail(Fault::TooLarge);
   }
   effect_.demand.bytes += std::exchange(effect_.has_written, true) ? 0 : kCommitOverheadBytes;
@@ -95,7 +96,7 @@ void Keyspace::change(std::string_view key, Overlay::Value value) {
   effect_.demand.bytes += kChangeOverheadBytes + key.size() + (value ? value->size() : 0);
   effect_.demand.adds_data =
       state_.items > state_before_.items || state_.item_bytes > state_before_.item_bytes;
-  overlay_.set(key, value);
+  effect_.demand.bytes -= overlay_.set(key, value);
 }
 
 Overlay::Value Keyspace::read(std::string_view key) {
@@ -114,6 +115,11 @@ void Keyspace::scan(const KeyRange& range, const PairVisitor& visit) {
   if (const auto scanned = overlay_.scan(range, visit); !scanned) {
     fail(Fault::Unreadable, scanned.error().text());
   }
+}
+
+void Keyspace::prefetch_item(std::string_view key) {
+  encode_key(Space::Items, state_.item_epoch, {cursor_of_key(key), key}, item_key_);
+  overlay_.prefetch(item_key_);
 }
 
 /// Also returns an item that has expired.

@@ -65,7 +65,6 @@ class Keyspace : public Transaction {
   JobEffect end_job();
   /// Makes the job fail, unless it has a fault already.
   void fail(Fault fault, std::string_view detail = {});
-  bool has_fault() const noexcept { return effect_.fault != Fault::None; }
   const std::string& fault_detail() const noexcept { return fault_detail_; }
   /// Treats the changes of this job as Policy::on_command_change describes.
   void report_changes(ChangeHook hook) noexcept { change_hook_ = hook; }
@@ -94,6 +93,10 @@ class Keyspace : public Transaction {
   bool is_writable() const final { return is_writable_; }
   void require_fsync() final { effect_.needs_fsync = true; }
   void roll_back() final;
+  bool has_fault() const final { return effect_.fault != Fault::None; }
+  void waive_size_limit() final { has_size_limit_ = false; }
+  void prefetch_item(std::string_view key) final;
+  void prefetch_record(std::string_view key) final { overlay_.prefetch(record_key(key)); }
   std::optional<Item> find_item(std::string_view key) final;
   bool put_item(std::string_view key, const Item& item) final;
   void remove_item(std::string_view key) final;
@@ -137,6 +140,7 @@ class Keyspace : public Transaction {
 
   // These belong to the running job.
   std::int64_t now_ms_ = 0;
+  bool has_size_limit_ = true;
   State state_before_;
   std::size_t growth_before_bytes_ = 0;
   std::uint64_t stored_items_before_ = 0;

@@ -12,6 +12,7 @@ namespace {
 
 /// Larger values are cached only by RocksDB, unless they are uncommitted.
 constexpr std::size_t kCachedValueBytesMax = std::size_t{16} << 10;
+constexpr std::size_t kSpareDivisor = 4;
 constexpr std::size_t kUndoBytesKept = std::size_t{1} << 20;
 
 base::Error engine_is_closed() {
@@ -29,12 +30,12 @@ Entry::Kind kind_of(const Overlay::Value& value) {
 }  // namespace
 
 void Overlay::clear() {
+  set_save_point();
   young_.clear(0);
   old_.clear(0);
   sealed_bytes_ = 0;
   dirty_.clear();
   sealed_.clear();
-  set_save_point();
   read_key_.clear();
 }
 
@@ -49,7 +50,18 @@ bool Overlay::may_cache(std::size_t value_bytes) const noexcept {
          young_.used_bytes() < generation_bytes_ + generation_bytes_ / 2;
 }
 
+void Overlay::prefetch(std::string_view key) {
+  const std::uint64_t hash = announced_.emplace_back(store::hash_of(key));
+  young_.prefetch_slot(hash);
+  old_.prefetch_slot(hash);
+}
+
 base::Result<Overlay::Value> Overlay::find(std::string_view key) {
+  for (const std::uint64_t announced : announced_) {
+    young_.prefetch_entry(announced);
+    old_.prefetch_entry(announced);
+  }
+  announced_.clear();
   const std::uint64_t hash = store::hash_of(key);
   const Entry* const young = young_.find(key, hash);
   const Entry* const entry = young != nullptr ? young : old_.find(key, hash);
@@ -66,7 +78,7 @@ base::Result<Overlay::Value> Overlay::find(std::string_view key) {
     return engine_is_closed();
   }
   read_key_.clear();
-  auto is_found = engine_->get(key, read_value_);
+  auto is_found = engine_->get(key, read_value_, reach_);
   if (!is_found) {
     return std::move(is_found).error();
   }
@@ -97,7 +109,7 @@ std::vector<const Entry*> Overlay::changes_in(const KeyRange& range) const {
 }
 
 base::Result<void> Overlay::scan(const KeyRange& range, const PairVisitor& visit) const {
-  if (engine_ == nullptr) {
+  if (engine_ == nullptr || reach_ == Engine::Reach::Memory) {
     return engine_is_closed();
   }
   const std::vector<const Entry*> changes = changes_in(range);
@@ -124,7 +136,9 @@ base::Result<void> Overlay::scan(const KeyRange& range, const PairVisitor& visit
 Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind,
                       std::string_view value) {
   Entry* entry = young_.find(key, hash);
-  if (entry != nullptr && entry->value_bytes == value.size()) {
+  if (entry != nullptr && (entry->is_saved ? entry->capacity_bytes >= value.size()
+                                           : entry->value_bytes == value.size())) {
+    entry->value_bytes = static_cast<std::uint32_t>(value.size());
     entry->kind = kind;
     if (!value.empty()) {
       std::memmove(entry->value_data(), value.data(), value.size());
@@ -133,7 +147,9 @@ Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind
     if (entry != nullptr) {
       entry->is_dirty = false;
     }
-    entry = &young_.add(key, hash, kind, value);
+    // A job that extends one value many times must not keep a copy for each time.
+    const bool grows_again = entry != nullptr && entry->is_saved;
+    entry = &young_.add(key, hash, kind, value, grows_again ? value.size() / kSpareDivisor : 0);
   }
   if (!std::exchange(entry->is_dirty, true)) {
     dirty_.push_back(entry);
@@ -141,29 +157,42 @@ Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind
   return *entry;
 }
 
-void Overlay::set(std::string_view key, Value value) {
+std::size_t Overlay::set(std::string_view key, Value value) {
   const std::uint64_t hash = store::hash_of(key);
   const Entry* const before = find_entry(key, hash);
   Undo undo{.key = {},
             .kind = before == nullptr ? Entry::Kind::Unknown : before->kind,
             .value_at = undo_values_.size(),
             .value_bytes = before == nullptr ? 0 : before->value_bytes};
-  if (before != nullptr) {
+  const bool is_saved = before != nullptr && before->is_saved;
+  if (before != nullptr && !is_saved) {
     undo_values_.append(before->value());
   }
-  undo.key = write(key, hash, kind_of(value), value.value_or("")).key();
-  undo_.push_back(undo);
+  Entry& entry = write(key, hash, kind_of(value), value.value_or(""));
+  if (!std::exchange(entry.is_saved, true)) {
+    saved_.push_back(&entry);
+  }
+  if (!is_saved) {
+    undo.key = entry.key();
+    undo_.push_back(undo);
+  }
   if (key == read_key_) {
     read_key_.clear();
   }
+  return is_saved ? undo.value_bytes : 0;
 }
 
 void Overlay::set_save_point() {
+  for (Entry* const entry : saved_) {
+    entry->is_saved = false;
+  }
+  saved_.clear();
   undo_.clear();
   undo_values_.clear();
   if (undo_values_.capacity() > kUndoBytesKept) {
     undo_values_.shrink_to_fit();
     undo_.shrink_to_fit();
+    saved_.shrink_to_fit();
   }
 }
 

@@ -36,11 +36,16 @@ class Overlay {
   /// Forgets everything, and frees its memory.
   void clear();
 
+  /// While `reach` is Memory, a read that would need the disk fails.
+  void set_reach(Engine::Reach reach) noexcept { reach_ = reach; }
+  /// Announces a find(). The cache misses of the keys that are announced together overlap.
+  void prefetch(std::string_view key);
   base::Result<Value> find(std::string_view key);
   /// Calls `visit` for the pairs of `range` in key order, including uncommitted changes.
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
-  /// Copies the change into the cache. A `value` of nothing removes the key.
-  void set(std::string_view key, Value value);
+  /// Copies the change into the cache. A `value` of nothing removes the key. Returns the size of
+  /// the value that it replaces, if that was set since the save point, and otherwise 0.
+  std::size_t set(std::string_view key, Value value);
 
   /// roll_back() undoes the calls of set() since the last set_save_point() or seal().
   void set_save_point();
@@ -74,12 +79,15 @@ class Overlay {
 
   const std::size_t generation_bytes_;
   const Engine* engine_ = nullptr;
+  Engine::Reach reach_ = Engine::Reach::Disk;
+  std::vector<std::uint64_t> announced_;
   EntryTable young_;
   EntryTable old_;
   std::size_t sealed_bytes_ = 0;
   std::vector<Entry*> dirty_;  // An entry that was hidden since is no longer marked as dirty.
   std::vector<Entry*> sealed_;
   std::vector<Undo> undo_;
+  std::vector<Entry*> saved_;  // The entries with `is_saved`.
   std::string undo_values_;
   // The last value that the engine returned. A command reads its key again when it writes.
   std::string read_key_;

@@ -3,7 +3,6 @@
 #include <utility>
 
 namespace kvferry::durable {
-namespace {
 
 void deliver_finished(Port& port) {
   std::vector<Port::Finished> finished;
@@ -22,8 +21,6 @@ void deliver_finished(Port& port) {
     each.job.reset();
   }
 }
-
-}  // namespace
 
 void finish_jobs(std::span<QueuedJob> jobs) {
   for (std::size_t next = 0; next < jobs.size();) {

@@ -44,6 +44,9 @@ struct QueuedJob {
   bool has_written = false;
 };
 
+/// Finishes the jobs that have come back. It must run on the port's loop.
+void deliver_finished(Port& port);
+
 /// Sends the jobs back to their ports, in order.
 /// It moves each job out of `jobs`. Job::finish() runs later on the loop, unless the port is
 /// closed.

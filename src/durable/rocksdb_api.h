@@ -25,7 +25,7 @@
   X(options_set_info_log)                                                                         \
   X(pinnableslice_destroy) X(pinnableslice_value) X(property_value)                               \
   X(readoptions_create) X(readoptions_destroy) X(readoptions_set_fill_cache)                      \
-  X(readoptions_set_iterate_upper_bound) X(set_perf_level) X(write)                               \
+  X(readoptions_set_iterate_upper_bound) X(set_perf_level) X(readoptions_set_read_tier) X(write)  \
   X(writebatch_create) X(writebatch_data) X(writebatch_delete) X(writebatch_delete_range)         \
   X(writebatch_destroy) X(writebatch_put)                                                         \
   X(writeoptions_create) X(writeoptions_destroy) X(writeoptions_set_sync)

@@ -21,6 +21,8 @@
 
 namespace kvferry::durable {
 
+class Executor;
+
 using BackupPromise = std::promise<base::Result<std::string>>;
 
 struct Shared {
@@ -36,6 +38,7 @@ struct Shared {
   std::mutex mutex;
   std::condition_variable wakes_executor;
   std::vector<QueuedJob> inbox;
+  Executor* sleeping_executor = nullptr;  // It cannot wake while `mutex` is locked.
   Policy policy;
   std::vector<BackupPromise> wanted_backups;
   std::optional<base::Error> close_error;

@@ -3,7 +3,8 @@
 // The database holds items, which clients see, and records, which only jobs see. A job sees its own
 // changes and those of all earlier jobs, whether or not they are committed yet.
 //
-// Errors:   no function reports a failure of the disk. A read that fails finds nothing, a write
+// Errors:   only has_fault() reports a failure of the disk. A read that fails finds nothing, a
+// write
 //           that is refused does nothing, and the job then finishes as Refused, without any change.
 // Lifetime: a view that a function returns is valid until the next call of any function. Such a
 //           view may be an argument of that call.
@@ -14,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -35,12 +37,21 @@ class Transaction {
   virtual void require_fsync() = 0;
   /// Undoes all changes that the job has made so far. The job may go on.
   virtual void roll_back() = 0;
+  /// Returns whether the job is already certain to be refused.
+  virtual bool has_fault() const = 0;
+  /// Lets a job that consists of many requests change any amount. Each command keeps its own limit.
+  virtual void waive_size_limit() = 0;
+  /// These begin to load what is cached for a key into the CPU cache. They accept any bytes.
+  virtual void prefetch_item(std::string_view key) = 0;
+  virtual void prefetch_record(std::string_view key) = 0;
 
   // Commands of clients.
 
   /// Runs one complete Redis command, given as an array of bulk strings, as the embedded store
   /// would. Appends its reply in RESP2. Transactions and publish/subscribe are unknown here.
   virtual void run_redis(std::string_view command, std::string& reply) = 0;
+  /// The same for the words of a command.
+  virtual void run_redis_words(std::span<const std::string_view> words, std::string& reply) = 0;
   /// The same for one complete request of memcached's text or meta protocol. The reply is appended
   /// even if the request has `noreply` or `q`.
   virtual void run_memcached(std::string_view request, std::string& reply) = 0;

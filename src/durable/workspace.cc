@@ -1,6 +1,7 @@
 #include "durable/workspace.h"
 
 #include <array>
+#include <fmt/format.h>
 #include <limits>
 
 #include "durable/keyspace_commands.h"
@@ -10,6 +11,7 @@
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_traits.h"
+#include "protocol/resp/integer.h"
 
 namespace kvferry::durable {
 namespace {
@@ -76,32 +78,86 @@ resp::RequestRun Workspace::parse_redis(std::string_view bytes) {
 std::size_t Workspace::run_first(std::string_view bytes, resp::ReplyWriter& reply,
                                  const std::string& text, bool& is_refused) {
   const resp::RequestRun run = parse_redis(bytes);
-  if (run.args.empty()) {
-    reply.error("ERR kvferry: the command is malformed");
-  }
-  is_refused = run.args.empty() || !run_command(run.args, reply, text);
+  is_refused = !run_command(run.args, reply, text);
   return run.size_bytes;
+}
+
+bool Workspace::add_in_place(std::string_view key, std::int64_t delta, resp::ReplyWriter& reply) {
+  const Item old = find_item(key).value_or(Item{.value = "0"});
+  std::int64_t number = 0;
+  if (!resp::read_integer(old.value, number) || __builtin_add_overflow(number, delta, &number) ||
+      old.is_base64_key || old.is_stale || old.was_won) {
+    return false;
+  }
+  const fmt::format_int digits(number);
+  const Item item{.value = {digits.data(), digits.size()},
+                  .expiry_ms = old.expiry_ms,
+                  .client_flags = old.client_flags};
+  if (!put_item(key, item) || has_fault()) {
+    return false;
+  }
+  reply.integer(number);
+  return true;
+}
+
+bool Workspace::run_in_place(const redis::Command& command, std::span<const std::string_view> args,
+                             resp::ReplyWriter& reply) {
+  std::int64_t number = 0;
+  switch (command.id) {
+    case redis::Id::Get: {
+      const std::optional<Item> item = find_item(args[1]);
+      if (has_fault()) {
+        return false;
+      }
+      memcached_.stats().count(local::StoreCount::CmdGet);
+      memcached_.stats().count(item ? local::StoreCount::GetHits : local::StoreCount::GetMisses);
+      if (item) {
+        reply.bulk(item->value);
+      } else {
+        reply.null();
+      }
+      return true;
+    }
+    case redis::Id::Set: {
+      const bool is_simple =
+          args.size() == 3 || (args.size() == 5 && resp::is_word(args[3], "pxat") &&
+                               resp::read_integer(args[4], number) && number > now_ms());
+      if (!is_simple || !put_item(args[1], {.value = args[2], .expiry_ms = number}) ||
+          has_fault()) {
+        return false;
+      }
+      reply.simple("OK");
+      return true;
+    }
+    case redis::Id::Incr:
+      return add_in_place(args[1], 1, reply);
+    case redis::Id::Decr:
+      return add_in_place(args[1], -1, reply);
+    case redis::Id::Incrby:
+      return resp::read_integer(args[2], number) && add_in_place(args[1], number, reply);
+    default:
+      return false;
+  }
 }
 
 /// Returns false if the command was refused.
 bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyWriter& reply,
                             const std::string& text) {
   using Outcome = local::StoreCommands::Outcome;
+  if (args.empty()) {
+    reply.error("ERR kvferry: the command is malformed");
+    return false;
+  }
   keys_.clear();
   const redis::Command& command = local::StoreCommands::list_keys(args, keys_);
   if (keys_.empty() && run_keyspace_command(*this, command, args, reply)) {
     return true;
   }
-  // A SET without options needs no scratch store, unless that has to refuse the value.
-  if (is_plain_set(command, args) && put_item(args[1], {.value = args[2]})) {
-    if (has_fault()) {
-      reply.error(kNotRunError);
-    } else {
-      reply.simple("OK");
-    }
-    return !has_fault();
+  if (run_in_place(command, args, reply)) {
+    return true;
   }
-  if (!scratch_.load(keys_, need_of(command, args), base::Instant::from_millis(now_ms()))) {
+  if (has_fault() ||
+      !scratch_.load(keys_, need_of(command, args), base::Instant::from_millis(now_ms()))) {
     reply.error(kNotRunError);
     return false;
   }
@@ -122,10 +178,13 @@ bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyW
 }
 
 void Workspace::run_redis(std::string_view command, std::string& reply) {
+  run_redis_words(parse_redis(command).args, reply);
+}
+
+void Workspace::run_redis_words(std::span<const std::string_view> words, std::string& reply) {
   resp::ReplyWriter writer(resp::Version::Two, reply);
   writer.set_limit(reply.size() + kJobBytesMax);
-  bool is_refused = false;
-  run_first(command, writer, reply, is_refused);
+  run_command(words, writer, reply);
   if (writer.is_cut()) {
     fail(Fault::TooLarge);
   }

@@ -49,11 +49,17 @@ class Workspace final : public Keyspace, private call::ReplySink {
 
   // Transaction
   void run_redis(std::string_view command, std::string& reply) override;
+  void run_redis_words(std::span<const std::string_view> words, std::string& reply) override;
   void run_memcached(std::string_view request, std::string& reply) override;
 
  private:
   /// Returns no arguments if `bytes` do not start with a complete command.
   resp::RequestRun parse_redis(std::string_view bytes);
+  /// Runs the commonest commands without the scratch store. Returns false, having done nothing,
+  /// for any other, and wherever the reply would be an error.
+  bool run_in_place(const redis::Command& command, std::span<const std::string_view> args,
+                    resp::ReplyWriter& reply);
+  bool add_in_place(std::string_view key, std::int64_t delta, resp::ReplyWriter& reply);
   bool run_command(std::span<const std::string_view> args, resp::ReplyWriter& reply,
                    const std::string& text);
   memcache::ReplyCode run_on_scratch(const memcache::Request& request, std::string& reply);

@@ -47,6 +47,7 @@ class EmbeddedStore final : public call::Target {
 
   /// The memcached server, which also keeps the worker's store clock and command statistics.
   StoreTarget& memcache_server() { return memcache_; }
+  RedisStoreTarget& redis_server() { return redis_; }
 
  private:
   StoreTarget memcache_;

@@ -94,6 +94,19 @@ void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
   answer(call, reply, failure);
 }
 
+std::string_view RedisStoreTarget::run_now(std::span<const std::string_view> args,
+                                           std::int64_t now_ms, std::string& text) {
+  text.clear();
+  resp::ReplyWriter reply(resp::Version::Two, text);
+  reply.set_limit(reply_bytes_max());
+  run(redis::unknown_command(), args, now_ms, reply);  // No command is for the hub.
+  if (reply.is_cut()) [[unlikely]] {
+    text.clear();
+    reply.error(cut_reply_error());
+  }
+  return text;
+}
+
 void RedisStoreTarget::execute(call::Call& call, const redis::Block& block) {
   if (block.database != 0) [[unlikely]] {
     request::refuse_redis(call, kOneDatabaseError);
@@ -170,6 +183,11 @@ std::size_t RedisStoreTarget::reply_bytes_max() const {
   return limit == 0 ? kStoreReplyBytesMax : std::min(kStoreReplyBytesMax, limit / 4);
 }
 
+std::string RedisStoreTarget::cut_reply_error() const {
+  return "OVERLOAD kvferry: the command has run, but its reply is larger than " +
+         std::to_string(reply_bytes_max()) + " bytes; ask for fewer values at once";
+}
+
 resp::ReplyWriter RedisStoreTarget::begin_reply(resp::Version version) {
   reply_.clear();
   resp::ReplyWriter reply(version, reply_);
@@ -181,9 +199,7 @@ void RedisStoreTarget::answer(call::Call& call, const resp::ReplyWriter& reply,
                               call::Failure failure) {
   if (reply.is_cut()) [[unlikely]] {
     failure = call::outcome_unknown(call::FailureKind::Overload);
-    begin_reply(reply.version())
-        .error("OVERLOAD kvferry: the command has run, but its reply is larger than " +
-               std::to_string(reply_bytes_max()) + " bytes; ask for fewer values at once");
+    begin_reply(reply.version()).error(cut_reply_error());
   }
   if (failure) [[unlikely]] {
     call::fail(call, reply_, failure);

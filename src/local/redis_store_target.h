@@ -47,6 +47,13 @@ class RedisStoreTarget final : public call::Target {
   /// Pins serve only WATCH, because the store has no blocking commands.
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
 
+  /// Runs a command on keys without a call, at a time that now_ms() has returned. Its reply in
+  /// RESP2 replaces `text`, and is returned. The store must have no flash tier.
+  std::string_view run_now(std::span<const std::string_view> args, std::int64_t now_ms,
+                           std::string& text);
+  std::int64_t now_ms() const noexcept { return clock_.now_ms(); }
+  store::Store& store() noexcept { return store_; }
+
   // The pins call these.
   /// Adds the keys of a WATCH.
   void watch(const redis::Request& request, Watches& watches);
@@ -61,6 +68,7 @@ class RedisStoreTarget final : public call::Target {
                     std::int64_t now_ms, resp::ReplyWriter& reply);
   resp::ReplyWriter begin_reply(resp::Version version);
   std::size_t reply_bytes_max() const;
+  std::string cut_reply_error() const;
   void answer(call::Call& call, const resp::ReplyWriter& reply, call::Failure failure = {});
 
   store::Store& store_;

@@ -32,11 +32,20 @@ struct Probed {
 /// What a dialect has to remember about a client's command until its reply arrives.
 struct CommandNotes {
   bool may_change_item = false;  // It does so if it succeeds.
-  bool may_create_item = false;  // A read that creates the item that it misses.
+  bool may_create_item = false;  // A meta command that creates the item that it misses.
   bool returns_cas = false;
+  bool matches_cas = false;     // It has a CAS condition, which holds.
   bool is_checked_cas = false;  // It passed the CAS check, and was sent as a replacement.
   bool shows_presence = false;  // The reply is enough for is_hit().
 };
+
+/// Only a peer can send a malformed Redis command.
+inline constexpr std::string_view kMalformedCommandError =
+    "-ERR kvferry: the command is malformed\r\n";
+
+inline bool reports_full_store(std::string_view reply) noexcept {
+  return reply.starts_with("-OOM ") || reply.starts_with("SERVER_ERROR out of memory");
+}
 
 enum class Refusal : std::uint8_t { TableFull, BadKey };
 
@@ -54,7 +63,7 @@ class Dialect {
                                    bool with_value) const = 0;
   /// Removes the probe's replies. Returns nothing if they are not what was asked for.
   virtual std::optional<Probed> take_probe(Replies& replies, bool with_value) const = 0;
-  virtual void append_set(std::string& out, std::string_view key, const Item& item) const = 0;
+  virtual void append_set(std::string& out, std::string_view key, const Probed& item) const = 0;
   virtual void append_delete(std::string& out, std::string_view key) const = 0;
   virtual void append_expiry(std::string& out, std::string_view key, Expiry expiry) const = 0;
 
@@ -77,6 +86,17 @@ class Dialect {
 const Dialect& memcached_dialect() noexcept;
 /// The part of Redis's commands that the embedded store has.
 const Dialect& embedded_redis_dialect() noexcept;
+
+/// Dialect::client_reply() without an allocation. The result may point into `reply` or `scratch`.
+std::string_view memcached_client_reply(const CommandNotes& notes, std::string_view reply,
+                                        std::uint64_t cas, std::string& scratch);
+/// Whether `reply` grants a memcached client the right to fill or refresh the item.
+bool has_won_lease(std::string_view reply) noexcept;
+/// Appends a command that takes this right, for an item that it `creates` or for a present one.
+void append_memcached_lease(std::string& out, std::string_view key, bool creates, Expiry expiry);
+/// Appends a command that adds `part` to one end of a value.
+void append_memcached_join(std::string& out, std::string_view key, std::string_view part,
+                           bool prepends);
 
 /// Whether memcached's text protocol can carry `key` only in base64.
 bool needs_base64(std::string_view key) noexcept;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "convergence/stores/dialect.h"
 #include "protocol/memcache/request_parser.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
@@ -19,9 +20,6 @@ constexpr resp::ParserLimits kWholeCommandLimits{
     .args_max = std::numeric_limits<std::int32_t>::max(),
     .bulk_bytes_max = std::numeric_limits<std::uint32_t>::max(),
     .stream_bytes_min = std::numeric_limits<std::uint64_t>::max()};
-
-/// Only a malformed Redis command from a peer can lack its reply.
-constexpr std::string_view kMalformedReply = "-ERR kvferry: the command is malformed\r\n";
 
 /// Owns the calls that a channel has abandoned, until they are answered.
 class AbandonedCalls final : public call::ReplySink {
@@ -103,6 +101,7 @@ call::Flow EmbeddedChannel::on_reply(call::Call& call, const call::ReplyPart& pa
 }
 
 void EmbeddedChannel::expect(std::size_t count, base::Millis /*extra_time*/, OnReplies done) {
+  ++group_count_;
   waiting_.groups.push_back({.reply_end = waiting_.ends.size() + unanswered_.size(),
                              .count = count,
                              .done = std::move(done)});
@@ -123,6 +122,7 @@ void EmbeddedChannel::lose_groups() {
   for (Queue* const queue : {&delivering_, &lost}) {
     for (Group& group : queue->groups) {
       if (group.done) {
+        --group_count_;
         std::exchange(group.done, {})(Replies{.is_lost = true});
       }
     }
@@ -164,8 +164,9 @@ void EmbeddedChannel::deliver() {
     for (; index < group.reply_end; begin = delivering_.ends[index++]) {
       replies_.emplace_back(delivering_.bytes.data() + begin, delivering_.ends[index] - begin);
     }
-    replies_.resize(std::max(replies_.size(), group.count), kMalformedReply);
+    replies_.resize(std::max(replies_.size(), group.count), kMalformedCommandError);
     if (group.done) {
+      --group_count_;
       std::exchange(group.done, {})(Replies{.all = replies_});
     }
   }

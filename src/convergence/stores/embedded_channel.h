@@ -34,6 +34,8 @@ class EmbeddedChannel final : public StoreChannel, private call::ReplySink {
 
   /// Reports the outstanding groups as lost within this call.
   void lose_groups();
+  /// Returns the number of groups whose callback has not begun.
+  std::size_t group_count() const noexcept { return group_count_; }
 
  private:
   struct Group {
@@ -61,6 +63,7 @@ class EmbeddedChannel final : public StoreChannel, private call::ReplySink {
   resp::RequestParser redis_parser_;
   std::unique_ptr<call::Call> free_call_;
   std::deque<std::unique_ptr<call::Call>> unanswered_;  // The target answers them in order.
+  std::size_t group_count_ = 0;
   Queue waiting_;
   Queue delivering_;
   std::vector<std::string_view> replies_;

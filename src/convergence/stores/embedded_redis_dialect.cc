@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "convergence/stores/dialect.h"
 #include "convergence/stores/resp_text.h"
 #include "protocol/memcache/request.h"
@@ -33,8 +35,13 @@ class EmbeddedRedisDialect final : public Dialect {
     return Probed{.expiry = value == kNullBulk ? kAbsent : *expiry,
                   .bytes = resp::bulk_of(value).value_or("")};
   }
-  void append_set(std::string& out, std::string_view key, const Item& item) const override {
-    append_string_set(out, key, item);
+  void append_set(std::string& out, std::string_view key, const Probed& item) const override {
+    if (item.expiry == kPersistent) {
+      append_command(out, {"SET", key, item.bytes});
+    } else {
+      append_command(
+          out, {"SET", key, item.bytes, "PXAT", Decimal(std::max<Expiry>(item.expiry, 1)).text()});
+    }
   }
   void append_delete(std::string& out, std::string_view key) const override {
     append_command(out, {"DEL", key});

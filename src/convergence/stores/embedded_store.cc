@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "convergence/stores/embedded_channel.h"
+#include "convergence/stores/embedded_items.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/table_store.h"
 
@@ -21,7 +22,11 @@ class EmbeddedTableStore final : public TableStore {
         timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_opening_due>(this)),
         check_timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_check_due>(this)),
         measure_(place.measure_embedded),
-        flush_mark_(measure_().flush_mark) {}
+        flush_mark_(measure_().flush_mark) {
+    if (place.direct != nullptr && context.options.is_redis) {
+      items_.emplace(*place.direct, table());
+    }
+  }
 
   void open(StoreListener& listener) override {
     listener_ = &listener;
@@ -66,12 +71,18 @@ class EmbeddedTableStore final : public TableStore {
 
  private:
   StoreChannel& channel() noexcept override { return channel_; }
+  Items* direct_items(std::size_t finished_groups) override {
+    if (!items_ || channel_.group_count() != finished_groups) {
+      return nullptr;
+    }
+    items_->begin();
+    return &*items_;
+  }
 
   void run(std::initializer_list<std::string_view> words, StoreChannel::OnReplies done) {
     std::string command;
     append_command(command, words);
-    channel_.send(command);
-    channel_.expect(1, {}, std::move(done));
+    send_in_order(command, 1, std::move(done));
   }
 
   void on_opening_due() {
@@ -113,6 +124,7 @@ class EmbeddedTableStore final : public TableStore {
 
   StoreListener* listener_ = nullptr;
   EmbeddedChannel channel_;
+  std::optional<EmbeddedItems> items_;
   net::Timer timer_;
   net::Timer check_timer_;
   const std::function<EmbeddedFigures()> measure_;

@@ -156,10 +156,10 @@ class MemcachedDialect final : public Dialect {
     }
     return probed;
   }
-  void append_set(std::string& out, std::string_view key, const Item& item) const override {
-    append_meta_head(out, "ms", key, Decimal(item.value.bytes.size()).text());
-    append_words(out, {" F", Decimal(item.value.flags).text(), " T", exptime_of(item.expiry).text(),
-                       "\r\n", item.value.bytes, "\r\n"});
+  void append_set(std::string& out, std::string_view key, const Probed& item) const override {
+    append_meta_head(out, "ms", key, Decimal(item.bytes.size()).text());
+    append_words(out, {" F", Decimal(item.flags).text(), " T", exptime_of(item.expiry).text(),
+                       "\r\n", item.bytes, "\r\n"});
   }
   void append_delete(std::string& out, std::string_view key) const override {
     append_meta_head(out, "md", key);
@@ -188,6 +188,7 @@ class MemcachedDialect final : public Dialect {
     notes.returns_cas = name == Command::Gets || name == Command::Gats;
     if (name == Command::Cas) {
       notes.is_checked_cas = memcache::parse_storage_args(request).cas_unique == cas;
+      notes.matches_cas = notes.is_checked_cas;
       append_classic_cas(out, request, notes.is_checked_cas);
       return {};
     }
@@ -197,9 +198,10 @@ class MemcachedDialect final : public Dialect {
         return memcache::meta_error_line(flags.error);
       }
       notes.returns_cas = flags.has('c');
-      notes.may_create_item = name == Command::Mg && flags.has('N');
+      notes.may_create_item = flags.has('N');
       if (flags.has('C') && name != Command::Mg) {
-        notes.is_checked_cas = append_meta_cas(out, request, flags.mode, flags.compare_cas == cas);
+        notes.matches_cas = flags.compare_cas == cas;
+        notes.is_checked_cas = append_meta_cas(out, request, flags.mode, notes.matches_cas);
         return {};
       }
     }
@@ -211,7 +213,7 @@ class MemcachedDialect final : public Dialect {
 
   bool has_changed_item(const CommandNotes& notes, std::string_view reply) const override {
     if (!notes.may_change_item) {
-      return notes.may_create_item && reply_flag(reply, 'W') == "W";
+      return notes.may_create_item && has_won_lease(reply);
     }
     const ReplyCode code = memcache::find_reply_code(first_line_of(reply));
     return code == ReplyCode::Stored || code == ReplyCode::Deleted || code == ReplyCode::Number ||
@@ -220,28 +222,8 @@ class MemcachedDialect final : public Dialect {
 
   std::string client_reply(const CommandNotes& notes, std::string_view reply,
                            std::uint64_t cas) const override {
-    if (notes.is_checked_cas && reply.starts_with("NOT_STORED")) {
-      return "NOT_FOUND\r\n";
-    }
-    std::string result(reply);
-    if (notes.is_checked_cas && reply.starts_with("NS")) {
-      result[1] = 'F';
-    }
-    if (!notes.returns_cas || is_error(reply)) {
-      return result;
-    }
-    std::string_view own = memcache::token_at(first_line_of(reply), 4);
-    if (!reply.starts_with("VALUE ")) {
-      // A failed command reports 0, and so does a server that keeps no CAS values.
-      own = reply_flag(reply, 'c');
-      const bool is_success = reply.starts_with("HD") || reply.starts_with("VA");
-      own = own.empty() || (own == "c0" && !is_success) ? std::string_view() : own.substr(1);
-    }
-    if (!own.empty()) {
-      result.replace(static_cast<std::size_t>(own.data() - reply.data()), own.size(),
-                     Decimal(cas).text());
-    }
-    return result;
+    std::string scratch;
+    return std::string(memcached_client_reply(notes, reply, cas, scratch));
   }
 };
 
@@ -250,6 +232,51 @@ class MemcachedDialect final : public Dialect {
 const Dialect& memcached_dialect() noexcept {
   static const MemcachedDialect kDialect;
   return kDialect;
+}
+
+std::string_view memcached_client_reply(const CommandNotes& notes, std::string_view reply,
+                                        std::uint64_t cas, std::string& scratch) {
+  if (notes.is_checked_cas && reply.starts_with("NOT_STORED")) {
+    return "NOT_FOUND\r\n";
+  }
+  if (!notes.is_checked_cas && !notes.returns_cas) {
+    return reply;
+  }
+  std::string& result = scratch.assign(reply);
+  if (notes.is_checked_cas && reply.starts_with("NS")) {
+    result[1] = 'F';
+  }
+  if (!notes.returns_cas || memcached_dialect().is_error(reply)) {
+    return result;
+  }
+  std::string_view own = memcache::token_at(first_line_of(reply), 4);
+  if (!reply.starts_with("VALUE ")) {
+    // A failed command reports 0, and so does a server that keeps no CAS values.
+    own = reply_flag(reply, 'c');
+    const bool is_success = reply.starts_with("HD") || reply.starts_with("VA");
+    own = own.empty() || (own == "c0" && !is_success) ? std::string_view() : own.substr(1);
+  }
+  if (!own.empty()) {
+    result.replace(static_cast<std::size_t>(own.data() - reply.data()), own.size(),
+                   Decimal(cas).text());
+  }
+  return result;
+}
+
+bool has_won_lease(std::string_view reply) noexcept {
+  return !reply.starts_with("VALUE ") && reply_flag(reply, 'W') == "W";
+}
+
+void append_memcached_lease(std::string& out, std::string_view key, bool creates, Expiry expiry) {
+  append_meta_head(out, "mg", key);
+  // R wins an item that expires before the given time, and this is the latest one.
+  append_words(out, {creates ? " N" : " R2147483647 T", exptime_of(expiry).text(), "\r\n"});
+}
+
+void append_memcached_join(std::string& out, std::string_view key, std::string_view part,
+                           bool prepends) {
+  append_meta_head(out, "ms", key, Decimal(part.size()).text());
+  append_words(out, {prepends ? " MP\r\n" : " MA\r\n", part, "\r\n"});
 }
 
 bool needs_base64(std::string_view key) noexcept {

@@ -94,9 +94,8 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
   }
 
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
-    session_.send("flush_all\r\nstats settings\r\n");
-    session_.expect(
-        2, {},
+    send_in_order(
+        "flush_all\r\nstats settings\r\n", 2,
         [this, saved = std::string(state), finish = std::move(done)](Replies replies) mutable {
           if (!replies.is_lost && replies.all.front() == "OK\r\n") {
             ++identity_.flushes;

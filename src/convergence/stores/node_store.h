@@ -19,6 +19,10 @@ namespace kvferry::durable {
 class Database;
 }  // namespace kvferry::durable
 
+namespace kvferry::local {
+class RedisStoreTarget;
+}  // namespace kvferry::local
+
 namespace kvferry::convergence {
 
 struct EmbeddedFigures {
@@ -32,6 +36,7 @@ struct StorePlace {
   /// Speaks both protocols, whichever the ring uses. It outlives the store.
   call::Target* embedded = nullptr;
   std::function<EmbeddedFigures()> measure_embedded{};  // Set together with `embedded`.
+  local::RedisStoreTarget* direct = nullptr;  // The same store, unless it has a flash tier.
   std::shared_ptr<durable::Database> durable{};
 };
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <limits>
 #include <utility>
 
 #include "convergence/stores/values.h"
@@ -14,15 +13,6 @@ constexpr std::size_t kSparePendingMax = 256;
 /// An expiry that is computed from a remaining time can be off by this much, because the server's
 /// clock advances once a second and is rounded at its start.
 constexpr std::int64_t kRoughExpirySecondsMax = 2;
-
-std::uint32_t expiry_seconds_of(Expiry expiry) noexcept {
-  return static_cast<std::uint32_t>(
-      std::clamp<std::int64_t>(expiry / 1000, 0, std::numeric_limits<std::uint32_t>::max()));
-}
-
-bool reports_full_store(std::string_view reply) noexcept {
-  return reply.starts_with("-OOM ") || reply.starts_with("SERVER_ERROR out of memory");
-}
 
 }  // namespace
 
@@ -51,7 +41,12 @@ TableStore::PendingPtr TableStore::acquire(std::span<const std::string> keys) {
   return pending;
 }
 
-void TableStore::send_commands(std::size_t count, StoreChannel::OnReplies done) {
+void TableStore::send_commands(std::size_t count, StoreChannel::OnReplies done, bool is_exclusive) {
+  gate_.send(channel(), commands_, count, is_exclusive, std::move(done));
+  recycle(commands_);
+}
+
+void TableStore::send_past_gate(std::size_t count, StoreChannel::OnReplies done) {
   channel().send(commands_);
   recycle(commands_);
   channel().expect(count, {}, std::move(done));
@@ -69,19 +64,12 @@ void TableStore::submit(PendingPtr pending, std::size_t count) {
   });
 }
 
-template <typename Result>
-void TableStore::answer_later(Result result, Done<Result> done) {
-  recycle(commands_);
-  send_commands(0, [answer = std::move(result), finish = std::move(done)](Replies replies) mutable {
-    finish(replies.is_lost ? Result{StoreOutcome::Failed} : std::move(answer));
-  });
-}
-
 std::size_t TableStore::append_probe(std::string_view key, bool with_value) {
   return dialect_.can_store(key) ? dialect_.append_probe(commands_, key, with_value) : 0;
 }
 
-Probed TableStore::take_probe(std::string_view key, bool with_value, Replies& replies) {
+Probed TableStore::take_probe(std::string_view key, bool with_value, Replies& replies,
+                              Expiry expected) {
   if (replies.is_lost || !dialect_.can_store(key)) {
     return {};
   }
@@ -94,8 +82,11 @@ Probed TableStore::take_probe(std::string_view key, bool with_value, Replies& re
     return {};
   }
   if (probed->is_expiry_rough) {
-    const std::int64_t now = (context_.ring_unix_ms() / kMillisPerSecond) + clock_shift().seconds();
-    probed->expiry += now * kMillisPerSecond;
+    probed->expiry += unix_ms() / kMillisPerSecond * kMillisPerSecond;
+    if (std::abs(probed->expiry - expected) <= kRoughExpirySecondsMax * kMillisPerSecond) {
+      probed->expiry = expected;
+      return *probed;
+    }
   }
   // The known expiry wins over a rough one, so that copying an item never extends its life.
   std::optional<TableEntry> entry = probed->is_expiry_rough ? table_.find(key) : std::nullopt;
@@ -374,7 +365,9 @@ void TableStore::install(const std::string& key, const Item& item, Done<StoreOut
     return;
   }
   if (item.is_present()) {
-    dialect_.append_set(commands_, key, item);
+    dialect_.append_set(
+        commands_, key,
+        {.expiry = item.expiry, .flags = item.value.flags, .bytes = item.value.bytes});
   } else {
     dialect_.append_delete(commands_, key);
   }
@@ -430,17 +423,24 @@ std::size_t TableStore::append_unsettled_deletes(std::string& out) const {
 
 StoreOpening TableStore::finish_opening(bool has_data, std::string_view format) {
   unsettled_keys_.clear();
+  std::vector<StoredMarks> marks;
+  marks.reserve(marks_.size());
+  for (const auto& [slot, bytes] : marks_) {
+    marks.push_back({slot, bytes});
+  }
   return {.state = state_,
           .is_intact = is_intact_,
           .has_records = table_.bytes() != 0,
           .has_data = has_data,
           .evicts = true,
           .is_volatile = true,
-          .format = std::string(format)};
+          .format = std::string(format),
+          .marks = std::move(marks)};
 }
 
 void TableStore::on_emptied() noexcept {
   table_.clear();
+  marks_.clear();
   is_intact_ = false;
 }
 

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -20,8 +21,10 @@
 #include <vector>
 
 #include "convergence/stores/channel.h"
+#include "convergence/stores/channel_gate.h"
 #include "convergence/stores/dialect.h"
 #include "convergence/stores/server_store.h"
+#include "convergence/stores/strings/items.h"
 #include "convergence/stores/version_table.h"
 
 namespace kvferry::convergence {
@@ -34,6 +37,8 @@ class TableStore : public ServerStore {
   void write(const Write& write, Done<Written> done) final;
   std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view reply) const final;
+  void execute(const LogWork& work, Done<LogExecuted> done) final;
+  void apply(const LogWork& work, Done<LogApplied> done) final;
   void load(const std::string& key, std::string_view format, Done<Loaded> done) final;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) final;
   void list(std::uint32_t segment, Done<Listing> done) final;
@@ -45,7 +50,15 @@ class TableStore : public ServerStore {
       : context_(context), dialect_(dialect) {}
 
   virtual StoreChannel& channel() noexcept = 0;
+  /// Returns the items if they can be used directly, and otherwise null. That needs a channel with
+  /// no more than `finished_groups` outstanding groups, because any other has yet to use the table.
+  virtual Items* direct_items(std::size_t /*finished_groups*/) { return nullptr; }
 
+  VersionTable& table() noexcept { return table_; }
+  /// Sends a group of commands behind those of all earlier operations.
+  void send_in_order(std::string_view commands, std::size_t count, StoreChannel::OnReplies done) {
+    gate_.send(channel(), commands, count, false, std::move(done));
+  }
   const StoreContext& context() const noexcept { return context_; }
   /// Sets the cap on the table, which is `version_memory_limit` shared among `server_count` servers
   /// or else the store's own limit, and passes the figures on.
@@ -60,6 +73,9 @@ class TableStore : public ServerStore {
   void on_saved(std::string state) noexcept;
 
  private:
+  class Pipeline;
+  class Rounds;
+
   /// What an operation keeps until its replies arrive. The objects are reused.
   struct Pending {
     std::vector<std::string> keys;
@@ -82,14 +98,25 @@ class TableStore : public ServerStore {
   /// Sends commands_, and passes the replies to `Handler`.
   template <void (TableStore::*Handler)(Pending&, Replies)>
   void submit(PendingPtr pending, std::size_t count);
-  void send_commands(std::size_t count, StoreChannel::OnReplies done);
+  void send_commands(std::size_t count, StoreChannel::OnReplies done, bool is_exclusive = false);
+  void send_past_gate(std::size_t count, StoreChannel::OnReplies done);
   /// Answers with `result`, or with Failed if the store closes first.
   template <typename Result>
-  void answer_later(Result result, Done<Result> done);
+  void answer_later(Result result, Done<Result> done) {
+    recycle(commands_);
+    ++finished_groups_;
+    send_commands(
+        0, [this, answer = std::move(result), finish = std::move(done)](Replies replies) mutable {
+          --finished_groups_;
+          finish(replies.is_lost ? Result{StoreOutcome::Failed} : std::move(answer));
+        });
+  }
 
   std::size_t append_probe(std::string_view key, bool with_value);
-  /// A reply that makes no sense closes the store and sets `replies.is_lost`.
-  Probed take_probe(std::string_view key, bool with_value, Replies& replies);
+  /// A reply that makes no sense closes the store and sets `replies.is_lost`. A rough expiry that
+  /// is close to `expected` becomes that.
+  Probed take_probe(std::string_view key, bool with_value, Replies& replies,
+                    Expiry expected = kAbsent);
   /// Returns the bytes set aside for the new entries of `keys`, or nothing if they do not fit.
   std::optional<std::size_t> reserve(std::span<const std::string> keys);
 
@@ -101,6 +128,15 @@ class TableStore : public ServerStore {
   Written apply_write(const Pending& pending, Replies replies);
   void discard_items(std::span<const std::string> keys);
 
+  /// Returns the server's time.
+  std::int64_t unix_ms() noexcept {
+    return context_.ring_unix_ms() + (clock_shift().seconds() * kMillisPerSecond);
+  }
+  /// The log's operations reserve nothing, so those of several ranges can together exceed the cap.
+  std::uint64_t table_room_bytes() const noexcept;
+  void set_marks(const LogWork& work);
+  LogApplied on_applied(const LogWork& work, Replies replies);
+
   const StoreContext& context_;
   const Dialect& dialect_;
   VersionTable table_;
@@ -109,6 +145,9 @@ class TableStore : public ServerStore {
   std::string state_;
   bool is_intact_ = false;
   std::vector<std::string> unsettled_keys_;
+  std::map<std::uint64_t, std::string> marks_;
+  ChannelGate gate_;
+  std::size_t finished_groups_ = 0;  // The outstanding groups of answer_later().
   std::string commands_;
   std::vector<PendingPtr> spare_;
 };

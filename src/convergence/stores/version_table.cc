@@ -89,13 +89,40 @@ std::optional<TableEntry> VersionTable::find(std::string_view key) const noexcep
   return read_entry(segment.entries.data() + segment.slots[index].offset);
 }
 
-void VersionTable::put(std::string_view key, const TableEntry& entry) {
+void VersionTable::prefetch(std::span<const std::string_view> keys) const noexcept {
+  constexpr std::size_t kKeysMax = 32;
+  std::array<std::uint64_t, kKeysMax> room{};
+  const std::span hashes(room.data(), segments_.empty() ? 0 : std::min(keys.size(), kKeysMax));
+  for (std::size_t i = 0; i < hashes.size(); ++i) {
+    hashes[i] = hash_bytes(keys[i]);
+    const Segment& segment = segments_[table_segment_of(hashes[i])];
+    __builtin_prefetch(&segment.slots);
+    __builtin_prefetch(&segment.entries);
+  }
+  for (const std::uint64_t hash : hashes) {
+    __builtin_prefetch(segments_[table_segment_of(hash)].slots.data());
+  }
+  for (const std::uint64_t hash : hashes) {
+    const Segment& segment = segments_[table_segment_of(hash)];
+    const auto slot =
+        std::ranges::find(segment.slots, static_cast<std::uint32_t>(hash), &Slot::tag);
+    if (slot != segment.slots.end()) {
+      __builtin_prefetch(segment.entries.data() + slot->offset);
+      __builtin_prefetch(segment.entries.data() + slot->offset + kEntryHeadBytes);
+    }
+  }
+}
+
+std::optional<TableEntry> VersionTable::put(std::string_view key, const TableEntry& entry) {
   KVF_CHECK(key.size() <= kTableKeyBytesMax);
   segments_.resize(std::size_t{1} << kSegmentBits);
   const std::uint64_t hash = hash_bytes(key);
   Segment& segment = segments_[table_segment_of(hash)];
   const std::size_t index = segment.index_of(key, hash);
-  if (index == segment.slots.size()) {
+  std::optional<TableEntry> before;
+  if (index != segment.slots.size()) {
+    before = read_entry(segment.entries.data() + segment.slots[index].offset);
+  } else {
     const std::size_t offset = segment.entries.size();
     KVF_CHECK(offset <= std::numeric_limits<std::uint32_t>::max());
     grow_by(segment.slots, 1);
@@ -106,6 +133,7 @@ void VersionTable::put(std::string_view key, const TableEntry& entry) {
     bytes_ += cost_of(key);
   }
   write_entry(segment.entries.data() + segment.slots[index].offset, entry);
+  return before;
 }
 
 void VersionTable::erase(std::string_view key) {

@@ -7,9 +7,12 @@
 // Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -31,14 +34,21 @@ struct TableEntry {
   std::uint32_t expiry_seconds = 0;  // The last known Unix time at which the item expires, or 0.
 };
 
+inline std::uint32_t expiry_seconds_of(Expiry expiry) noexcept {
+  return static_cast<std::uint32_t>(
+      std::clamp<std::int64_t>(expiry / 1000, 0, std::numeric_limits<std::uint32_t>::max()));
+}
+
 class VersionTable {
  public:
   /// The memory that an entry for `key` is charged, including its share of spare capacity.
   static std::size_t cost_of(std::string_view key) noexcept;
 
   std::optional<TableEntry> find(std::string_view key) const noexcept;
-  /// `key` has at most kTableKeyBytesMax bytes.
-  void put(std::string_view key, const TableEntry& entry);
+  /// `key` has at most kTableKeyBytesMax bytes. Returns the entry that it had.
+  std::optional<TableEntry> put(std::string_view key, const TableEntry& entry);
+  /// Loads the entries of a few dozen keys into the CPU cache, so that their cache misses overlap.
+  void prefetch(std::span<const std::string_view> keys) const noexcept;
   void erase(std::string_view key);
   void clear() noexcept;
   /// Returns copies of the keys and versions in `segment`.

@@ -320,7 +320,8 @@ void Worker::take_over_pools(const Plan& plan) {
       place = {.pool = *pool};
     } else {
       place = {.embedded = &store,
-               .measure_embedded = [items = setup_.store] { return measure_for_ring(*items); }};
+               .measure_embedded = [items = setup_.store] { return measure_for_ring(*items); },
+               .direct = room_->store.direct()};
     }
     room_->node.apply(context, {.target = store, .protocol = node->protocol}, place);
   }

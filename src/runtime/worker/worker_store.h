@@ -50,6 +50,10 @@ class WorkerStore {
   /// Returns the target that runs requests on the store. It lives as long as this object.
   call::Target& target();
   local::StoreTarget& memcache_server() { return store_.memcache_server(); }
+  /// Returns null with a flash tier, where every request must pass target().
+  local::RedisStoreTarget* direct() {
+    return flash_gate_ == nullptr ? &store_.redis_server() : nullptr;
+  }
   local::StoreHub& hub() { return hub_; }
   /// Returns the target for a listener whose routes or scripts, `routes`, may have near caches.
   /// With a flash tier that is `barrier`, which this makes or updates.

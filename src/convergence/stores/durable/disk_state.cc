@@ -62,6 +62,18 @@ bool has_version_records(durable::Transaction& transaction) {
   return is_found;
 }
 
+std::vector<StoredMarks> read_disk_marks(durable::Transaction& transaction) {
+  std::vector<StoredMarks> marks;
+  transaction.scan_records(
+      kMarksRecordPrefix, {}, [&](std::string_view key, std::string_view bytes) {
+        if (std::uint64_t slot = 0; decode(key.substr(kMarksRecordPrefix.size()), slot)) {
+          marks.push_back({slot, std::string(bytes)});
+        }
+        return true;
+      });
+  return marks;
+}
+
 }  // namespace
 
 std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
@@ -81,7 +93,8 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
                       .is_intact = is_intact,
                       .has_records = has_version_records(transaction),
                       .has_data = transaction.item_count() != 0,
-                      .format = "durable"};
+                      .format = "durable",
+                      .marks = read_disk_marks(transaction)};
 }
 
 void save_disk_state(durable::Transaction& transaction, const std::string& path, std::string state,

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/printable.h"
+#include "convergence/stores/durable/disk_log.h"
 #include "convergence/stores/durable/disk_state.h"
 #include "convergence/stores/durable/replica_jobs.h"
 #include "convergence/stores/server_store.h"
@@ -76,6 +77,20 @@ class DurableStore final : public ServerStore {
     return std::nullopt;
   }
 
+  void execute(const LogWork& work, Done<LogExecuted> done) override {
+    if (!work.marks.empty()) {
+      refresh_state();
+    }
+    submit_execution(std::make_shared<DiskLogWork>(work, context_.options.is_redis),
+                     std::move(done));
+  }
+  void apply(const LogWork& work, Done<LogApplied> done) override {
+    refresh_state();
+    submit(OnRefusal::Reject, std::move(done),
+           [copy = std::make_unique<DiskLogWork>(work, context_.options.is_redis)](
+               DiskReplica& disk) { return copy->apply(disk.transaction()); });
+  }
+
   void load(const std::string& key, std::string_view /*format*/, Done<Loaded> done) override {
     submit<Loaded>(
         OnRefusal::Reject,
@@ -117,6 +132,7 @@ class DurableStore final : public ServerStore {
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     state_ = state;
+    ++wipes_;
     store_state(true, std::move(done));
   }
 
@@ -146,6 +162,23 @@ class DurableStore final : public ServerStore {
                      finish(Result{StoreOutcome::Failed});
                    }
                  });
+  }
+
+  void submit_execution(const std::shared_ptr<DiskLogWork>& work, Done<LogExecuted> done) {
+    jobs_.submit(
+        {.needs_fsync = !work->is_read_only() && !may_skip_fsync_, .is_read = work->is_read_only()},
+        [work](DiskReplica& disk) { return work->execute(disk.transaction()); },
+        [this, work, wipes = wipes_, finish = std::move(done)](
+            const durable::JobOutcome& outcome, ReplicaJobs::Result* result) mutable {
+          if (outcome.status != durable::JobStatus::Refused) {
+            finish(has_succeeded(outcome, result) ? std::move(*std::get_if<LogExecuted>(result))
+                                                  : LogExecuted{});
+          } else if (work->narrow(error_reply(outcome.error), wipes == wipes_)) {
+            submit_execution(work, std::move(finish));
+          } else {
+            finish(work->rejection());
+          }
+        });
   }
 
   /// A peer must learn the version of a value that cannot be read, or it takes the key for absent.
@@ -301,6 +334,7 @@ class DurableStore final : public ServerStore {
   Stage stage_ = Stage::Closed;
   std::uint64_t finished_at_tick_ = 0;
   unsigned stalled_ticks_ = 0;
+  std::uint64_t wipes_ = 0;  // Work that is submitted again must not write behind a later wipe.
 
   std::string state_;  // The last one that the engine has given since the opening.
   bool is_state_refused_ = false;

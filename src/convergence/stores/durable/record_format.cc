@@ -15,16 +15,32 @@ std::string segment_prefix(std::uint32_t segment) {
   return prefix;
 }
 
+void write_version_record_key(std::string_view item_key, std::string& out) {
+  out.clear();
+  out.append(segment_prefix(segment_of(item_key))).append(item_key);
+}
+
 std::string version_record_key(std::string_view item_key) {
-  return segment_prefix(segment_of(item_key)).append(item_key);
+  std::string key;
+  write_version_record_key(item_key, key);
+  return key;
+}
+
+std::string marks_record_key(std::uint64_t slot) {
+  return std::string(kMarksRecordPrefix) + encode(slot);
+}
+
+void write_version_record(const TableEntry& entry, std::string& out) {
+  const std::array<char, kVersionBytes> version = pack_version(entry.version);
+  out.assign(version.data(), version.size());
+  if (entry.cas != kInitialCas) {
+    Encoder(out).put(entry.cas);
+  }
 }
 
 std::string pack_version_record(const TableEntry& entry) {
-  const std::array<char, kVersionBytes> version = pack_version(entry.version);
-  std::string bytes(version.data(), version.size());
-  if (entry.cas != kInitialCas) {
-    Encoder(bytes).put(entry.cas);
-  }
+  std::string bytes;
+  write_version_record(entry, bytes);
   return bytes;
 }
 

@@ -1,5 +1,6 @@
 // The records that a ring node keeps in a durable database, format 1.
 //
+//   "M", slot (8, little-endian)            the marks of a range's log, as the engine gave them
 //   "S"                                     kSavedStateFormat and a DiskHeader
 //   "T"                                     empty; the trust record (see README.md)
 //   "V", segment (2, big-endian), item key  the version (16), then the CAS value (8, little-endian)
@@ -23,6 +24,7 @@
 
 namespace kvferry::convergence {
 
+inline constexpr std::string_view kMarksRecordPrefix = "M";
 inline constexpr std::string_view kHeaderRecordKey = "S";
 inline constexpr std::string_view kTrustRecordKey = "T";
 inline constexpr std::string_view kVersionRecordPrefix = "V";
@@ -44,10 +46,15 @@ struct DiskHeader {
 /// Returns the prefix that the keys of a segment's version records share.
 std::string segment_prefix(std::uint32_t segment);
 std::string version_record_key(std::string_view item_key);
+std::string marks_record_key(std::uint64_t slot);
 
 /// The expiry of `entry` is not stored, because the item has its exact one.
 std::string pack_version_record(const TableEntry& entry);
 /// Returns nothing if `bytes` are malformed.
 std::optional<TableEntry> unpack_version_record(std::string_view bytes);
+
+/// These replace the content of `out` with version_record_key() and pack_version_record().
+void write_version_record_key(std::string_view item_key, std::string& out);
+void write_version_record(const TableEntry& entry, std::string& out);
 
 }  // namespace kvferry::convergence

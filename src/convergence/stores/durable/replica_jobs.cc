@@ -47,7 +47,12 @@ ReplicaJobs::ReplicaJobs(net::Loop& loop, std::shared_ptr<durable::Database> dat
 
 void ReplicaJobs::submit(Terms terms, Work work, Waiter waiter) {
   waiters_.push_back(std::move(waiter));
-  client_->submit(std::make_unique<Job>(*this, terms, std::move(work)));
+  auto job = std::make_unique<Job>(*this, terms, std::move(work));
+  if (terms.is_read) {
+    client_->submit_read(std::move(job));
+  } else {
+    client_->submit(std::move(job));
+  }
 }
 
 void ReplicaJobs::abandon() {

@@ -29,7 +29,7 @@ class ReplicaJobs {
  public:
   /// It is std::monostate if the work did not run, because the trust record was gone.
   using Result = std::variant<std::monostate, Inspection, Written, Loaded, Listing, ScanPage,
-                              StoreOutcome, std::optional<StoreOpening>>;
+                              LogExecuted, LogApplied, StoreOutcome, std::optional<StoreOpening>>;
   using Work = base::Callback<Result(DiskReplica&)>;
   /// `result` is null if the job was abandoned.
   using Waiter = base::Callback<void(const durable::JobOutcome& outcome, Result* result)>;
@@ -37,6 +37,7 @@ class ReplicaJobs {
   struct Terms {
     bool needs_trust = true;
     bool needs_fsync = false;
+    bool is_read = false;  // The work may run within submit(), if it needs no disk.
   };
 
   /// `loop` outlives this object.

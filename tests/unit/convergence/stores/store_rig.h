@@ -119,13 +119,16 @@ class StoreRig : public StoreListener, public test::LoopRig {
       return {.durable = database};
     }
     if (kind.server_count == 0) {
-      return {.embedded = &embedded, .measure_embedded = [this] {
-                const store::StoreStats stats = items.snapshot();
-                return EmbeddedFigures{.figures = {.items = stats.curr_items,
-                                                   .bytes = stats.bytes,
-                                                   .limit_bytes = stats.limit_maxbytes},
-                                       .flush_mark = stats.generations};
-              }};
+      return {.embedded = &embedded,
+              .measure_embedded =
+                  [this] {
+                    const store::StoreStats stats = items.snapshot();
+                    return EmbeddedFigures{.figures = {.items = stats.curr_items,
+                                                       .bytes = stats.bytes,
+                                                       .limit_bytes = stats.limit_maxbytes},
+                                           .flush_mark = stats.generations};
+                  },
+              .direct = is_direct ? &embedded.redis_server() : nullptr};
     }
     auto snapshot = std::make_shared<pool::PoolSnapshot>();
     snapshot->options = pool;
@@ -268,6 +271,7 @@ class StoreRig : public StoreListener, public test::LoopRig {
   std::vector<std::unique_ptr<ServerProcess>> servers;
   backend::PoolOptions pool;
   NodeStoreOptions options;
+  bool is_direct = true;  // Otherwise the embedded store is used as it is with a flash tier.
   std::string log_text;
   std::unique_ptr<base::Log> log = base::Log::open({}, [this](std::string_view text) {
                                      log_text += text;
