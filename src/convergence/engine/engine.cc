@@ -6,14 +6,19 @@
 #include "convergence/engine/node.h"
 #include "convergence/engine/reporting.h"
 #include "convergence/engine/requests/flush_path.h"
-#include "convergence/engine/requests/overwrite_path.h"
-#include "convergence/engine/requests/read_path.h"
 
 namespace kvferry::convergence {
 namespace {
 
 base::Error refusal(std::string text) {
   return {base::ErrorCode::InvalidInput, std::move(text)};
+}
+
+void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome outcome) {
+  if (outcome != OperationResult::Outcome::Done) {
+    ++(is_read ? counters.reads_without_quorum : counters.writes_without_quorum);
+    counters.unknown_outcomes += outcome == OperationResult::Outcome::Unknown ? 1 : 0;
+  }
 }
 
 /// Refuses to take the last member out of the ring, or out of the ordering datacenter.
@@ -126,42 +131,44 @@ void Engine::on_request(MessageType type, std::string_view payload, Responder re
 void Engine::execute(Operation operation, OperationHandler done) {
   Node& node = *node_;
   KVF_CHECK(operation.keys.empty() == (operation.kind == Operation::Kind::Flush));
-  ++node.open_operations;
   const bool is_read = operation.kind == Operation::Kind::Read;
   OperationHandler counted = [&node, is_read,
                               done = std::move(done)](OperationResult&& result) mutable {
-    --node.open_operations;
-    if (result.outcome != OperationResult::Outcome::Done) {
-      ++(is_read ? node.counters.reads_without_quorum : node.counters.writes_without_quorum);
-      node.counters.unknown_outcomes += result.outcome == OperationResult::Outcome::Unknown ? 1 : 0;
-    }
+    count_outcome(node.counters, is_read, result.outcome);
     done(std::move(result));
   };
   if (node.state.get().phase < Phase::Switched) {
     counted({.outcome = OperationResult::Outcome::NotExecuted});
     return;
   }
-  switch (operation.kind) {
-    case Operation::Kind::Read:
-      ++node.counters.reads;
-      coordinate_read(node, std::move(operation), std::move(counted));
-      break;
-    case Operation::Kind::Overwrite:
-      coordinate_overwrite(node, std::move(operation), std::move(counted));
-      break;
-    case Operation::Kind::Update:
-      ++node.counters.updates;
-      node.submitter.submit(std::move(operation), {}, std::move(counted));
-      break;
-    case Operation::Kind::Flush:
-      coordinate_flush(node, operation.is_flushall, std::move(counted));
-      break;
+  node.counters.reads += is_read ? 1 : 0;
+  node.counters.updates += operation.kind == Operation::Kind::Update ? 1 : 0;
+  if (operation.kind == Operation::Kind::Flush) {
+    coordinate_flush(node, operation.is_flushall, std::move(counted));
+  } else {
+    node.dispatcher.execute(std::move(operation), std::move(counted));
   }
 }
 
-void Engine::submit(RequestBatch /*batch*/, BatchHandler /*done*/) {}
+void Engine::submit(RequestBatch batch, BatchHandler done) {
+  Node& node = *node_;
+  node.counters.reads += batch.reads;
+  node.counters.updates += batch.updates;
+  const std::size_t reads = batch.reads;
+  node.dispatcher.submit(std::move(batch),
+                         [&node, reads, done = std::move(done)](BatchResult&& result) mutable {
+                           // The requests of a batch nearly always fail together, so their order
+                           // does not matter here.
+                           for (std::size_t i = 0; i < result.outcomes.size(); ++i) {
+                             count_outcome(node.counters, i < reads, result.outcomes[i]);
+                           }
+                           done(std::move(result));
+                         });
+}
 
-void Engine::on_post(std::string_view /*payload*/) {}
+void Engine::on_post(std::string_view payload) {
+  node_->courier.on_post(payload);
+}
 
 base::Result<void> Engine::command(const OperatorCommand& command) {
   Node& node = *node_;
@@ -199,7 +206,7 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     default:
       break;
   }
-  if (condition_of(node) != Condition::Recovering) {
+  if (condition_of(node) != Condition::Recovering && node.logs.obstacle().empty()) {
     return refusal("this node is not recovering");
   }
   // A node that its peers do not know would count as complete without having copied anything.
@@ -207,6 +214,7 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     return refusal("forcing the recovery cannot help: " + cause);
   }
   node.recovery.force();
+  node.logs.force();
   return {};
 }
 
@@ -215,12 +223,16 @@ Report Engine::report() const {
 }
 
 void Engine::drain() {
-  node_->membership.drain();
+  node_->membership.set_stopping(true);
+}
+
+void Engine::resume() {
+  node_->membership.set_stopping(false);
 }
 
 bool Engine::is_drained() const {
-  return node_->membership.has_announced_drain() && node_->open_operations == 0 &&
-         node_->leader.is_idle();
+  return node_->membership.has_announced_drain() && node_->leader.is_idle() &&
+         !node_->logs.has_range_to_hand_over();
 }
 
 }  // namespace kvferry::convergence

@@ -110,9 +110,12 @@ class Engine {
   base::Result<void> command(const OperatorCommand& command);
   Report report() const;
 
-  /// Asks the peers to send no more updates here, because the process is about to stop.
+  /// Hands over the ranges that this node leads, and asks the peers to send no more updates here,
+  /// because the process is about to stop. It still serves its own clients.
   void drain();
-  /// Whether the peers know of drain(), and no request is in progress.
+  /// Undoes drain().
+  void resume();
+  /// Whether the peers know of drain(), and this node leads nothing that another one could.
   bool is_drained() const;
 
  private:

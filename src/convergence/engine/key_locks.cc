@@ -31,9 +31,17 @@ void KeyLocks::acquire(std::span<const std::string> keys, base::Callback<void()>
     }
   }
   if (waiter == nullptr) {
-    run();
+    grant(std::move(run));
   } else {
     waiter->run = std::move(run);
+  }
+}
+
+void KeyLocks::grant(base::Callback<void()> run) {
+  if (turnstile_ == nullptr) {
+    run();
+  } else {
+    turnstile_->enter(Turnstile::Side::Keys, std::move(run));
   }
 }
 
@@ -50,13 +58,16 @@ void KeyLocks::release(std::span<const std::string> keys) {
     }
     queue->second.pop_front();
   }
+  if (turnstile_ != nullptr) {
+    turnstile_->leave();
+  }
   if (std::exchange(is_running_ready_, true)) {
     return;
   }
   while (!ready_.empty()) {
     const std::shared_ptr<Waiter> next = std::move(ready_.front());
     ready_.pop_front();
-    next->run();
+    grant(std::move(next->run));
   }
   is_running_ready_ = false;
 }

@@ -18,11 +18,15 @@
 #include <vector>
 
 #include "base/callback.h"
+#include "convergence/engine/turnstile.h"
 
 namespace kvferry::convergence {
 
 class KeyLocks {
  public:
+  /// If there is a turnstile, the holders of keys are inside it.
+  explicit KeyLocks(Turnstile* turnstile = nullptr) noexcept : turnstile_(turnstile) {}
+
   /// Runs `run` when the caller holds all `keys`, possibly before this returns.
   /// `keys` need to live only during the call. The caller must release() the same keys exactly
   /// once.
@@ -39,6 +43,9 @@ class KeyLocks {
 
   std::span<const std::uint64_t> distinct_hashes(std::span<const std::string> keys);
 
+  void grant(base::Callback<void()> run);
+
+  Turnstile* turnstile_;
   std::pmr::unsynchronized_pool_resource memory_;
   /// A key is held while it has an entry, which lists the operations behind the holder.
   std::pmr::unordered_map<std::uint64_t, std::list<std::shared_ptr<Waiter>>> queues_{&memory_};

@@ -33,6 +33,10 @@ RosterEntry entry_of(const ring::RingNode& node);
 NodeId id_of(const RosterEntry& entry);
 /// "datacenter/rack/first token".
 std::string name_of(const RosterEntry& entry);
+/// The name of the range with these places.
+inline std::string name_of(const PlaceSet& places) {
+  return std::to_string(places.front().last);
+}
 
 struct Owner {
   NodeId id = 0;

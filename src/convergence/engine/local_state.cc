@@ -41,6 +41,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
     node_.counters.store_resets += was_known ? 1 : 0;
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
+  node_.logs.on_store_opened(opening_.marks);
   if (state_.epoch == epoch_) {
     become_ready();
   } else {
@@ -51,7 +52,9 @@ void LocalState::on_store_opened(StoreOpening opening) {
 /// The data in the store is as old as `stored`, so its epoch and horizon hold again.
 void LocalState::load(const NodeState& stored) {
   const Phase phase = state_.phase;
+  const LogPhase log_phase = std::max(state_.log.phase, stored.log.phase);
   state_ = stored;
+  state_.log.phase = log_phase;
   state_.phase = phase;
   for (const Stamp& stamp : {stored.incarnation, stored.epoch, stored.synced, stored.ceiling}) {
     node_.clock.observe(stamp);
@@ -155,6 +158,7 @@ void LocalState::lose_data(std::string_view reason) {
   NodeState& state = edit();
   state.incarnation = node_.clock.next();
   state.complete = {};
+  state.log = {.phase = state.is_solo ? LogPhase::Off : state.log.phase};
   // A snapshot keeps its `synced`, which tells its age when no replica is complete.
   state.synced = state.is_solo ? Stamp{} : state.synced;
   state.has_adopted = false;
@@ -239,6 +243,7 @@ void LocalState::enter_epoch(const Stamp& epoch) {
   // The keys of a new store have no versions, and recovery decides about them.
   ++generation_;
   edit().epoch = epoch;
+  state_.log = {.phase = state_.log.phase};
   state_.horizon = epoch;
   node_.announce();
 }
@@ -250,6 +255,7 @@ void LocalState::wipe() {
   // The state keeps its old epoch until the store has confirmed.
   state_.horizon = epoch_;
   state_.synced = std::max(state_.synced, epoch_);
+  state_.log = {.phase = state_.log.phase};
   NodeState wiped = state_;
   wiped.epoch = epoch_;
   wiped.roster = node_.roster.entries();

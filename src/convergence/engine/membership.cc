@@ -101,6 +101,10 @@ void Membership::on_link(NodeId id, LinkState link) {
   peer.link = link;
   peer.is_greeted = false;
   peer.knows_of_drain = false;
+  peer.offers_logs = false;
+  if (link != LinkState::Up) {
+    node_.logs.on_node_down(id);
+  }
   peer.clock_base_ms.reset();
   peer.status.reset();
   exchange(id);
@@ -191,6 +195,7 @@ Status Membership::compose(NodeId receiver) {
   const bool has_roster = peer != nullptr && peer->status.has_value() &&
                           peer->status->roster_hash == status.roster_hash;
   status.state.roster = has_roster ? std::vector<RosterEntry>() : node_.roster.entries();
+  node_.protocol.extend(receiver, status);
   return status;
 }
 
@@ -202,12 +207,18 @@ void Membership::absorb(NodeId sender, Status status) {
     return;
   }
   node_.wake();
+  const bool has_same_rules = status.rules_hash == node_.rules_hash;
+  node_.protocol.absorb(sender, status);
   if (status.rules_hash != node_.rules_hash) {
     if (!last.has_value() || last->rules_hash != status.rules_hash) {
-      node_.log(base::LogLevel::Error,
-                "this node counts as down: its hash, hash_tag, distribution, ordering_datacenter "
+      node_.log(
+          base::LogLevel::Error,
+          has_same_rules
+              ? "this node counts as down: the ring has switched to protocol 2, which its release "
+                "lacks; upgrade it"
+              : "this node counts as down: its hash, hash_tag, distribution, ordering_datacenter "
                 "or bucket types differ",
-                {{"node", node_.name(sender)}});
+          {{"node", node_.name(sender)}});
     }
     peer.status = std::move(status);
     return;
@@ -435,8 +446,9 @@ std::string Membership::obstacle() const {
   return {};
 }
 
-void Membership::drain() {
-  is_stopping_ = true;
+void Membership::set_stopping(bool is_stopping) {
+  is_stopping_ = is_stopping;
+  node_.wake();
   exchange_all();
 }
 

@@ -39,8 +39,8 @@ class Membership {
   /// Changes one roster entry, as an operator's command or the end of a handover does.
   base::Result<void> amend(const RosterEntry& entry);
 
-  /// Reports to the peers that this node is stopping and should lead no more updates.
-  void drain();
+  /// Reports to the peers whether this node is stopping and should lead no more updates.
+  void set_stopping(bool is_stopping);
   /// Whether the node is stopping, or has just started and some peer has not connected to it yet.
   bool avoids_leading() const noexcept { return is_stopping_ || is_arriving_; }
   bool has_announced_drain() const;

@@ -131,7 +131,8 @@ void Messenger::dispatch(NodeId sender, std::string_view body, Engine::Responder
 void Messenger::on_request(MessageType type, std::string_view payload, Engine::Responder respond) {
   Decoder decoder(payload);
   Envelope envelope;
-  const bool is_known = type >= MessageType::Status && type <= MessageType::Flush;
+  const bool is_known =
+      type >= MessageType::Status && type <= MessageType::Survey && type != MessageType::Log;
   if (!is_known || !decoder.get(envelope)) {
     report_malformed(type);
     respond({});
@@ -142,12 +143,15 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
     return;
   }
   using Dispatch = void (Messenger::*)(NodeId, std::string_view, Engine::Responder);
-  static constexpr std::array<Dispatch, 13> kByType = {
-      &Messenger::dispatch<Status>,  &Messenger::dispatch<Put>,     &Messenger::dispatch<Read>,
-      &Messenger::dispatch<Submit>,  &Messenger::dispatch<Prepare>, &Messenger::dispatch<Accept>,
-      &Messenger::dispatch<Fetch>,   &Messenger::dispatch<Hint>,    &Messenger::dispatch<Purge>,
-      &Messenger::dispatch<Digests>, &Messenger::dispatch<List>,    &Messenger::dispatch<Inspect>,
-      &Messenger::dispatch<Flush>};
+  static constexpr std::array<Dispatch, 15> kByType = {
+      &Messenger::dispatch<Status>,  &Messenger::dispatch<Put>,
+      &Messenger::dispatch<Read>,    &Messenger::dispatch<Submit>,
+      &Messenger::dispatch<Prepare>, &Messenger::dispatch<Accept>,
+      &Messenger::dispatch<Fetch>,   &Messenger::dispatch<Hint>,
+      &Messenger::dispatch<Purge>,   &Messenger::dispatch<Digests>,
+      &Messenger::dispatch<List>,    &Messenger::dispatch<Inspect>,
+      &Messenger::dispatch<Flush>,   nullptr,
+      &Messenger::dispatch<Survey>};
   const Dispatch handler =
       kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
   (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));
@@ -212,6 +216,10 @@ void Messenger::serve(NodeId /*sender*/, const Inspect& request, Respond<Inspect
 
 void Messenger::serve(NodeId /*sender*/, const Flush& request, Respond<FlushReply> respond) {
   serve_flush(node_, request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Survey request, Respond<SurveyReply> respond) {
+  node_.logs.serve(std::move(request), std::move(respond));
 }
 
 }  // namespace kvferry::convergence

@@ -114,6 +114,7 @@ class Messenger {
   void serve(NodeId sender, const List& request, Respond<ListReply> respond);
   void serve(NodeId sender, const Inspect& request, Respond<InspectReply> respond);
   void serve(NodeId sender, const Flush& request, Respond<FlushReply> respond);
+  void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
 
   Node& node_;
   NodeId self_;

@@ -86,6 +86,10 @@ void Node::pace(std::size_t bytes, base::Callback<void()> next) {
 void Node::step() {
   is_awake_ = false;
   membership.step();
+  protocol.step();
+  logs.step();
+  dispatcher.step();
+  courier.step();
   recovery.step();
   anti_entropy.step();
   handover.step();

@@ -18,6 +18,10 @@
 #include "convergence/engine/messenger.h"
 #include "convergence/engine/node_clock.h"
 #include "convergence/engine/peers.h"
+#include "convergence/engine/ranges/courier.h"
+#include "convergence/engine/ranges/dispatcher.h"
+#include "convergence/engine/ranges/protocol_switch.h"
+#include "convergence/engine/ranges/range_logs.h"
 #include "convergence/engine/repair/anti_entropy.h"
 #include "convergence/engine/repair/handover.h"
 #include "convergence/engine/repair/hint_sender.h"
@@ -71,7 +75,6 @@ struct Node {
   const std::uint64_t rules_hash;
   ring::BucketTypes buckets;
   Counters counters{};
-  std::size_t open_operations = 0;
 
   NodeClock clock;
   Roster roster;
@@ -80,7 +83,12 @@ struct Node {
   SilenceWatch silence{*this};
   Messenger messenger;
   Membership membership{*this};
-  Replica replica{*this};
+  Turnstile turnstile;
+  Replica replica{*this, turnstile};
+  ProtocolSwitch protocol{*this};
+  RangeLogs logs{*this};
+  Dispatcher dispatcher{*this};
+  Courier courier{*this};
   Submitter submitter{*this};
   Leader leader{*this};
 

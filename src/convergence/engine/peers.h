@@ -31,7 +31,8 @@ struct Peer {
   bool must_ask_again = false;
   bool has_connected = false;  // It has sent this process a Status of its own accord.
   bool knows_of_drain = false;
-  bool is_local = false;  // It is in this node's datacenter.
+  bool offers_logs = false;  // It speaks protocol 2.
+  bool is_local = false;     // It is in this node's datacenter.
 };
 
 class Peers {

@@ -36,7 +36,8 @@ Vote Replica::vote(std::span<const std::string> keys, Admission admission, std::
                    bool is_granted, const Stamp& bound) {
   const Range* const range = node_.layout().common_range(keys);
   const auto is_fit = [&](const std::string& key) {
-    return (admission == Admission::Pulled || is_complete(key)) && !is_suspect(key);
+    return (admission == Admission::Pulled || is_complete(key)) &&
+           (!is_suspect(key) || !node_.settings.has(Safeguard::NoVoteWhenSuspect));
   };
   if (admission < Admission::Pulled || !node_.state.is_current(generation) || range == nullptr ||
       !range->is_own || !std::ranges::all_of(keys, is_fit)) {
@@ -110,6 +111,13 @@ void Replica::note_change(const std::string& key, const Version& before, const V
   }
   if (!suspects_.empty()) {
     suspects_.erase(key);
+  }
+}
+
+void Replica::note_logged(std::string_view key, const Version& before, const Version& after) {
+  node_.records.note(key, before, after);
+  if (node_.puller.unrepairable_count() != 0) {
+    node_.puller.on_written(std::string(key), after);
   }
 }
 

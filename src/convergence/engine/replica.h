@@ -3,7 +3,8 @@
 // to vote for nothing below a ballot, and the floor stands for promises that it has forgotten.
 // Tombstones below the horizon may have been purged.
 //
-// Every change to the store goes through this class, with the key's lock held.
+// Apart from the work of the logs, every change to the store goes through this class, with the
+// key's lock held.
 //
 // Threads: one.
 // Lifetime: The Node owns it.
@@ -41,7 +42,7 @@ enum class Admission : std::uint8_t {
 
 class Replica {
  public:
-  explicit Replica(Node& node) : node_(node) {}
+  Replica(Node& node, Turnstile& turnstile) : node_(node), locks_(&turnstile) {}
 
   KeyLocks& locks() noexcept { return locks_; }
 
@@ -87,6 +88,9 @@ class Replica {
 
   /// Whether the store refuses writes, or has done so within kFullTime.
   bool is_full() const;
+  void note_full();
+  /// Must be called for each key to which a log has given a version.
+  void note_logged(std::string_view key, const Version& before, const Version& after);
   void on_wiped() { suspects_.clear(); }
   /// Forgets old promises and tries to repair suspect keys. It runs once a second.
   void tick();
@@ -97,7 +101,6 @@ class Replica {
     Stamp rival{};  // The highest earlier ballot of another leader.
   };
 
-  void note_full();
   void note_change(const std::string& key, const Version& before, const Version& after);
 
   Node& node_;

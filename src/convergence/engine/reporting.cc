@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "convergence/engine/node.h"
+#include "convergence/engine/ranges/log_report.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -60,7 +61,8 @@ ring::ReplicaHealth health_of(const Node& node, NodeId id, std::uint32_t rack_co
     return ring::ReplicaHealth::Missing;
   }
   const NodeState& state = is_self ? node.state.get() : status->state;
-  if (state.complete != state.owned && rack_count > kPullBeforeUseRacksMax) {
+  if ((state.complete != state.owned || is_copying(node, id)) &&
+      rack_count > kPullBeforeUseRacksMax) {
     return ring::ReplicaHealth::Missing;
   }
   return node.peers.refuses_writes(id) ? ring::ReplicaHealth::ReadOnly
@@ -162,8 +164,11 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (!node.handover.obstacle().empty()) {
     return node.handover.obstacle();
   }
-  const std::string ordering = ordering_obstacle(node);
-  return ordering.empty() && condition == Condition::Serving ? peer_obstacle(node) : ordering;
+  std::string cause = ordering_obstacle(node);
+  for (const auto find : {peer_obstacle, log_obstacle}) {
+    cause = cause.empty() && condition == Condition::Serving ? find(node) : cause;
+  }
+  return cause;
 }
 
 }  // namespace
@@ -203,13 +208,24 @@ Routing routing_of(const Node& node) {
     const bool is_whole = id == node.self()
                               ? node.state.is_whole()
                               : status != nullptr && status->state.complete == status->state.owned;
-    if (!is_whole || node.peers.refuses_writes(id) || member.entry.standing != Standing::Member) {
+    if (!is_whole || is_copying(node, id) || node.peers.refuses_writes(id) ||
+        member.entry.standing != Standing::Member) {
       routing.incomplete.push_back(id);
     }
     if (member.entry.standing == Standing::Left) {
       routing.departed.push_back(id);
     } else {
       routing.members_sum += id;
+    }
+  }
+  if (node.logs.is_on()) {
+    const std::uint32_t datacenter = node.logs.layout()->datacenter;
+    routing.log_datacenter = node.layout().datacenters()[datacenter].name;
+    routing.is_in_log_datacenter = node.logs.layout()->is_local;
+    for (const ring::BucketType& bucket : node.buckets.all()) {
+      if (node.dispatcher.is_unlogged(bucket)) {
+        routing.unlogged_buckets.push_back(bucket.name);
+      }
     }
   }
   return routing;
@@ -237,6 +253,8 @@ Report report_of(const Node& node) {
   }
   report.refuses_requests = node.membership.is_undecided();
   report.replicas = replicas_of(node);
+  report.protocol = node.logs.is_on() ? kLogProtocol : 1;
+  report.ranges = report_ranges(node);
   for (const auto& [id, member] : node.roster.all()) {
     report.members.push_back(report_member(node, id, member));
   }

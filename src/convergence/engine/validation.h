@@ -31,7 +31,7 @@ inline bool is_valid(const Put& request, unsigned /*segment_bits*/) {
 }
 
 inline bool is_valid(const Read& request, unsigned /*segment_bits*/) {
-  return are_distinct_keys(request.keys) && !request.command.empty() &&
+  return are_distinct_keys(request.keys) &&
          (request.at_least.empty() || request.at_least.size() == request.keys.size());
 }
 
@@ -83,6 +83,10 @@ inline bool is_valid(const List& request, unsigned segment_bits) {
 
 inline bool is_valid(const Inspect& request, unsigned /*segment_bits*/) {
   return !request.keys.empty() && request.keys.size() <= kRepairBatchMax;
+}
+
+inline bool is_valid(const Survey& request, unsigned /*segment_bits*/) {
+  return !request.places.empty() && request.places.is_well_formed();
 }
 
 inline bool is_valid(const Flush& /*request*/, unsigned /*segment_bits*/) {

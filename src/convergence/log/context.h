@@ -6,30 +6,21 @@
 #include <cstdint>
 
 #include "convergence/log/journal.h"
+#include "convergence/model/report.h"
 
 namespace kvferry::convergence::log {
-
-struct Counters {
-  std::uint64_t elections_won = 0;
-  std::uint64_t handovers = 0;
-  std::uint64_t rollbacks = 0;
-  std::uint64_t copies = 0;          // Those that have ended.
-  std::uint64_t copy_fetches = 0;    // For entries that only some of their keys contained.
-  std::uint64_t copy_pauses = 0;     // For which this replica held writes back as the leader.
-  std::uint64_t stored_replies = 0;  // Retries that were answered from the tail.
-  std::uint64_t gaps = 0;            // Times that a follower had to be sent entries again.
-};
 
 struct Context {
   const Group group;
   const Seat self;
   const Tuning tuning;
   Outbox& outbox;
+  Counters& counters;
   Journal journal;
   std::uint64_t random;  // A different start for each process.
-  Now now{};
-  Counters counters{};
+  base::SteadyTime now{};
   bool may_lead = true;
+  bool is_closed = false;  // The range has changed, so the leader takes no new requests.
 
   const Marks& marks() const noexcept { return journal.marks(); }
   NodeId id() const noexcept { return group.members[self].id; }

@@ -5,25 +5,34 @@
 
 namespace kvferry::convergence::log {
 
+namespace {
+
+constexpr int kElectionTimeoutsMax = 16;
+
+}  // namespace
+
 /// A replica that has just started has no tail, so all its followers that lag would have to copy.
 /// It therefore lets the others go first.
 Elector::Elector(Context& context) : context_(context), votes_(context) {
   const Tuning& tuning = context_.tuning;
-  restart_timer(tuning.election_timeout +
-                (tuning.election_stagger * static_cast<int>(context_.group.voters())));
+  const auto voters = static_cast<int>(context_.group.voters());
+  if (voters > 1) {
+    restart_timer(tuning.election_timeout + (tuning.election_stagger * voters));
+  }
 }
 
 void Elector::restart_timer(base::Millis least) {
   const base::Millis stagger = context_.tuning.election_stagger;
-  campaign_at_ = context_.now.steady + least + base::Millis(context_.draw() % stagger.count()) / 2;
+  campaign_at_ = context_.now + least + base::Millis(context_.draw() % stagger.count()) / 2;
   for (Seat seat = 0; seat < context_.self; ++seat) {
     campaign_at_ += context_.group.is_voter(seat) ? stagger : base::Millis(0);
   }
 }
 
 void Elector::on_leader_heard() {
+  elections_ = 0;
   stage_ = Stage::Idle;
-  leader_heard_at_ = context_.now.steady;
+  leader_heard_at_ = context_.now;
   restart_timer(context_.tuning.election_timeout);
 }
 
@@ -55,11 +64,12 @@ void Elector::begin(Stage stage) {
     context_.journal.edit().term = term_;
     context_.journal.edit().voted_for = context_.id();
     own_vote_ = context_.journal.save();
+    elections_ = std::min(elections_ + 1, kElectionTimeoutsMax);
   }
   votes_.clear();
   votes_.add(context_.self, context_.marks().incarnations[context_.self], true);
   repeat_at_ = {};
-  restart_timer(context_.tuning.election_timeout);
+  restart_timer(context_.tuning.election_timeout * (stage == Stage::Election ? elections_ : 1));
 }
 
 void Elector::promise(Seat to, Message message) {
@@ -80,7 +90,7 @@ void Elector::on_message(Seat from, const VoteRequest& request) {
   }
   const bool has_leader =
       leader_heard_at_ &&
-      context_.now.steady - *leader_heard_at_ < tuning.election_timeout - tuning.heartbeat_interval;
+      context_.now - *leader_heard_at_ < tuning.election_timeout - tuning.heartbeat_interval;
   const bool is_free = request.is_trial ? !has_leader
                                         : marks.voted_for == 0 || marks.voted_for == candidate ||
                                               !tuning.has(Safeguard::OneVotePerTerm);
@@ -126,7 +136,7 @@ bool Elector::step() {
   }
   // A replica that should not lead still does if no other one can.
   const base::Millis reluctance = context_.tuning.election_timeout * (context_.may_lead ? 0 : 2);
-  if (can_lead() && context_.now.steady >= campaign_at_ + reluctance) {
+  if (can_lead() && context_.journal.is_saved() && context_.now >= campaign_at_ + reluctance) {
     begin(Stage::Trial);
   }
   if (stage_ == Stage::Trial && has_majority()) {
@@ -139,8 +149,8 @@ bool Elector::step() {
     on_leader_heard();
     return true;
   }
-  if (context_.now.steady >= repeat_at_) {
-    repeat_at_ = context_.now.steady + context_.tuning.repeat_interval;
+  if (context_.now >= repeat_at_) {
+    repeat_at_ = context_.now + context_.tuning.repeat_interval;
     context_.send_to_other_voters(VoteRequest{.term = term_,
                                               .is_trial = stage_ == Stage::Trial,
                                               .position = marks.position,

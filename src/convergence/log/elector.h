@@ -51,6 +51,8 @@ class Elector {
   Stage stage_ = Stage::Idle;
   Term term_ = 0;  // That of the campaign.
   Ticket own_vote_ = 0;
+  int elections_ =
+      0;  // Since the last leader. Each one gets more time, in case the stores are slow.
   Tally votes_;
   std::deque<Promise> promises_;
   std::optional<base::SteadyTime> leader_heard_at_;

@@ -3,13 +3,14 @@
 // Threads: plain values.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <limits>
 #include <string>
 #include <tuple>
 #include <vector>
 
+#include "base/check.h"
 #include "convergence/log/position.h"
 #include "convergence/model/version.h"
 
@@ -30,27 +31,15 @@ struct SubmissionIdHash {
   }
 };
 
-/// A command that changes every replica in the same way, if its keys are equal before.
-struct Effect {
-  std::vector<std::string> written{};  // These keys get the entry's version.
-  std::vector<std::string> read{};     // Other keys on which the result depends.
-  std::string command{};
-
-  static auto fields(auto& self) { return std::tie(self.written, self.read, self.command); }
-};
-
 /// The result of one submission. Each term begins with an entry that has no submission.
 struct Entry {
   Position position{};
   std::uint64_t time = 0;  // As in Stamp. It grows with each entry of a log.
   SubmissionId submission{};
   bool needs_other_datacenters = false;  // A majority of the voters is not enough for the reply.
-  std::string effects{};                 // Encoded Effects, one after the other.
+  std::string effects{};                 // As in model/batch.h. The log does not look inside.
   std::string replies{};
 
-  Version version() const noexcept {
-    return {.stamp = {.time = time, .origin = position.term}, .count = kLoggedCount};
-  }
   std::size_t bytes() const noexcept { return sizeof(Entry) + effects.size() + replies.size(); }
   static auto fields(auto& self) {
     return std::tie(self.position, self.time, self.submission, self.needs_other_datacenters,
@@ -77,6 +66,19 @@ struct Marks {
   std::uint64_t time = 0;  // No entry up to `position` is later.
   Lineage lineage{};
   Incarnations incarnations{};
+
+  /// Moves to `entry`, which must follow the position.
+  void advance(const Entry& entry) {
+    KVF_CHECK(entry.position.sequence == position.sequence + 1);
+    lineage.extend(entry.position);
+    position = entry.position;
+    time = std::max(time, entry.time);
+  }
+  /// Whether decoded marks have the form that the log assumes.
+  bool is_well_formed() const noexcept {
+    return standing <= Standing::Lost && lineage.is_well_formed() && position.term <= term &&
+           lineage.ends_with(position);
+  }
 
   static auto fields(auto& self) {
     return std::tie(self.standing, self.term, self.voted_for, self.position, self.time,

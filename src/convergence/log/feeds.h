@@ -18,6 +18,7 @@ class Feeds {
     Sequence sent = 0;
     Sequence stored = 0;     // Also by a follower that is copying.
     Sequence confirmed = 0;  // It counts for majorities.
+    Sequence skipped = 0;    // As in Progress.
     Round sent_round = 0;
     Round confirmed_round = 0;
     Sequence due = 0;  // The end of the log at the last heartbeat.
@@ -38,20 +39,27 @@ class Feeds {
     wants_round_ = true;
     return round_ + 1;
   }
-  /// Sends the entries, rounds and heartbeats that are due.
-  void step();
+  /// Sends the entries, rounds and heartbeats that are due. Other datacenters receive entries only
+  /// up to `committed`, so that their reads show none that is later rolled back.
+  void step(Sequence committed);
 
-  /// Returns the last entry that a majority of the datacenter has stored.
-  Sequence stored_in(std::uint32_t datacenter) const;
+  /// Returns the last entry that a majority of the voters has confirmed.
+  Sequence confirmed() const;
+  /// Returns the last entry that all members have stored.
+  Sequence stable() const;
+  /// Whether a majority of the datacenter has the effects of this entry.
+  bool is_stored_in(std::uint32_t datacenter, Sequence sequence) const;
+  /// Whether the follower has answered lately, and is not behind by a heartbeat or more.
+  bool keeps_up(Seat seat) const;
   Round confirmed_round() const;
   /// Whether a majority has been heard from within the election timeout.
   bool has_majority() const;
 
  private:
-  void feed(Seat seat, Feed& feed);
-  /// Returns the highest value that a majority of the datacenter has reached.
+  void feed(Seat seat, Feed& feed, Sequence last);
+  /// Returns the highest value that a majority of the voters has reached.
   template <typename Value>
-  Value majority_of(std::uint32_t datacenter, Value Feed::* member, Value own) const;
+  Value majority_of(Value Feed::* member, Value own) const;
 
   Context& context_;
   std::vector<Feed> feeds_;  // By seat. The leader's own is unused.

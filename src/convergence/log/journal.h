@@ -1,17 +1,13 @@
-// Journal: one replica's copy of the log: its marks, its tail, and its store's pending operations.
+// Journal: one replica's copy of the log: its marks, its tail, and its store's one operation.
 //
-// The marks run ahead of the store. A role that promises something that they record, such as a
-// vote, first waits for the Ticket of the operation that stores them.
+// The position follows the store, but the other marks run ahead of it. A role that promises
+// something that they record, such as a vote, first waits for their Ticket.
 //
 // Lifetime: The Storage outlives it.
 // Threads:  one.
 #pragma once
 
 #include <cstdint>
-#include <deque>
-#include <span>
-#include <string>
-#include <string_view>
 #include <vector>
 
 #include "convergence/log/ports.h"
@@ -19,62 +15,58 @@
 
 namespace kvferry::convergence::log {
 
-/// Numbers the operations of the store from 1, apart from copies.
+/// Numbers the changes of the marks.
 using Ticket = std::uint64_t;
 
 class Journal {
  public:
   Journal(Storage& storage, Marks marks);
 
+  Storage& storage() const noexcept { return storage_; }
   const Marks& marks() const noexcept { return marks_; }
-  /// The change is stored by the next operation that writes, or else by save().
+  /// The store's next operation saves the change.
   Marks& edit() noexcept {
-    is_dirty_ = true;
+    ++edits_;
     return marks_;
   }
-  /// Stores the marks if they have changed. Returns a ticket that covers all earlier operations.
-  Ticket save();
+  void mark_copying();
+  bool is_marked_copying() const noexcept {
+    return marks_.standing != Standing::Current && is_stored(copying_since_);
+  }
+  /// Returns a ticket that covers all changes so far.
+  Ticket save() const noexcept { return edits_; }
+  bool is_stored(Ticket ticket) const noexcept { return ticket <= stored_edits_; }
 
-  /// While the replica is current, the tail ends at its position, apart from pending execute()s.
+  /// It ends with the last entry that the store has applied.
   Tail& tail() noexcept { return tail_; }
-  /// Empties the tail, and lets it continue after `last`.
-  void restart_tail(const Position& last);
 
-  /// Gives `entry` the next position in the present term and a time, and has the store run the
-  /// requests. The entry enters the tail with their effects and replies.
-  Ticket execute(Entry entry, std::string_view requests, std::int64_t unix_ms);
-  Ticket read(std::string_view requests);
-  /// Appends entries of the leader, which must follow the position.
-  Ticket follow(std::vector<Entry> entries);
-  /// Runs the effects of `entries`, and leaves the position and the tail as they are.
-  Ticket replay(std::span<const Entry> entries);
-  Ticket inspect(std::span<const std::string> keys);
-  /// Copies `keys`, or all keys if there is none. The journal must be idle.
-  void copy(NodeId source, std::span<const std::string> keys);
+  bool is_idle() const noexcept { return !is_working_; }
+  bool is_saved() const noexcept { return is_idle() && is_stored(edits_); }
+  /// Whether the store is idle, and has not just rejected an operation.
+  bool is_ready(base::SteadyTime now, const Tuning& tuning) const noexcept;
+  base::SteadyTime began_at() const noexcept { return began_at_; }
 
-  bool is_stored(Ticket ticket) const noexcept { return ticket <= completed_; }
-  bool is_idle() const noexcept { return completed_ == issued_ && !is_copying_; }
-
-  /// Returns the ticket of the operation that has ended, and takes the effects from `result`.
-  Ticket on_stored(StorageResult& result);
-  void on_copied() noexcept { is_copying_ = false; }
+  /// While the journal is idle, a role puts jobs or entries here and then calls begin().
+  Work& work() noexcept { return work_; }
+  void begin(base::SteadyTime now);
+  /// If the work is done, moves its entries to the tail. Their positions remain, and so do the
+  /// replies of jobs.
+  Work& end(base::SteadyTime now);
+  /// Saves the marks if no other work has.
+  void step(base::SteadyTime now, const Tuning& tuning);
 
  private:
-  struct Executing {
-    Ticket ticket = 0;
-    Entry entry;
-  };
-
-  void advance(const Entry& entry);
-
   Storage& storage_;
   Marks marks_;
   Tail tail_;
-  std::deque<Executing> executing_;
-  Ticket issued_ = 0;
-  Ticket completed_ = 0;
-  bool is_dirty_ = false;
-  bool is_copying_ = false;
+  Work work_;
+  base::SteadyTime began_at_{};
+  Ticket edits_ = 0;
+  Ticket copying_since_ = 0;
+  Ticket working_edits_ = 0;
+  Ticket stored_edits_ = 0;
+  bool is_working_ = false;
+  bool was_rejected_ = false;
 };
 
 }  // namespace kvferry::convergence::log

@@ -1,26 +1,31 @@
 #include "convergence/log/leader.h"
 
 #include <algorithm>
+#include <bit>
+#include <ranges>
 #include <utility>
 
 namespace kvferry::convergence::log {
+
 namespace {
 
-/// After a pause that has run out, writes flow for this many times its length.
+/// After a handover has failed, requests flow for this many times the length of its pause.
 constexpr int kWorkPerPause = 4;
+/// A leader steps down if its store has not taken the first entry within this many stall timeouts.
+constexpr int kStallsBeforeFirstEntryMax = 4;
 
 }  // namespace
 
 Leader::Leader(Context& context)
     : context_(context),
       feeds_(context),
+      elected_at_(context.now),
       first_(context.marks().position.sequence + 1),
-      copy_pause_(context.tuning.pause_min) {
-  context_.journal.execute({}, {}, context_.now.unix_ms);
-}
+      queued_(1) {}
 
 LeaderNews Leader::news() const {
-  return {.leader = context_.id(), .position = context_.marks().position};
+  return {.leader = context_.id(),
+          .position = {context_.marks().term, context_.marks().position.sequence}};
 }
 
 void Leader::answer(const SubmissionId& id, Answer::Kind kind, std::string replies) {
@@ -29,136 +34,164 @@ void Leader::answer(const SubmissionId& id, Answer::Kind kind, std::string repli
       Answer{.number = id.number, .kind = kind, .news = news(), .replies = std::move(replies)});
 }
 
-bool Leader::is_overloaded() const {
-  const std::size_t unanswered =
-      held_.size() + executing_.size() + executed_.size() + awaiting_datacenters_.size();
-  return unanswered >= context_.tuning.unanswered_max ||
-         context_.journal.tail().bytes_after(std::max(committed(), first_)) >
-             std::max(context_.tuning.tail_bytes_max, context_.tuning.window_bytes_max);
+std::vector<SubmissionId> Leader::unbegun() const {
+  std::vector<SubmissionId> ids;
+  for (const Submission& submission : queued_) {
+    if (submission.id != SubmissionId{}) {
+      ids.push_back(submission.id);
+    }
+  }
+  return ids;
 }
 
 void Leader::on_submission(Submission submission) {
-  if (is_overloaded()) {
-    answer(submission.id, Answer::Kind::Refused);
-  } else if (submission.is_read) {
-    accept_read(submission);
-  } else if (pause_) {
-    held_.push_back(std::move(submission));
-  } else {
-    accept_write(submission);
-  }
-}
-
-void Leader::accept_read(const Submission& submission) {
   const Tuning& tuning = context_.tuning;
-  const std::size_t confirmations = submission.confirms_term ? 2 : 1;
-  const bool needs_round =
-      confirmations < context_.group.majority() && tuning.has(Safeguard::ReadRound);
-  executing_.push_back(
-      {.id = submission.id,
-       .ticket = context_.journal.read(submission.requests),
-       .sequence = tuning.has(Safeguard::ReadAfterCommit) ? context_.marks().position.sequence : 0,
-       .round = needs_round ? feeds_.request_round() : 0});
-}
-
-void Leader::accept_write(const Submission& submission) {
   const Tail& tail = context_.journal.tail();
-  const Datacenters others =
-      submission.datacenters & ~(Datacenters{1} << context_.group.ordering_datacenter);
-  if (open_writes_.contains(submission.id)) {
+  const Entry* const entry = submission.is_read ? nullptr : tail.find(submission.id);
+  if (open_.contains(submission.id) || submission.id == SubmissionId{}) {
     return;
   }
-  Waiter waiter{.id = submission.id, .datacenters = others, .began = context_.now.steady};
-  if (const Entry* const entry = tail.find(submission.id);
-      entry != nullptr && context_.tuning.has(Safeguard::StoredReplies)) {
+  if (entry != nullptr && tuning.has(Safeguard::StoredReplies)) {
     ++context_.counters.stored_replies;
-    waiter.sequence = entry->position.sequence;
-    waiter.replies = entry->replies;
-    await_commit(std::move(waiter));
-  } else if (tail.base() > submission.after && context_.tuning.has(Safeguard::RetryWithinTail)) {
+    open_.insert(submission.id);
+    await(submission, entry->position.sequence, entry->replies);
+  } else if (context_.is_closed || open_.size() >= tuning.unanswered_max) {
+    answer(submission.id, Answer::Kind::Refused);
+  } else if (!submission.is_read && tail.base() > submission.after &&
+             tuning.has(Safeguard::RetryWithinTail)) {
     answer(submission.id, Answer::Kind::TooOld);
+  } else {
+    open_.insert(submission.id);
+    queued_.push_back(std::move(submission));
+  }
+}
+
+bool Leader::needs_round(const Submission& submission) const {
+  return (submission.confirms_term ? 2U : 1U) < context_.group.majority() &&
+         context_.tuning.has(Safeguard::ReadRound);
+}
+
+void Leader::execute_queued() {
+  Journal& journal = context_.journal;
+  const Tuning& tuning = context_.tuning;
+  if (queued_.empty() || pause_ || !journal.is_ready(context_.now, tuning) ||
+      journal.tail().bytes_after(std::max(committed(), first_)) > tuning.window_bytes_max) {
     return;
-  } else {
-    waiter.ticket = context_.journal.execute(
-        {.submission = submission.id, .needs_other_datacenters = others != 0}, submission.requests,
-        context_.now.unix_ms);
-    waiter.sequence = context_.marks().position.sequence;
-    executing_.push_back(std::move(waiter));
   }
-  open_writes_.insert(submission.id);
+  assigned_ = context_.marks().position.sequence;
+  for (std::size_t bytes = 0; !queued_.empty() && bytes < tuning.work_bytes_max;
+       queued_.pop_front()) {
+    Submission& submission = queued_.front();
+    bytes += submission.requests.size();
+    if (!submission.is_read) {
+      ++assigned_;
+    } else if (needs_round(submission)) {
+      work_round_ = feeds_.request_round();
+    }
+    Entry entry{.position = {context_.marks().term, assigned_},
+                .submission = submission.id,
+                .needs_other_datacenters = (submission.datacenters & ~own_datacenter()) != 0};
+    journal.work().jobs.push_back({std::move(submission), std::move(entry)});
+  }
+  journal.begin(context_.now);
 }
 
-void Leader::await_commit(Waiter waiter) {
-  if (waiter.datacenters == 0) {
-    executed_.push_back(std::move(waiter));
+Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
+                              std::string replies) {
+  Waiter& waiter = waiters_.emplace_back(Waiter{.id = submission.id,
+                                                .sequence = sequence,
+                                                .replies = std::move(replies),
+                                                .began = context_.now});
+  if (!submission.is_read) {
+    waiter.datacenters = submission.datacenters | own_datacenter();
+    waiter.home =
+        submission.home == context_.id() ? std::nullopt : context_.group.find(submission.home);
   } else {
-    awaiting_datacenters_.push_back(std::move(waiter));
+    waiter.round = needs_round(submission) ? work_round_ : 0;
+    waiter.sequence = context_.tuning.has(Safeguard::ReadAfterCommit) ? sequence : 0;
   }
+  return waiter;
 }
 
-void Leader::on_stored(Ticket ticket, StorageResult&& result) {
-  if (!executing_.empty() && executing_.front().ticket == ticket) {
-    Waiter& waiter = executing_.front();
-    waiter.replies = std::move(result.replies);
-    await_commit(std::move(waiter));
-    executing_.pop_front();
+void Leader::on_stored(Work& work) {
+  assigned_ = context_.marks().position.sequence;
+  const bool is_done = work.outcome == Work::Outcome::Done;
+  if (!is_done && !work.jobs.empty() && work.jobs.front().entry.replies.empty()) {
+    for (Job& job : std::views::reverse(work.jobs)) {
+      queued_.push_front(std::move(job.submission));
+    }
+    return;
+  }
+  for (auto& [submission, entry] : work.jobs) {
+    if (!is_done) {
+      // The store has refused each write, which makes the submission a read.
+      submission.is_read = true;
+      work_round_ = feeds_.request_round();
+      await(submission, assigned_, std::move(entry.replies));
+    } else if (submission.id != SubmissionId{}) {
+      context_.counters.prepares += submission.is_read ? 0U : 1U;
+      Waiter& waiter = await(submission, entry.position.sequence, std::move(entry.replies));
+      waiter.home_answers = submission.confirms_term && context_.group.majority() <= 2 &&
+                            submission.home == submission.id.coordinator &&
+                            waiter.datacenters == own_datacenter();
+    }
   }
 }
 
 void Leader::on_position_request(Seat from, const PositionRequest& request) {
-  if (request.wants_pause && !pause_ && context_.now.steady >= next_pause_at_) {
-    ++context_.counters.copy_pauses;
-    pause_ = Pause{.follower = from, .end = context_.now.steady + copy_pause_};
-  }
-  context_.send(from, PositionReply{.term = request.term,
-                                    .id = request.id,
-                                    .executed = context_.journal.tail().last(),
-                                    .assigned = context_.marks().position.sequence,
-                                    .time = context_.marks().time});
+  context_.send(from, PositionReply{.term = request.term, .id = request.id, .assigned = assigned_});
 }
 
 /// An entry of an earlier term can still be replaced although a majority has it, until an entry of
 /// this term follows it there.
 Sequence Leader::committed() const {
-  const Sequence stored = feeds_.stored_in(context_.group.ordering_datacenter);
+  const Sequence stored = feeds_.confirmed();
   return stored >= first_ || !context_.tuning.has(Safeguard::CommitInOwnTerm) ? stored : 0;
 }
 
-bool Leader::is_safe(const Waiter& waiter) const {
-  const auto lacks_it = [&](const Member& member) {
-    return ((waiter.datacenters >> member.datacenter) & 1U) != 0 &&
-           feeds_.stored_in(member.datacenter) < waiter.sequence;
-  };
-  return waiter.sequence <= committed() && waiter.round <= feeds_.confirmed_round() &&
-         std::ranges::none_of(context_.group.members, lacks_it);
-}
-
-void Leader::answer_waiter(Waiter& waiter) {
-  open_writes_.erase(waiter.id);
-  answer(waiter.id, Answer::Kind::Done, std::move(waiter.replies));
+bool Leader::is_stored(const Waiter& waiter) const {
+  for (Datacenters rest = waiter.datacenters; rest != 0; rest &= rest - 1) {
+    if (!feeds_.is_stored_in(static_cast<std::uint32_t>(std::countr_zero(rest)), waiter.sequence)) {
+      return false;
+    }
+  }
+  return true;
 }
 
 void Leader::answer_safe() {
-  for (; !executed_.empty() && is_safe(executed_.front()); executed_.pop_front()) {
-    answer_waiter(executed_.front());
+  if (waiters_.empty()) {
+    return;
   }
-  for (Waiter& waiter : std::exchange(awaiting_datacenters_, {})) {
-    if (is_safe(waiter)) {
-      answer_waiter(waiter);
-    } else if (context_.now.steady - waiter.began < context_.tuning.submission_timeout) {
-      awaiting_datacenters_.push_back(std::move(waiter));
-    } else {
-      open_writes_.erase(waiter.id);  // Its coordinator has given up.
+  const Sequence last = committed();
+  const Round round = feeds_.confirmed_round();
+  std::erase_if(waiters_, [&](Waiter& waiter) {
+    const auto age = context_.now - waiter.began;
+    const bool is_at_home = waiter.home && feeds_.of(*waiter.home).confirmed >= waiter.sequence;
+    const bool awaits_home = waiter.home && !is_at_home && feeds_.keeps_up(*waiter.home) &&
+                             age < context_.tuning.home_grace;
+    const bool is_safe =
+        waiter.sequence <= last && waiter.round <= round && !awaits_home && is_stored(waiter);
+    if (is_safe && !(is_at_home && waiter.home_answers)) {
+      answer(waiter.id, Answer::Kind::Done, std::move(waiter.replies));
     }
-  }
+    return (is_safe || age >= context_.tuning.submission_timeout) && open_.erase(waiter.id) != 0;
+  });
 }
 
-std::optional<Seat> Leader::find_successor() const {
-  const bool is_leaving = !context_.may_lead;
+bool Leader::is_busy() const {
+  for (Seat seat = 0; seat < context_.group.members.size(); ++seat) {
+    if (seat != context_.self && feeds_.keeps_up(seat) && feeds_.of(seat).confirmed < assigned_) {
+      return true;
+    }
+  }
+  return !open_.empty();
+}
+
+std::optional<Seat> Leader::find_successor(bool is_leaving) const {
   const base::Millis delay = is_leaving ? base::Millis(0) : context_.tuning.handover_delay;
   for (Seat seat = 0; seat < (is_leaving ? context_.group.members.size() : context_.self); ++seat) {
     const auto& fit_since = feeds_.of(seat).fit_since;
-    if (context_.group.is_voter(seat) && fit_since && context_.now.steady - *fit_since >= delay) {
+    if (context_.group.is_voter(seat) && fit_since && context_.now - *fit_since >= delay) {
       return seat;
     }
   }
@@ -166,39 +199,59 @@ std::optional<Seat> Leader::find_successor() const {
 }
 
 void Leader::step_pause() {
-  const base::SteadyTime now = context_.now.steady;
-  const Tuning& tuning = context_.tuning;
-  if (!pause_ && now >= next_pause_at_) {
-    if (const std::optional<Seat> successor = find_successor()) {
-      pause_ = Pause{.follower = *successor, .end = now + tuning.pause_min, .is_handover = true};
+  const base::SteadyTime now = context_.now;
+  if (!pause_ && now >= next_pause_at_ && !context_.is_closed) {
+    if (const std::optional<Seat> successor = find_successor(!context_.may_lead)) {
+      pause_ = Pause{.successor = *successor, .end = now + context_.tuning.pause_max};
     }
   }
-  if (!pause_) {
-    return;
-  }
-  const bool has_all = feeds_.of(pause_->follower).confirmed == context_.marks().position.sequence;
-  if (now >= pause_->end || (has_all && !pause_->is_handover)) {
-    const bool has_run_out = now >= pause_->end;
-    next_pause_at_ = has_run_out ? now + (copy_pause_ * kWorkPerPause) : now;
-    if (!pause_->is_handover) {
-      copy_pause_ = has_run_out ? std::min(2 * copy_pause_, tuning.pause_max) : tuning.pause_min;
-    }
+  if (pause_ && now >= pause_->end) {
+    next_pause_at_ = now + (context_.tuning.pause_max * kWorkPerPause);
     pause_.reset();
-    for (const Submission& submission : take_held()) {
-      accept_write(submission);
-    }
-  } else if (has_all && !std::exchange(pause_->has_handed_over, true)) {
-    ++context_.counters.handovers;
-    context_.send(pause_->follower, Handover{.term = context_.marks().term});
+  } else if (pause_ && feeds_.of(pause_->successor).confirmed == assigned_ &&
+             !std::exchange(pause_->has_handed_over, true)) {
+    ++context_.counters.leader_handovers;
+    context_.send(pause_->successor, Handover{.term = context_.marks().term});
   }
 }
 
+/// A slow command stalls the next leader too, but that one then lacks a majority without itself.
+bool Leader::yields_to_stall() {
+  const Journal& journal = context_.journal;
+  if (journal.is_idle() || context_.now - journal.began_at() < context_.tuning.stall_timeout) {
+    return false;
+  }
+  std::size_t fit = 0;
+  for (Seat seat = 0; seat < context_.group.members.size(); ++seat) {
+    const auto& fit_since = feeds_.of(seat).fit_since;
+    fit += context_.group.is_voter(seat) && fit_since && *fit_since < journal.began_at() ? 1U : 0U;
+  }
+  const std::optional<Seat> successor = find_successor(true);
+  if (successor && fit >= context_.group.majority()) {
+    context_.send(*successor, Handover{.term = context_.marks().term});
+    return true;
+  }
+  return false;
+}
+
 bool Leader::step() {
-  answer_safe();
   step_pause();
-  feeds_.step();
-  context_.journal.tail().trim(context_.tuning.tail_bytes_max, committed());
-  return feeds_.has_majority();
+  execute_queued();
+  const Sequence last = committed();
+  const bool has_begun = context_.marks().position.sequence >= first_;
+  if (!has_begun &&
+      context_.now - elected_at_ > context_.tuning.stall_timeout * kStallsBeforeFirstEntryMax) {
+    return false;
+  }
+  // Followers can join only with a heartbeat that names an entry of this term.
+  if (has_begun || context_.now - elected_at_ >= context_.tuning.heartbeat_interval) {
+    feeds_.step(last);
+  }
+  answer_safe();
+  Tail& tail = context_.journal.tail();
+  tail.release(feeds_.stable(), context_.now - context_.tuning.submission_timeout);
+  tail.trim(context_.tuning.tail_bytes_max, last);
+  return feeds_.has_majority() && !yields_to_stall();
 }
 
 }  // namespace kvferry::convergence::log

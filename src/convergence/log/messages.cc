@@ -29,12 +29,10 @@ bool is_sound(const Append& append) {
          std::ranges::adjacent_find(append.entries, is_broken) == append.entries.end();
 }
 bool is_sound(const Heartbeat& heartbeat) {
-  return heartbeat.lineage.is_well_formed() &&
-         heartbeat.lineage.contains({heartbeat.term, kCounterMax});
+  return heartbeat.lineage.is_well_formed() && heartbeat.lineage.ends_with(heartbeat.last) &&
+         is_sound(heartbeat.last, heartbeat.term) && heartbeat.time <= kCounterMax;
 }
-bool is_sound(const PositionReply& reply) {
-  return is_sound(reply.executed, reply.term) && reply.time <= kCounterMax;
-}
+
 bool is_sound(const LeaderNews& news) {
   return is_sound(news.position, kTermMax);
 }
@@ -46,15 +44,14 @@ bool is_sound(const auto& /*message*/) {
 }
 
 template <typename Body>
-bool is_valid(const Body& body, const Group& group) {
+bool is_valid(const Body& body) {
   if constexpr (requires { body.term; }) {
     if (body.term > kTermMax) {
       return false;
     }
   }
   if constexpr (requires { body.incarnations; }) {
-    if (body.incarnations.size() != group.members.size() ||
-        std::ranges::max(body.incarnations) > kCounterMax) {
+    if (body.incarnations.empty() || std::ranges::max(body.incarnations) > kCounterMax) {
       return false;
     }
   }
@@ -62,15 +59,15 @@ bool is_valid(const Body& body, const Group& group) {
 }
 
 template <std::size_t Index = 0>
-std::optional<Message> parse_body(std::size_t index, std::string_view bytes, const Group& group) {
+std::optional<Message> parse_body(std::size_t index, std::string_view bytes) {
   if constexpr (Index == std::variant_size_v<Message>) {
     return std::nullopt;
   } else {
     if (index != Index) {
-      return parse_body<Index + 1>(index, bytes, group);
+      return parse_body<Index + 1>(index, bytes);
     }
     std::variant_alternative_t<Index, Message> body;
-    if (!decode(bytes, body) || !is_valid(body, group)) {
+    if (!decode(bytes, body) || !is_valid(body)) {
       return std::nullopt;
     }
     return Message(std::move(body));
@@ -84,21 +81,11 @@ void append_message(std::string& out, const Message& message) {
   std::visit([&out](const auto& body) { Encoder(out).put(body); }, message);
 }
 
-std::optional<Message> parse_message(std::string_view bytes, const Group& group) {
+std::optional<Message> parse_message(std::string_view bytes) {
   if (bytes.empty()) {
     return std::nullopt;
   }
-  return parse_body(static_cast<std::uint8_t>(bytes.front()), bytes.substr(1), group);
-}
-
-std::optional<std::vector<Effect>> parse_effects(std::string_view bytes) {
-  std::vector<Effect> effects;
-  for (Decoder decoder(bytes); !decoder.rest().empty();) {
-    if (!decoder.get(effects.emplace_back())) {
-      return std::nullopt;
-    }
-  }
-  return effects;
+  return parse_body(static_cast<std::uint8_t>(bytes.front()), bytes.substr(1));
 }
 
 }  // namespace kvferry::convergence::log

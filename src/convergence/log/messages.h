@@ -25,11 +25,15 @@ struct Heartbeat {
   Term term = 0;
   Round round = 0;
   Lineage lineage{};
-  Sequence oldest = 0;  // The leader can send the entries after this one.
-  Sequence sent = 0;    // The last entry that it has sent to this follower.
+  Sequence oldest = 0;     // The leader can send the entries after this one.
+  Sequence sent = 0;       // The last entry that it has sent to this follower.
+  Position last{};         // Its store contains this entry,
+  std::uint64_t time = 0;  // and none up to it is later.
+  Sequence stable = 0;     // All members have stored this entry.
 
   static auto fields(auto& self) {
-    return std::tie(self.term, self.round, self.lineage, self.oldest, self.sent);
+    return std::tie(self.term, self.round, self.lineage, self.oldest, self.sent, self.last,
+                    self.time, self.stable);
   }
 };
 
@@ -37,9 +41,12 @@ struct Heartbeat {
 struct Append {
   Term term = 0;
   Round round = 0;
+  Sequence stable = 0;
   std::vector<Entry> entries{};
 
-  static auto fields(auto& self) { return std::tie(self.term, self.round, self.entries); }
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.round, self.stable, self.entries);
+  }
 };
 
 /// From a follower. One that has a later term sends only that.
@@ -48,14 +55,16 @@ struct Progress {
   Round round = 0;
   Sequence received = 0;
   Sequence stored = 0;
+  Sequence skipped =
+      0;  // The replica is still copying what the entries up to this one have changed.
   bool wants_entries = false;  // Those after `received`.
   bool has_gap = false;        // Some entries that the leader has sent have not arrived.
   bool confirms = false;       // `round` and `stored` count for a majority.
   bool may_lead = false;
 
   static auto fields(auto& self) {
-    return std::tie(self.term, self.round, self.received, self.stored, self.wants_entries,
-                    self.has_gap, self.confirms, self.may_lead);
+    return std::tie(self.term, self.round, self.received, self.stored, self.skipped,
+                    self.wants_entries, self.has_gap, self.confirms, self.may_lead);
   }
 };
 
@@ -70,21 +79,15 @@ struct Handover {
 struct PositionRequest {
   Term term = 0;
   std::uint64_t id = 0;
-  bool wants_pause = false;  // The leader should hold writes back until the copy has ended.
-
-  static auto fields(auto& self) { return std::tie(self.term, self.id, self.wants_pause); }
+  static auto fields(auto& self) { return std::tie(self.term, self.id); }
 };
 
 struct PositionReply {
   Term term = 0;
   std::uint64_t id = 0;
-  Position executed{};     // The leader's store contains at least this entry,
-  Sequence assigned = 0;   // and none after this one.
-  std::uint64_t time = 0;  // That of `assigned`.
+  Sequence assigned = 0;  // The leader's store contains no entry after this one.
 
-  static auto fields(auto& self) {
-    return std::tie(self.term, self.id, self.executed, self.assigned, self.time);
-  }
+  static auto fields(auto& self) { return std::tie(self.term, self.id, self.assigned); }
 };
 
 struct VoteRequest {
@@ -133,11 +136,15 @@ struct Submission {
   Datacenters datacenters = 0;  // Besides the voters, a majority in each must store the entry.
   bool is_read = false;
   bool confirms_term = false;  // The coordinator is a voter, and follows this term.
+  /// The reply waits briefly for this member, from which the client reads at DC_ONE.
+  NodeId home = 0;
+  /// Unordered writes that the requests must see. The leader's node fetches them beforehand.
+  std::vector<Record> needs{};
   std::string requests{};
 
   static auto fields(auto& self) {
     return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read,
-                    self.confirms_term, self.requests);
+                    self.confirms_term, self.home, self.needs, self.requests);
   }
 };
 
@@ -179,8 +186,6 @@ using Message =
 
 void append_message(std::string& out, const Message& message);
 /// Returns nothing for a malformed message. It does not look into requests, replies or effects.
-std::optional<Message> parse_message(std::string_view bytes, const Group& group);
-/// Returns nothing if Entry::effects is malformed.
-std::optional<std::vector<Effect>> parse_effects(std::string_view bytes);
+std::optional<Message> parse_message(std::string_view bytes);
 
 }  // namespace kvferry::convergence::log

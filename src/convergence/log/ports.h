@@ -1,27 +1,16 @@
 // Storage and Outbox: all that the log of one range needs from its surroundings.
 //
-// Neither calls back before the call that it received has returned. Arguments are valid only during
-// the call.
+// Neither calls back before the call that it received has returned.
 //
 // Threads: that of the replica.
 #pragma once
 
 #include <cstdint>
-#include <span>
-#include <string>
-#include <string_view>
 #include <vector>
 
-#include "base/clock.h"
 #include "convergence/log/messages.h"
 
 namespace kvferry::convergence::log {
-
-/// The present time, which the owner passes to each call.
-struct Now {
-  base::SteadyTime steady{};
-  std::int64_t unix_ms = 0;  // It only makes versions comparable by time, and may be wrong.
-};
 
 class Outbox {
  public:
@@ -32,30 +21,63 @@ class Outbox {
   ~Outbox() = default;
 };
 
-struct StorageResult {
-  std::string effects{};            // Of execute(), as in Entry.
-  std::string replies{};            // Of execute() and read().
-  std::vector<Version> versions{};  // Of inspect().
+/// A submission that the leader's store runs.
+struct Job {
+  Submission submission{};
+  /// The store fills in the replies, and for a write the effects and a time above all earlier ones.
+  /// A read has the position of the last entry before it.
+  Entry entry{};
 };
 
-/// The first four operations are atomic. They take effect in the order of their calls, and each
-/// ends with Replica::on_stored() in that order. If one fails or times out, the owner destroys
-/// the replica, which would otherwise keep leading with a store that hangs. It makes a new one from
-/// the stored marks once no operation can take effect any more.
+/// One atomic operation of the store. It has jobs, entries or neither.
+struct Work {
+  enum class Outcome : std::uint8_t {
+    Done,
+    // With the next three, neither data nor marks have changed.
+    Later,     // The store is fetching keys that the entries need.
+    Rejected,  // The store is full or read-only. The jobs have replies if that is final.
+    Ahead,     // The fetched keys contain later entries, so only a copying replica may take them.
+    Diverged,  // The entries have had another result than on the leader.
+  };
+
+  Marks marks{};             // From before the work.
+  bool saves_marks = false;  // It is false only for reads.
+  std::vector<Job> jobs{};
+  std::vector<Entry> entries{};  // The store skips the effects that its keys already contain.
+  NodeId leader = 0;             // It has sent the entries.
+
+  Outcome outcome = Outcome::Done;
+  std::uint64_t ahead_time = 0;  // No key that was fetched for the entries contains a later one.
+
+  /// Moves `to` past the work's entries. A copying replica keeps its old position.
+  void advance(Marks& to) const {
+    if (to.standing != Standing::Current) {
+      return;
+    }
+    for (const Job& job : jobs) {
+      if (!job.submission.is_read) {
+        to.advance(job.entry);
+      }
+    }
+    for (const Entry& entry : entries) {
+      to.advance(entry);
+    }
+  }
+};
+
 class Storage {
  public:
-  /// Runs the requests, gives `version` to the keys that they change, and stores `marks`.
-  virtual void execute(std::string_view requests, const Version& version, const Marks& marks) = 0;
-  virtual void read(std::string_view requests) = 0;
-  /// Runs the entries' effects, if there are any, sets their versions, and stores `marks`.
-  virtual void apply(std::span<const Entry> entries, const Marks& marks) = 0;
-  virtual void inspect(std::span<const std::string> keys) = 0;
-
-  /// Gives each key of the range the version and content that it has on `source` at some moment
-  /// after this call. That includes keys whose version is higher here, or that `source` lacks.
-  /// It ends with Replica::on_copied(), and no other operation changes data meanwhile.
-  virtual void copy_all(NodeId source) = 0;
-  virtual void copy_keys(NodeId source, std::span<const std::string> keys) = 0;
+  /// Does the work, stores the advanced marks with it, and ends with Replica::on_stored(). There is
+  /// one at a time. If the store fails, the owner destroys the replica instead, and makes a new one
+  /// from the stored marks when the store opens again.
+  virtual void begin(Work& work) = 0;
+  /// Gives each key of the range the version that it has on `leader` at some moment after this
+  /// call, also if its version is higher here. It may leave out keys that an entry changes which
+  /// has yet to be applied; those have a time above `time` and above that of all applied entries.
+  /// It keeps trying, and ends with Replica::on_copied().
+  virtual void copy(NodeId leader, std::uint64_t time) = 0;
+  /// Abandons the copy, and the keys that were fetched for entries.
+  virtual void forget_leader() = 0;
 
  protected:
   ~Storage() = default;

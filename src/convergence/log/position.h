@@ -38,6 +38,9 @@ class Lineage {
   void cut(const Position& last);
 
   bool contains(const Position& position) const noexcept;
+  bool ends_with(const Position& last) const noexcept {
+    return starts_.back().term == last.term && starts_.back() <= last;
+  }
   /// Returns the last position of this log, which ends at `last`, that `other` contains too.
   /// Returns nothing if the two remember no common term.
   std::optional<Position> last_common(const Position& last, const Lineage& other) const noexcept;

@@ -49,8 +49,8 @@ void Registrar::step() {
       marks.term = context_.tuning.has(Safeguard::LearnTermAfterLoss) ? term_ : 0;
       marks.voted_for = context_.id();  // It may have voted in this term.
     }
-  } else if (context_.now.steady >= repeat_at_) {
-    repeat_at_ = context_.now.steady + context_.tuning.repeat_interval;
+  } else if (context_.now >= repeat_at_) {
+    repeat_at_ = context_.now + context_.tuning.repeat_interval;
     TermRequest request{.incarnations = context_.marks().incarnations};
     request.incarnations[context_.self] = *wanted_;
     context_.send_to_other_voters(request);

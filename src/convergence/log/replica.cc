@@ -15,11 +15,13 @@ Marks with_seats(Marks marks, const Group& group) {
 
 }  // namespace
 
-Replica::Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, const Now& now)
+Replica::Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, Counters& counters,
+                 base::SteadyTime now)
     : context_{.group = setup.group,
                .self = setup.self,
                .tuning = setup.tuning,
                .outbox = outbox,
+               .counters = counters,
                .journal = Journal(storage, with_seats(std::move(setup.marks), setup.group)),
                .random = setup.seed,
                .now = now},
@@ -58,21 +60,29 @@ bool Replica::observe(Term term) {
 }
 
 void Replica::drop_roles() {
-  const std::vector<Submission> held = leader_ ? leader_->take_held() : std::vector<Submission>();
+  const std::vector<SubmissionId> unbegun =
+      leader_ ? leader_->unbegun() : std::vector<SubmissionId>();
+  if (follower_) {
+    context_.journal.storage().forget_leader();
+  }
   leader_.reset();
   follower_.reset();
-  for (const Submission& submission : held) {
-    refuse(submission);
+  for (const SubmissionId& id : unbegun) {
+    refuse(id);
   }
 }
 
-void Replica::refuse(const Submission& submission) {
-  context_.outbox.send(
-      submission.id.coordinator,
-      Answer{.number = submission.id.number, .kind = Answer::Kind::Refused, .news = news()});
+void Replica::start_copying() {
+  drop_roles();
+  context_.journal.mark_copying();
 }
 
-void Replica::on_message(NodeId from, Message message, const Now& now) {
+void Replica::refuse(const SubmissionId& id) {
+  context_.outbox.send(id.coordinator,
+                       Answer{.number = id.number, .kind = Answer::Kind::Refused, .news = news()});
+}
+
+void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
   context_.now = now;
   const std::optional<Seat> seat = context_.group.find(from);
   const bool is_lost = marks().standing == Standing::Lost;
@@ -80,7 +90,7 @@ void Replica::on_message(NodeId from, Message message, const Now& now) {
     if (leader_ && submission->term == marks().term) {
       leader_->on_submission(std::move(*submission));
     } else {
-      refuse(*submission);
+      refuse(submission->id);
     }
   } else if (std::holds_alternative<LeaderRequest>(message)) {
     context_.outbox.send(from, news());
@@ -88,6 +98,9 @@ void Replica::on_message(NodeId from, Message message, const Now& now) {
              (!is_lost || std::holds_alternative<TermReply>(message))) {
     const auto take = [this, member = *seat](auto& body) {
       if constexpr (requires { body.incarnations; }) {
+        if (body.incarnations.size() != context_.group.members.size()) {
+          return;
+        }
         registrar_.learn(body.incarnations);
       }
       this->handle(member, body);
@@ -146,23 +159,25 @@ void Replica::handle(Seat from, Vote& vote) {
   elector_.on_message(from, vote);
 }
 
-void Replica::on_stored(StorageResult result) {
-  const Ticket ticket = context_.journal.on_stored(result);
+void Replica::on_stored(base::SteadyTime now) {
+  context_.now = now;
+  Work& work = context_.journal.end(now);
   if (leader_) {
-    leader_->on_stored(ticket, std::move(result));
+    leader_->on_stored(work);
   } else if (follower_) {
-    follower_->on_stored(ticket, result);
+    follower_->on_stored(work);
   }
+  work.jobs.clear();
+  work.entries.clear();
 }
 
-void Replica::on_copied(bool is_done) {
-  context_.journal.on_copied();
+void Replica::on_copied() {
   if (follower_) {
-    follower_->on_copied(is_done);
+    follower_->on_copied();
   }
 }
 
-void Replica::on_node_down(NodeId node, const Now& now) {
+void Replica::on_node_down(NodeId node, base::SteadyTime now) {
   context_.now = now;
   if (follower_ && context_.group.members[follower_->leader()].id == node) {
     drop_roles();
@@ -170,7 +185,7 @@ void Replica::on_node_down(NodeId node, const Now& now) {
   }
 }
 
-void Replica::step(const Now& now) {
+void Replica::step(base::SteadyTime now) {
   context_.now = now;
   if (leader_) {
     elector_.on_leader_heard();
@@ -193,6 +208,7 @@ void Replica::step(const Now& now) {
   if (follower_) {
     follower_->step();
   }
+  context_.journal.step(now, context_.tuning);
 }
 
 }  // namespace kvferry::convergence::log

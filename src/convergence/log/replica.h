@@ -3,7 +3,7 @@
 // The owner passes in messages and the results of its Storage. It calls step() after those, once
 // per event-loop iteration, and also at least every Tuning::repeat_interval.
 //
-// Lifetime: The Storage and the Outbox outlive it.
+// Lifetime: The Storage, the Outbox and the Counters outlive it.
 // Threads:  one.
 #pragma once
 
@@ -28,23 +28,46 @@ struct ReplicaSetup {
 
 class Replica {
  public:
-  Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, const Now& now);
+  Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, Counters& counters,
+          base::SteadyTime now);
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
   /// `message` has passed parse_message(). Answer and LeaderNews are for the Submitter instead.
-  void on_message(NodeId from, Message message, const Now& now);
-  void on_stored(StorageResult result);
-  void on_copied(bool is_done);
+  void on_message(NodeId from, Message message, base::SteadyTime now);
+  void on_stored(base::SteadyTime now);
+  void on_copied();
+  /// The store has fetched the keys for which it put entries off.
+  void on_fetched() {
+    if (follower_) {
+      follower_->on_fetched();
+    }
+  }
   /// The node's process has ended, as a refused connection shows.
-  void on_node_down(NodeId node, const Now& now);
-  void step(const Now& now);
+  void on_node_down(NodeId node, base::SteadyTime now);
+  void step(base::SteadyTime now);
 
   /// With false, the replica hands the range over, and leads again only if no other one can.
   void set_may_lead(bool may_lead) noexcept { context_.may_lead = may_lead; }
 
   const Marks& marks() const noexcept { return context_.marks(); }
-  const Counters& counters() const noexcept { return context_.counters; }
+  /// Starts an election without waiting, as the founder of a log does.
+  void campaign_now() { elector_.campaign_now(); }
+  /// With true, the replica refuses new requests, and still answers those that it has begun.
+  void set_closed(bool is_closed) noexcept { context_.is_closed = is_closed; }
+  /// Declares that the data is about to stop matching the position.
+  void start_copying();
+  /// Stops leading or following, and refuses the submissions that have not begun.
+  void drop_roles();
+
+  const Group& group() const noexcept { return context_.group; }
+  /// Whether the replica is not current, and its store has recorded that.
+  bool is_marked_copying() const noexcept { return context_.journal.is_marked_copying(); }
+  bool is_storing() const noexcept { return !context_.journal.is_idle(); }
+  /// Whether it leads, and a client or a follower that keeps up still waits for an entry.
+  bool is_busy() const { return leader_ && leader_->is_busy(); }
+  /// Whether it leads, or has all that its leader had at one of the last two heartbeats.
+  bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
   bool is_leader() const noexcept { return leader_.has_value(); }
   LeaderNews news() const;
   /// The term that this replica confirms for the reads of its own node, or 0.
@@ -65,8 +88,8 @@ class Replica {
 
   /// Enters `term` if it is later than the own one. Returns whether it is the own one now.
   bool observe(Term term);
-  void drop_roles();
-  void refuse(const Submission& submission);
+
+  void refuse(const SubmissionId& id);
 
   Context context_;
   Registrar registrar_;

@@ -8,13 +8,12 @@ namespace kvferry::convergence::log {
 Submitter::Submitter(Group group, const Tuning& tuning, Outbox& outbox, const SubmissionId& first)
     : group_(std::move(group)), tuning_(tuning), outbox_(outbox), next_(first) {}
 
-void Submitter::submit(Batch batch, base::Callback<void(Outcome&&)> done, const Now& now) {
-  open_.try_emplace(next_.number, Open{.message = Submission{.id = next_,
-                                                             .datacenters = batch.datacenters,
-                                                             .is_read = batch.is_read,
-                                                             .requests = std::move(batch.requests)},
-                                       .done = std::move(done),
-                                       .began = now.steady});
+void Submitter::submit(Submission submission, std::shared_ptr<Errand> errand,
+                       base::SteadyTime now) {
+  submission.id = next_;
+  open_.try_emplace(
+      open_.end(), next_.number,
+      Open{.message = std::move(submission), .errand = std::move(errand), .began = now});
   ++next_.number;
 }
 
@@ -22,10 +21,11 @@ void Submitter::on_news(const LeaderNews& news) {
   // A later term without a leader proves nothing: its only candidate may die before it asks anyone.
   if (news.leader != 0 && news.position.term >= news_.position.term) {
     news_ = {.leader = news.leader, .position = std::max(news_.position, news.position)};
+    is_leaderless_ = false;
   }
 }
 
-void Submitter::on_answer(Answer answer) {
+void Submitter::on_answer(Answer& answer) {
   on_news(answer.news);
   const auto found = open_.find(answer.number);
   if (found == open_.end() || found->second.attempts == 0) {
@@ -48,12 +48,13 @@ void Submitter::on_answer(Answer answer) {
 
 void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
   auto node = open_.extract(open);
-  node.mapped().done(std::move(outcome));
+  outcome.requests = std::move(std::get<Submission>(node.mapped().message).requests);
+  node.mapped().errand->finish(std::move(outcome));
 }
 
-void Submitter::send(Open& open, const Now& now, Term confirmed_term) {
+void Submitter::send(Open& open, base::SteadyTime now, Term confirmed_term) {
   auto& submission = std::get<Submission>(open.message);
-  if (submission.term == news_.position.term && now.steady < open.resend_at) {
+  if (submission.term == news_.position.term && now < open.resend_at) {
     return;
   }
   submission.term = news_.position.term;
@@ -61,28 +62,40 @@ void Submitter::send(Open& open, const Now& now, Term confirmed_term) {
   if (open.attempts++ == 0) {
     submission.after = news_.position;
   }
-  open.resend_at = now.steady + tuning_.resubmit_interval;
+  open.resend_at =
+      now + std::max<base::SteadyTime::duration>(tuning_.resubmit_interval, now - open.began);
   outbox_.send(news_.leader, open.message);
 }
 
-void Submitter::step(const Now& now, Term confirmed_term) {
-  bool is_late = false;
-  for (auto next = open_.begin(); next != open_.end();) {
+void Submitter::review() {
+  const std::uint64_t end = next_.number;
+  for (auto next = open_.begin(); next != open_.end() && next->first < end;) {
     const auto current = next++;
-    Open& open = current->second;
-    const auto age = now.steady - open.began;
-    if (age >= tuning_.submission_timeout) {
-      const bool may_run = open.attempts != 0 && !std::get<Submission>(open.message).is_read;
-      finish(current, {.kind = may_run ? Outcome::Kind::Unknown : Outcome::Kind::NotExecuted});
-      continue;
-    }
-    is_late = is_late || news_.leader == 0 || age >= tuning_.heartbeat_interval;
-    if (news_.leader != 0) {
-      send(open, now, confirmed_term);
+    const Open& open = current->second;
+    const bool may_have_run = open.attempts != 0 && !std::get<Submission>(open.message).is_read;
+    if (open.errand->gives_up(open.attempts != 0)) {
+      finish(current, {.kind = may_have_run ? Outcome::Kind::Unknown : Outcome::Kind::NotExecuted});
     }
   }
-  if (is_late && now.steady >= ask_at_) {
-    ask_at_ = now.steady + tuning_.repeat_interval;
+}
+
+void Submitter::resend() {
+  for (auto& [number, open] : open_) {
+    open.resend_at = {};
+  }
+}
+
+bool Submitter::is_late(base::SteadyTime now) const {
+  return !open_.empty() && now - open_.begin()->second.began >= tuning_.heartbeat_interval;
+}
+
+void Submitter::step(base::SteadyTime now, Term confirmed_term) {
+  for (auto open = open_.begin(); open != open_.end() && news_.leader != 0; ++open) {
+    send(open->second, now, confirmed_term);
+  }
+  const bool needs_leader = is_leaderless_ || (news_.leader == 0 && !open_.empty());
+  if ((needs_leader || is_late(now)) && now >= ask_at_) {
+    ask_at_ = now + tuning_.repeat_interval;
     for (Seat seat = 0; seat < group_.members.size(); ++seat) {
       if (group_.is_voter(seat)) {
         outbox_.send(group_.members[seat].id, LeaderRequest{});

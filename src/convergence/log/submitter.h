@@ -3,24 +3,18 @@
 // It sends a submission again until it is answered, and the leader's tail keeps it from running
 // twice. Submissions that are open at the same time may take effect in any order.
 //
-// Lifetime: The Outbox outlives it. Destroying it drops the outstanding handlers.
+// Lifetime: The Outbox outlives it. Destroying it drops the open errands without finishing them.
 // Threads:  one.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 
-#include "base/callback.h"
 #include "convergence/log/ports.h"
 
 namespace kvferry::convergence::log {
-
-struct Batch {
-  std::string requests{};
-  bool is_read = false;         // No request changes data.
-  Datacenters datacenters = 0;  // As in Submission.
-};
 
 struct Outcome {
   enum class Kind : std::uint8_t {
@@ -31,6 +25,17 @@ struct Outcome {
 
   Kind kind = Kind::NotExecuted;
   std::string replies{};
+  std::string requests{};  // Those of the submission, which its owner gets back.
+};
+
+/// The owner of one submission.
+class Errand {
+ public:
+  virtual ~Errand() = default;
+  /// Asked at intervals. `is_sent` says whether a leader may have received the submission.
+  virtual bool gives_up(bool is_sent) = 0;
+  /// Runs once. It may submit again.
+  virtual void finish(Outcome outcome) = 0;
 };
 
 class Submitter {
@@ -38,28 +43,41 @@ class Submitter {
   /// `first` has the own node, which need not be a member, and a random number.
   Submitter(Group group, const Tuning& tuning, Outbox& outbox, const SubmissionId& first);
 
-  /// The next step() sends the batch. `done` runs once, in on_answer() or step().
-  void submit(Batch batch, base::Callback<void(Outcome&&)> done, const Now& now);
-  void on_answer(Answer answer);
+  /// The next step() fills in the id, the term and the position, and sends the submission.
+  void submit(Submission submission, std::shared_ptr<Errand> errand, base::SteadyTime now);
+  /// It takes the replies if the answer is for one of its submissions.
+  void on_answer(Answer& answer);
   void on_news(const LeaderNews& news);
   /// `confirmed_term` is that of the own node's Replica, or 0 if there is none. The owner calls
   /// this as it does Replica::step().
-  void step(const Now& now, Term confirmed_term);
+  void step(base::SteadyTime now, Term confirmed_term);
+  /// Finishes the errands that give up.
+  void review();
+  /// Makes the next step() send all submissions again, because a connection has changed.
+  void resend();
+  /// Doubts the leader, and asks the voters until one names a leader.
+  void forget_leader() noexcept {
+    news_.leader = 0;
+    is_leaderless_ = true;
+  }
 
-  const LeaderNews& news() const noexcept { return news_; }
+  /// Whether no leader has been named since forget_leader().
+  bool is_leaderless() const noexcept { return is_leaderless_; }
   bool is_idle() const noexcept { return open_.empty(); }
+  /// Whether a submission has been waiting for longer than a heartbeat.
+  bool is_late(base::SteadyTime now) const;
 
  private:
   struct Open {
     Message message;  // The Submission.
-    base::Callback<void(Outcome&&)> done;
+    std::shared_ptr<Errand> errand;
     base::SteadyTime began{};
     base::SteadyTime resend_at{};
     unsigned attempts = 0;  // Those that have not been refused, and so may have an effect.
   };
   using OpenMap = std::map<std::uint64_t, Open>;  // By the number of the submission.
 
-  void send(Open& open, const Now& now, Term confirmed_term);
+  void send(Open& open, base::SteadyTime now, Term confirmed_term);
   void finish(OpenMap::iterator open, Outcome outcome);
 
   Group group_;
@@ -69,6 +87,7 @@ class Submitter {
   LeaderNews news_;
   OpenMap open_;
   base::SteadyTime ask_at_{};
+  bool is_leaderless_ = false;
 };
 
 }  // namespace kvferry::convergence::log

@@ -22,20 +22,37 @@ std::size_t Tail::bytes_after(Sequence sequence) const {
   return skipped < slots_.size() ? bytes_appended_ - slots_[skipped].bytes_before : 0;
 }
 
-void Tail::append(Entry entry) {
+void Tail::append(Entry entry, base::SteadyTime now) {
   KVF_CHECK(entry.position.sequence == last().sequence + 1 && entry.position.term >= last().term);
   sequences_.insert_or_assign(entry.submission, entry.position.sequence);
   const std::uint64_t bytes_before = bytes_appended_;
   bytes_appended_ += entry.bytes();
-  slots_.push_back({std::move(entry), bytes_before});
+  bytes_held_ += entry.bytes();
+  slots_.push_back({std::move(entry), bytes_before, now});
+}
+
+void Tail::drop_oldest() {
+  const Entry& entry = slots_.front().entry;
+  base_ = entry.position;
+  bytes_held_ -= entry.bytes();
+  sequences_.erase(entry.submission);
+  slots_.pop_front();
+}
+
+void Tail::release(Sequence stable, base::SteadyTime expired) {
+  for (released_ = oldest(); released_ < std::min(stable, last().sequence); ++released_) {
+    std::string& effects = slots_[released_ - base_.sequence].entry.effects;
+    bytes_held_ -= effects.size();
+    std::string().swap(effects);
+  }
+  while (base_.sequence < released_ && slots_.front().appended_at < expired) {
+    drop_oldest();
+  }
 }
 
 void Tail::trim(std::size_t bytes_max, Sequence last_dropped) {
-  while (base_.sequence < last_dropped && bytes_after(base_.sequence) > bytes_max) {
-    const Entry& oldest = slots_.front().entry;
-    base_ = oldest.position;
-    sequences_.erase(oldest.submission);
-    slots_.pop_front();
+  while (base_.sequence < last_dropped && bytes_held_ > bytes_max) {
+    drop_oldest();
   }
 }
 

@@ -9,6 +9,7 @@
 #include <deque>
 #include <unordered_map>
 
+#include "base/clock.h"
 #include "convergence/log/entry.h"
 
 namespace kvferry::convergence::log {
@@ -22,6 +23,8 @@ class Tail {
   const Position& last() const noexcept {
     return slots_.empty() ? base_ : slots_.back().entry.position;
   }
+  /// The entries after this one still have their effects.
+  Sequence oldest() const noexcept { return std::max(base_.sequence, released_); }
   const Entry& at(Sequence sequence) const;
   /// Returns null if no entry of the tail belongs to the submission.
   const Entry* find(const SubmissionId& id) const;
@@ -29,7 +32,10 @@ class Tail {
   std::size_t bytes_after(Sequence sequence) const;
 
   /// `entry` must follow last().
-  void append(Entry entry);
+  void append(Entry entry, base::SteadyTime now);
+  /// Frees the effects up to `stable`, which no member needs any more, and drops such entries
+  /// wholly if they were appended before `expired`.
+  void release(Sequence stable, base::SteadyTime expired);
   /// Drops the oldest entries until at most `bytes_max` are left, but none after `last_dropped`.
   void trim(std::size_t bytes_max, Sequence last_dropped);
 
@@ -37,12 +43,17 @@ class Tail {
   struct Slot {
     Entry entry;
     std::uint64_t bytes_before = 0;  // The size of all earlier entries that were ever appended.
+    base::SteadyTime appended_at{};
   };
+
+  void drop_oldest();
 
   Position base_;
   std::deque<Slot> slots_;
   std::unordered_map<SubmissionId, Sequence, SubmissionIdHash> sequences_;
   std::uint64_t bytes_appended_ = 0;
+  std::size_t bytes_held_ = 0;
+  Sequence released_ = 0;
 };
 
 }  // namespace kvferry::convergence::log

@@ -1,4 +1,4 @@
-// The messages of convergence protocol version 1. A payload is an Envelope followed by one message
+// The messages of the convergence protocols. A payload is an Envelope followed by one message
 // (codec.h). An empty reply is a refusal: the peer has not executed the request.
 // A stamp is a logical timestamp, and a ballot is the stamp of a leader, which orders a key's
 // updates with Paxos. Each flush starts an epoch. A node takes a new incarnation whenever its store
@@ -65,11 +65,12 @@ struct Status {
   /// the highest ballot that the sender may have promised.
   NodeState state{};
   std::vector<Incarnation> incarnations{};
+  std::optional<LogStatus> log{};  // Only for a receiver that has offered protocol 2.
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
                     self.condition, self.is_store_ready, self.is_stopping, self.is_full,
-                    self.records, self.state, self.incarnations);
+                    self.records, self.state, self.incarnations, self.log);
   }
 };
 
@@ -127,7 +128,7 @@ struct Read {
   static constexpr MessageType kType = MessageType::Read;
 
   std::vector<std::string> keys{};
-  std::string command{};
+  std::string command{};  // In protocol 2 it may be empty, which asks only for the versions.
   std::vector<Version> at_least{};  // If not empty, the replica first pulls these versions.
 
   static auto fields(auto& self) { return std::tie(self.keys, self.command, self.at_least); }
@@ -232,6 +233,13 @@ struct FetchReply {
   }
 };
 
+struct LeaderTerm {
+  Stamp ballot{};  // Of the log's Charter.
+  std::uint32_t term = 0;
+
+  static auto fields(auto& self) { return std::tie(self.ballot, self.term); }
+};
+
 struct Fetch {
   using Reply = FetchReply;
   static constexpr MessageType kType = MessageType::Fetch;
@@ -239,7 +247,10 @@ struct Fetch {
   std::string format{};          // The puller's StoreOpening::format.
   std::vector<Record> wanted{};  // Each key with the lowest version that is of use.
 
-  static auto fields(auto& self) { return std::tie(self.format, self.wanted); }
+  /// In protocol 2: the source answers only if it still leads this term.
+  std::optional<LeaderTerm> leader{};
+
+  static auto fields(auto& self) { return std::tie(self.format, self.wanted, self.leader); }
 };
 
 struct HintReply {
@@ -352,6 +363,44 @@ struct Flush {
   Stamp epoch{};
 
   static auto fields(auto& self) { return std::tie(self.epoch); }
+};
+
+/// Begins a frame of the type Log, in place of the Envelope. A log::Message follows.
+struct LogHeader {
+  NodeId sender = 0;
+  NodeId receiver = 0;         // Any other node passes the frame on to it.
+  Stamp ballot{};              // Of the log's Charter.
+  bool suspects_link = false;  // The receiver should answer through a third node too.
+
+  static auto fields(auto& self) {
+    return std::tie(self.sender, self.receiver, self.ballot, self.suspects_link);
+  }
+};
+
+struct SurveyReply {
+  Stamp clock{};
+  Stamp fence{};  // The highest at the places.
+  bool is_complete = false;
+  bool is_leader = false;
+  bool is_busy = false;  // A fence now would leave the outcome of some requests unknown.
+  std::vector<Tenure> tenures{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.clock, self.fence, self.is_complete, self.is_leader, self.is_busy,
+                    self.tenures);
+  }
+};
+
+/// Asks for the receiver's replicas of logs at some places, on behalf of a new log.
+struct Survey {
+  using Reply = SurveyReply;
+  static constexpr MessageType kType = MessageType::Survey;
+
+  std::uint64_t ring_hash = 0;
+  PlaceSet places{};
+  Stamp ballot{};  // Unless it is zero, the receiver first stores a Fence and ends those replicas.
+
+  static auto fields(auto& self) { return std::tie(self.ring_hash, self.places, self.ballot); }
 };
 
 }  // namespace kvferry::convergence

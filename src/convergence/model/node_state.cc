@@ -14,11 +14,22 @@ bool is_well_formed(const std::vector<RosterEntry>& roster) noexcept {
   });
 }
 
+bool is_well_formed(const std::vector<Tenure>& tenures) noexcept {
+  return std::ranges::all_of(tenures, [](const Tenure& tenure) {
+    return !tenure.places.empty() && tenure.places.is_well_formed() &&
+           !tenure.charter.ballot.is_zero();
+  });
+}
+
 std::string serialize(const NodeState& state) {
   std::string bytes;
   Encoder encoder(bytes);
-  encoder.put(kNodeStateFormat);
+  const bool has_logs = state.log.phase != LogPhase::Off;
+  encoder.put(has_logs ? kNodeStateFormat : std::uint8_t{1});
   encoder.put(state);
+  if (has_logs) {
+    encoder.put(state.log);
+  }
   encoder.put(hash_bytes(bytes));
   return bytes;
 }
@@ -33,12 +44,15 @@ base::Result<NodeState> parse_node_state(std::string_view bytes) {
   }
   NodeState state;
   std::uint64_t checksum = 0;
-  const bool is_sound = format == kNodeStateFormat && decoder.get(state) &&
-                        decode(decoder.rest(), checksum) &&
-                        checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum))) &&
-                        state.phase <= Phase::Enforced && state.owned.is_well_formed() &&
-                        state.complete.is_well_formed() && state.outgoing.is_well_formed() &&
-                        is_well_formed(state.roster);
+  const bool is_sound =
+      format != 0 && decoder.get(state) && (format == 1 || decoder.get(state.log)) &&
+      decode(decoder.rest(), checksum) &&
+      checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum))) &&
+      state.phase <= Phase::Enforced && state.owned.is_well_formed() &&
+      state.complete.is_well_formed() && state.outgoing.is_well_formed() &&
+      is_well_formed(state.roster) && state.log.phase <= LogPhase::On &&
+      is_well_formed(state.log.tenures) &&
+      std::ranges::all_of(state.log.fences, &PlaceSet::is_well_formed, &Fence::places);
   if (!is_sound) {
     return base::Error(base::ErrorCode::InvalidInput, "the node's state in the store is damaged");
   }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "convergence/model/log_state.h"
 #include "convergence/model/place_set.h"
 #include "convergence/model/version.h"
 
@@ -58,6 +59,7 @@ struct NodeState {
   /// The node became complete as the only member, and has not met another one since.
   bool is_solo = false;
   std::vector<RosterEntry> roster{};
+  LogState log{};  // It is not among the fields, and only format 2 stores it.
 
   static auto fields(auto& self) {
     return std::tie(self.owner, self.phase, self.incarnation, self.epoch, self.synced, self.horizon,
@@ -68,9 +70,11 @@ struct NodeState {
 };
 
 /// The first byte of a stored state. It is also the version of the records beside the state.
-inline constexpr std::uint8_t kNodeStateFormat = 1;
+/// A node writes format 1 until the ring has switched to logs, which no earlier release can follow.
+inline constexpr std::uint8_t kNodeStateFormat = 2;
 
 bool is_well_formed(const std::vector<RosterEntry>& roster) noexcept;
+bool is_well_formed(const std::vector<Tenure>& tenures) noexcept;
 
 /// The format byte, the fields (codec.h), and hash_bytes() of both.
 std::string serialize(const NodeState& state);

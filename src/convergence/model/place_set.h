@@ -28,6 +28,8 @@ class PlaceSet {
   PlaceSet intersection(const PlaceSet& other) const { return without(without(other)); }
 
   bool empty() const noexcept { return intervals_.empty(); }
+  /// The set must not be empty.
+  const Interval& front() const noexcept { return intervals_.front(); }
   bool contains(std::uint64_t place) const noexcept;
   bool contains(const PlaceSet& other) const { return other.without(*this).empty(); }
   bool overlaps(const PlaceSet& other) const { return without(other) != *this; }

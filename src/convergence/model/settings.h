@@ -29,7 +29,63 @@ enum class Safeguard : std::uint8_t {
   VersionCheckAfterPull,
   RivalCheck,
   PurgeDelay,
+  NoVoteWhenSuspect,
+  // Of a range's log.
+  OneVotePerTerm,
+  PositionCheck,
+  CommitInOwnTerm,
+  ReadRound,
+  ReadAfterCommit,
+  Rollback,
+  NoConfirmingWhileCopying,
+  ReplayToEnd,
+  LearnTermAfterLoss,
+  Witnesses,
+  CurrentVoters,
+  StoredReplies,
+  RetryWithinTail,
+  // Of its surroundings.
+  SkipContained,
+  FetchOnMismatch,
+  RepairMissed,
+  ReplaceHigherVersions,
+  LoggedOnlyFromLeader,
+  Fence,
+  FoundingWitnesses,
+  FoundFromBest,
+  UnorderedBarrier,
 };
+
+/// The times and limits of the ranges' logs.
+struct LogTuning {
+  base::Millis heartbeat_interval{100};
+  /// A voter that has not heard from a leader for this long seeks to lead, and a leader that has
+  /// not heard from a majority steps down. Each less preferred voter waits one stagger longer.
+  base::Millis election_timeout{400};
+  base::Millis election_stagger{80};
+  /// A message that needs a reply is sent again after this time.
+  base::Millis repeat_interval{50};
+  /// A leader hands the range to a more preferred voter once that has kept up for this long.
+  base::Millis handover_delay{2'000};
+  /// How long a leader holds requests back for a handover, or a ring change waits for a leader.
+  base::Millis pause_max{200};
+  /// A leader whose store has not answered for this long steps down, if the others can do without
+  /// it.
+  base::Millis stall_timeout{600};
+  /// A coordinator sends a submission to the same leader again after this time, which then doubles.
+  base::Millis resubmit_interval{500};
+
+  std::size_t tail_bytes_max = std::size_t{64} << 20;  // For all ranges of a node together.
+  /// The entries that a follower has been sent and has not stored yet. One entry may be larger.
+  std::size_t window_bytes_max = std::size_t{4} << 20;
+  /// One operation of the leader's store takes no further submission once it has this many bytes.
+  std::size_t work_bytes_max = std::size_t{256} << 10;
+  /// A leader refuses submissions beyond this many unanswered ones.
+  std::size_t unanswered_max = 10'000;
+};
+
+/// Protocol 1 orders each key by itself, and protocol 2 adds a log for each range.
+inline constexpr std::uint32_t kLogProtocol = 2;
 
 struct Settings {
   ring::ConvergenceOptions options{};
@@ -48,7 +104,9 @@ struct Settings {
   base::Millis horizon_lag{60'000};
   /// Must exceed all timeouts above, so that no reply from before a purge is used after it.
   base::Millis purge_delay{120'000};
-  unsigned segment_bits = kSegmentBits;  // A multiple of 4.
+  unsigned segment_bits = kSegmentBits;   // A multiple of 4.
+  std::uint32_t protocol = kLogProtocol;  // The highest that the node offers.
+  LogTuning log{};
   Safeguard removed_for_test = Safeguard::None;
 
   /// Whether `safeguard` is in force. Outside tests, every safeguard is.

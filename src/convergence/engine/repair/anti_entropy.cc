@@ -13,6 +13,7 @@ AntiEntropy::AntiEntropy(Node& node) : node_(node), started_at_(node.environment
 void AntiEntropy::schedule_now(NodeId peer) {
   schedules_[peer].due = {};
   schedules_[peer].retry.reset();
+  schedules_[peer].is_compared = false;
 }
 
 void AntiEntropy::request_pass() {
@@ -82,6 +83,7 @@ void AntiEntropy::start_round(NodeId peer) {
               if (is_complete) {
                 schedule.synced = stamp;
                 schedule.synced_at = began;
+                schedule.is_compared = true;
                 schedule.retry.reset();
               } else if (node_.puller.unrepairable_count() == 0) {
                 schedule.due = began;
@@ -110,7 +112,8 @@ void AntiEntropy::finish_pass() {
 void AntiEntropy::advance_synced() {
   const NodeState& state = node_.state.get();
   // Keys that wait for a handover miss new tombstones, so the horizon must not pass them.
-  if (!node_.state.is_whole() || !state.outgoing.empty()) {
+  // A round leaves out the versions that a log has given.
+  if (!node_.state.is_whole() || !state.outgoing.empty() || !node_.logs.is_up_to_date()) {
     return;
   }
   Stamp synced = node_.clock.next();
@@ -145,6 +148,11 @@ void AntiEntropy::advance_horizon() {
 
 bool AntiEntropy::has_compared_datacenter() const {
   return compared_ring_hash_ == node_.layout().hash();
+}
+
+bool AntiEntropy::has_compared(NodeId peer) const {
+  const auto schedule = schedules_.find(peer);
+  return schedule != schedules_.end() && schedule->second.is_compared;
 }
 
 Progress AntiEntropy::progress() const {

@@ -33,6 +33,8 @@ class AntiEntropy {
   /// Whether this node has completed a round with each partner of its datacenter in this ring.
   bool has_compared_datacenter() const;
 
+  /// Whether it has completed a round with `peer` since they last connected.
+  bool has_compared(NodeId peer) const;
   Progress progress() const;
   /// When the last complete round with `peer` began; the node's start if there was none.
   base::SteadyTime synced_at(NodeId peer) const;
@@ -44,6 +46,7 @@ class AntiEntropy {
     Stamp synced{};  // The start of the last complete round in this ring and generation.
     std::optional<base::SteadyTime> synced_at{};
     bool is_requested = false;
+    bool is_compared = false;
   };
 
   void start_round(NodeId peer);

@@ -25,7 +25,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
   void load_wave(std::size_t count) {
-    if (!node_.state.is_current(generation_)) {
+    if (!node_.state.is_current(generation_) || (request_.leader && !leads(*request_.leader))) {
       respond_(nullptr);
       return;
     }
@@ -52,6 +52,12 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
  private:
+  bool leads(const LeaderTerm& wanted) const {
+    const RangeReplica* const replica = node_.logs.find(wanted.ballot);
+    return replica != nullptr && replica->log().is_leader() &&
+           replica->log().marks().term == wanted.term;
+  }
+
   void take(std::size_t index, Loaded loaded) {
     const Record& wanted = request_.wanted[index];
     Fetched& fetched = reply_.items[index];

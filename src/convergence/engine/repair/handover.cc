@@ -25,7 +25,8 @@ void Handover::step() {
   }
   // Only adoption finds the keys that have no record yet.
   if (node_.state.get().has_adopted && node_.state.get().phase == Phase::Enforced &&
-      are_owners_ready() && retry_.is_due(node_.environment.now())) {
+      are_owners_ready() && retry_.is_due(node_.environment.now()) &&
+      node_.logs.release(node_.state.get().outgoing)) {
     is_running_ = true;
     generation_ = node_.state.generation();
     ring_hash_ = node_.layout().hash();
@@ -42,13 +43,23 @@ bool Handover::are_owners_ready() {
     for (const Owner& owner : range.owners) {
       const Status* const status = node_.peers.in_step(owner.id);
       if (owner.datacenter == range.local_datacenter() &&
-          (status == nullptr || !status->state.complete.contains(range.places))) {
+          (status == nullptr || !status->state.complete.contains(range.places) ||
+           !follows_log(owner.id, range))) {
         obstacle_ = "the handover waits until " + node_.name(owner.id) + " is up and has recovered";
         return false;
       }
     }
   }
   return true;
+}
+
+bool Handover::follows_log(NodeId owner, const Range& range) const {
+  if (!node_.logs.is_on()) {
+    return true;
+  }
+  const RangeStatus* const status =
+      node_.logs.status_of(owner, node_.logs.layout()->ranges[range.index]);
+  return status != nullptr && status->is_current && status->leader != 0;
 }
 
 bool Handover::is_valid() const {
@@ -89,6 +100,9 @@ void Handover::hand_over_from(std::uint32_t first) {
 void Handover::offer(const std::vector<Record>& records, StepDone done) {
   std::map<NodeId, std::vector<Hint>> hints;
   for (const Record& record : records) {
+    if (record.version.is_logged() && node_.logs.is_on()) {
+      continue;  // The range's new log has it, unless it was rolled back.
+    }
     const Range& range = node_.layout().range_of(record.key);
     const std::uint32_t racks = node_.layout().rack_count(range.local_datacenter());
     for (const Owner& owner : std::span(range.owners).first(racks)) {

@@ -20,6 +20,7 @@
 namespace kvferry::convergence {
 
 struct Node;
+struct Range;
 
 class Handover {
  public:
@@ -33,6 +34,7 @@ class Handover {
 
  private:
   bool are_owners_ready();
+  bool follows_log(NodeId owner, const Range& range) const;
   bool is_valid() const;
   void hand_over_from(std::uint32_t first);
   void offer(const std::vector<Record>& records, StepDone done);

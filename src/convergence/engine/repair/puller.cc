@@ -39,8 +39,21 @@ class Pull : public std::enable_shared_from_this<Pull> {
       asked_.push_back(remaining_.front());
       request.wanted.push_back(wanted_[asked_.back()]);
     }
-    node_.messenger.call(source_, request,
-                         [self = shared_from_this()](FetchReply* reply) { self->on_reply(reply); });
+    if (!options_.has_locks) {
+      node_.messenger.call(source_, request, [self = shared_from_this()](FetchReply* reply) {
+        self->on_reply(reply);
+      });
+      return;
+    }
+    // The logs must not wait for another node. The keys are inspected again afterwards.
+    node_.turnstile.leave();
+    node_.messenger.call(source_, request, [this, self = shared_from_this()](FetchReply* reply) {
+      node_.turnstile.enter(
+          Turnstile::Side::Keys,
+          [self, kept = reply == nullptr ? FetchReply() : std::move(*reply)]() mutable {
+            self->on_reply(&kept);
+          });
+    });
   }
 
  private:
@@ -119,7 +132,8 @@ class Pull : public std::enable_shared_from_this<Pull> {
     const bool is_from_new_store =
         options_.replaces_equal && wanted.version.is_zero() && reply_.incarnation != incarnation_;
     if (found.outcome != StoreOutcome::Done || is_from_new_store ||
-        !node_.state.is_current(generation_) || !node_.replica.owns(wanted.key)) {
+        !node_.state.is_current(generation_) || !node_.replica.owns(wanted.key) ||
+        is_obsolete(wanted.key)) {
       done(StoreOutcome::Failed);
       return;
     }
@@ -142,6 +156,15 @@ class Pull : public std::enable_shared_from_this<Pull> {
     }
   }
 
+  bool is_obsolete(const std::string& key) const {
+    const auto is_later = [&](const Fence& fence) {
+      return fence.ballot > options_.log->ballot &&
+             fence.places.contains(node_.layout().place_of(key));
+    };
+    return options_.log != nullptr && (options_.log->is_cancelled ||
+                                       std::ranges::any_of(node_.state.get().log.fences, is_later));
+  }
+
   bool is_purged_at_source(const std::string& key, const KeyState& local,
                            const Fetched& fetched) const {
     const bool source_has_nothing =
@@ -158,8 +181,14 @@ class Pull : public std::enable_shared_from_this<Pull> {
     if (fetched.outcome == Fetched::Outcome::Older) {
       return false;
     }
-    if (fetched.item.version != local.version) {
-      return fetched.item.version > local.version;
+    const Version& theirs = fetched.item.version;
+    if (options_.log != nullptr) {
+      return options_.log->replaces(local.version, theirs);
+    }
+    if (theirs != local.version) {
+      return theirs > local.version &&
+             (!theirs.is_logged() ||
+              node_.logs.admits(key, options_.cause, options_.rights != nullptr));
     }
     const bool has_value =
         fetched.item.is_present() ||

@@ -2,7 +2,8 @@
 // A tombstone is the version of a deleted key, and may be purged once it is below the horizon. A
 // replica is complete for the keys that it has fully recovered.
 //
-// A pull installs a key only if the source's version is higher, so it is safe at any time.
+// Unless it is a LogCopy, a pull installs a key only if the source's version is higher, so it is
+// safe at any time.
 //
 // Threads: one.
 // Lifetime: The Node owns it.
@@ -11,6 +12,7 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,6 +39,25 @@ struct RecoveryRights {
   PlaceSet trusts{};
 };
 
+/// A pull on behalf of a log, which may therefore install the versions that logs have given.
+struct LogCopy {
+  Stamp ballot{};         // The pull stops once a later log has been promised the keys.
+  bool is_exact = false;  // Such a version that the source lacks has been rolled back,
+  std::optional<std::uint32_t> origin{};  // unless it is from the present term, which has this one.
+  /// The entries of that term after this time have yet to be applied, and will fetch their own
+  /// keys.
+  std::uint64_t time_max = 0;
+  bool is_cancelled = false;
+
+  bool is_of_term(const Version& version) const {
+    return version.is_logged() && version.stamp.origin == origin;
+  }
+  bool replaces(const Version& local, const Version& theirs) const {
+    return local < theirs ||
+           (local != theirs && is_exact && local.is_logged() && !is_of_term(local));
+  }
+};
+
 struct PullOptions {
   RepairCause cause = RepairCause::AntiEntropy;
   bool has_locks = false;  // The caller holds the keys' locks.
@@ -44,6 +65,7 @@ struct PullOptions {
   bool trusts_wanted = false;
   bool replaces_equal = false;  // The source's content also replaces an equal version.
   std::shared_ptr<const RecoveryRights> rights{};
+  std::shared_ptr<const LogCopy> log{};
 };
 
 struct PullResult {

@@ -75,7 +75,7 @@ void RecordIndex::rebuild_from(std::uint32_t first, std::uint64_t rebuild) {
   join->close();
 }
 
-void RecordIndex::toggle(std::uint32_t segment, const std::string& key, std::uint64_t hash) {
+void RecordIndex::toggle(std::uint32_t segment, std::string_view key, std::uint64_t hash) {
   for (std::uint64_t* const digests : digests_by_range_[layout_->range_of(key).index]) {
     digests[segment] ^= hash;
   }
@@ -84,13 +84,18 @@ void RecordIndex::toggle(std::uint32_t segment, const std::string& key, std::uin
 void RecordIndex::raise_latest(std::uint64_t key_hash, const Version& version) {
   std::uint64_t& latest = latest_.at(key_hash % kStampGroups);
   latest = std::max(latest, version.stamp.time);
+  if (!version.is_logged()) {
+    std::uint64_t& unordered = latest_unordered_by_group_.at(key_hash % kStampGroups);
+    unordered = std::max(unordered, version.stamp.time);
+    latest_unordered_ = std::max(latest_unordered_, unordered);
+  }
 }
 
 bool RecordIndex::is_below(const std::string& key, const Stamp& stamp) const {
   return is_valid() && latest_.at(hash_bytes(key) % kStampGroups) < stamp.time;
 }
 
-void RecordIndex::note(const std::string& key, const Version& before, const Version& after) {
+void RecordIndex::note(std::string_view key, const Version& before, const Version& after) {
   const std::uint64_t key_hash = hash_bytes(key);
   const auto segment = static_cast<std::uint32_t>(key_hash >> (64 - node_.settings.segment_bits));
   toggle(segment, key, record_hash(key_hash, before) ^ record_hash(key_hash, after));
@@ -101,7 +106,7 @@ void RecordIndex::note(const std::string& key, const Version& before, const Vers
     count_ += added;
   }
   for (auto [overlay, end] = overlays_.equal_range(segment); overlay != end; ++overlay) {
-    overlay->second.push_back({key, after});
+    overlay->second.push_back({std::string(key), after});
   }
 }
 

@@ -51,10 +51,17 @@ class RecordIndex {
   }
 
   /// Must be called from the callback of every store operation that has changed a record.
-  void note(const std::string& key, const Version& before, const Version& after);
+  void note(std::string_view key, const Version& before, const Version& after);
 
   /// Whether the key's version is certainly below `stamp`. The caller holds the key's lock.
   bool is_below(const std::string& key, const Stamp& stamp) const;
+  /// Whether the key may have a version from `time` on that no log has given. REQUIRES: is_valid().
+  bool may_be_unordered(std::string_view key, std::uint64_t time) const {
+    return latest_unordered_ >= time &&
+           latest_unordered_by_group_.at(hash_bytes(key) % kStampGroups) >= time;
+  }
+  /// The time of the highest such version.
+  std::uint64_t latest_unordered() const noexcept { return latest_unordered_; }
 
   /// `done` never runs before this returns.
   void list(std::span<const std::uint16_t> segments, Listed done);
@@ -75,7 +82,7 @@ class RecordIndex {
   void raise_latest(std::uint64_t key_hash, const Version& version);
   void rebuild_from(std::uint32_t first, std::uint64_t rebuild);
   void finish_listing(Overlays::iterator overlay, std::vector<Record>& records);
-  void toggle(std::uint32_t segment, const std::string& key, std::uint64_t hash);
+  void toggle(std::uint32_t segment, std::string_view key, std::uint64_t hash);
 
   Node& node_;
   std::shared_ptr<const Layout> layout_;
@@ -85,6 +92,8 @@ class RecordIndex {
   std::int64_t count_ = 0;
   /// For each group of keys, a time that no record's stamp exceeds. It never goes back.
   std::array<std::uint64_t, kStampGroups> latest_{};
+  std::array<std::uint64_t, kStampGroups> latest_unordered_by_group_{};
+  std::uint64_t latest_unordered_ = 0;
   Overlays overlays_;
   std::uint64_t rebuild_ = 0;  // Identifies the latest rebuild.
   bool is_built_ = false;

@@ -38,7 +38,8 @@ class Round : public std::enable_shared_from_this<Round> {
 
  private:
   bool is_valid() const {
-    return node_.state.is_current(generation_) && node_.layout().hash() == source_.ring_hash;
+    return node_.state.is_current(generation_) && node_.layout().hash() == source_.ring_hash &&
+           (options_.pull.log == nullptr || !options_.pull.log->is_cancelled);
   }
 
   void compare(unsigned depth, Segments nodes) {
@@ -156,19 +157,25 @@ class Round : public std::enable_shared_from_this<Round> {
       if (is_known) {
         is_matched[static_cast<std::size_t>(local - own.begin())] = true;
       }
-      if ((is_known && local->version >= record.version) || !is_considered(record.key)) {
+      if (!is_wanted(is_known ? local->version : Version{}, record)) {
         continue;
       }
       if (node_.puller.is_too_large(record)) {
         is_settled_ = false;
       } else {
-        wanted.push_back(std::move(record));
+        // A copy for a log takes whatever the source has by now, even if that has been purged.
+        wanted.push_back(
+            {std::move(record.key), options_.pull.log == nullptr ? record.version : Version{}});
       }
     }
     // The pull erases such a key only if the source still has nothing for it.
-    for (std::size_t i = 0; options_.pull.rights != nullptr && i < own.size(); ++i) {
-      if (!is_matched[i] && own[i].version.stamp <= theirs.horizon && is_considered(own[i].key)) {
+    for (std::size_t i = 0; i < own.size(); ++i) {
+      const bool is_purged =
+          options_.pull.rights != nullptr && own[i].version.stamp <= theirs.horizon;
+      if (!is_matched[i] && is_purged && is_considered(own[i].key)) {
         wanted.push_back(std::move(own[i]));
+      } else if (!is_matched[i] && is_wanted(own[i].version, {.key = own[i].key})) {
+        wanted.push_back({.key = std::move(own[i].key)});
       }
     }
     node_.puller.pull(
@@ -180,6 +187,19 @@ class Round : public std::enable_shared_from_this<Round> {
                        done(is_answered);
                      });
         });
+  }
+
+  bool is_wanted(const Version& local, const Record& theirs) const {
+    const PullOptions& pull = options_.pull;
+    const Version& version = theirs.version;
+    if (pull.log != nullptr) {
+      const bool comes_later =
+          pull.log->is_of_term(version) && version.stamp.time > pull.log->time_max;
+      return pull.log->replaces(local, version) && !comes_later && is_considered(theirs.key);
+    }
+    return local < version && is_considered(theirs.key) &&
+           (!version.is_logged() ||
+            node_.logs.admits(theirs.key, pull.cause, pull.rights != nullptr));
   }
 
   bool is_considered(const std::string& key) const {
@@ -211,6 +231,16 @@ class Round : public std::enable_shared_from_this<Round> {
 
 void run_round(Node& node, NodeId peer, RoundOptions options, StepDone done) {
   std::make_shared<Round>(node, peer, std::move(options), std::move(done))->start();
+}
+
+void run_log_copy(Node& node, NodeId peer, const PlaceSet& places,
+                  std::shared_ptr<const LogCopy> copy, StepDone done) {
+  const Status* const source = node.peers.in_step(peer);
+  RoundOptions options{.places = places,
+                       .uses_digests = source == nullptr || source->state.owned.contains(places)};
+  options.pull = {
+      .cause = RepairCause::Recovery, .trusts_wanted = copy->is_exact, .log = std::move(copy)};
+  run_round(node, peer, std::move(options), std::move(done));
 }
 
 void serve_digests(Node& node, NodeId sender, const Digests& request,

@@ -37,6 +37,10 @@ struct RoundOptions {
 /// run before this returns.
 void run_round(Node& node, NodeId peer, RoundOptions options, StepDone done);
 
+/// Runs a round on behalf of a log.
+void run_log_copy(Node& node, NodeId peer, const PlaceSet& places,
+                  std::shared_ptr<const LogCopy> copy, StepDone done);
+
 /// These two answer the requests of a peer's round. `respond` may run before they return.
 void serve_digests(Node& node, NodeId sender, const Digests& request,
                    Respond<DigestsReply> respond);

@@ -106,9 +106,14 @@ class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
         respond_(nullptr);
         return;
       }
-      node_.store.read(
-          request_.keys, request_.command,
-          [this, self, admission](Inspection&& found) { finish(admission, std::move(found)); });
+      auto done = [this, self, admission](Inspection&& found) {
+        finish(admission, std::move(found));
+      };
+      if (request_.command.empty()) {
+        node_.store.inspect(request_.keys, Detail::VersionOnly, std::move(done));
+      } else {
+        node_.store.read(request_.keys, request_.command, std::move(done));
+      }
     });
   }
 

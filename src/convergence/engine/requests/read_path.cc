@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "convergence/engine/node.h"
+#include "convergence/engine/ranges/log_report.h"
 #include "convergence/engine/requests/client_request.h"
 
 namespace kvferry::convergence {
@@ -29,9 +30,10 @@ class NearestRead final : public ClientRequest {
     for (const Owner& owner : layout_->range_of(request_.keys.front()).owners) {
       owners_.push_back(owner.id);
     }
-    // A replica that refuses writes falls ever further behind, so it is asked last.
-    std::ranges::stable_partition(owners_,
-                                  [this](NodeId id) { return !node_.peers.refuses_writes(id); });
+    // A replica that refuses writes or is copying may be far behind, so it is asked last.
+    std::ranges::stable_partition(owners_, [this](NodeId id) {
+      return !node_.peers.refuses_writes(id) && !is_copying(node_, id);
+    });
     next_ = 0;
     is_anyone_down_ = false;
     ask_next();
@@ -239,7 +241,7 @@ class QuorumRead final : public ClientRequest {
     for (std::size_t owner = 0; owner < replies_.size(); ++owner) {
       for (std::size_t key = 0; key < replies_[owner].keys.size(); ++key) {
         const Version& best = best_state(key).version;
-        if (replies_[owner].keys[key].version < best) {
+        if (replies_[owner].keys[key].version < best && !best.is_logged()) {
           node_.hint_sender.add_read_repair(range_->owners[owner].id, {request_.keys[key], best});
         }
       }

@@ -1,0 +1,304 @@
+#include "convergence/engine/ranges/batch_errand.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "convergence/engine/node.h"
+#include "convergence/engine/ranges/barrier.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+static_assert(static_cast<int>(LogRequest::Kind::Update) ==
+                  static_cast<int>(Operation::Kind::Update) &&
+              static_cast<int>(LogRequest::Kind::Overwrite) ==
+                  static_cast<int>(Operation::Kind::Overwrite));
+
+/// A change of leader takes less than this many election timeouts.
+constexpr int kTimeoutsPerFailover = 2;
+/// A request that no leader has received fails after this many of them.
+constexpr int kTimeoutsWithoutLeaderMax = 10;
+
+class BatchErrand final : public log::Errand, public std::enable_shared_from_this<BatchErrand> {
+ public:
+  BatchErrand(Node& node, RequestBatch batch, BatchHandler done)
+      : node_(node),
+        batch_(std::move(batch)),
+        done_(std::move(done)),
+        began_(node.environment.now()) {}
+
+  void run() {
+    layout_ = node_.logs.layout();
+    if (!node_.logs.is_on() || !has_logged_request()) {
+      run_unordered();
+      return;
+    }
+    range_ = find_common_range();
+    if (range_ == nullptr) {
+      split();
+      return;
+    }
+    demand_ = {demand_of(*layout_->layout, batch_.level, layout_->datacenter,
+                         range_->range->local_datacenter())
+                   .datacenters};
+    const DatacenterSet others =
+        (demand_.datacenters | only_datacenter(range_->range->local_datacenter())) &
+        ~only_datacenter(layout_->datacenter);
+    if (does_without_log(node_.dispatcher.route_of(*range_))) {
+      run_unordered();
+    } else if (is_hopeless(false)) {
+      fail(Outcome::NotExecuted);
+    } else if (others != 0 && node_.settings.has(Safeguard::UnorderedBarrier)) {
+      pass_barrier(others);
+    } else {
+      submit({});
+    }
+  }
+
+ private:
+  using Outcome = OperationResult::Outcome;
+
+  base::SteadyTime::duration age() const { return node_.environment.now() - began_; }
+  base::Millis failover_time() const {
+    return node_.settings.log.election_timeout * kTimeoutsPerFailover;
+  }
+  bool is_dc_one() const { return batch_.level == ring::Consistency::DcOne; }
+
+  bool has_logged_request() const {
+    using Kind = Operation::Kind;
+    const Kind write = batch_.updates != 0 ? Kind::Update : Kind::Overwrite;
+    return needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local);
+  }
+
+  /// Returns null if the keys are in several ranges.
+  const LogRange* range_of(const LogRequest& request) const {
+    const Layout& layout = *layout_->layout;
+    const Range& range = layout.range_of(request.keys.front());
+    const bool is_common =
+        std::ranges::all_of(std::span(request.keys).subspan(1),
+                            [&](std::string_view key) { return &layout.range_of(key) == &range; });
+    return is_common ? &layout_->ranges[range.index] : nullptr;
+  }
+
+  const LogRange* find_common_range() const {
+    if (layout_->ranges.size() == 1) {
+      return layout_->ranges.data();
+    }
+    std::optional<const LogRange*> common;
+    LogRequest request;
+    for_each_in(batch_.requests, request, [&] {
+      const LogRange* const range = range_of(request);
+      common = common.value_or(range) == range ? range : nullptr;
+    });
+    return common.value_or(nullptr);
+  }
+
+  /// Whether protocol 1 can serve the requests, and the log cannot.
+  bool does_without_log(const Route& route) const {
+    const std::vector<NodeId>& voters = range_->voters;
+    if (voters.size() == 1) {
+      // A sole replica that is recovering fetches each key before it uses it.
+      const RangeStatus* const status = node_.logs.status_of(voters.front(), *range_);
+      if (status != nullptr && !status->is_current) {
+        return true;
+      }
+    }
+    const bool is_stuck = route.submitter.is_leaderless() || age() > failover_time();
+    if (is_dc_one()) {
+      return (is_stuck && batch_.updates == 0) ||
+             (!node_.dispatcher.has_majority(voters) && !node_.peers.is_settling());
+    }
+    // Stores that take no writes cannot record an election, but they still answer reads.
+    const auto is_read_only = [this](NodeId id) { return node_.peers.refuses_writes(id); };
+    const auto is_writable = [&](NodeId id) {
+      return node_.peers.is_responsive(id) && !is_read_only(id);
+    };
+    return is_stuck && batch_.is_read() && std::ranges::any_of(voters, is_read_only) &&
+           2 * std::ranges::count_if(voters, is_writable) <= std::ssize(voters);
+  }
+
+  bool is_hopeless(bool is_sent) const {
+    const Settings& settings = node_.settings;
+    const bool is_local = demand_.datacenters == only_datacenter(range_->range->local_datacenter());
+    const base::Millis timeout = std::max(
+        is_local ? settings.local_timeout : settings.remote_timeout, settings.retry_window);
+    return age() >= timeout ||
+           (!is_sent && age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
+           (!node_.peers.can_reach(*range_->range, demand_) && !node_.peers.is_settling());
+  }
+
+  void pass_barrier(DatacenterSet datacenters) {
+    std::set<std::string_view> keys;
+    LogRequest request;
+    for_each_in(batch_.requests, request,
+                [&] { keys.insert(request.keys.begin(), request.keys.end()); });
+    find_unordered_writes(
+        node_, {keys.begin(), keys.end()}, batch_.level, datacenters,
+        [this, self = shared_from_this()](std::optional<std::vector<Record>> needs) {
+          if (needs && layout_ == node_.logs.layout()) {
+            submit(std::move(*needs));
+          } else {
+            node_.environment.after(node_.settings.log.repeat_interval, [self] { self->run(); });
+          }
+        });
+  }
+
+  void submit(std::vector<Record> needs) {
+    log::Submission submission{.is_read = batch_.is_read(),
+                               .home = range_->range->owners.front().id,
+                               .needs = std::move(needs),
+                               .requests = std::move(batch_.requests)};
+    for (std::size_t seat = 0; seat < range_->group.members.size(); ++seat) {
+      if (demand_.includes(range_->range->leaders[seat].datacenter)) {
+        submission.datacenters |= only_datacenter(range_->group.members[seat].datacenter);
+      }
+    }
+    route_ = &node_.dispatcher.route_of(*range_);
+    route_->submitter.submit(std::move(submission), shared_from_this(), node_.environment.now());
+    node_.dispatcher.touch(*route_);
+  }
+
+  /// At DC_ONE an overwrite may run twice, as it may without a log.
+  bool may_repeat() const { return is_dc_one() && batch_.updates == 0; }
+
+  bool gives_up(bool is_sent) override {
+    const bool may_have_run = is_sent && !batch_.is_read();
+    if (route_->retired_at) {
+      return !may_have_run || node_.environment.now() - *route_->retired_at > failover_time();
+    }
+    if ((!may_have_run || may_repeat()) && does_without_log(*route_)) {
+      route_->submitter.forget_leader();
+      return true;
+    }
+    return is_hopeless(is_sent);
+  }
+
+  void finish(log::Outcome outcome) override {
+    batch_.requests = std::move(outcome.requests);
+    if (outcome.kind != log::Outcome::Kind::Done) {
+      may_have_run_ = may_have_run_ || outcome.kind == log::Outcome::Kind::Unknown;
+      may_have_run_ && !may_repeat() ? fail(Outcome::Unknown) : run();
+      return;
+    }
+    std::size_t count = 0;
+    std::string_view reply;
+    if (!for_each_in(outcome.replies, reply, [&] { ++count; }) || count != batch_.size()) {
+      node_.messenger.report_malformed(MessageType::Log);
+      fail(Outcome::Unknown);
+      return;
+    }
+    node_.counters.leader_overwrites += batch_.overwrites;
+    done_({.replies = std::move(outcome.replies)});
+  }
+
+  void fail(Outcome outcome) {
+    node_.counters.leader_overwrites += batch_.overwrites;
+    results_.assign(batch_.size(), {.outcome = outcome});
+    answer();
+  }
+
+  void answer() {
+    BatchResult result;
+    for (const auto& [outcome, reply] : results_) {
+      Encoder(result.replies).put(reply);
+      result.outcomes.push_back(outcome == Outcome::NotExecuted && may_have_run_ ? Outcome::Unknown
+                                                                                 : outcome);
+    }
+    done_(std::move(result));
+  }
+
+  std::shared_ptr<Join> start_parts() {
+    results_.resize(batch_.size());
+    return Join::start([self = shared_from_this()](bool /*is_done*/) { self->answer(); });
+  }
+
+  void run_unordered() {
+    const std::string scope = encode(node_.environment.random());
+    const auto join = start_parts();
+    std::size_t index = 0;
+    LogRequest request;
+    for_each_in(batch_.requests, request, [&] {
+      node_.dispatcher.execute_unordered(
+          scope,
+          {.kind = static_cast<Operation::Kind>(request.kind),
+           .level = batch_.level,
+           .keys = {request.keys.begin(), request.keys.end()},
+           .command = std::string(request.command),
+           .runs_alone = true},
+          [this, at = index++, step = join->branch()](OperationResult&& result) {
+            results_[at] = std::move(result);
+            step(true);
+          });
+    });
+    join->close();
+  }
+
+  /// A request whose own keys are now in several ranges is not executed.
+  void split() {
+    std::map<const LogRange*, std::pair<RequestBatch, std::vector<std::size_t>>> parts;
+    std::size_t index = 0;
+    LogRequest request;
+    for_each_in(batch_.requests, request, [&] {
+      auto& [part, indexes] = parts[range_of(request)];
+      part.level = batch_.level;
+      add_request(part, request);
+      indexes.push_back(index++);
+    });
+    parts.erase(nullptr);
+    const auto join = start_parts();
+    for (auto& [range, part] : parts) {
+      start_errand(
+          node_, std::move(part.first),
+          [this, indexes = std::move(part.second), step = join->branch()](BatchResult&& result) {
+            std::vector<OperationResult> results = unpack_results(result);
+            for (std::size_t i = 0; i < indexes.size(); ++i) {
+              results_[indexes[i]] = std::move(results[i]);
+            }
+            step(true);
+          });
+    }
+    join->close();
+  }
+
+  Node& node_;
+  RequestBatch batch_;
+  BatchHandler done_;
+  base::SteadyTime began_;
+  std::shared_ptr<const LogLayout> layout_;
+  const LogRange* range_ = nullptr;
+  Route* route_ = nullptr;  // Valid while it has the submission.
+  Demand demand_;
+  std::vector<OperationResult> results_;  // Only if the requests end separately.
+
+  bool may_have_run_ = false;
+};
+
+}  // namespace
+
+void add_request(RequestBatch& batch, const LogRequest& request) {
+  Encoder(batch.requests).put(request);
+  batch.reads += request.kind == LogRequest::Kind::Read ? 1 : 0;
+  batch.overwrites += request.kind == LogRequest::Kind::Overwrite ? 1 : 0;
+  batch.updates += request.kind == LogRequest::Kind::Update ? 1 : 0;
+}
+
+std::vector<OperationResult> unpack_results(const BatchResult& result) {
+  std::vector<OperationResult> results;
+  std::string reply;
+  for_each_in(result.replies, reply, [&] {
+    results.push_back(
+        {result.outcomes.empty() ? OperationResult::Outcome::Done : result.outcomes[results.size()],
+         reply});
+  });
+  return results;
+}
+
+void start_errand(Node& node, RequestBatch batch, BatchHandler done) {
+  std::make_shared<BatchErrand>(node, std::move(batch), std::move(done))->run();
+}
+
+}  // namespace kvferry::convergence

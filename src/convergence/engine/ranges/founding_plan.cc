@@ -1,0 +1,159 @@
+#include "convergence/engine/ranges/founding_plan.h"
+
+#include <algorithm>
+#include <optional>
+#include <ranges>
+
+#include "convergence/engine/ranges/tenures.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+/// Any set of this many voters has a member in common with every majority.
+std::size_t witnesses_of(const std::vector<NodeId>& voters) {
+  return (voters.size() + 1) / 2;
+}
+
+/// Divides the places so that each node has at most one tenure in each piece.
+std::vector<PlaceSet> pieces_of(const Census& census) {
+  std::vector<PlaceSet> pieces = {census.places};
+  for (const auto& [node, reply] : census.replies) {
+    for (const Tenure& tenure : reply.tenures) {
+      for (const PlaceSet& piece : std::exchange(pieces, {})) {
+        pieces.push_back(piece.intersection(tenure.places));
+        pieces.push_back(piece.without(tenure.places));
+      }
+      std::erase_if(pieces, [](const PlaceSet& piece) { return piece.empty(); });
+    }
+  }
+  return pieces;
+}
+
+class PiecePlanner {
+ public:
+  PiecePlanner(const Census& census, const Settings& settings, const PlaceSet& piece)
+      : census_(census), settings_(settings), piece_(piece) {
+    for (const auto& [node, reply] : census.replies) {
+      for (const Tenure& tenure : reply.tenures) {
+        if (tenure.places.overlaps(piece)) {
+          const log::Marks marks = parse_marks(tenure.marks);
+          claims_[node] = {{tenure.charter.ballot, marks.position}, marks.standing};
+          charters_[tenure.charter.ballot] = &tenure.charter;
+        }
+      }
+    }
+  }
+
+  void add_to(FoundingPlan& plan) const {
+    const std::optional<Rank> best = find_best();
+    const auto is_exact = [&](NodeId node) {
+      const auto claim = claims_.find(node);
+      return claim != claims_.end() && claim->second.rank == best &&
+             claim->second.standing == log::Standing::Current;
+    };
+    const auto source =
+        std::ranges::find_if(claims_, [&](const auto& one) { return is_exact(one.first); });
+    std::erase_if(plan.heirs,
+                  [&](NodeId node) { return node != census_.founder && !is_exact(node); });
+    if (source == claims_.end()) {
+      merge(plan, best);
+    } else if (!is_exact(census_.founder) && settings_.has(Safeguard::FoundFromBest)) {
+      plan.sources.push_back({.node = source->first, .places = piece_, .is_exact = true});
+    }
+  }
+
+ private:
+  using Rank = std::pair<Stamp, log::Position>;
+
+  struct Claim {
+    Rank rank{};
+    log::Standing standing = log::Standing::Lost;
+  };
+
+  bool is_witness(NodeId node) const {
+    const auto claim = claims_.find(node);
+    return claim != claims_.end() && claim->second.standing < log::Standing::Emptied;
+  }
+
+  bool has_witnesses(const std::vector<NodeId>& voters) const {
+    const auto count =
+        std::ranges::count_if(voters, [this](NodeId node) { return is_witness(node); });
+    return static_cast<std::size_t>(count) >= witnesses_of(voters) ||
+           !settings_.has(Safeguard::FoundingWitnesses);
+  }
+
+  NodeId find_absent(const std::vector<NodeId>& voters) const {
+    const auto absent = std::ranges::find_first_of(voters, census_.absent);
+    return absent == voters.end() ? 0 : *absent;
+  }
+
+  /// Returns a rank that covers all committed entries, if the survey proves one.
+  std::optional<Rank> find_best() const {
+    // An absent voter may have founded a log that none of the others remembers.
+    if (find_absent(census_.voters) != 0 && !has_witnesses(census_.voters)) {
+      return std::nullopt;
+    }
+    for (const auto& [ballot, charter] : std::views::reverse(charters_)) {
+      if (!has_witnesses(charter->voters)) {
+        return std::nullopt;
+      }
+      Rank best;
+      for (const NodeId voter : charter->voters) {
+        best = is_witness(voter) ? std::max(best, claims_.at(voter).rank) : best;
+      }
+      // Otherwise no majority has joined that log, so it has committed nothing.
+      if (best.first >= ballot) {
+        return best;
+      }
+    }
+    return std::nullopt;
+  }
+
+  void merge(FoundingPlan& plan, const std::optional<Rank>& best) const {
+    const bool repeats_merge =
+        best && best->second == log::Position{} && charters_.at(best->first)->is_merged;
+    std::set<NodeId> sources(census_.voters.begin(), census_.voters.end());
+    for (const auto& [ballot, charter] : charters_) {
+      sources.insert(charter->voters.begin(), charter->voters.end());
+      plan.awaited = std::max(plan.awaited, repeats_merge ? 0 : find_absent(charter->voters));
+    }
+    std::size_t complete = 0;
+    for (const auto& [node, reply] : census_.replies) {
+      complete += reply.is_complete && std::ranges::count(census_.voters, node) != 0 ? 1U : 0U;
+      if (node != census_.founder && sources.contains(node)) {
+        plan.sources.push_back({.node = node, .places = piece_});
+      }
+    }
+    if (complete < witnesses_of(census_.voters)) {
+      plan.awaited = std::max(plan.awaited, find_absent(census_.voters));
+    }
+    plan.is_merged = true;
+  }
+
+  const Census& census_;
+  const Settings& settings_;
+  const PlaceSet& piece_;
+  std::map<NodeId, Claim> claims_;
+  std::map<Stamp, const Charter*> charters_;
+};
+
+}  // namespace
+
+FoundingPlan plan_founding(const Census& census, const Settings& settings) {
+  FoundingPlan plan;
+  std::vector<NodeId> silent = census.voters;
+  for (const auto& [node, reply] : census.replies) {
+    plan.heirs.push_back(node);
+    std::erase(silent, node);
+  }
+  if (silent.size() >= witnesses_of(census.voters) || !census.replies.contains(census.founder)) {
+    return {.awaited = silent.empty() ? census.founder : silent.front()};
+  }
+  for (const PlaceSet& piece : pieces_of(census)) {
+    PiecePlanner(census, settings, piece).add_to(plan);
+  }
+  return plan;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,49 @@
+#include "convergence/engine/ranges/log_layout.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "convergence/model/codec.h"
+
+namespace kvferry::convergence {
+
+LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in,
+                     const std::string& ordering_datacenter)
+    : layout(std::move(layout_in)) {
+  const auto datacenters = layout->datacenters();
+  const bool is_unnamed =
+      ordering_datacenter.empty() || ordering_datacenter == ring::kLocalOrdering;
+  const auto ordering = std::ranges::find_if(datacenters, [&](const ring::Ring::Datacenter& one) {
+    return is_unnamed ? datacenters.size() == 1 : one.name == ordering_datacenter;
+  });
+  if (ordering == datacenters.end()) {
+    return;
+  }
+  datacenter = static_cast<std::uint32_t>(ordering - datacenters.begin());
+  is_local = layout->ranges().front().local_datacenter() == datacenter;
+  // A log outlasts changes to other ranges, which may renumber the datacenters.
+  const auto rank_by_name = [&](std::uint32_t index) {
+    return static_cast<std::uint32_t>(std::ranges::count_if(
+        datacenters, [&](const auto& other) { return other.name < datacenters[index].name; }));
+  };
+  for (const Range& range : layout->ranges()) {
+    LogRange& logged = ranges.emplace_back(LogRange{.range = &range});
+    logged.group.ordering_datacenter = rank_by_name(datacenter);
+    std::string shape = encode(range.places);
+    for (const Owner& owner : range.leaders) {
+      shape += encode(owner.id);
+      logged.group.members.push_back({owner.id, rank_by_name(owner.datacenter)});
+      if (owner.datacenter == datacenter) {
+        logged.voters.push_back(owner.id);
+      }
+    }
+    logged.shape = hash_bytes(shape + encode(logged.voters));
+  }
+}
+
+const LogRange* LogLayout::find(std::uint64_t shape) const {
+  const auto found = std::ranges::find(ranges, shape, &LogRange::shape);
+  return found == ranges.end() ? nullptr : &*found;
+}
+
+}  // namespace kvferry::convergence

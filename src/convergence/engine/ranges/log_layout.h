@@ -1,0 +1,39 @@
+// LogLayout: the logs that a layout calls for, one for each range.
+//
+// Lifetime: immutable.
+// Threads:  any.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "convergence/engine/layout.h"
+#include "convergence/log/group.h"
+
+namespace kvferry::convergence {
+
+struct LogRange {
+  const Range* range = nullptr;
+  std::uint64_t shape = 0;       // As in Charter.
+  log::Group group{};            // Its members are in the order of Range::leaders.
+  std::vector<NodeId> voters{};  // In the same order.
+};
+
+struct LogLayout {
+  /// `ordering_datacenter` is the configured value.
+  LogLayout(std::shared_ptr<const Layout> layout_in, const std::string& ordering_datacenter);
+
+  /// Returns null if no range has this shape.
+  const LogRange* find(std::uint64_t shape) const;
+
+  std::shared_ptr<const Layout> layout;
+  /// If no single datacenter orders the ring, it has no logs, and this is empty.
+  std::vector<LogRange> ranges;  // By Range::index.
+  std::uint32_t datacenter = 0;  // The one that orders.
+  bool is_local = false;         // It is this node's.
+};
+
+}  // namespace kvferry::convergence

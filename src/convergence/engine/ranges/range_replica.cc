@@ -1,0 +1,264 @@
+#include "convergence/engine/ranges/range_replica.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "convergence/engine/node.h"
+#include "convergence/engine/ranges/tenures.h"
+#include "convergence/engine/repair/round.h"
+
+namespace kvferry::convergence {
+
+RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& range,
+                           const log::Tuning& tuning)
+    : node_(node),
+      charter_(tenure.charter),
+      places_(tenure.places),
+      slot_(tenure.slot),
+      generation_(node.state.generation()),
+      log_({.group = range.group,
+            .self = range.group.find(node.self()).value_or(0),
+            .tuning = tuning,
+            .marks = parse_marks(tenure.marks),
+            .seed = node.environment.random()},
+           *this, *this, node.counters, node.environment.now()),
+      applier_(std::make_shared<Applier>(
+          node, charter_.ballot, slot_, [&node, ballot = charter_.ballot] {
+            if (RangeReplica* const replica = node.logs.find(ballot)) {
+              replica->log().on_fetched();
+              replica->touch();
+            }
+          })) {}
+
+bool RangeReplica::is_running() const {
+  return !is_stopped_ && node_.state.is_current(generation_);
+}
+
+void RangeReplica::stop() {
+  log_.drop_roles();
+  is_stopped_ = true;
+  forget_leader();
+}
+
+void RangeReplica::send(NodeId to, const log::Message& message) {
+  if (is_running()) {
+    node_.courier.send(charter_.ballot, to, message);
+  }
+}
+
+void RangeReplica::touch() {
+  is_touched_ = true;
+  node_.courier.wake();
+}
+
+void RangeReplica::on_message(NodeId from, log::Message message) {
+  auto* const submission = std::get_if<log::Submission>(&message);
+  if (submission == nullptr || submission->needs.empty() || !log_.is_leader()) {
+    log_.on_message(from, std::move(message), node_.environment.now());
+    touch();
+    return;
+  }
+  std::vector<Record> needs = std::exchange(submission->needs, {});
+  const NodeId home = submission->home;
+  node_.puller.catch_up(
+      std::move(needs), home, RepairCause::Write,
+      [self = shared_from_this(), from, held = std::move(*submission)](bool has_all) mutable {
+        held.term = has_all ? held.term : 0;  // No leader accepts term 0.
+        self->on_message(from, std::move(held));
+      });
+}
+
+void RangeReplica::step() {
+  if (!std::exchange(is_touched_, false) || !is_running()) {
+    return;
+  }
+  log_.step(node_.environment.now());
+  const std::pair state(log_.news().leader, log_.marks().standing);
+  if (state.first == node_.self() && announced_.first != state.first) {
+    node_.log(base::LogLevel::Info, "this node now leads a range",
+              {{"range", name_of(places_)}, {"term", std::to_string(log_.marks().term)}});
+  }
+  if (std::exchange(announced_, state) != state) {
+    node_.wake();
+  }
+}
+
+bool RangeReplica::needs_full_stores() const {
+  std::size_t full = 0;
+  std::size_t writable = 0;
+  for (const NodeId voter : charter_.voters) {
+    if (node_.peers.is_responsive(voter)) {
+      ++(node_.peers.refuses_writes(voter) ? full : writable);
+    }
+  }
+  return full != 0 && writable < log_.group().majority();
+}
+
+/// A leader that lacks an unordered write would replace it with its next update of that key.
+bool RangeReplica::may_miss_unordered_writes() const {
+  return !log_.is_leader() && std::ranges::any_of(charter_.voters, [this](NodeId voter) {
+    const Status* const status = node_.peers.status(voter);
+    return status != nullptr && status->log && !node_.anti_entropy.has_compared(voter) &&
+           status->log->latest_unordered > node_.state.get().synced.time;
+  });
+}
+
+void RangeReplica::review() {
+  is_forced_ = needs_full_stores();
+  log_.set_may_lead(!node_.membership.avoids_leading() && node_.replica.is_full() == is_forced_ &&
+                    !may_miss_unordered_writes());
+  continue_copy();
+  touch();
+}
+
+void RangeReplica::begin(log::Work& work) {
+  if (!work.saves_marks) {
+    execute(work);
+    return;
+  }
+  node_.turnstile.enter(Turnstile::Side::Logs, [this, self = shared_from_this(), &work] {
+    if (!node_.state.is_current(generation_)) {
+      node_.turnstile.leave();
+    } else if (work.jobs.empty()) {
+      applier_->run(work, is_forced_, [self, &work] { self->on_applied(work); });
+    } else {
+      execute(work);
+    }
+  });
+}
+
+void RangeReplica::execute(log::Work& work) {
+  node_.clock.observe({.time = node_.records.latest_unordered()});
+  std::uint64_t time = work.marks.time;
+  steps_.clear();
+  for (auto& [submission, entry] : work.jobs) {
+    entry.time = time = submission.is_read ? time : std::max(time + 1, node_.clock.next().time);
+    steps_.push_back(
+        {submission.requests, submission.is_read ? Version{} : version_of(charter_.ballot, entry)});
+  }
+  node_.clock.observe({.time = time});
+  marks_bytes_.clear();
+  if (work.saves_marks) {
+    marks_ = work.marks;
+    work.advance(marks_);
+    Encoder(marks_bytes_).put(marks_);
+  }
+  const bool is_forced = is_forced_ || steps_.back().bytes.empty();
+  node_.store.execute(
+      {.slot = slot_, .marks = marks_bytes_, .steps = steps_, .is_forced = is_forced},
+      [self = shared_from_this(), &work](LogExecuted&& executed) {
+        self->on_executed(work, std::move(executed));
+      });
+}
+
+void RangeReplica::on_executed(log::Work& work, LogExecuted executed) {
+  const bool is_done = executed.outcome == StoreOutcome::Done;
+  KVF_CHECK(!is_done || executed.steps.size() == work.jobs.size());
+  for (std::size_t i = 0; i < executed.steps.size(); ++i) {
+    log::Entry& entry = work.jobs[i].entry;
+    entry.replies = std::move(executed.steps[i].replies);
+    entry.effects = std::move(executed.steps[i].effects);
+    for_each_in(entry.effects, effect_, [&] {
+      for (const EffectKey& key : effect_.keys) {
+        if (key.is_written) {
+          node_.replica.note_logged(key.name, key.version, steps_[i].version);
+        }
+      }
+    });
+  }
+  if (executed.is_full) {
+    node_.replica.note_full();
+  }
+  work.outcome = is_done ? log::Work::Outcome::Done : log::Work::Outcome::Rejected;
+  end(work);
+}
+
+/// A full store would wait forever for the deletes that follow a rejected entry. A copy gets them.
+void RangeReplica::on_applied(log::Work& work) {
+  using Outcome = log::Work::Outcome;
+  const base::SteadyTime now = node_.environment.now();
+  if (work.outcome != Outcome::Rejected || work.entries.empty() || is_forced_) {
+    rejected_since_.reset();
+  } else if (!rejected_since_) {
+    rejected_since_ = now;
+  } else if (copy_ == nullptr && now - *rejected_since_ > node_.settings.status_interval) {
+    work.outcome = Outcome::Diverged;
+  }
+  if (work.outcome == Outcome::Done && !work.entries.empty()) {
+    applied_time_ = work.entries.back().time;
+  }
+  is_checked_ = is_checked_ || work.outcome == Outcome::Ahead;
+  end(work);
+}
+
+void RangeReplica::end(const log::Work& work) {
+  const bool is_inside = work.saves_marks;
+  if (node_.state.is_current(generation_)) {
+    log_.on_stored(node_.environment.now());
+    is_stopped_ ? node_.wake() : touch();
+  }
+  if (is_inside) {
+    node_.turnstile.leave();
+  }
+}
+
+void RangeReplica::copy(NodeId leader, std::uint64_t time) {
+  copy_source_ = leader;
+  applied_time_ = time;
+  if (log_.marks().position != log::Position{} && copy_throttle_.allows(node_.environment.now())) {
+    node_.log(
+        base::LogLevel::Notice,
+        "the leader's log cannot continue this replica's data, so it copies the keys that differ",
+        {{"range", name_of(places_)}, {"leader", node_.name(leader)}});
+  }
+  node_.wake();
+}
+
+/// A recovery comes first, because it also finds values and records that the store has lost singly.
+void RangeReplica::continue_copy() {
+  if (copy_source_ == 0 || copy_ != nullptr || !copy_retry_.is_due(node_.environment.now()) ||
+      !is_running() || !node_.records.is_valid() || !node_.state.get().complete.contains(places_)) {
+    return;
+  }
+  is_checked_ = true;
+  copy_ = std::make_shared<LogCopy>(
+      LogCopy{.ballot = charter_.ballot,
+              .is_exact = node_.settings.has(Safeguard::ReplaceHigherVersions),
+              .origin = origin_of(charter_.ballot, log_.marks().term)});
+  const auto on_round = [this, self = shared_from_this(), round = copy_](bool is_done) {
+    if (round->is_cancelled) {
+      return;
+    }
+    copy_.reset();
+    if (is_done) {
+      copy_source_ = 0;
+      copy_retry_.reset();
+      log_.on_copied();
+      touch();
+    } else {
+      copy_retry_.on_failure(node_.environment.now());
+    }
+  };
+  // Once this has passed the turnstile, no install from before the copy is in flight.
+  node_.turnstile.enter(Turnstile::Side::Logs,
+                        [this, on_round, round = copy_, source = copy_source_] {
+                          round->time_max = applied_time_;
+                          node_.turnstile.leave();
+                          run_log_copy(node_, source, places_, round, on_round);
+                        });
+}
+
+void RangeReplica::forget_leader() {
+  if (copy_ != nullptr) {
+    std::exchange(copy_, nullptr)->is_cancelled = true;
+  }
+  copy_source_ = 0;
+  is_checked_ = false;
+  applier_->forget_fetched();
+}
+
+bool RangeReplica::takes_logged_versions() const {
+  return !is_checked_ && log_.is_marked_copying();
+}
+
+}  // namespace kvferry::convergence
