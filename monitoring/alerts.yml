@@ -286,6 +286,23 @@ groups:
           summary: "{{ $labels.instance }} has not compared its keys with {{ $labels.peer }} for 5 minutes."
           description: A node, a store or the network has failed. Run `kvferry ring status`.
 
+      - alert: KvferryRingRangeWithoutLeader
+        expr: count without (range) (max without (replica) (kvferry_ring_range_leader) == 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Ring node {{ $labels.instance }} has no leader for {{ $value }} of its ranges.
+          description: An election needs a majority of the replicas. `kvferry ring status` names the failed ones.
+
+      # Under load a healthy follower is always a few entries behind.
+      - alert: KvferryRingFollowerBehind
+        expr: count without (range) (kvferry_ring_range_behind_entries > 1000 or kvferry_ring_range_copying == 1)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports that {{ $labels.replica }} stays behind the leader in {{ $value }} ranges."
+          description: That replica does not help to commit writes. Check its log, its store and its network.
+
       - alert: KvferryRingBlocked
         expr: kvferry_ring_convergence_blocked == 1
         for: 10m

@@ -172,6 +172,34 @@ tests:
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingPeerDown", severity="warning", peer="dc/b/0"}', value: 1}
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingReplicaBehind", severity="warning", peer="dc/b/0"}', value: 1}
 
+  - name: a range without a leader alerts, and an election does not
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_range_leader{instance="a", range="0", replica="a"}', values: 1x5}
+      - {series: 'kvferry_ring_range_leader{instance="a", range="9", replica="a"}', values: 1 0x4}
+      - {series: 'kvferry_ring_range_leader{instance="b", range="0", replica="a"}', values: 1x4 0}
+      - {series: 'kvferry_ring_range_leader{instance="b", range="0", replica="b"}', values: 0x5}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingRangeWithoutLeader", severity="critical", instance="a"}', value: 1}
+
+  - name: a follower alerts once if it stays far behind or keeps copying
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_range_behind_entries{instance="a", range="0", replica="b"}', values: 1001x11}
+      - {series: 'kvferry_ring_range_behind_entries{instance="a", range="9", replica="b"}', values: 1001x11}
+      - {series: 'kvferry_ring_range_behind_entries{instance="a", range="0", replica="c"}', values: 1000x11}
+      - {series: 'kvferry_ring_range_copying{instance="a", range="0", replica="c"}', values: 0x5 1x5}
+      - {series: 'kvferry_ring_range_copying{instance="a", range="0", replica="d"}', values: 1x11}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 11m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingFollowerBehind", severity="warning", instance="a", replica="b"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingFollowerBehind", severity="warning", instance="a", replica="d"}', value: 1}
+
   - name: a node may be blocked briefly
     interval: 1m
     input_series:

@@ -248,6 +248,8 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
         page.wait(is_behind, "the failed node falls behind")
         assert "1 of 3 ring nodes cannot serve" in page.text("#banners")
         assert first.address + " (this node)" in page.rows("#ring")
+        page.wait(lambda: any(row["Leader"] in ("dc/a/0", "dc/b/0") and "dc/c/0 down" in row["Followers (entries behind)"]
+                              for row in page.rows("#ranges").values()), "the range has a leader and a failed follower")
         page.submit("#key", "key:1")
         page.wait(lambda: page.texts("#explanation .badge") == ["serving", "serving", "down"], "the key has three replicas")
         save_screenshot(page, "ring")
@@ -318,6 +320,9 @@ PROBLEMS = [
     ("convergence.blocked_by", "a reason", "blocked"),
     ("convergence.writes_without_quorum", 10 ** 6, "no quorum"),
     ("convergence.unrepairable_keys", 1, "cannot be repaired"),
+    ("convergence.ranges.without_leader", 2, "no leader for 2 ranges"),
+    ("convergence.ranges.copying_replicas", 1, "far behind"),
+    ("convergence.ranges.behind_entries_max", 1001, "far behind"),
     ("convergence.store_resets", 9, "lost its data"),
     ("convergence.hints.dropped", 1, "loses hints"),
     ("convergence.content_mismatches", 1, "differ"),

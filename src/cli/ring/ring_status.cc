@@ -1,11 +1,15 @@
 #include "cli/ring/ring_status.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <cstddef>
+#include <cstdint>
 #include <fmt/format.h>
+#include <functional>
+#include <map>
 #include <optional>
+#include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "cli/ring/terminal_text.h"
@@ -14,10 +18,31 @@ namespace kvferry::cli {
 namespace {
 
 using convergence::Condition;
+using convergence::RangeReplicaReport;
+using convergence::RangeReport;
+using StatusRow = std::vector<std::string>;
 
-constexpr std::size_t kStatusColumns = 8;
-constexpr std::size_t kStatusTextColumns = 3;  // These come first; the numbers are right-aligned.
-using StatusRow = std::array<std::string, kStatusColumns>;
+constexpr std::size_t kRangeRowsMax = 16;
+
+/// `alignments` has '<' or '>' for each column.
+std::string status_table(const std::vector<StatusRow>& rows, std::string_view alignments) {
+  std::vector<std::size_t> widths(alignments.size());
+  for (const StatusRow& row : rows) {
+    for (std::size_t column = 0; column < widths.size(); ++column) {
+      widths[column] = std::max(widths[column], row.at(column).size());
+    }
+  }
+  std::string text;
+  for (const StatusRow& row : rows) {
+    for (std::size_t column = 0; column < widths.size(); ++column) {
+      text += alignments[column] == '<' ? fmt::format("{:<{}}  ", row[column], widths[column])
+                                        : fmt::format("{:>{}}  ", row[column], widths[column]);
+    }
+    text.erase(text.find_last_not_of(' ') + 1);
+    text += '\n';
+  }
+  return text;
+}
 
 bool is_in_order(const convergence::MemberReport& member) {
   return (member.condition == Condition::Serving && !member.refuses_writes) ||
@@ -53,22 +78,84 @@ std::string member_table(const convergence::Report& report) {
   for (const convergence::MemberReport& member : report.members) {
     rows.push_back(row_of(member));
   }
-  std::array<std::size_t, kStatusColumns> widths{};
-  for (const StatusRow& row : rows) {
-    for (std::size_t column = 0; column < kStatusColumns; ++column) {
-      widths.at(column) = std::max(widths.at(column), row.at(column).size());
-    }
+  return status_table(rows, "<<<>>>>>");
+}
+
+bool has_replica(const RangeReport& range, RangeReplicaReport::Role role) {
+  return std::ranges::find(range.replicas, role, &RangeReplicaReport::role) != range.replicas.end();
+}
+
+bool makes_unhealthy(const RangeReport& range) {
+  return range.is_own &&
+         (range.leader.empty() || has_replica(range, RangeReplicaReport::Role::Copying));
+}
+
+auto urgency_of(const RangeReport* range) {
+  std::uint64_t behind_max = 0;
+  for (const RangeReplicaReport& replica : range->replicas) {
+    behind_max = std::max(behind_max, replica.behind_entries.value_or(0));
   }
+  return std::tuple(makes_unhealthy(*range), range->leader.empty(),
+                    has_replica(*range, RangeReplicaReport::Role::Copying),
+                    has_replica(*range, RangeReplicaReport::Role::Down), behind_max);
+}
+
+std::string leader_cell(const RangeReport& range) {
+  return range.leader.empty() ? "none" : printable(range.leader);
+}
+
+std::string followers_cell(const RangeReport& range) {
   std::string text;
-  for (const StatusRow& row : rows) {
-    for (std::size_t column = 0; column < kStatusColumns; ++column) {
-      text += column < kStatusTextColumns
-                  ? fmt::format("{:<{}}", row.at(column), widths.at(column))
-                  : fmt::format("{:>{}}", row.at(column), widths.at(column));
-      text += column + 1 < kStatusColumns ? "  " : "\n";
+  for (const RangeReplicaReport& replica : range.replicas) {
+    if (replica.role == RangeReplicaReport::Role::Leader) {
+      continue;
+    }
+    text += (text.empty() ? "" : ", ") + printable(replica.name);
+    if (replica.role != RangeReplicaReport::Role::Follower) {
+      text +=
+          fmt::format(" {}", convergence::kRoleNames.at(static_cast<std::size_t>(replica.role)));
+    }
+    if (replica.behind_entries) {
+      text += fmt::format(" ({})", *replica.behind_entries);
     }
   }
-  return text;
+  return text.empty() ? "-" : text;
+}
+
+std::string leader_counts_table(const std::vector<RangeReport>& ranges) {
+  std::map<std::string, std::size_t> counts;
+  for (const RangeReport& range : ranges) {
+    ++counts[leader_cell(range)];
+  }
+  std::vector<StatusRow> rows = {{"LEADER", "RANGES"}};
+  for (const auto& [leader, count] : counts) {
+    rows.push_back({leader, std::to_string(count)});
+  }
+  return status_table(rows, "<>");
+}
+
+std::string ranges_text(const convergence::Report& report) {
+  if (report.ranges.empty()) {
+    return fmt::format("The ring speaks protocol {}, and has no range leaders.\n", report.protocol);
+  }
+  std::vector<const RangeReport*> shown;
+  shown.reserve(report.ranges.size());
+  for (const RangeReport& range : report.ranges) {
+    shown.push_back(&range);
+  }
+  std::string omitted;
+  if (shown.size() > kRangeRowsMax) {
+    std::ranges::stable_sort(shown, std::greater(), urgency_of);
+    shown.resize(kRangeRowsMax);
+    omitted = fmt::format("These are {} of {} ranges, the worst first; --json lists all.\n\n{}",
+                          kRangeRowsMax, report.ranges.size(), leader_counts_table(report.ranges));
+  }
+  std::vector<StatusRow> rows = {{"RANGE", "TERM", "LEADER", "FOLLOWERS (ENTRIES BEHIND)"}};
+  for (const RangeReport* range : shown) {
+    rows.push_back({printable(range->name) + (range->is_own ? " *" : ""),
+                    std::to_string(range->term), leader_cell(*range), followers_cell(*range)});
+  }
+  return status_table(rows, "<><<") + omitted;
 }
 
 std::string running_jobs_text(const convergence::Report& report) {
@@ -113,11 +200,12 @@ std::string store_problems_text(const convergence::Report& report) {
 bool is_healthy(const convergence::Report& report) {
   return (report.condition == Condition::Serving || report.condition == Condition::Left) &&
          report.blocked_by.empty() && report.unrepairable_keys == 0 &&
-         std::ranges::all_of(report.members, is_in_order);
+         std::ranges::all_of(report.members, is_in_order) &&
+         std::ranges::none_of(report.ranges, makes_unhealthy);
 }
 
 std::string status_text(const convergence::Report& report) {
-  std::string text = member_table(report);
+  std::string text = member_table(report) + "\n" + ranges_text(report);
   text += fmt::format("\n{} (*) is in state {}; the ring is {}.\n", printable(report.name),
                       name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
   text += running_jobs_text(report);

@@ -10,11 +10,13 @@
 
 namespace kvferry::cli {
 
-/// Whether every member serves or has left, and the node is neither blocked nor unable to repair
-/// some key. How far members are behind is not judged, because that depends on `repair_interval`.
+/// Whether every member serves or has left, each of the node's ranges has a leader and no replica
+/// that is copying, and the node is neither blocked nor unable to repair some key. How far members
+/// are behind is not judged, because that depends on `repair_interval`.
 bool is_healthy(const convergence::Report& report);
 
-/// Returns a table of the members, followed by the running jobs and by what blocks the node.
+/// Returns tables of the members and the ranges, followed by the running jobs and by what blocks
+/// the node.
 std::string status_text(const convergence::Report& report);
 
 /// For example "25 % (16384 of 65536 segments)".

@@ -24,6 +24,7 @@ const FAILED_SHARE_MAX = 0.05;
 const CERTIFICATE_SECONDS_MIN = 14 * 86_400;
 const CLOCK_OFFSET_SECONDS_MAX = 1;
 export const BEHIND_SECONDS_MAX = 300;
+export const BEHIND_ENTRIES_MAX = 1000;
 
 export const SLOT_COUNT = 16384;
 export const FAILED_RING_STATES = ["down", "store_down"];
@@ -210,6 +211,10 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
     failed > 0 && problem("bad", `${failed} of ${plural(states.length, "ring node")} cannot serve.`,
       "Start the node or its store again; it then catches up by itself."),
     own.blocked_by !== "" && problem("warn", "This ring node is blocked:", own.blocked_by),
+    own.ranges.without_leader > 0 && problem("bad", `There is no leader for ${plural(own.ranges.without_leader, "range")} of this node.`,
+      "An election needs a majority of the replicas. Bring the failed nodes back."),
+    (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX) &&
+      problem("warn", "A follower is far behind its leader.", "If it does not catch up, check its store and its network."),
     ...peers.flatMap(({ name, synced_age_seconds: age = 0, clock_offset_seconds: offset, refuses_writes: refuses }) => [
       age > BEHIND_SECONDS_MAX && problem("warn", `This node has not compared its keys with ${name} for ${seconds(age)}.`,
         code("kvferry ring status"), " names the cause."),

@@ -3,6 +3,7 @@
 import { element, render } from "./dom.js";
 import { NO_VALUE, bytes, count, seconds } from "./format.js";
 import { BEHIND_SECONDS_MAX, FAILED_RING_STATES } from "./health.js";
+import { showRanges } from "./ranges.js";
 import { code, muted, note, share, stateBadge, table } from "./widgets.js";
 
 /** @import { Member, Ring } from "./types.js" */
@@ -51,6 +52,7 @@ function ringRows({ nodes, report }) {
 
 /** @param {Ring} ring */
 export function showRing(ring) {
+  showRanges(ring);
   if (ring.nodes.length === 0) {
     render("#ring", note("This server is not a node of a ring. To replicate keys between servers, see docs/cluster.md."));
     return;

@@ -76,6 +76,7 @@ export interface Convergence {
   state: string;
   blocked_by: string;
   unrepairable_keys: number;
+  ranges: { without_leader: number; copying_replicas: number; behind_entries_max: number };
   hints: Counts;
   reads_without_quorum: number;
   writes_without_quorum: number;
@@ -146,12 +147,19 @@ export interface Member {
   hint_bytes: number;
 }
 
+export interface RingRange {
+  name: string;
+  leader: string;
+  term: number;
+  replicas: { name: string; role: string; behind_entries: number | null }[];
+}
+
 /** /ring.json */
 export interface Ring {
   nodes: (RingNode & { share_ppm: number; missed_writes: number })[];
   read_consistency?: string;
   write_consistency?: string;
-  report?: { members: Member[]; counters: Counts; hints: Counts } | null;
+  report?: { members: Member[]; protocol: number; ranges: RingRange[]; counters: Counts; hints: Counts } | null;
 }
 
 export interface KeyPath {

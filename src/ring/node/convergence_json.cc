@@ -5,7 +5,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <fmt/format.h>
+#include <limits>
 #include <nlohmann/json.hpp>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -17,6 +19,7 @@ namespace {
 using convergence::Condition;
 using convergence::MemberReport;
 using convergence::Report;
+using ReplicaRole = convergence::RangeReplicaReport::Role;
 using RepairedKeys = decltype(convergence::Counters::repaired_keys);
 
 // Each visit_fields() lists the members of one JSON object, for both the writer and the reader.
@@ -56,6 +59,13 @@ void visit_fields(Visitor& visit, convergence::Counters& counters) {
   visit("conflicts", counters.conflicts);
   visit("adopted_keys", counters.adopted_keys);
   visit("malformed_messages", counters.malformed_messages);
+  visit.if_present("elections_won", counters.elections_won);
+  visit.if_present("leader_handovers", counters.leader_handovers);
+  visit.if_present("logs_founded", counters.logs_founded);
+  visit.if_present("rollbacks", counters.rollbacks);
+  visit.if_present("log_copies", counters.log_copies);
+  visit.if_present("log_gaps", counters.log_gaps);
+  visit.if_present("stored_replies", counters.stored_replies);
 }
 
 template <typename Visitor>
@@ -91,6 +101,23 @@ void visit_fields(Visitor& visit, MemberReport& member) {
 }
 
 template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::RangeReplicaReport& replica) {
+  visit("name", replica.name);
+  visit("role", replica.role);
+  visit("voter", replica.is_voter);
+  visit("behind_entries", replica.behind_entries);
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::RangeReport& range) {
+  visit("name", range.name);
+  visit("own", range.is_own);
+  visit("leader", range.leader);
+  visit("term", range.term);
+  visit("replicas", range.replicas);
+}
+
+template <typename Visitor>
 void visit_fields(Visitor& visit, Report& report) {
   visit("name", report.name);
   visit("state", report.condition);
@@ -108,6 +135,8 @@ void visit_fields(Visitor& visit, Report& report) {
   visit("counters", report.counters);
   visit("hints", report.hints);
   visit.if_present("store", report.store);
+  visit.if_present("protocol", report.protocol);
+  visit.if_present("ranges", report.ranges);
 }
 
 /// Appends members to the JSON object that is open at the end of a string.
@@ -130,23 +159,29 @@ class ReportWriter {
  private:
   void write(bool& flag) { out_ += flag ? "true" : "false"; }
   void write(std::uint64_t& count) { out_ += std::to_string(count); }
+  void write(std::uint32_t& number) { out_ += std::to_string(number); }
   void write(std::string& text) { base::append_json_string(out_, text); }
   void write(Condition& condition) { base::append_json_string(out_, name_of(condition)); }
+  void write(ReplicaRole& role) {
+    base::append_json_string(out_, convergence::kRoleNames.at(static_cast<std::size_t>(role)));
+  }
   void write(double& seconds) {
     out_ += fmt::format("{:.3f}", std::isfinite(seconds) ? seconds : 0.0);
   }
-  void write(std::optional<double>& seconds) {
-    if (seconds) {
-      write(*seconds);
+  template <typename Value>
+  void write(std::optional<Value>& value) {
+    if (value) {
+      write(*value);
     } else {
       out_ += "null";
     }
   }
-  void write(std::vector<MemberReport>& members) {
+  template <typename Object>
+  void write(std::vector<Object>& objects) {
     out_ += '[';
-    for (MemberReport& member : members) {
+    for (Object& object : objects) {
       out_ += out_.ends_with('[') ? "" : ",";
-      write(member);
+      write(object);
     }
     out_ += ']';
   }
@@ -197,28 +232,42 @@ class ReportReader {
   static bool read(const nlohmann::json& json, std::uint64_t& count) {
     return read_if(json.is_number_unsigned(), json, count);
   }
+  static bool read(const nlohmann::json& json, std::uint32_t& number) {
+    std::uint64_t wide = 0;
+    return read_if(read(json, wide) && wide <= std::numeric_limits<std::uint32_t>::max(), json,
+                   number);
+  }
   static bool read(const nlohmann::json& json, std::string& text) {
     return read_if(json.is_string(), json, text);
   }
   static bool read(const nlohmann::json& json, double& seconds) {
     return read_if(json.is_number(), json, seconds);
   }
-  static bool read(const nlohmann::json& json, std::optional<double>& seconds) {
-    return json.is_null() || read(json, seconds.emplace());
+  template <typename Value>
+  static bool read(const nlohmann::json& json, std::optional<Value>& value) {
+    return json.is_null() || read(json, value.emplace());
   }
-  static bool read(const nlohmann::json& json, Condition& condition) {
-    const auto& names = convergence::kConditionNames;
+  template <typename Enum>
+  static bool read_name(const nlohmann::json& json, std::span<const std::string_view> names,
+                        Enum& value) {
     std::string name;
-    const auto* const found = read(json, name) ? std::ranges::find(names, name) : names.end();
+    const auto found = read(json, name) ? std::ranges::find(names, name) : names.end();
     if (found == names.end()) {
       return false;
     }
-    condition = static_cast<Condition>(found - names.begin());
+    value = static_cast<Enum>(found - names.begin());
     return true;
   }
-  bool read(const nlohmann::json& json, std::vector<MemberReport>& members) {
+  static bool read(const nlohmann::json& json, Condition& condition) {
+    return read_name(json, convergence::kConditionNames, condition);
+  }
+  static bool read(const nlohmann::json& json, ReplicaRole& role) {
+    return read_name(json, convergence::kRoleNames, role);
+  }
+  template <typename Object>
+  bool read(const nlohmann::json& json, std::vector<Object>& objects) {
     return json.is_array() && std::all_of(json.begin(), json.end(), [&](const auto& element) {
-             return this->read(element, members.emplace_back()) && bad_member_.empty();
+             return this->read(element, objects.emplace_back()) && bad_member_.empty();
            });
   }
   template <typename Object>

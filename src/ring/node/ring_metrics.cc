@@ -16,6 +16,8 @@ using admin::MetricValue;
 using convergence::Counters;
 using convergence::MemberReport;
 using convergence::Progress;
+using convergence::RangeReplicaReport;
+using convergence::RangeReport;
 using convergence::Report;
 using convergence::StoreFigures;
 
@@ -128,8 +130,9 @@ constexpr auto kSeedMetrics = metric_table<Provider>(
     {{seed_events, admin::kEachPart, "kvferry_seed_events_total", "Seed provider events", "event"},
      {seed_state, "state", "kvferry_seed_state", "Seed provider state", "kind"}});
 
-MetricValue if_known(std::optional<double> seconds) {
-  return seconds ? MetricValue(*seconds) : MetricValue();
+template <typename Number>
+MetricValue if_known(std::optional<Number> number) {
+  return number ? MetricValue(*number) : MetricValue();
 }
 
 constexpr auto kPeerMetrics = metric_table<MemberReport>(
@@ -147,6 +150,28 @@ constexpr auto kPeerMetrics = metric_table<MemberReport>(
          "kvferry_ring_clock_offset_seconds", "Peer's clock minus this node's"},
         {field<&MemberReport::refuses_writes>, "refuses_writes", "kvferry_ring_peer_refuses_writes",
          "1 while the peer's store is full or read-only"},
+    });
+
+constexpr auto kRangeMetrics =
+    metric_table<RangeReport>({.section = "Ring convergence", .labels = "range"},
+                              {{field<&RangeReport::term>, "", "kvferry_ring_range_term",
+                                "The term of the range's log, which grows with each election"}});
+
+template <RangeReplicaReport::Role Wanted>
+MetricValue has_role(const RangeReplicaReport& replica) {
+  return replica.role == Wanted;
+}
+
+constexpr auto kRangeReplicaMetrics = metric_table<RangeReplicaReport>(
+    {.section = "Ring convergence", .labels = "range, replica"},
+    {
+        {has_role<RangeReplicaReport::Role::Leader>, "", "kvferry_ring_range_leader",
+         "1 for the replica that leads the range"},
+        {has_role<RangeReplicaReport::Role::Copying>, "", "kvferry_ring_range_copying",
+         "1 while the replica copies keys, and confirms no writes"},
+        {[](const RangeReplicaReport& replica) { return if_known(replica.behind_entries); }, "",
+         "kvferry_ring_range_behind_entries",
+         "Log entries that the replica has yet to confirm; absent without a leader"},
     });
 
 constexpr auto kRingStoreMetrics = metric_table<StoreFigures>(
@@ -188,6 +213,25 @@ MetricValue remaining_segments(const Report& report) {
   return job.is_running ? job.total - std::min(job.done, job.total) : 0;
 }
 
+MetricValue own_range_summary(const Report& report) {
+  std::uint64_t without_leader = 0;
+  std::uint64_t copying = 0;
+  std::uint64_t behind_max = 0;
+  for (const RangeReport& range : report.ranges) {
+    if (!range.is_own) {
+      continue;
+    }
+    without_leader += range.leader.empty() ? 1U : 0U;
+    for (const RangeReplicaReport& replica : range.replicas) {
+      copying += replica.role == RangeReplicaReport::Role::Copying ? 1U : 0U;
+      behind_max = std::max(behind_max, replica.behind_entries.value_or(0));
+    }
+  }
+  return MetricParts{{"without_leader", without_leader},
+                     {"copying_replicas", copying},
+                     {"behind_entries_max", behind_max}};
+}
+
 MetricValue hint_events(const Report& report) {
   return MetricParts{{"stored", report.hints.stored},
                      {"delivered", report.hints.delivered},
@@ -207,6 +251,9 @@ constexpr auto kConvergenceMetrics = metric_table<Report>(
          "state"},
         {[](const Report& report) { return !report.blocked_by.empty(); }, "",
          "kvferry_ring_convergence_blocked", "1 while blocked; see `kvferry ring status`"},
+        {[](const Report& report) { return std::uint64_t{report.protocol}; }, "protocol",
+         "kvferry_ring_protocol", "2 once the ring orders writes in logs, and 1 before"},
+        {own_range_summary, "ranges"},
         {field<&Report::records>, "records", "kvferry_ring_records",
          "Version records, including tombstones"},
         {field<&Report::tombstones>, "tombstones", "kvferry_ring_tombstones",
@@ -275,6 +322,21 @@ constexpr auto kConvergenceCounters = metric_table<Counters>(
          "Unversioned keys that this node's scrubs have adopted"},
         {field<&Counters::malformed_messages>, "malformed_messages",
          "kvferry_ring_malformed_messages_total", "Undecodable convergence messages"},
+        {field<&Counters::elections_won>, "elections_won", "kvferry_ring_elections_won_total",
+         "Elections that this node has won"},
+        {field<&Counters::leader_handovers>, "leader_handovers",
+         "kvferry_ring_leader_handovers_total",
+         "Times that this node has handed the leadership of a range over"},
+        {field<&Counters::logs_founded>, "logs_founded", "kvferry_ring_logs_founded_total",
+         "Logs that this node has started, as after a flush or a change of owners"},
+        {field<&Counters::rollbacks>, "rollbacks", "kvferry_ring_rollbacks_total",
+         "Times that this node has undone uncommitted entries"},
+        {field<&Counters::log_copies>, "log_copies", "kvferry_ring_log_copies_total",
+         "Times that this node has caught up by comparing all keys of a range"},
+        {field<&Counters::log_gaps>, "log_gaps", "kvferry_ring_log_gaps_total",
+         "Times that a follower had to be sent entries again"},
+        {field<&Counters::stored_replies>, "stored_replies", "kvferry_ring_stored_replies_total",
+         "Retries that were answered from a log"},
     });
 
 }  // namespace
@@ -305,6 +367,14 @@ void add_convergence_metrics(const Report& report, admin::MetricsModel& model) {
       model.add(kPeerMetrics, member, {member.name});
     }
   }
+  for (const RangeReport& range : report.ranges) {
+    if (range.is_own) {
+      model.add(kRangeMetrics, range, {range.name});
+      for (const RangeReplicaReport& replica : range.replicas) {
+        model.add(kRangeReplicaMetrics, replica, {range.name, replica.name});
+      }
+    }
+  }
   model.add(kRingStoreMetrics, report.store);
   model.add(kConvergenceMetrics, report);
   model.add(kConvergenceCounters, report.counters);
@@ -312,8 +382,8 @@ void add_convergence_metrics(const Report& report, admin::MetricsModel& model) {
 
 void describe_metrics(admin::MetricsModel& model) {
   model.describe(kRingMetrics, kRingConnectionMetrics, kMissedWriteMetrics, kMissedNodeMetrics,
-                 kGossipMetrics, kSeedMetrics, kPeerMetrics, kRingStoreMetrics, kConvergenceMetrics,
-                 kConvergenceCounters);
+                 kGossipMetrics, kSeedMetrics, kPeerMetrics, kRangeMetrics, kRangeReplicaMetrics,
+                 kRingStoreMetrics, kConvergenceMetrics, kConvergenceCounters);
 }
 
 }  // namespace kvferry::ring

@@ -26,6 +26,10 @@ TEST(RingStatus, ListsTheMembersAndThenWhatBlocksTheNode) {
             "dc1/b/0    10.0.0.2:8101  serving      7.2 s     4.5 s      102        -  -0.1 s\n"
             "dc1/c/0    -              down             -         -        -  2.0 KiB       -\n"
             "\n"
+            "RANGE  TERM  LEADER   FOLLOWERS (ENTRIES BEHIND)\n"
+            "0 *      11  dc1/b/0  dc1/a/0 copying (12), dc1/c/0 down (13)\n"
+            "500      14  none     dc1/b/0\n"
+            "\n"
             "dc1/a/0 (*) is in state recovering; the ring is not healthy.\n"
             "recovery: 25 % (25 of 100 segments)\n"
             "unrepairable keys: 104; see the node's log, then raise repair_value_max or run equal "
@@ -51,6 +55,32 @@ TEST(RingStatus, IsHealthyOnlyIfNothingNeedsAttention) {
   EXPECT_FALSE(is_healthy({}));
 }
 
+TEST(RingStatus, NeedsALeaderAndNoCopyingInTheNodesOwnRanges) {
+  Report report = healthy_report();
+  report.ranges = ring::make_report_sample().ranges;
+  EXPECT_FALSE(is_healthy(report));
+  report.ranges[0].replicas[0].role = convergence::RangeReplicaReport::Role::Follower;
+  EXPECT_TRUE(is_healthy(report));
+  report.ranges[1].is_own = true;
+  EXPECT_FALSE(is_healthy(report));
+}
+
+TEST(RingStatus, ShowsTheWorstOfManyRangesAndCountsTheRest) {
+  Report report = healthy_report();
+  EXPECT_THAT(status_text(report), testing::HasSubstr("speaks protocol 1"));
+  for (std::uint64_t number = 0; number < 300; ++number) {
+    report.ranges.push_back({.name = std::to_string(number),
+                             .leader = number == 150 ? "" : "a",
+                             .replicas = {{.name = "b", .behind_entries = number}}});
+  }
+  const std::string text = status_text(report);
+  EXPECT_THAT(text, testing::HasSubstr("BEHIND)\n"
+                                       "150       0  none    b down (150)\n"
+                                       "299       0  a       b down (299)\n"));
+  EXPECT_THAT(text, testing::HasSubstr("(285)\nThese are 16 of 300 ranges"));
+  EXPECT_THAT(text, testing::HasSubstr("LEADER  RANGES\na          299\nnone         1\n"));
+}
+
 TEST(RingStatus, NamesStoresThatRefuseWritesOrEvict) {
   Report report = healthy_report();
   report.store = {.limit_bytes = 2048, .evictions = 268};
@@ -70,6 +100,8 @@ TEST(RingStatus, ShowsNoRecoveryBeforeItCanBegin) {
 TEST(RingStatus, EscapesTheNodesText) {
   Report report = healthy_report();
   report.name = report.blocked_by = report.members[1].name = report.members[1].address = "\x1b[2J";
+  report.ranges = {
+      {.name = report.name, .leader = report.name, .replicas = {{.name = report.name}}}};
   EXPECT_THAT(status_text(report), testing::Not(testing::HasSubstr("\x1b")));
 }
 

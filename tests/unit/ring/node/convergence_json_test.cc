@@ -59,6 +59,21 @@ TEST(ConvergenceJson, ReadsAReportWithoutTheFiguresOfStores) {
   EXPECT_EQ(rewritten(sample_with(R"("refuses_writes")", R"("other")")), whole);
 }
 
+TEST(ConvergenceJson, NamesTheLeaderOfEachRange) {
+  EXPECT_THAT(compose_report_json(make_report_sample()),
+              HasSubstr(R"("protocol":2,"ranges":[{"name":"0","own":true,"leader":"dc1/b/0",)"
+                        R"("term":11,"replicas":[{"name":"dc1/a/0","role":"copying",)"
+                        R"("voter":true,"behind_entries":12},)"));
+}
+
+TEST(ConvergenceJson, ReadsTheReportOfANodeWithoutLogs) {
+  std::string json = compose_report_json(make_report_sample());
+  json.replace(json.find(R"(,"protocol")"), std::string::npos, "}");
+  const std::size_t counters = json.find(R"(,"elections_won")");
+  json.erase(counters, json.find('}', counters) - counters);
+  EXPECT_THAT(rewritten(json), HasSubstr(R"("protocol":1,"ranges":[]})"));
+}
+
 TEST(ConvergenceJson, NamesTheMemberThatIsWrong) {
   EXPECT_THAT(rewritten(""), HasSubstr("not a JSON object"));
   EXPECT_THAT(rewritten("[]"), HasSubstr("not a JSON object"));
@@ -70,6 +85,9 @@ TEST(ConvergenceJson, NamesTheMemberThatIsWrong) {
   EXPECT_THAT(rewritten(sample_with("7.250", R"("7")")), HasSubstr("'behind_seconds'"));
   EXPECT_THAT(rewritten(sample_with("[{", "[1,{")), HasSubstr("'members'"));
   EXPECT_THAT(rewritten(sample_with(R"("hints")", R"("other")")), HasSubstr("'hints'"));
+  EXPECT_THAT(rewritten(sample_with("copying", "dancing")), HasSubstr("'role'"));
+  EXPECT_THAT(rewritten(sample_with(R"("protocol":2)", R"("protocol":4294967296)")),
+              HasSubstr("'protocol'"));
 }
 
 }  // namespace

@@ -7,6 +7,7 @@ namespace kvferry::ring {
 
 inline convergence::Report make_report_sample() {
   using convergence::Condition;
+  using Role = convergence::RangeReplicaReport::Role;
   return {.name = "dc1/a/0",
           .condition = Condition::Recovering,
           .blocked_by = "dc1/c/0 is down",
@@ -24,6 +25,17 @@ inline convergence::Report make_report_sample() {
                        .records = 102},
                       {.name = "dc1/c/0", .condition = Condition::Down, .hint_bytes = 2048}},
           .records = 101,
+          .protocol = 2,
+          .ranges = {{.name = "0",
+                      .is_own = true,
+                      .leader = "dc1/b/0",
+                      .term = 11,
+                      .replicas = {{.name = "dc1/a/0", .role = Role::Copying, .behind_entries = 12},
+                                   {.name = "dc1/b/0", .role = Role::Leader, .behind_entries = 0},
+                                   {.name = "dc1/c/0", .is_voter = false, .behind_entries = 13}}},
+                     {.name = "500",
+                      .term = 14,
+                      .replicas = {{.name = "dc1/b/0", .role = Role::Follower}}}},
           .tombstones = 103,
           .unrepairable_keys = 104,
           .horizon_age_seconds = 75.5,
@@ -49,7 +61,14 @@ inline convergence::Report make_report_sample() {
                        .content_mismatches = 214,
                        .conflicts = 215,
                        .adopted_keys = 216,
-                       .malformed_messages = 217},
+                       .malformed_messages = 217,
+                       .elections_won = 218,
+                       .leader_handovers = 219,
+                       .logs_founded = 220,
+                       .rollbacks = 221,
+                       .log_copies = 222,
+                       .log_gaps = 223,
+                       .stored_replies = 224},
           .hints = {
               .stored = 401, .delivered = 402, .expired = 403, .dropped = 404, .disk_errors = 405}};
 }

@@ -55,6 +55,19 @@ TEST(ConvergenceMetrics, ShowEveryNumberOfTheReport) {
                            "conflicts_total 215",
                            "adopted_keys_total 216",
                            "malformed_messages_total 217",
+                           "elections_won_total 218",
+                           "leader_handovers_total 219",
+                           "logs_founded_total 220",
+                           "rollbacks_total 221",
+                           "log_copies_total 222",
+                           "log_gaps_total 223",
+                           "stored_replies_total 224",
+                           "protocol 2",
+                           R"(range_term{range="0"} 11)",
+                           R"(range_leader{range="0",replica="dc1/a/0"} 0)",
+                           R"(range_leader{range="0",replica="dc1/b/0"} 1)",
+                           R"(range_copying{range="0",replica="dc1/a/0"} 1)",
+                           R"(range_behind_entries{range="0",replica="dc1/c/0"} 13)",
                            R"(hints_total{event="stored"} 401)",
                            R"(hints_total{event="delivered"} 402)",
                            R"(hints_total{event="expired"} 403)",
@@ -64,6 +77,15 @@ TEST(ConvergenceMetrics, ShowEveryNumberOfTheReport) {
   }
   EXPECT_THAT(text, HasSubstr("# TYPE kvferry_ring_purged_total counter\n"));
   EXPECT_THAT(text, HasSubstr("# TYPE kvferry_ring_records gauge\n"));
+}
+
+TEST(ConvergenceMetrics, CoverOnlyTheNodesOwnRanges) {
+  convergence::Report report = make_report_sample();
+  EXPECT_THAT(admin::compose_metrics(model_of(report)), Not(HasSubstr(R"(range="500")")));
+  EXPECT_THAT(admin::compose_state_json(model_of(report)),
+              HasSubstr(R"({"without_leader":0,"copying_replicas":1,"behind_entries_max":13})"));
+  report.ranges[1].is_own = true;
+  EXPECT_THAT(admin::compose_state_json(model_of(report)), HasSubstr(R"("without_leader":1)"));
 }
 
 TEST(ConvergenceMetrics, LeaveOutWhatHasNoValue) {
