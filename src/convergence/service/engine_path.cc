@@ -13,24 +13,48 @@
 #include "ring/replication/nondeterministic.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// A larger buffer for rewritten commands is freed after its use.
+constexpr std::size_t kCommandBytesKept = std::size_t{64} << 10;
+
+template <typename Request>
+Operation::Kind kind_of(const Request& request, const ring::Quorum::Terms& terms) {
+  if (!terms.is_write) {
+    return Operation::Kind::Read;
+  }
+  return is_overwrite(request) ? Operation::Kind::Overwrite : Operation::Kind::Update;
+}
+
+LogRequest::Kind logged_kind(Operation::Kind kind) {
+  if (kind == Operation::Kind::Read) {
+    return LogRequest::Kind::Read;
+  }
+  return kind == Operation::Kind::Update ? LogRequest::Kind::Update : LogRequest::Kind::Overwrite;
+}
+
+}  // namespace
 
 /// Takes the single-key parts of MGET, MSET, DEL and similar commands while they are sent.
 class EnginePath::EachKey final : public call::Target {
  public:
   using call::Target::send;
-  EachKey(EnginePath& path, const ring::Quorum::Terms& terms) : path_(path), terms_(terms) {}
+  EachKey(EnginePath& path, const ring::Quorum::Terms& terms, const Owners& owners)
+      : path_(path), terms_(terms), owners_(owners) {}
   void send(call::Call& call, const redis::Request& request) override {
-    path_.execute(call, request, terms_, {std::string(request.args[1])});
+    path_.request_.keys.assign(1, request.args[1]);
+    path_.send_whole(call, request, terms_, owners_);
   }
 
  private:
   EnginePath& path_;
   const ring::Quorum::Terms& terms_;
+  const Owners& owners_;
 };
 
-EnginePath::EnginePath(Hub& hub, EnginePort& port, call::CallPool& calls, const Routing& routing,
-                       const ring::Ring& ring)
-    : hub_(hub), port_(port), calls_(calls), routing_(routing) {
+EnginePath::EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher, call::CallPool& calls,
+                       const Routing& routing, const ring::Ring& ring)
+    : hub_(hub), port_(port), batcher_(batcher), calls_(calls), routing_(routing) {
   for (const ring::RingNode& node : ring.nodes()) {
     members_sum_ += ids_.emplace_back(id_of(node));
   }
@@ -56,67 +80,126 @@ bool EnginePath::needs_engine(const ring::Quorum::Terms& terms,
   return std::ranges::count(routing_.incomplete, ids_[nearest->node]) != 0;
 }
 
+bool EnginePath::has_log(const ring::Quorum::Terms& terms, const ring::BucketType* bucket) const {
+  return !routing_.log_datacenter.empty() && is_versioned() && !terms.is_cursor &&
+         (bucket == nullptr || (bucket->copies_max == 0 &&
+                                std::ranges::count(routing_.unlogged_buckets, bucket->name) == 0));
+}
+
+ring::LogUse EnginePath::log_use(Operation::Kind kind, const ring::Quorum::Terms& terms,
+                                 const ring::BucketType* bucket) const {
+  if (!has_log(terms, bucket)) {
+    return ring::LogUse::Never;
+  }
+  return needs_log(kind, terms.level, routing_.is_in_log_datacenter) ? ring::LogUse::Always
+                                                                     : ring::LogUse::Optional;
+}
+
+ring::LogUse EnginePath::log_use(const redis::Request& request, const ring::Quorum::Terms& terms,
+                                 const ring::BucketType* bucket) const {
+  // In the log's datacenter all writes are alike, and elsewhere MSET and DEL become overwrites.
+  const bool is_like_overwrite =
+      terms.is_write &&
+      (routing_.is_in_log_datacenter || request.command.routing == redis::Routing::SplitKeys);
+  return log_use(is_like_overwrite ? Operation::Kind::Overwrite : kind_of(request, terms), terms,
+                 bucket);
+}
+
+ring::LogUse EnginePath::log_use(const memcache::Request& request, const ring::Quorum::Terms& terms,
+                                 const ring::BucketType* bucket) const {
+  return log_use(kind_of(request, terms), terms, bucket);
+}
+
+bool EnginePath::is_batched(const call::Call& call, ring::LogUse use) const {
+  return use == ring::LogUse::Always ||
+         (use == ring::LogUse::Optional &&
+          batcher_.backlog_of(call.origin.client) == RequestBatcher::Backlog::Logged);
+}
+
 std::int64_t EnginePath::unix_ms() const {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   return std::chrono::floor<base::Millis>(now).count() + routing_.clock_correction_ms;
 }
 
 bool EnginePath::take(call::Call& call, const redis::Request& request,
-                      const ring::Quorum::Terms& terms, std::span<const ring::Replica> replicas) {
-  if (!needs_engine(terms, replicas)) {
+                      const ring::Quorum::Terms& terms, const Owners& owners) {
+  const bool is_logged = is_batched(call, log_use(request, terms, owners.bucket));
+  if (!is_logged && !needs_engine(terms, owners.replicas)) {
     return false;
   }
-  const bool may_diverge = terms.is_nondeterministic && replicas.size() > 1;
+  const bool may_diverge = terms.is_nondeterministic && owners.replicas.size() > 1;
   const std::string_view refusal =
       may_diverge ? ring::divergence_refusal(request) : refusal_of(request);
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
     return true;
   }
-  std::vector<std::string> keys = distinct_keys(request, places_);
+  find_distinct_keys(request, places_, request_.keys);
+  const std::size_t key_count = request_.keys.size();
   const auto stride = static_cast<std::size_t>(request.command.key_step);
   // A key that is named twice needs its parts in order, so such a command stays whole.
-  const bool is_divisible = request.command.routing == redis::Routing::SplitKeys &&
-                            keys.size() > 1 && keys.size() * stride == request.args.size() - 1;
-  EachKey each_key(*this, terms);
-  if (!is_divisible || !fanout::RedisParts::start_each_key(calls_, call, request, each_key, true)) {
-    execute(call, request, terms, std::move(keys));
+  const bool is_divisible = request.command.routing == redis::Routing::SplitKeys && key_count > 1 &&
+                            key_count * stride == request.args.size() - 1;
+  // The other writes may have to run without a leader, which only overwrites can.
+  const bool is_atomic =
+      is_logged && (!terms.is_write ||
+                    (routing_.is_in_log_datacenter && terms.level != ring::Consistency::DcOne));
+  EachKey each_key(*this, terms, owners);
+  if (!is_divisible || is_atomic ||
+      !fanout::RedisParts::start_each_key(calls_, call, request, each_key, true)) {
+    send_whole(call, request, terms, owners);
   }
   return true;
 }
 
-void EnginePath::execute(call::Call& call, const redis::Request& request,
-                         const ring::Quorum::Terms& terms, std::vector<std::string> keys) {
-  Operation operation{.level = terms.level, .keys = std::move(keys)};
-  if (terms.is_write && is_overwrite(request)) {
-    operation.kind = Operation::Kind::Overwrite;
-    operation.command = overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0);
+void EnginePath::send_whole(call::Call& call, const redis::Request& request,
+                            const ring::Quorum::Terms& terms, const Owners& owners) {
+  const Operation::Kind kind = kind_of(request, terms);
+  request_.command =
+      kind == Operation::Kind::Overwrite
+          ? overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0, command_)
+          : self_contained_command(request, hub_.scripts(), command_);
+  send(call, kind, terms, owners);
+}
+
+void EnginePath::send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
+                      const Owners& owners, bool runs_alone) {
+  if (const ring::LogUse use = log_use(kind, terms, owners.bucket); is_batched(call, use)) {
+    request_.kind = logged_kind(kind);
+    batcher_.add(
+        call, request_,
+        {.range = owners.group, .level = terms.level, .needs_log = use == ring::LogUse::Always});
   } else {
-    operation.kind = terms.is_write ? Operation::Kind::Update : Operation::Kind::Read;
-    operation.command = self_contained_command(request, hub_.scripts());
+    port_.execute(call,
+                  {.kind = kind,
+                   .level = terms.level,
+                   .keys = std::vector<std::string>(request_.keys.begin(), request_.keys.end()),
+                   .command = std::string(request_.command),
+                   .runs_alone = runs_alone});
   }
-  port_.execute(call, std::move(operation));
+  if (command_.capacity() > kCommandBytesKept) {
+    std::string().swap(command_);
+  }
 }
 
 bool EnginePath::take(call::Call& call, const memcache::Request& request,
-                      const ring::Quorum::Terms& terms, std::span<const ring::Replica> replicas) {
+                      const ring::Quorum::Terms& terms, const Owners& owners) {
+  const Operation::Kind kind = kind_of(request, terms);
   // A pool places a base64 key by its text, and the engine by the key itself.
   const bool is_special = is_versioned() && (returns_cas(request) || request.base64_key);
-  if (!is_special && !needs_engine(terms, replicas)) {
+  if (!is_special && !needs_engine(terms, owners.replicas) &&
+      !is_batched(call, log_use(kind, terms, owners.bucket))) {
     return false;
   }
   if (const std::string_view refusal = refusal_of(request); !refusal.empty()) {
     ring::fail_call(call, refusal, call::not_sent(call::FailureKind::Rejected), false);
     return true;
   }
-  Operation operation{.level = terms.level,
-                      .keys = {plain_key(request)},
-                      .command = store_command(request, unix_ms()),
-                      .runs_alone = ring::counts_on_cas(request)};
-  if (terms.is_write) {
-    operation.kind = is_overwrite(request) ? Operation::Kind::Overwrite : Operation::Kind::Update;
-  }
-  port_.execute(call, std::move(operation));
+  const std::string decoded_key = request.base64_key ? plain_key(request) : std::string();
+  request_.keys.assign(1, request.base64_key ? decoded_key : request.key);
+  request_.command =
+      store_command(request, kind == Operation::Kind::Overwrite ? unix_ms() : 0, command_);
+  send(call, kind, terms, owners, ring::counts_on_cas(request));
   return true;
 }
 

@@ -8,9 +8,11 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "convergence/service/engine_port.h"
+#include "convergence/service/request_batcher.h"
 #include "protocol/redis_commands/key_places.h"
 #include "ring/replication/versioned_path.h"
 
@@ -19,13 +21,17 @@ namespace kvferry::convergence {
 class EnginePath final : public ring::VersionedPath {
  public:
   /// `routing` is the worker's present one. All references outlive the path, except `ring`.
-  EnginePath(Hub& hub, EnginePort& port, call::CallPool& calls, const Routing& routing,
-             const ring::Ring& ring);
+  EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher, call::CallPool& calls,
+             const Routing& routing, const ring::Ring& ring);
 
+  ring::LogUse log_use(const redis::Request& request, const ring::Quorum::Terms& terms,
+                       const ring::BucketType* bucket) const override;
+  ring::LogUse log_use(const memcache::Request& request, const ring::Quorum::Terms& terms,
+                       const ring::BucketType* bucket) const override;
   bool take(call::Call& call, const redis::Request& request, const ring::Quorum::Terms& terms,
-            std::span<const ring::Replica> replicas) override;
+            const Owners& owners) override;
   bool take(call::Call& call, const memcache::Request& request, const ring::Quorum::Terms& terms,
-            std::span<const ring::Replica> replicas) override;
+            const Owners& owners) override;
   bool take_refused(call::Call& call, const redis::Request& request) override;
   bool take_flush(call::Call& call, const redis::Request& request) override;
   bool take_flush(call::Call& call, const memcache::Request& request) override;
@@ -38,17 +44,29 @@ class EnginePath final : public ring::VersionedPath {
   }
   bool needs_engine(const ring::Quorum::Terms& terms,
                     std::span<const ring::Replica> replicas) const;
-  void execute(call::Call& call, const redis::Request& request, const ring::Quorum::Terms& terms,
-               std::vector<std::string> keys);
+  bool has_log(const ring::Quorum::Terms& terms, const ring::BucketType* bucket) const;
+  ring::LogUse log_use(Operation::Kind kind, const ring::Quorum::Terms& terms,
+                       const ring::BucketType* bucket) const;
+  bool is_batched(const call::Call& call, ring::LogUse use) const;
+  /// Sends a request whose keys are in request_.
+  void send_whole(call::Call& call, const redis::Request& request, const ring::Quorum::Terms& terms,
+                  const Owners& owners);
+  /// Sends the keys and the command in request_.
+  void send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
+            const Owners& owners, bool runs_alone = false);
   std::int64_t unix_ms() const;
 
   Hub& hub_;
   EnginePort& port_;
+  RequestBatcher& batcher_;
   call::CallPool& calls_;
   const Routing& routing_;
   std::vector<NodeId> ids_;  // By number in the ring.
   std::uint64_t members_sum_ = 0;
+  // Scratch space for the request being sent.
   redis::KeyPlaces places_;
+  LogRequest request_;
+  std::string command_;
 };
 
 }  // namespace kvferry::convergence

@@ -4,28 +4,19 @@
 #include <utility>
 
 #include "base/check.h"
-#include "call/target.h"
 #include "call/tracer.h"
 #include "convergence/service/engine_runner.h"
 #include "convergence/service/hello.h"
-#include "ring/replication/failure.h"
 
 namespace kvferry::convergence {
 namespace {
 
 using Outcome = OperationResult::Outcome;
 
-constexpr std::string_view kUnknownOutcomeText =
-    "Dynomite: Failed to achieve Quorum; the write may or may not take effect";
-constexpr std::string_view kFlushRefusedText =
-    "kvferry: a flush needs every node of the ring; `kvferry ring status` shows which one is down";
-
 /// The engine keeps a request as its coordinator, and again as its leader or replica.
 constexpr std::size_t kCopiesPerJob = 2;
 /// An estimate of the engine's state for one job.
 constexpr std::size_t kJobOverheadBytes = 1024;
-/// The budget is charged in steps, so that workers rarely touch its shared counter.
-constexpr std::size_t kChargeStepBytes = std::size_t{64} << 10;
 
 }  // namespace
 
@@ -39,45 +30,59 @@ class EnginePort::Return : public std::enable_shared_from_this<Return> {
   void detach() noexcept { port_ = nullptr; }
 
   /// For the first worker.
-  void run(EngineRunner* runner, std::vector<Job>& jobs) {
+  void run(EngineRunner& runner, std::vector<Job>& jobs) {
     for (Job& job : jobs) {
-      const std::uint32_t slot = job.slot;
-      if (runner == nullptr) {
-        results_.push_back({slot, {}});
-      } else if (job.message) {
-        runner->engine().on_request(
-            *job.message, job.operation.command,
-            [self = shared_from_this(), runner, slot](std::string_view reply) {
-              self->add(*runner, slot, {Outcome::Done, std::string(reply)});
-            });
-      } else {
-        runner->engine().execute(std::move(job.operation), [self = shared_from_this(), runner,
-                                                            slot](OperationResult&& result) {
-          self->add(*runner, slot, std::move(result));
-        });
+      std::visit([&](auto& work) { start(runner, job.slot, work); }, job.work);
+    }
+  }
+  /// For the first worker, if it has no engine.
+  void refuse(std::shared_ptr<std::vector<Job>> jobs) {
+    mailbox_->post([self = shared_from_this(), jobs = std::move(jobs)] {
+      for (const Job& job : *jobs) {
+        if (self->port_ != nullptr) {
+          self->port_->refuse(job);
+        }
       }
-    }
-    if (runner == nullptr) {
-      send_back();
-    }
+    });
   }
 
  private:
-  using Results = std::vector<std::pair<std::uint32_t, OperationResult>>;
+  using Result = std::variant<OperationResult, BatchResult>;
 
-  void add(EngineRunner& runner, std::uint32_t slot, OperationResult result) {
-    if (results_.empty()) {
-      runner.environment().after(base::Millis(0),
-                                 [self = shared_from_this()] { self->send_back(); });
-    }
-    results_.emplace_back(slot, std::move(result));
+  auto handler(EngineRunner& runner, std::uint32_t slot) {
+    return [self = shared_from_this(), &runner, slot](Result result) {
+      if (self->results_.empty()) {
+        runner.environment().after(base::Millis(0), [self] { self->send_back(); });
+      }
+      self->results_.emplace_back(slot, std::move(result));
+    };
+  }
+  void start(EngineRunner& runner, std::uint32_t slot, Operation& operation) {
+    runner.engine().execute(std::move(operation), handler(runner, slot));
+  }
+  void start(EngineRunner& runner, std::uint32_t slot, RequestBatch& batch) {
+    runner.engine().submit(std::move(batch), handler(runner, slot));
+  }
+  void start(EngineRunner& runner, std::uint32_t slot, const PeerRequest& request) {
+    runner.engine().on_request(request.type, request.payload,
+                               [done = handler(runner, slot)](std::string_view reply) {
+                                 done(OperationResult{Outcome::Done, std::string(reply)});
+                               });
+  }
+  static void start(EngineRunner& runner, std::uint32_t /*slot*/, const PeerPost& post) {
+    runner.engine().on_post(post.payload);
   }
 
   void send_back() {
-    mailbox_->post([self = shared_from_this(), results = std::exchange(results_, {})] {
-      for (const auto& [slot, result] : results) {
-        if (self->port_ != nullptr) {
-          self->port_->finish(slot, result.outcome, result.reply);
+    mailbox_->post([self = shared_from_this(), results = std::exchange(results_, {})]() mutable {
+      for (auto& [slot, result] : results) {
+        if (self->port_ == nullptr) {
+          return;
+        }
+        if (const auto* const single = std::get_if<OperationResult>(&result)) {
+          self->port_->finish(slot, single->outcome, single->reply);
+        } else {
+          self->port_->finish_batch(slot, std::get<BatchResult>(std::move(result)));
         }
       }
     });
@@ -85,13 +90,14 @@ class EnginePort::Return : public std::enable_shared_from_this<Return> {
 
   EnginePort* port_;
   std::shared_ptr<net::Mailbox> mailbox_;
-  Results results_;
+  std::vector<std::pair<std::uint32_t, Result>> results_;
 };
 
 EnginePort::EnginePort(Hub& hub, net::Loop& loop, bool is_redis)
     : hub_(hub),
       loop_(loop),
       return_(std::make_shared<Return>(*this, loop.mailbox())),
+      charge_(loop.blocks().budget()),
       is_redis_(is_redis) {}
 
 EnginePort::~EnginePort() {
@@ -102,18 +108,8 @@ EnginePort::~EnginePort() {
 std::uint32_t EnginePort::admit(call::Call& call, std::optional<Operation::Kind> kind,
                                 std::size_t request_bytes) {
   const std::size_t bytes = (kCopiesPerJob * request_bytes) + kJobOverheadBytes;
-  set_held_bytes(held_bytes_ + bytes);
+  charge_.add(bytes);
   return waiting_.put({.call = &call, .kind = kind, .bytes = bytes});
-}
-
-void EnginePort::set_held_bytes(std::size_t bytes) {
-  const std::size_t before = std::exchange(held_bytes_, bytes) / kChargeStepBytes;
-  const std::size_t after = bytes / kChargeStepBytes;
-  if (after > before) {
-    loop_.blocks().budget().charge((after - before) * kChargeStepBytes);
-  } else if (after < before) {
-    loop_.blocks().budget().release((before - after) * kChargeStepBytes);
-  }
 }
 
 void EnginePort::execute(call::Call& call, Operation operation) {
@@ -121,11 +117,11 @@ void EnginePort::execute(call::Call& call, Operation operation) {
     call::trace_call(call, call::Callee::ConvergenceEngine, {});
   }
   const std::uint32_t slot = admit(call, operation.kind, operation.command.size());
-  if (engine_ == nullptr) {
-    enqueue({.slot = slot, .operation = std::move(operation)});
+  if (runner_ == nullptr) {
+    enqueue({.slot = slot, .work = std::move(operation)});
     return;
   }
-  engine_->execute(std::move(operation), [this, slot](OperationResult&& result) {
+  runner_->engine().execute(std::move(operation), [this, slot](OperationResult&& result) {
     finish(slot, result.outcome, result.reply);
   });
 }
@@ -133,17 +129,38 @@ void EnginePort::execute(call::Call& call, Operation operation) {
 void EnginePort::send(call::Call& call, dnode::FrameType type, std::string_view payload) {
   const std::uint32_t slot = admit(call, std::nullopt, payload.size());
   const auto message = static_cast<MessageType>(type);
-  if (engine_ == nullptr) {
-    enqueue({.slot = slot, .message = message, .operation = {.command = std::string(payload)}});
+  if (runner_ == nullptr) {
+    enqueue({.slot = slot, .work = PeerRequest{message, std::string(payload)}});
     return;
   }
-  engine_->on_request(message, payload,
-                      [this, slot](std::string_view reply) { finish(slot, Outcome::Done, reply); });
+  runner_->engine().on_request(message, payload, [this, slot](std::string_view reply) {
+    finish(slot, Outcome::Done, reply);
+  });
+}
+
+void EnginePort::post(std::string_view payload) {
+  if (runner_ == nullptr) {
+    posted_bytes_ += payload.size();
+    enqueue({.work = PeerPost{std::string(payload)}});
+  } else {
+    runner_->engine().on_post(payload);
+  }
+}
+
+void EnginePort::submit(RequestBatch batch, BatchHandler done) {
+  const std::uint32_t slot = batches_.put({.done = std::move(done), .size = batch.size()});
+  if (runner_ == nullptr) {
+    enqueue({.slot = slot, .work = std::move(batch)});
+    return;
+  }
+  runner_->engine().submit(std::move(batch), [this, slot](BatchResult&& result) {
+    finish_batch(slot, std::move(result));
+  });
 }
 
 void EnginePort::enqueue(Job job) {
   if (is_shut_) {
-    finish(job.slot, Outcome::NotExecuted, {});
+    refuse(job);
     return;
   }
   outbox_.push_back(std::move(job));
@@ -151,50 +168,69 @@ void EnginePort::enqueue(Job job) {
 }
 
 void EnginePort::flush() {
+  flush_task_.cancel();
+  if (runner_ != nullptr) {
+    runner_->environment().run_immediate();
+  }
+  if (outbox_.empty()) {
+    return;
+  }
   const auto jobs = std::make_shared<std::vector<Job>>(std::exchange(outbox_, {}));
   outbox_.reserve(jobs->size());
-  if (!hub_.post([back = return_, jobs](EngineRunner* runner) { back->run(runner, *jobs); })) {
+  base::MemoryBudget& budget = loop_.blocks().budget();
+  const std::size_t bytes = std::exchange(posted_bytes_, 0);
+  budget.charge(bytes);
+  const bool is_posted = hub_.post([back = return_, jobs, &budget, bytes](EngineRunner* runner) {
+    runner == nullptr ? back->refuse(jobs) : back->run(*runner, *jobs);
+    budget.release(bytes);
+  });
+  if (!is_posted) {
+    budget.release(bytes);
     for (const Job& job : *jobs) {
-      finish(job.slot, Outcome::NotExecuted, {});
+      refuse(job);
     }
   }
 }
 
+void EnginePort::refuse(const Job& job) {
+  if (std::holds_alternative<RequestBatch>(job.work)) {
+    fail_batch(job.slot, Outcome::NotExecuted);
+  } else if (!std::holds_alternative<PeerPost>(job.work)) {
+    finish(job.slot, Outcome::NotExecuted, {});
+  }
+}
+
+void EnginePort::finish_batch(std::uint32_t slot, BatchResult&& result) {
+  batches_.take(slot).done(std::move(result));
+}
+
+void EnginePort::fail_batch(std::uint32_t slot, Outcome outcome) {
+  const std::size_t size = batches_[slot].size;
+  finish_batch(slot, {.replies = std::string(size, '\0'), .outcomes = std::vector(size, outcome)});
+}
+
 void EnginePort::finish(std::uint32_t slot, Outcome outcome, std::string_view reply) {
   const Waiting waiting = waiting_.take(slot);
-  set_held_bytes(held_bytes_ - waiting.bytes);
+  charge_.remove(waiting.bytes);
   if (waiting.kind) {
-    answer_client(*waiting.call, *waiting.kind, outcome, reply);
+    answer_client(*waiting.call, *waiting.kind, outcome, reply, is_redis_);
   } else {
     call::answer(*waiting.call, reply.empty() ? kRefusalPayload : reply,
                  memcache::ReplyCode::Value);
   }
 }
 
-void EnginePort::answer_client(call::Call& call, Operation::Kind kind, Outcome outcome,
-                               std::string_view reply) const {
-  const bool is_flush = kind == Operation::Kind::Flush;
-  if (outcome == Outcome::Done && is_flush && reply.empty()) {
-    call::answer(call, is_redis_ ? "+OK\r\n" : "OK\r\n", memcache::ReplyCode::Ok);
-  } else if (outcome == Outcome::Done && reply.size() >= 2) {
-    call::answer(
-        call, reply,
-        is_redis_ ? call::redis_reply_code(reply[0], reply[1]) : memcache::find_reply_code(reply));
-  } else if (outcome == Outcome::NotExecuted || kind == Operation::Kind::Read) {
-    ring::fail_call(call, is_flush ? kFlushRefusedText : ring::kNoQuorumText,
-                    call::not_sent(call::FailureKind::Down), is_redis_);
-  } else {
-    ring::fail_call(call, kUnknownOutcomeText, call::outcome_unknown(call::FailureKind::Timeout),
-                    is_redis_);
-  }
-}
-
 void EnginePort::shut() {
   is_shut_ = true;
-  engine_ = nullptr;
+  runner_ = nullptr;
   return_->detach();
   flush_task_.cancel();
   outbox_.clear();
+  for (std::uint32_t slot = 0; slot < batches_.end(); ++slot) {
+    if (batches_[slot].done) {
+      fail_batch(slot, Outcome::Unknown);
+    }
+  }
   for (std::uint32_t slot = 0; slot < waiting_.end(); ++slot) {
     if (waiting_[slot].call != nullptr) {
       finish(slot, Outcome::Unknown, {});

@@ -5,7 +5,8 @@
 // The first worker calls the engine directly. Any other one collects its jobs until the end of the
 // event-loop iteration, and receives their results in the same way.
 //
-// Memory:  The engine's copies of the outstanding jobs are charged to `memory_limit`.
+// Memory:  The engine's copies of the outstanding jobs are charged to `memory_limit`, except for
+//          batches, which their sender charges.
 // Threads: one worker.
 #pragma once
 
@@ -13,18 +14,22 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "base/slots.h"
 #include "call/call.h"
+#include "convergence/service/engine_call.h"
 #include "convergence/service/hub.h"
+#include "convergence/service/request_batcher.h"
 #include "net/loop.h"
 #include "ring/peer/peer_service.h"
 
 namespace kvferry::convergence {
 
-class EnginePort final : public ring::MessageTarget {
+class EnginePort final : public ring::MessageTarget, public BatchTarget {
  public:
   /// `hub` and `loop` must outlive the port.
   EnginePort(Hub& hub, net::Loop& loop, bool is_redis);
@@ -32,14 +37,17 @@ class EnginePort final : public ring::MessageTarget {
   ~EnginePort();
 
   /// The first worker sets its own engine, which must live until shut().
-  void set_engine(Engine* engine) noexcept { engine_ = engine; }
+  void set_runner(EngineRunner* runner) noexcept { runner_ = runner; }
   /// Answers `call` with the store's reply, or with the ring's error.
   void execute(call::Call& call, Operation operation);
   void send(call::Call& call, dnode::FrameType type, std::string_view payload) override;
+  void post(std::string_view payload) override;
+  void submit(RequestBatch batch, BatchHandler done) override;
+  void flush() override;
 
   /// Fails the outstanding calls, and all later ones.
   void shut();
-  bool is_idle() const noexcept { return waiting_.empty(); }
+  bool is_idle() const noexcept { return waiting_.empty() && batches_.empty(); }
 
  private:
   struct Waiting {
@@ -47,31 +55,42 @@ class EnginePort final : public ring::MessageTarget {
     std::optional<Operation::Kind> kind{};  // Not set for a peer's message.
     std::size_t bytes = 0;
   };
+  struct OpenBatch {
+    BatchHandler done{};
+    std::size_t size = 0;
+  };
+  struct PeerRequest {
+    MessageType type;
+    std::string payload;
+  };
+  struct PeerPost {
+    std::string payload;
+  };
   struct Job {
-    std::uint32_t slot = 0;
-    std::optional<MessageType> message{};  // If set, the operation's command is its payload.
-    Operation operation{};
+    std::uint32_t slot = 0;  // In batches_ or waiting_. A post has none.
+    std::variant<Operation, RequestBatch, PeerRequest, PeerPost> work{};
   };
   class Return;
 
   /// Returns the slot of a call whose command or payload has `request_bytes`.
   std::uint32_t admit(call::Call& call, std::optional<Operation::Kind> kind,
                       std::size_t request_bytes);
-  void set_held_bytes(std::size_t bytes);
   void enqueue(Job job);
-  void flush();
+  void refuse(const Job& job);
   void finish(std::uint32_t slot, OperationResult::Outcome outcome, std::string_view reply);
-  void answer_client(call::Call& call, Operation::Kind kind, OperationResult::Outcome outcome,
-                     std::string_view reply) const;
+  void finish_batch(std::uint32_t slot, BatchResult&& result);
+  void fail_batch(std::uint32_t slot, OperationResult::Outcome outcome);
 
   Hub& hub_;
   net::Loop& loop_;
-  Engine* engine_ = nullptr;
+  EngineRunner* runner_ = nullptr;
   base::Slots<Waiting> waiting_;
+  base::Slots<OpenBatch> batches_;
   std::vector<Job> outbox_;
   std::shared_ptr<Return> return_;
   net::Task flush_task_{net::Task::Callback::to<&EnginePort::flush>(this)};
-  std::size_t held_bytes_ = 0;  // The sum of Waiting::bytes.
+  SteppedCharge charge_;          // The sum of Waiting::bytes.
+  std::size_t posted_bytes_ = 0;  // The size of the posts in outbox_.
   bool is_redis_;
   bool is_shut_ = false;
 };

@@ -42,7 +42,7 @@ class EngineRunner final : private EngineHost {
   ~EngineRunner();
 
   Engine& engine() noexcept { return engine_; }
-  Environment& environment() noexcept { return environment_; }
+  LoopEnvironment& environment() noexcept { return environment_; }
   /// Applies a new plan: its ring, its peers, and whether the store is suspended.
   void follow(const EnginePlan& plan);
   void relocate(const StorePlace& place) { store_->relocate(place); }

@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "base/check.h"
+
 namespace kvferry::convergence {
 
 std::int64_t LoopEnvironment::unix_ms() const {
@@ -24,8 +26,14 @@ void LoopEnvironment::after(base::Millis delay, base::Callback<void()> task) {
 }
 
 void LoopEnvironment::run_immediate() {
-  for (base::Callback<void()>& task : std::exchange(immediate_, {})) {
-    task();
+  KVF_CHECK(running_.empty());
+  for (int round = 0; round < kImmediateRoundsMax && !immediate_.empty(); ++round) {
+    task_.cancel();
+    running_.swap(immediate_);
+    for (base::Callback<void()>& task : running_) {
+      task();
+    }
+    running_.clear();
   }
 }
 

@@ -17,6 +17,9 @@
 
 namespace kvferry::convergence {
 
+/// Tasks without a delay that add further ones yield to I/O after this many rounds.
+inline constexpr int kImmediateRoundsMax = 8;
+
 class LoopEnvironment final : public Environment {
  public:
   LoopEnvironment(net::Loop& loop, base::Log& log)
@@ -31,15 +34,18 @@ class LoopEnvironment final : public Environment {
            std::initializer_list<base::LogField> fields) override {
     log_.write(level, "convergence", message, fields);
   }
+  /// Runs the tasks without a delay now, which saves an event-loop iteration and its system call.
+  /// No function of the engine may be running.
+  void run_immediate();
 
  private:
-  void run_immediate();
   void run_due();
 
   net::Loop& loop_;
   base::Log& log_;
   std::mt19937_64 random_;
   std::vector<base::Callback<void()>> immediate_;
+  std::vector<base::Callback<void()>> running_;
   std::multimap<base::SteadyTime, base::Callback<void()>> delayed_;
   net::Task task_{net::Task::Callback::to<&LoopEnvironment::run_immediate>(this)};
   net::Timer timer_{net::Timer::Callback::to<&LoopEnvironment::run_due>(this)};

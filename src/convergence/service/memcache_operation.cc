@@ -2,6 +2,7 @@
 
 #include <array>
 #include <fmt/format.h>
+#include <iterator>
 #include <string_view>
 
 #include "backend/request_bytes.h"
@@ -70,21 +71,26 @@ std::string plain_key(const memcache::Request& request) {
   return std::string(memcache::decode_base64_key(request.key, plain).value_or(request.key));
 }
 
-std::string store_command(const memcache::Request& request, std::int64_t unix_ms) {
+std::string_view store_command(const memcache::Request& request, std::int64_t unix_ms,
+                               std::string& scratch) {
+  scratch.clear();
   if (request.command == Command::Set && is_overwrite(request)) {
     const memcache::StorageArgs args = memcache::parse_storage_args(request);
     if (args.exptime > 0 && args.exptime <= kRelativeExptimeMax) {
-      return fmt::format("set {} {} {} {}\r\n{}\r\n", request.key, args.client_flags,
-                         (unix_ms / 1000) + args.exptime, request.value.size(), request.value);
+      fmt::format_to(std::back_inserter(scratch), "set {} {} {} {}\r\n{}\r\n", request.key,
+                     args.client_flags, (unix_ms / 1000) + args.exptime, request.value.size(),
+                     request.value);
+      return scratch;
     }
   }
   if (const std::string_view word = trailing_word(request); !word.empty()) {
     const auto length = static_cast<std::size_t>(word.data() - request.line.data()) - 1;
-    return fmt::format("{}\r\n{}\r\n", request.line.substr(0, length), request.value);
+    fmt::format_to(std::back_inserter(scratch), "{}\r\n{}\r\n", request.line.substr(0, length),
+                   request.value);
+    return scratch;
   }
-  std::string scratch;
   if (backend::must_unmute(request)) {
-    return std::string(backend::unmute(request, scratch));
+    return backend::unmute(request, scratch);
   }
   // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
   return {request.line.data(), request.size_bytes};

@@ -24,7 +24,8 @@ bool is_flush(const memcache::Request& request);
 /// Returns the request's only key, decoded if it came as base64.
 std::string plain_key(const memcache::Request& request);
 /// Returns the bytes for a store: without `noreply` or `q`, and for an overwrite with an absolute
-/// expiry time.
-std::string store_command(const memcache::Request& request, std::int64_t unix_ms);
+/// expiry time. They are a view of the request or of `scratch`.
+std::string_view store_command(const memcache::Request& request, std::int64_t unix_ms,
+                               std::string& scratch);
 
 }  // namespace kvferry::convergence

@@ -38,6 +38,8 @@ class MessageLink final : private ring::PeerLinkHost, private call::ReplySink {
   /// after this has returned, with the reply or with nothing after a timeout or a lost connection.
   bool send(MessageType type, std::string_view payload, base::Millis timeout,
             Network::ReplyHandler& on_reply);
+  /// As Network::post().
+  bool post(std::string_view payload) { return state_ == LinkState::Up && link_.post(payload); }
 
  private:
   struct Request {

@@ -33,6 +33,11 @@ bool PeerGate::is_versioned(std::string_view key) const {
   return bucket == nullptr || bucket->copies_max == 0;
 }
 
+bool PeerGate::has_versioned_key(const redis::Request& request) {
+  find_distinct_keys(request, places_, keys_);
+  return std::ranges::any_of(keys_, [this](std::string_view key) { return is_versioned(key); });
+}
+
 void PeerGate::send(call::Call& call, const redis::Request& request) {
   if (request.bytes == kRedisHello) {
     call::answer(call, kRedisWelcome, memcache::ReplyCode::Ok);
@@ -40,9 +45,7 @@ void PeerGate::send(call::Call& call, const redis::Request& request) {
   }
   note_scripts(request, hub_.scripts());
   if (refuses_plain_writes(routing_) && redis::changes_data(request) &&
-      (is_flush(request) ||
-       std::ranges::any_of(distinct_keys(request, places_),
-                           [this](const std::string& key) { return is_versioned(key); }))) {
+      (is_flush(request) || has_versioned_key(request))) {
     refuse_plain_write(call, routing_, true);
     return;
   }

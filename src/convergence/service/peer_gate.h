@@ -8,6 +8,7 @@
 #pragma once
 
 #include <string_view>
+#include <vector>
 
 #include "call/target.h"
 #include "convergence/engine/engine.h"
@@ -27,12 +28,14 @@ class PeerGate final : public call::Target {
 
  private:
   bool is_versioned(std::string_view key) const;
+  bool has_versioned_key(const redis::Request& request);
 
   Hub& hub_;
   const Routing& routing_;
   const ring::BucketTypes& buckets_;
   call::Target& target_;
   redis::KeyPlaces places_;
+  std::vector<std::string_view> keys_;
 };
 
 }  // namespace kvferry::convergence

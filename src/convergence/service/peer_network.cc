@@ -90,6 +90,13 @@ bool PeerNetwork::send(NodeId peer, MessageType type, std::string_view payload,
                     channel == Channel::Requests ? timeout * timeout_factor_ : timeout, on_reply);
 }
 
+bool PeerNetwork::post(NodeId peer, std::string_view payload) {
+  static_assert(static_cast<dnode::FrameType>(MessageType::Log) == dnode::FrameType::Post);
+  constexpr auto kChannel = static_cast<std::size_t>(channel_of(MessageType::Log));
+  const auto connections = peers_.find(peer);
+  return connections != peers_.end() && connections->second.links[kChannel]->post(payload);
+}
+
 /// The engine asks from within a link's callback, where the link cannot be closed.
 void PeerNetwork::reset(NodeId peer) {
   resets_.insert(peer);

@@ -39,6 +39,7 @@ class PeerNetwork final : public Network {
 
   bool send(NodeId peer, MessageType type, std::string_view payload, base::Millis timeout,
             ReplyHandler& on_reply) override;
+  bool post(NodeId peer, std::string_view payload) override;
   void reset(NodeId peer) override;
   void reconnect_now(NodeId peer) override;
   /// Calls reconnect_now() for every peer.

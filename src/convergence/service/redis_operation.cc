@@ -111,18 +111,19 @@ bool is_overwrite(const redis::Request& request) {
          timed_set_of(request).has_value();
 }
 
-std::string overwrite_command(const redis::Request& request, std::int64_t unix_ms) {
+std::string_view overwrite_command(const redis::Request& request, std::int64_t unix_ms,
+                                   std::string& scratch) {
   const std::optional<TimedSet> set =
       request.args.size() > 3 ? timed_set_of(request) : std::nullopt;
   if (!set || !set->is_relative) {
-    return std::string(request.bytes);
+    return request.bytes;
   }
   const std::string at = std::to_string(unix_ms + set->ms);
   const std::array<std::string_view, 5> words = {"SET", request.args[1], set->value, "PXAT", at};
-  std::string bytes;
-  bytes.reserve(request.bytes.size() + (2 * at.size()));
-  resp::append_request(words, bytes);
-  return bytes;
+  scratch.clear();
+  scratch.reserve(request.bytes.size() + (2 * at.size()));
+  resp::append_request(words, scratch);
+  return scratch;
 }
 
 std::string_view refusal_of(const redis::Request& request) {
@@ -150,8 +151,9 @@ bool is_flush(const redis::Request& request) {
                                                     resp::is_word(args[1], "sync"))));
 }
 
-std::vector<std::string> distinct_keys(const redis::Request& request, redis::KeyPlaces& places) {
-  std::vector<std::string> keys;
+void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
+                        std::vector<std::string_view>& keys) {
+  keys.clear();
   const std::size_t sole_key = request.command.sole_key;
   if (sole_key != 0 && sole_key < request.args.size()) {
     keys.emplace_back(request.args[sole_key]);
@@ -163,7 +165,6 @@ std::vector<std::string> distinct_keys(const redis::Request& request, redis::Key
     std::ranges::sort(keys);
     keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   }
-  return keys;
 }
 
 void note_scripts(const redis::Request& request, pool::ScriptCache& scripts) {
@@ -177,10 +178,11 @@ void note_scripts(const redis::Request& request, pool::ScriptCache& scripts) {
   }
 }
 
-std::string self_contained_command(const redis::Request& request, pool::ScriptCache& scripts) {
+std::string_view self_contained_command(const redis::Request& request, pool::ScriptCache& scripts,
+                                        std::string& scratch) {
   const redis::CommandId id = request.command.id;
   if (request.command.key_rule != redis::KeyRule::Script) {
-    return std::string(request.bytes);
+    return request.bytes;
   }
   note_scripts(request, scripts);
   const auto digest = id == redis::Id::Evalsha || id == redis::Id::EvalshaRo
@@ -188,14 +190,14 @@ std::string self_contained_command(const redis::Request& request, pool::ScriptCa
                           : std::nullopt;
   const auto body = digest ? scripts.find(*digest) : nullptr;
   if (body == nullptr) {
-    return std::string(request.bytes);
+    return request.bytes;
   }
   std::vector<std::string_view> words(request.args.begin(), request.args.end());
   words[0] = id == redis::Id::Evalsha ? "EVAL" : "EVAL_RO";
   words[1] = *body;
-  std::string bytes;
-  resp::append_request(words, bytes);
-  return bytes;
+  scratch.clear();
+  resp::append_request(words, scratch);
+  return scratch;
 }
 
 }  // namespace kvferry::convergence

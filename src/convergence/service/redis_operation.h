@@ -2,6 +2,7 @@
 // The engine versions a ring's keys. An overwrite is a write that does not depend on the old value,
 // and an update is any other write.
 //
+// Lifetime: A returned command is a view of the request or of `scratch`.
 // Threads: pure functions, apart from the script cache.
 #pragma once
 
@@ -23,7 +24,8 @@ bool is_overwrite(const redis::Request& request);
 
 /// Returns the bytes of an overwrite, with a relative expiry time made absolute.
 /// is_overwrite() must hold for `request`.
-std::string overwrite_command(const redis::Request& request, std::int64_t unix_ms);
+std::string_view overwrite_command(const redis::Request& request, std::int64_t unix_ms,
+                                   std::string& scratch);
 
 /// Returns the error for a request that reaches beyond its declared keys or its database, and
 /// nothing otherwise.
@@ -36,13 +38,15 @@ std::string_view script_refusal_of(const redis::Request& request);
 /// Whether the request is FLUSHALL or FLUSHDB, with valid arguments.
 bool is_flush(const redis::Request& request);
 
-/// Returns the keys of the request, each once. `places` is scratch space.
-std::vector<std::string> distinct_keys(const redis::Request& request, redis::KeyPlaces& places);
+/// Replaces `keys` with those of the request, each once. `places` is scratch space.
+void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
+                        std::vector<std::string_view>& keys);
 
 /// Keeps `scripts` up to date with EVAL, SCRIPT LOAD and SCRIPT FLUSH.
 void note_scripts(const redis::Request& request, pool::ScriptCache& scripts);
 /// Returns the bytes of the request, with EVALSHA made EVAL if the script is known, because a
 /// replica's store may have lost it.
-std::string self_contained_command(const redis::Request& request, pool::ScriptCache& scripts);
+std::string_view self_contained_command(const redis::Request& request, pool::ScriptCache& scripts,
+                                        std::string& scratch);
 
 }  // namespace kvferry::convergence

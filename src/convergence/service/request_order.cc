@@ -13,6 +13,19 @@
 #include "protocol/redis_commands/effect.h"
 
 namespace kvferry::convergence {
+namespace {
+
+template <typename Visit>
+void visit_held(const request::HeldRequest& request, Visit visit) {
+  if (request.is_redis()) {
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
+    visit(*request.redis().request);
+  } else {
+    visit(request.memcache());
+  }
+}
+
+}  // namespace
 
 /// One request that is being ordered.
 class RequestOrder::Entry final : public call::Relay {
@@ -33,12 +46,7 @@ class RequestOrder::Entry final : public call::Relay {
   void run_kept() {
     // The reply may come, and this entry may be reused, while the request is still being read.
     const std::unique_ptr<Unsent> unsent = order_.take_unsent(*this);
-    if (unsent->request.is_redis()) {
-      // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
-      run(*unsent->request.redis().request);
-    } else {
-      run(unsent->request.memcache());
-    }
+    visit_held(unsent->request, [this](const auto& request) { run(request); });
   }
 
   call::Flow on_reply(call::Call& child, const call::ReplyPart& part) override {
@@ -50,10 +58,12 @@ class RequestOrder::Entry final : public call::Relay {
       return call.sink->on_reply(call, part);
     }
     RequestOrder& order = order_;
+    const call::ClientId id = call.origin.client;
     order.calls_.release(child);
     order.leave(*this);
     call.sink->on_reply(call, part);
     order.run_ready();
+    order.release_held(id);
     return call::Flow::Continue;
   }
   void on_blocked(call::Call& /*child*/) override { parent->sink->on_blocked(*parent); }
@@ -70,8 +80,10 @@ class RequestOrder::Entry final : public call::Relay {
   RequestOrder& order_;
 };
 
-RequestOrder::RequestOrder(call::CallPool& calls, OrderedTarget& target)
-    : calls_(calls), target_(target) {}
+RequestOrder::RequestOrder(call::CallPool& calls, OrderedTarget& target, RequestBatcher& batcher)
+    : calls_(calls), target_(target), batcher_(batcher) {
+  batcher_.on_client_idle([this](call::ClientId id) { release_held(id); });
+}
 
 RequestOrder::~RequestOrder() {
   KVF_CHECK(is_idle());
@@ -79,32 +91,91 @@ RequestOrder::~RequestOrder() {
 
 void RequestOrder::open() {
   is_open_ = true;
-  for (Entry* const entry : std::exchange(behind_gate_, {})) {
-    unblock(*entry);
+  for (const call::ClientId id : std::exchange(behind_gate_, {})) {
+    release_held(id);
   }
-  run_ready();
 }
 
-RequestOrder::Client& RequestOrder::client_of(const call::Call& call) {
+void RequestOrder::send(call::Call& call, const redis::Request& request,
+                        const ring::LevelOverride& wanted) {
+  send_or_hold(call, request, wanted);
+}
+
+void RequestOrder::send(call::Call& call, const memcache::Request& request,
+                        const ring::LevelOverride& wanted) {
+  send_or_hold(call, request, wanted);
+}
+
+template <typename Request>
+void RequestOrder::send_or_hold(call::Call& call, const Request& request,
+                                const ring::LevelOverride& wanted) {
   const call::ClientId id = call.origin.client;
-  if (last_client_ != nullptr && id == last_id_) {
-    return *last_client_;
+  Client& client = client_of(id);
+  const Step step =
+      client.is_holding() ? Step::Hold : next_step(id, target_.log_use(request, wanted));
+  if (step != Step::Hold) {
+    take_step(step, call, request, wanted);
+    return;
   }
-  if (clients_.size() >= clients_kept_) {
-    std::erase_if(clients_, [](const auto& one) {
-      return one.second.plain_reads == 0 && one.second.entries == 0;
-    });
-    clients_kept_ = std::max(kClientsKeptMin, 2 * clients_.size());
+  if (!is_open_ && client.held.empty()) {
+    behind_gate_.push_back(id);
   }
-  last_id_ = id;
-  last_client_ = &clients_.try_emplace(id, calls_.budget()).first->second;
-  return *last_client_;
+  client.held.push_back(std::make_unique<Held>(call, request, wanted));
+  ++held_count_;
+}
+
+RequestOrder::Step RequestOrder::next_step(call::ClientId id, ring::LogUse use) {
+  using Backlog = RequestBatcher::Backlog;
+  const Backlog backlog = batcher_.backlog_of(id);
+  if (!is_open_ || backlog == Backlog::Stale) {
+    return Step::Hold;
+  }
+  if (use == ring::LogUse::Always ||
+      (use == ring::LogUse::Optional && backlog == Backlog::Logged)) {
+    return client_of(id).has_unlogged() ? Step::Hold : Step::Batch;
+  }
+  if (backlog != Backlog::None) {
+    return Step::Hold;
+  }
+  return use == ring::LogUse::Mixed ? Step::RunAlone : Step::OrderByKey;
+}
+
+template <typename Request>
+void RequestOrder::take_step(Step step, call::Call& call, const Request& request,
+                             const ring::LevelOverride& wanted) {
+  if (step == Step::Batch) {
+    target_.send_in_turn(call, request, wanted);
+  } else if (step == Step::OrderByKey) {
+    order_by_key(call, request, wanted);
+  } else {
+    admit(begin_entry(call, wanted), Mode::Exclusive, request);
+  }
+}
+
+void RequestOrder::release_held(call::ClientId id) {
+  if (held_count_ == 0) {
+    return;
+  }
+  Step step = Step::Hold;
+  client_of(id).held.release(
+      [&](const Held& held) {
+        visit_held(held.request, [&](const auto& request) {
+          step = next_step(id, target_.log_use(request, held.wanted));
+        });
+        return step != Step::Hold;
+      },
+      [&](std::unique_ptr<Held> held) {
+        --held_count_;
+        visit_held(held->request, [&](const auto& request) {
+          take_step(step, held->call, request, held->wanted);
+        });
+      });
 }
 
 /// A call can be intercepted only once, so one that a route has intercepted needs an entry.
 bool RequestOrder::count_plain_read(call::Call& call) {
-  Client& client = client_of(call);
-  if (client.entries != 0 || !is_open_ || call.outer_sink != nullptr) {
+  Client& client = client_of(call.origin.client);
+  if (client.entries != 0 || call.outer_sink != nullptr) {
     return false;
   }
   ++client.plain_reads;
@@ -116,9 +187,10 @@ call::Flow RequestOrder::on_reply(call::Call& call, const call::ReplyPart& part)
   if (!part.is_last) {
     return call.outer_sink->on_reply(call, part);
   }
-  Client& client = client_of(call);
+  const call::ClientId id = call.origin.client;
+  Client& client = client_of(id);
   call.sink = std::exchange(call.outer_sink, nullptr);
-  if (--client.plain_reads != 0 || client.entries == 0) {
+  if (--client.plain_reads != 0 || client.is_idle()) {
     return call.sink->on_reply(call, part);
   }
   for (Entry* const entry : std::exchange(client.behind_plain_reads, {})) {
@@ -126,11 +198,12 @@ call::Flow RequestOrder::on_reply(call::Call& call, const call::ReplyPart& part)
   }
   call.sink->on_reply(call, part);
   run_ready();
+  release_held(id);
   return call::Flow::Continue;
 }
 
-void RequestOrder::send(call::Call& call, const redis::Request& request,
-                        const ring::LevelOverride& wanted) {
+void RequestOrder::order_by_key(call::Call& call, const redis::Request& request,
+                                const ring::LevelOverride& wanted) {
   const bool is_read =
       redis::is_always_read(request.command) || redis::effect_of(request) == base::Effect::Read;
   if (is_read && count_plain_read(call)) {
@@ -152,8 +225,8 @@ void RequestOrder::send(call::Call& call, const redis::Request& request,
   admit(entry, is_read ? Mode::Read : write_mode, request);
 }
 
-void RequestOrder::send(call::Call& call, const memcache::Request& request,
-                        const ring::LevelOverride& wanted) {
+void RequestOrder::order_by_key(call::Call& call, const memcache::Request& request,
+                                const ring::LevelOverride& wanted) {
   const bool is_read = memcache::effect_of(request) == base::Effect::Read;
   if (is_read && count_plain_read(call)) {
     target_.send_in_turn(call, request, wanted);
@@ -195,7 +268,7 @@ void RequestOrder::admit(Entry& entry, Mode mode, const Request& request) {
   join(entry, number, queues.empty() ? Mode::Exclusive : Mode::Update);
   queues.push_back(number);
 
-  Client& client = client_of(*entry.parent);
+  Client& client = client_of(number);
   entry.client = &client;
   entry.awaits_earlier = mode == Mode::Read && !client.unsent.empty();
   entry.blockers += entry.awaits_earlier ? 1U : 0U;
@@ -203,10 +276,6 @@ void RequestOrder::admit(Entry& entry, Mode mode, const Request& request) {
   if (mode != Mode::Read && client.plain_reads != 0) {
     ++entry.blockers;
     client.behind_plain_reads.push_back(&entry);
-  }
-  if (!is_open_) {
-    ++entry.blockers;
-    behind_gate_.push_back(&entry);
   }
   if (entry.blockers == 0 && ready_.empty()) {
     entry.run(request);

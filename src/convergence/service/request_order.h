@@ -2,6 +2,10 @@
 // reads, overwrites and updates travel on different paths.
 // An overwrite is a write that does not depend on the old value, and an update is any other write.
 //
+// The RequestBatcher orders the requests for the ranges' logs among themselves. A client has either
+// such requests in flight or others, and a request of the other kind is held, with all that follow
+// it, until those are answered. The remaining rules apply to the requests outside the logs.
+//
 // A request waits for the client's earlier ones that share a key with it, unless both are reads or
 // both are single-key updates. A request without a key waits for all of them. Reads of a client
 // that has no write in flight are only counted, which keeps reads at DC_ONE cheap.
@@ -10,8 +14,8 @@
 // store's connection before its turn, with an earlier read queued behind it.
 //
 // Threads: one worker.
-// Lifetime: The CallPool and the target must outlive this object, and a call must live until its
-//           reply. A request that has to wait is copied.
+// Lifetime: The arguments of the constructor must outlive this object, and a call must live until
+//           its reply. A request that has to wait is copied.
 #pragma once
 
 #include <cstddef>
@@ -25,10 +29,13 @@
 
 #include "base/object_pool.h"
 #include "call/call.h"
+#include "convergence/service/client_table.h"
+#include "convergence/service/request_batcher.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/request.h"
 #include "request/client_queue.h"
 #include "request/held_request.h"
+#include "ring/replication/versioned_path.h"
 #include "ring/topology/consistency.h"
 
 namespace kvferry::convergence {
@@ -40,6 +47,11 @@ class OrderedTarget {
                             const ring::LevelOverride& wanted) = 0;
   virtual void send_in_turn(call::Call& call, const memcache::Request& request,
                             const ring::LevelOverride& wanted) = 0;
+  /// Predicts the path on which send_in_turn() would now send the request.
+  virtual ring::LogUse log_use(const redis::Request& request,
+                               const ring::LevelOverride& wanted) = 0;
+  virtual ring::LogUse log_use(const memcache::Request& request,
+                               const ring::LevelOverride& wanted) = 0;
 
  protected:
   ~OrderedTarget() = default;
@@ -48,7 +60,7 @@ class OrderedTarget {
 class RequestOrder final : private call::ReplySink {
  public:
   /// Holds every request until open().
-  RequestOrder(call::CallPool& calls, OrderedTarget& target);
+  RequestOrder(call::CallPool& calls, OrderedTarget& target, RequestBatcher& batcher);
   /// No request may be outstanding.
   ~RequestOrder();
 
@@ -56,13 +68,27 @@ class RequestOrder final : private call::ReplySink {
   /// `request` must be complete.
   void send(call::Call& call, const redis::Request& request, const ring::LevelOverride& wanted);
   void send(call::Call& call, const memcache::Request& request, const ring::LevelOverride& wanted);
-  bool is_idle() const noexcept { return queues_.empty(); }
+  bool is_idle() const noexcept {
+    return queues_.empty() && held_count_ == 0 && batcher_.is_idle();
+  }
 
  private:
   /// Requests of the same mode run together, except for Exclusive.
   enum class Mode : std::uint8_t { Read, Update, Exclusive };
+  /// What happens to a request that has no held one before it.
+  enum class Step : std::uint8_t { Hold, Batch, OrderByKey, RunAlone };
   class Entry;
 
+  struct Held {
+    template <typename Request>
+    Held(call::Call& call_in, const Request& request_in, const ring::LevelOverride& wanted_in)
+        : call(call_in), request(request_in), wanted(wanted_in) {}
+    std::size_t memory_bytes() const { return sizeof(*this) + request.copied_bytes(); }
+
+    call::Call& call;
+    request::HeldRequest request;
+    ring::LevelOverride wanted;
+  };
   struct Unsent {
     template <typename Request>
     Unsent(Entry& entry_in, const Request& request_in) : entry(entry_in), request(request_in) {}
@@ -78,16 +104,30 @@ class RequestOrder final : private call::ReplySink {
     std::list<std::pair<Entry*, Mode>> waiting{};
   };
   struct Client {
-    explicit Client(base::MemoryBudget& budget) : unsent(budget) {}
+    explicit Client(base::MemoryBudget& budget) : held(budget), unsent(budget) {}
+    bool has_unlogged() const noexcept { return plain_reads != 0 || entries != 0; }
+    bool is_holding() const noexcept { return !held.empty() || held.is_releasing(); }
+    bool is_idle() const noexcept { return !has_unlogged() && !is_holding(); }
+
     std::uint32_t plain_reads = 0;
     std::uint32_t entries = 0;
+    request::ClientQueue<Held> held;
     request::ClientQueue<Unsent> unsent;
     std::vector<Entry*> behind_plain_reads;
   };
-  /// Idle clients are forgotten when there are this many, or twice as many as were left last time.
-  static constexpr std::size_t kClientsKeptMin = 1024;
 
-  Client& client_of(const call::Call& call);
+  Client& client_of(call::ClientId id) { return clients_.of(id, calls_.budget()); }
+  template <typename Request>
+  void send_or_hold(call::Call& call, const Request& request, const ring::LevelOverride& wanted);
+  Step next_step(call::ClientId id, ring::LogUse use);
+  template <typename Request>
+  void take_step(Step step, call::Call& call, const Request& request,
+                 const ring::LevelOverride& wanted);
+  void release_held(call::ClientId id);
+  void order_by_key(call::Call& call, const redis::Request& request,
+                    const ring::LevelOverride& wanted);
+  void order_by_key(call::Call& call, const memcache::Request& request,
+                    const ring::LevelOverride& wanted);
   bool count_plain_read(call::Call& call);
   Entry& begin_entry(call::Call& call, const ring::LevelOverride& wanted);
   template <typename Request>
@@ -105,14 +145,12 @@ class RequestOrder final : private call::ReplySink {
 
   call::CallPool& calls_;
   OrderedTarget& target_;
+  RequestBatcher& batcher_;
   std::pmr::unsynchronized_pool_resource memory_;
   std::pmr::unordered_map<std::uint64_t, Queue> queues_{&memory_};
-  std::unordered_map<call::ClientId, Client> clients_;
-  std::size_t clients_kept_ = kClientsKeptMin;
-  // A client's requests and replies come in runs.
-  call::ClientId last_id_ = 0;
-  Client* last_client_ = nullptr;
-  std::vector<Entry*> behind_gate_;
+  ClientTable<Client> clients_;
+  std::size_t held_count_ = 0;
+  std::vector<call::ClientId> behind_gate_;  // The clients that wait for open().
   std::deque<Entry*> ready_;
   base::ObjectPool<Entry> entries_;
   redis::KeyPlaces places_;

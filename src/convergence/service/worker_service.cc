@@ -10,7 +10,8 @@ WorkerService::WorkerService(std::shared_ptr<Hub> hub, const pool::PoolContext& 
       context_(context),
       clients_(targets.clients),
       port_(*hub_, context.loop, is_redis),
-      order_(context.calls, targets.clients),
+      batcher_(context.loop, port_, is_redis),
+      order_(context.calls, targets.clients, batcher_),
       store_gate_(*hub_, routing_, buckets_, targets.store),
       datacenter_gate_(*hub_, routing_, buckets_, targets.datacenter),
       handle_(std::make_shared<WorkerService*>(this)) {
@@ -31,7 +32,7 @@ void WorkerService::start_engine(ring::PeerStats& stats, const EngineSetup& setu
                                  const EnginePlan& plan) {
   runner_ =
       std::make_unique<EngineRunner>(*hub_, context_.loop, context_.calls, stats, setup, plan);
-  port_.set_engine(&runner_->engine());
+  port_.set_runner(runner_.get());
 }
 
 void WorkerService::on_routing(Routing routing) {
@@ -42,7 +43,8 @@ void WorkerService::on_routing(Routing routing) {
 }
 
 std::unique_ptr<EnginePath> WorkerService::make_path(const ring::Ring& ring) {
-  return std::make_unique<EnginePath>(*hub_, port_, context_.calls, routing_, ring);
+  batcher_.change_ring();
+  return std::make_unique<EnginePath>(*hub_, port_, batcher_, context_.calls, routing_, ring);
 }
 
 void WorkerService::drain() {
@@ -66,8 +68,12 @@ void WorkerService::shut() {
   runner_.reset();
   // Requests that are still held must fail, and not take the unversioned path.
   routing_.refuses_requests = routing_.phase == Phase::Starting;
+  routing_.log_datacenter.clear();
   port_.shut();
   order_.open();
+  while (!batcher_.is_idle()) {
+    batcher_.flush();
+  }
   hub_->on_worker_stopped();
 }
 

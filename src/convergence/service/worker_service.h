@@ -68,6 +68,7 @@ class WorkerService {
   Routing routing_;
   ring::BucketTypes buckets_;
   EnginePort port_;
+  RequestBatcher batcher_;
   RequestOrder order_;
   PeerGate store_gate_;
   PeerGate datacenter_gate_;

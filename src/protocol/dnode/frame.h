@@ -44,6 +44,7 @@ enum class FrameType : std::uint16_t {
   GossipShutdown = 13,
   // These are kvferry's own, sent only to nodes that announce them. Their lengths are exact.
   FirstMessage = 64,   // Up to MessageReply: requests of the convergence protocol.
+  Post = 77,           // A message of a range's log, which gets no reply.
   MessageReply = 127,  // May overtake other replies.
 };
 

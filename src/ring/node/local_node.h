@@ -201,6 +201,12 @@ class LocalNode final : private PeerNodeHost,
                     const LevelOverride& wanted) override {
     epochs_.back()->whole.coordinator.send(call, request, wanted);
   }
+  LogUse log_use(const redis::Request& request, const LevelOverride& wanted) override {
+    return epochs_.back()->whole.coordinator.log_use(request, wanted);
+  }
+  LogUse log_use(const memcache::Request& request, const LevelOverride& wanted) override {
+    return epochs_.back()->whole.coordinator.log_use(request, wanted);
+  }
   // PeerNodeHost
   void on_peer_changed(PeerNode& node, std::string_view reason) override;
   // PeerServiceHost

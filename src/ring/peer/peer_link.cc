@@ -173,7 +173,8 @@ bool PeerLink::is_full() {
   if (backlog_bytes < kBacklogBytesMin) [[likely]] {
     return false;
   }
-  const bool is_late = waiting_.empty() || loop_.now() - waiting_.front().sent_at > kLateReplyAge;
+  const bool is_late =
+      loop_.now() - (waiting_.empty() ? caught_up_at_ : waiting_.front().sent_at) > kLateReplyAge;
   const base::MemoryBudget& budget = loop_.blocks().budget();
   const std::size_t limit = budget.limit_bytes();
   return is_late && limit != 0 &&
@@ -206,6 +207,35 @@ std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
     wake_at(deadline);
   }
   return std::nullopt;
+}
+
+bool PeerLink::admits_post(std::size_t bytes) {
+  const std::size_t unsent_bytes = stream_->output_bytes();
+  std::size_t unsent_bytes_max = options_.output_bytes_max;
+  if (unsent_bytes < kBacklogBytesMin) [[likely]] {
+    caught_up_at_ = loop_.now();
+  } else if (const std::size_t limit = loop_.blocks().budget().limit_bytes();
+             limit != 0 && loop_.now() - caught_up_at_ > kLateReplyAge) {
+    unsent_bytes_max = std::min(unsent_bytes_max, limit / kBacklogShares);
+  }
+  if (unsent_bytes < unsent_bytes_max) {
+    // One large message must not shut out the acknowledgements that follow it.
+    post_ceiling_bytes_ = unsent_bytes + bytes + kBacklogBytesMin;
+  }
+  return unsent_bytes + bytes <= post_ceiling_bytes_;
+}
+
+bool PeerLink::post(std::string_view payload) {
+  if (phase_ != Phase::Up || payload.empty() || payload.size() > kConvergenceMessageBytesMax ||
+      !admits_post(payload.size())) {
+    return false;
+  }
+  wire_->write({.type = dnode::FrameType::Post, .is_same_dc = options_.is_same_dc}, payload,
+               loop_.blocks(), stream_->output());
+  stream_->mark_dirty();
+  stats_.requests.add(1);
+  stats_.request_bytes.add(payload.size());
+  return true;
 }
 
 bool PeerLink::gossip(std::uint64_t id, std::string_view payload) {

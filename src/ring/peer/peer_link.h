@@ -118,6 +118,10 @@ class PeerLink final : public net::StreamHandler {
   /// The request must produce a reply, so the caller must remove "noreply".
   std::optional<Failure> send(call::Call& call, dnode::FrameType type, std::string_view request,
                               base::Millis time_max);
+  /// Sends a frame of the type Post, and returns false if the link is down or its output is full.
+  /// Posts free memory, so only this link's own backlog counts. It stays below the limit plus one
+  /// message and 1 MiB.
+  bool post(std::string_view payload);
   /// Sends a payload from dnode::compose_gossip(). `id` is this node's gossip sequence number.
   /// Returns false if the link is down or its output is full.
   bool gossip(std::uint64_t id, std::string_view payload);
@@ -151,6 +155,7 @@ class PeerLink final : public net::StreamHandler {
   void close_stream();
   void lose(std::string_view reason, bool is_unreachable = false);
   bool is_full();
+  bool admits_post(std::size_t bytes);
   void fail_waiting();
   std::size_t deliver(std::string_view bytes);
   void answer(std::uint64_t id, std::string_view reply);
@@ -180,6 +185,8 @@ class PeerLink final : public net::StreamHandler {
   base::SteadyTime wakes_at_{};
   base::SteadyTime attempted_at_{};
   base::SteadyTime connected_at_{};
+  base::SteadyTime caught_up_at_{};     // When a post last found the backlog small.
+  std::size_t post_ceiling_bytes_ = 0;  // Posts may fill the output up to this size in any case.
   /// The start of the peer's silence, set while a reply is overdue.
   std::optional<base::SteadyTime> silent_since_;
   backend::Backoff backoff_;

@@ -42,10 +42,11 @@ class PeerServiceHost {
   ~PeerServiceHost() = default;
 };
 
-/// Takes the requests of the convergence protocol, as PeerSessionHost::on_peer_message() does.
+/// Takes the requests and posts of the convergence protocol, as PeerSessionHost does.
 class MessageTarget {
  public:
   virtual void send(call::Call& call, dnode::FrameType type, std::string_view payload) = 0;
+  virtual void post(std::string_view payload) = 0;
 
  protected:
   ~MessageTarget() = default;
@@ -85,6 +86,7 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   void on_peer_message(call::Call& call, dnode::FrameType type, std::string_view payload) override {
     targets_.messages->send(call, type, payload);
   }
+  void on_peer_post(std::string_view payload) override { targets_.messages->post(payload); }
   void on_peer_gossip(std::string_view payload) override { host_.on_gossip(payload); }
   void on_peer_session_over(PeerSession& session, std::string_view reason) override;
 

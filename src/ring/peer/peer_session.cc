@@ -128,10 +128,15 @@ void PeerSession::take(std::string_view message) {
 }
 
 void PeerSession::dispatch_message(std::string_view payload) {
+  carries_messages_ = true;
+  stats_.served.add(1);
+  if (wire_.header().type == dnode::FrameType::Post) {
+    host_.on_peer_post(payload);
+    return;
+  }
   call::Call& call = calls_.acquire();
   call.sink = &message_sink_;
   call.owner_index = message_ids_.put(wire_.header().id);
-  stats_.served.add(1);
   host_.on_peer_message(call, wire_.header().type, payload);
 }
 

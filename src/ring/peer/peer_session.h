@@ -66,6 +66,8 @@ class PeerSessionHost {
   /// empty. It is called only with PeerSessionOptions::has_messages.
   virtual void on_peer_message(call::Call& /*call*/, dnode::FrameType /*type*/,
                                std::string_view /*payload*/) {}
+  /// Takes a message of that protocol which gets no reply.
+  virtual void on_peer_post(std::string_view /*payload*/) {}
   /// `payload` is for dnode::parse_gossip().
   virtual void on_peer_gossip(std::string_view payload) = 0;
   /// Reports that the session has ended; the host may destroy it now or later. `reason` is for the
@@ -96,8 +98,8 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
 
   /// Stops reading requests, and ends the session once the outstanding ones are answered.
   void drain();
-  /// Whether the peer has sent a request of the convergence protocol.
-  bool carries_messages() const noexcept { return message_ids_.end() != 0; }
+  /// Whether the peer has sent a message of the convergence protocol.
+  bool carries_messages() const noexcept { return carries_messages_; }
   /// Closes the connection now. The session ends once its calls are answered.
   void shut(std::string_view reason);
 
@@ -174,6 +176,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   bool is_waiting_ = false;   // Reading is paused until replies have been sent.
   bool is_spilling_ = false;  // No call is paused until the output has been sent.
   bool is_consuming_ = false;
+  bool carries_messages_ = false;
 };
 
 }  // namespace kvferry::ring

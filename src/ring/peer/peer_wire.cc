@@ -73,6 +73,11 @@ PeerWire::Step PeerWire::next(std::string_view bytes) {
     if (step.found == FrameParser::Found::More) {
       break;
     }
+    if (step.found == FrameParser::Found::Payload && payload_ == Payload::Gathered &&
+        !header().is_encrypted && step.payload.size() == header().payload_bytes) {
+      payload_ = Payload::None;
+      return {.found = Found::Message, .taken_bytes = taken, .message = step.payload};
+    }
     const bool is_sound = step.found == FrameParser::Found::Header ? on_header() : gather(step);
     if (!is_sound) {
       return {.found = Found::Bad, .taken_bytes = taken};
@@ -111,8 +116,11 @@ bool PeerWire::on_header() {
   }
   payload_ = Payload::Gathered;
   empty_out(gathered_);
-  if (header.payload_bytes > kPeerMessageBytesMax) {
-    fail("a message is larger than 512 MiB");
+  const bool is_own = header.type >= FrameType::FirstMessage;
+  const std::uint64_t own_bytes_max =
+      cipher_ ? cipher_->encrypted_bytes(kConvergenceMessageBytesMax) : kConvergenceMessageBytesMax;
+  if (header.payload_bytes > (is_own ? own_bytes_max : kPeerMessageBytesMax)) {
+    fail(is_own ? "a message is larger than 528 MiB" : "a message is larger than 512 MiB");
     return false;
   }
   if (header.is_encrypted && (!cipher_ || header.payload_bytes == 0)) {

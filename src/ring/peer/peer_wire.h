@@ -22,6 +22,8 @@ namespace kvferry::ring {
 
 /// The limit on one message. It equals the limit on one argument of a client.
 inline constexpr std::uint64_t kPeerMessageBytesMax = std::uint64_t{512} << 20;
+/// A message of the convergence protocol may carry other requests beside the largest value.
+inline constexpr std::uint64_t kConvergenceMessageBytesMax = std::uint64_t{528} << 20;
 
 /// The limit on session keys per connection. One is normal, and decrypting a key is expensive.
 inline constexpr std::uint32_t kPeerKeysMax = 16;

@@ -9,9 +9,11 @@
 
 #include "base/check.h"
 #include "base/prefetch.h"
+#include "call/wide_get.h"
 #include "fanout/redis_parts.h"
 #include "fanout/split_get.h"
 #include "protocol/memcache/base64.h"
+#include "protocol/memcache/token_walker.h"
 #include "protocol/redis_commands/command_ids.h"
 #include "request/redis_answers.h"
 #include "request/route_command.h"
@@ -149,6 +151,53 @@ RequestPlan Coordinator::plan(const Request& request, const Site& site,
   return plan_request(request, levels.with(wanted));
 }
 
+LogUse Coordinator::log_use(const Request& request, const LevelOverride& wanted) {
+  if (versioned_ == nullptr) {
+    return LogUse::Never;
+  }
+  const auto use_at = [&](std::size_t index) {
+    const Site site{.bucket = buckets_.find(request.args[index])};
+    return versioned_->log_use(request, plan(request, site, wanted).terms, site.bucket);
+  };
+  const std::size_t sole_key = request.command.sole_key;
+  if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
+    return use_at(sole_key);
+  }
+  const redis::KeyOutcome outcome =
+      redis::find_keys(request.command, request.args, request.arg_count, keys_);
+  if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
+    return LogUse::Never;
+  }
+  const LogUse use = use_at(keys_.all().front().index);
+  const auto differs = [&](const redis::KeyPlace& place) { return use_at(place.index) != use; };
+  return !buckets_.all().empty() && std::ranges::any_of(keys_.all(), differs) ? LogUse::Mixed : use;
+}
+
+LogUse Coordinator::log_use(const memcache::Request& request, const LevelOverride& wanted) const {
+  if (versioned_ == nullptr || request.key_count == 0) {
+    return LogUse::Never;
+  }
+  const auto use_of = [&](std::string_view key) {
+    const Site site{.bucket = buckets_.find(key)};
+    return versioned_->log_use(request, memcache_terms(request, levels_at(site).with(wanted)),
+                               site.bucket);
+  };
+  if (request.base64_key) {
+    std::array<char, memcache::kDecodedKeyBytesMax> plain{};
+    return use_of(memcache::decode_base64_key(request.key, plain).value_or(request.key));
+  }
+  const LogUse use = use_of(request.key);
+  if (request.key_count > 1 && !buckets_.all().empty()) {
+    memcache::KeyWalker keys(request.keys);
+    for (std::string_view key = keys.next(); !key.empty(); key = keys.next()) {
+      if (use_of(key) != use) {
+        return LogUse::Mixed;
+      }
+    }
+  }
+  return use != LogUse::Never && request.key_count > call::kGetWindowKeys ? LogUse::Mixed : use;
+}
+
 void Coordinator::send_home(Call& call, const Request& request) {
   const Failure failure = nodes_.failures(false)[view_.self()];
   if (failure != Failure::None) {
@@ -173,9 +222,14 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOv
   const auto has_same_copies = [&](const Site& site) {
     return site.group == first.group && site.copies_max() == first.copies_max();
   };
+  // A log runs a command atomically, even if its keys have several bucket types.
+  const auto shares_log = [&] {
+    return std::ranges::all_of(sites_, has_same_copies) &&
+           log_use(request, wanted) == LogUse::Always;
+  };
   if (std::ranges::all_of(sites_, [&](const Site& site) { return site == first; })) {
     send_to_site(first, call, request, plan(request, first, wanted).terms);
-  } else if (is_divisible(request)) {
+  } else if (is_divisible(request) && !shares_log()) {
     send_apart(call, request, wanted);
   } else if (std::ranges::all_of(sites_, has_same_copies)) {
     send_together(call, request, wanted);

@@ -102,6 +102,9 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   /// `wanted` overrides the consistency levels of this request.
   void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   void send(call::Call& call, const memcache::Request& request, const LevelOverride& wanted);
+  /// Predicts the path on which send() would now send a complete request.
+  LogUse log_use(const redis::Request& request, const LevelOverride& wanted);
+  LogUse log_use(const memcache::Request& request, const LevelOverride& wanted) const;
 
   /// Sets the levels and replica counts by key prefix. Call it before the first request.
   void set_bucket_types(BucketTypes types) noexcept { buckets_ = std::move(types); }
@@ -150,7 +153,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   bool is_taken(const Site& site, call::Call& call, const AnyRequest& request,
                 const Quorum::Terms& terms) {
     return versioned_ != nullptr && site.copies_max() == 0 &&
-           versioned_->take(call, request, terms, replicas_);
+           versioned_->take(call, request, terms, {site.group, site.bucket, replicas_});
   }
   void send_home(call::Call& call, const redis::Request& request);
   /// Fills replicas_ for `site`. Returns true if only the first replica is needed and it is

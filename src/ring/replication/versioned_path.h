@@ -2,26 +2,48 @@
 // On the versioned path, each write carries a version by which replicas are compared and repaired.
 // A function that returns true has taken the call over, and must answer it exactly once.
 //
-// Each function returns false, without touching the call, if the request takes the plain path.
+// Each take function returns false, without touching the call, if the request takes the plain path.
 //
 // Threads: one worker.
 #pragma once
 
+#include <cstdint>
 #include <span>
 
 #include "call/call.h"
 #include "protocol/redis_commands/request.h"
 #include "ring/replication/quorum.h"
+#include "ring/topology/bucket_types.h"
 
 namespace kvferry::ring {
 
+/// Whether a request travels through the log of its range, which keeps a client's order.
+enum class LogUse : std::uint8_t {
+  Never,
+  Optional,  // Only to follow the earlier requests of its client.
+  Always,
+  Mixed,  // Its parts differ, or are not all sent at once.
+};
+
 class VersionedPath {
  public:
-  /// All keys of `request` belong to `replicas`, which are ordered nearest first.
+  /// Where all keys of a request belong.
+  struct Owners {
+    std::uint32_t group = 0;
+    const BucketType* bucket = nullptr;
+    std::span<const Replica> replicas{};  // Nearest first.
+  };
+
+  /// Predicts what take() would now do with the request's keys of `bucket`, which may be null.
+  virtual LogUse log_use(const redis::Request& request, const Quorum::Terms& terms,
+                         const BucketType* bucket) const = 0;
+  virtual LogUse log_use(const memcache::Request& request, const Quorum::Terms& terms,
+                         const BucketType* bucket) const = 0;
+
   virtual bool take(call::Call& call, const redis::Request& request, const Quorum::Terms& terms,
-                    std::span<const Replica> replicas) = 0;
+                    const Owners& owners) = 0;
   virtual bool take(call::Call& call, const memcache::Request& request, const Quorum::Terms& terms,
-                    std::span<const Replica> replicas) = 0;
+                    const Owners& owners) = 0;
   /// Takes a request that is refused wherever it would run, and answers it with the error.
   virtual bool take_refused(call::Call& call, const redis::Request& request) = 0;
   /// `request` has no key. It is taken if it empties the stores.
