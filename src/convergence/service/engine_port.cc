@@ -1,5 +1,6 @@
 #include "convergence/service/engine_port.h"
 
+#include <fcntl.h>
 #include <string>
 #include <utility>
 
@@ -145,6 +146,21 @@ void EnginePort::post(std::string_view payload) {
   } else {
     runner_->engine().on_post(payload);
   }
+}
+
+bool EnginePort::claims_connection(std::string_view request) const {
+  return runner_ == nullptr && request == (is_redis_ ? kRedisHello : kMemcacheHello);
+}
+
+bool EnginePort::move_connection(int fd, std::string_view input) {
+  const auto duplicate = std::make_shared<base::Fd>(::fcntl(fd, F_DUPFD_CLOEXEC, 0));
+  // Without a free descriptor the connection ends, and the peer connects again.
+  return !duplicate->is_set() ||
+         hub_.post([duplicate, input = std::string(input)](EngineRunner* runner) {
+           if (runner != nullptr) {
+             runner->peer_port().adopt(std::move(*duplicate), input);
+           }
+         });
 }
 
 void EnginePort::submit(RequestBatch batch, BatchHandler done) {

@@ -42,6 +42,9 @@ class EnginePort final : public ring::MessageTarget, public BatchTarget {
   void execute(call::Call& call, Operation operation);
   void send(call::Call& call, dnode::FrameType type, std::string_view payload) override;
   void post(std::string_view payload) override;
+  /// Claims the connections of the peers' engines, so that their messages cross no thread.
+  bool claims_connection(std::string_view request) const override;
+  bool move_connection(int fd, std::string_view input) override;
   void submit(RequestBatch batch, BatchHandler done) override;
   void flush() override;
 

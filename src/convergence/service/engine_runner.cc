@@ -7,8 +7,8 @@ namespace {
 
 /// Updates that a peer sent just before it learned of the drain arrive within this time.
 constexpr base::Millis kDrainCheckInterval{20};
-/// Under load the engine may never be idle, and need not be: open requests are still answered.
-constexpr base::Millis kDrainTimeMax{1'000};
+/// A range that has no other leader by then elects one when this node has stopped.
+constexpr base::Millis kDrainTimeMax{1'500};
 
 NodeStoreOptions store_options_of(const EngineSetup& setup) {
   const ring::ConvergenceOptions& options = setup.settings.options;
@@ -23,6 +23,8 @@ NodeStoreOptions store_options_of(const EngineSetup& setup) {
 EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, ring::PeerStats& stats,
                            const EngineSetup& setup, const EnginePlan& plan)
     : hub_(hub),
+      loop_(loop),
+      peer_port_(*setup.peer_port),
       environment_(loop, hub.log()),
       store_(make_node_store(loop, calls, hub.log(), store_options_of(setup), setup.store)),
       suspendable_(*store_, environment_),
@@ -40,7 +42,7 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
 
 EngineRunner::~EngineRunner() {
   hub_.set_runner(nullptr, nullptr);
-  hub_.set_drained();
+  hub_.set_drained(true);
 }
 
 void EngineRunner::follow(const EnginePlan& plan) {
@@ -50,18 +52,29 @@ void EngineRunner::follow(const EnginePlan& plan) {
 }
 
 void EngineRunner::drain() {
-  if (std::exchange(is_draining_, true)) {
+  if (drain_deadline_) {
     return;
   }
+  drain_deadline_ = loop_.now() + kDrainTimeMax;
+  was_drained_ = false;
   engine_.drain();
-  environment_.after(kDrainTimeMax, [this] { hub_.set_drained(); });
   check_drained();
 }
 
+void EngineRunner::resume() {
+  if (std::exchange(drain_deadline_, std::nullopt)) {
+    drain_timer_.cancel();
+    hub_.set_drained(false);
+    engine_.resume();
+  }
+}
+
 void EngineRunner::check_drained() {
-  environment_.after(kDrainCheckInterval, [this, is_drained = engine_.is_drained()] {
-    is_drained ? hub_.set_drained() : check_drained();
-  });
+  if (std::exchange(was_drained_, engine_.is_drained()) || loop_.now() >= drain_deadline_) {
+    hub_.set_drained(true);
+  } else {
+    loop_.timers().arm(drain_timer_, loop_.now() + kDrainCheckInterval);
+  }
 }
 
 }  // namespace kvferry::convergence

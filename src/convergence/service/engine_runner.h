@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "convergence/service/peer_network.h"
 #include "convergence/service/suspendable_store.h"
 #include "convergence/stores/node_store.h"
+#include "ring/peer/peer_service.h"
 
 namespace kvferry::convergence {
 
@@ -32,6 +34,7 @@ struct EngineSetup {
   Settings settings{};
   bool is_redis = true;
   StorePlace store{};
+  ring::PeerService* peer_port = nullptr;  // That of the first worker.
 };
 
 class EngineRunner final : private EngineHost {
@@ -43,12 +46,15 @@ class EngineRunner final : private EngineHost {
 
   Engine& engine() noexcept { return engine_; }
   LoopEnvironment& environment() noexcept { return environment_; }
+  ring::PeerService& peer_port() noexcept { return peer_port_; }
   /// Applies a new plan: its ring, its peers, and whether the store is suspended.
   void follow(const EnginePlan& plan);
   void relocate(const StorePlace& place) { store_->relocate(place); }
   void retry_peers() { network_.retry_all(); }
-  /// Tells the peers that the node stops, and calls Hub::set_drained() when they know.
+  /// Hands the led ranges over, and then calls Hub::set_drained(). Requests are still served.
   void drain();
+  /// Undoes drain().
+  void resume();
 
  private:
   void on_routing(const Routing& routing) override {
@@ -58,12 +64,16 @@ class EngineRunner final : private EngineHost {
   void check_drained();
 
   Hub& hub_;
+  net::Loop& loop_;
+  ring::PeerService& peer_port_;
   LoopEnvironment environment_;
   std::unique_ptr<NodeStore> store_;
   SuspendableStore suspendable_;
   PeerNetwork network_;
   Engine engine_;
-  bool is_draining_ = false;
+  net::Timer drain_timer_{net::Timer::Callback::to<&EngineRunner::check_drained>(this)};
+  std::optional<base::SteadyTime> drain_deadline_;  // Set from drain() until resume().
+  bool was_drained_ = false;                        // At the last check.
 };
 
 }  // namespace kvferry::convergence

@@ -36,7 +36,7 @@ class Hub : public std::enable_shared_from_this<Hub> {
 
   /// `log` outlives the hub. `workers` is the number of WorkerServices that will use it.
   Hub(base::Log& log, std::unique_ptr<HintQueues> hints, std::size_t workers)
-      : log_(log), hints_(std::move(hints)), busy_workers_(workers) {}
+      : log_(log), hints_(std::move(hints)), busy_workers_(workers), serving_workers_(workers) {}
 
   base::Log& log() const noexcept { return log_; }
   /// Only for the first worker.
@@ -62,8 +62,11 @@ class Hub : public std::enable_shared_from_this<Hub> {
   /// The engine stops only when every other worker has called on_worker_stopped().
   void on_worker_stopped() noexcept { --busy_workers_; }
   bool is_last_worker() const noexcept { return busy_workers_ <= 1; }
-  /// Set when the peers know that this node is stopping, so that their connections may be closed.
-  void set_drained() noexcept { is_drained_ = true; }
+  /// Each stopping worker calls it once, when it has answered its last client.
+  void on_clients_answered() noexcept { --serving_workers_; }
+  bool has_clients() const noexcept { return serving_workers_ != 0; }
+  /// Set when the peers know that this node is stopping, and have taken its ranges over.
+  void set_drained(bool is_drained) noexcept { is_drained_ = is_drained; }
   bool is_drained() const noexcept { return is_drained_; }
 
  private:
@@ -74,6 +77,7 @@ class Hub : public std::enable_shared_from_this<Hub> {
   std::unique_ptr<HintQueues> hints_;
   pool::ScriptCache scripts_;
   std::atomic<std::size_t> busy_workers_;
+  std::atomic<std::size_t> serving_workers_;
   std::atomic<bool> is_drained_{false};
   EngineRunner* runner_ = nullptr;  // Used only on the first worker.
 

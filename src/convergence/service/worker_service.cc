@@ -47,17 +47,34 @@ std::unique_ptr<EnginePath> WorkerService::make_path(const ring::Ring& ring) {
   return std::make_unique<EnginePath>(*hub_, port_, batcher_, context_.calls, routing_, ring);
 }
 
-void WorkerService::drain() {
-  // With scripts, the first worker drains only after the others have ended.
-  hub_->post([](EngineRunner* runner) {
-    if (runner != nullptr) {
-      runner->drain();
-    }
-  });
+bool WorkerService::hand_over_ranges() {
+  if (runner_ != nullptr) {
+    runner_->drain();
+  }
+  return runner_ == nullptr || hub_->is_drained();
+}
+
+void WorkerService::resume() {
+  if (runner_ != nullptr) {
+    runner_->resume();
+  }
+}
+
+/// A route may have sent requests that no client waits for.
+void WorkerService::on_clients_gone() {
+  if (order_.is_idle()) {
+    stop_serving();
+  }
+}
+
+void WorkerService::stop_serving() {
+  if (std::exchange(has_clients_, false)) {
+    hub_->on_clients_answered();
+  }
 }
 
 bool WorkerService::is_over() const {
-  const bool is_needed = *handle_ != nullptr && runner_ != nullptr && !hub_->is_last_worker();
+  const bool is_needed = runner_ != nullptr && !(hub_->is_last_worker() && hub_->is_drained());
   return port_.is_idle() && order_.is_idle() && !is_needed;
 }
 
@@ -74,6 +91,7 @@ void WorkerService::shut() {
   while (!batcher_.is_idle()) {
     batcher_.flush();
   }
+  stop_serving();
   hub_->on_worker_stopped();
 }
 

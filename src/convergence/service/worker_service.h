@@ -51,9 +51,15 @@ class WorkerService {
   std::unique_ptr<EnginePath> make_path(const ring::Ring& ring);
   ring::PeerTargets peer_targets() { return {&store_gate_, &datacenter_gate_, &port_}; }
 
-  /// Starts the node's drain. The peers' connections may be closed once is_drained().
-  void drain();
-  bool is_drained() const noexcept { return hub_->is_drained(); }
+  /// Makes the engine hand its ranges over, and returns whether it has finished. It acts only on
+  /// the first worker, and may be repeated.
+  bool hand_over_ranges();
+  /// Undoes hand_over_ranges(), because the process does not stop after all.
+  void resume();
+  /// A stopping worker calls it repeatedly once it has no clients.
+  void on_clients_gone();
+  /// Whether the peers' connections, on which the answers for all workers arrive, may be closed.
+  bool is_drained() const noexcept { return hub_->is_drained() && !hub_->has_clients(); }
   /// Whether shut() would cut nothing off, on this worker or, for the first one, on any other.
   bool is_over() const;
   /// Stops the engine, and fails all requests.
@@ -61,6 +67,7 @@ class WorkerService {
 
  private:
   void on_routing(Routing routing);
+  void stop_serving();
 
   std::shared_ptr<Hub> hub_;
   pool::PoolContext context_;
@@ -75,6 +82,7 @@ class WorkerService {
   std::unique_ptr<EngineRunner> runner_;
   /// Null once the service is shut. Mailbox messages reach the service through it.
   std::shared_ptr<WorkerService*> handle_;
+  bool has_clients_ = true;
 };
 
 }  // namespace kvferry::convergence

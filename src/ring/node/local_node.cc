@@ -214,7 +214,8 @@ void LocalNode::run_engine(const convergence::StorePlace& store) {
   convergence_->start_engine(stats_,
                              {.settings = engine_settings_of(plan.config),
                               .is_redis = is_redis(plan.config),
-                              .store = store},
+                              .store = store,
+                              .peer_port = &service_},
                              engine_plan_of(plan));
 }
 
@@ -322,11 +323,11 @@ void LocalNode::drain() {
     return;
   }
   service_.drain_plain();
-  convergence_->drain();
+  convergence_->hand_over_ranges();
   drain_messages();
 }
 
-/// Peers keep submitting updates until the engine has told them that this node stops.
+/// The handover of the ranges and the requests of this node's clients need the peers' messages.
 void LocalNode::drain_messages() {
   if (convergence_->is_drained()) {
     service_.drain();

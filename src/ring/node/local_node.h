@@ -84,6 +84,8 @@ class LocalNode final : private PeerNodeHost,
   /// levels.
   void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   void send(call::Call& call, const memcache::Request& request, const LevelOverride& wanted);
+  /// Returns null with `convergence: off`.
+  convergence::WorkerService* convergence_service() const { return convergence_.get(); }
   /// Returns the handler for incoming peer connections.
   PeerService& peer_port() { return service_; }
 

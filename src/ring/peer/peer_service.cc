@@ -67,7 +67,20 @@ PeerService::~PeerService() {
   KVF_CHECK(seats_.empty());
 }
 
+void PeerService::adopt(base::Fd fd, std::string_view input) {
+  // A reload may have turned TLS on since the connection was accepted.
+  if (is_closing_ || tls_ != nullptr) {
+    return;
+  }
+  const std::size_t before = seats_.size();
+  loop_.adopt(fd.release(), *this);
+  if (seats_.size() > before) {
+    seats_.back().session->on_data(input);
+  }
+}
+
 void PeerService::drain() {
+  is_closing_ = true;
   for (const Seat& seat : seats_) {
     seat.session->drain();
   }
@@ -82,6 +95,7 @@ void PeerService::drain_plain() {
 }
 
 void PeerService::shut() {
+  is_closing_ = true;
   for (const Seat& seat : seats_) {
     seat.session->shut("this node is shutting down");
   }

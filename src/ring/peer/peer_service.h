@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/fd.h"
 #include "call/target.h"
 #include "net/address.h"
 #include "net/loop.h"
@@ -42,11 +43,13 @@ class PeerServiceHost {
   ~PeerServiceHost() = default;
 };
 
-/// Takes the requests and posts of the convergence protocol, as PeerSessionHost does.
+/// Takes the requests, posts and connections of the convergence protocol, as PeerSessionHost does.
 class MessageTarget {
  public:
   virtual void send(call::Call& call, dnode::FrameType type, std::string_view payload) = 0;
   virtual void post(std::string_view payload) = 0;
+  virtual bool claims_connection(std::string_view request) const = 0;
+  virtual bool move_connection(int fd, std::string_view input) = 0;
 
  protected:
   ~MessageTarget() = default;
@@ -68,6 +71,9 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   /// All sessions must have ended.
   ~PeerService();
 
+  /// Continues a connection from which another worker has read `input`. After drain() or shut(), it
+  /// closes the connection.
+  void adopt(base::Fd fd, std::string_view input);
   /// Makes each session end once its outstanding requests are answered.
   void drain();
   /// Works like drain(), but keeps the sessions that carry messages of the convergence protocol.
@@ -87,6 +93,12 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
     targets_.messages->send(call, type, payload);
   }
   void on_peer_post(std::string_view payload) override { targets_.messages->post(payload); }
+  bool claims_connection(std::string_view request) const override {
+    return targets_.messages != nullptr && targets_.messages->claims_connection(request);
+  }
+  bool move_connection(int fd, std::string_view input) override {
+    return targets_.messages->move_connection(fd, input);
+  }
   void on_peer_gossip(std::string_view payload) override { host_.on_gossip(payload); }
   void on_peer_session_over(PeerSession& session, std::string_view reason) override;
 
@@ -110,6 +122,7 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   net::TlsContextPtr tls_;
   std::vector<Seat> seats_;
   call::ClientId next_client_id_ = call::reserve_client_ids();
+  bool is_closing_ = false;
 };
 
 }  // namespace kvferry::ring

@@ -14,6 +14,7 @@ namespace kvferry::ring {
 namespace {
 
 constexpr std::string_view kUnreadable = "kvferry: a peer sent a malformed request";
+constexpr base::Millis kMoveCheckInterval{1};
 
 }  // namespace
 
@@ -53,6 +54,8 @@ PeerSession::~PeerSession() {
 void PeerSession::drain() {
   if (phase_ == Phase::Open) {
     end({});
+  } else if (phase_ == Phase::Moving) {
+    shut({});
   }
 }
 
@@ -65,6 +68,7 @@ void PeerSession::shut(std::string_view reason) {
     stream_.reset();
     go_on_task_.cancel();
     closing_timer_.cancel();
+    move_timer_.cancel();
     resume_paused();
     settle();
   }
@@ -102,6 +106,7 @@ std::size_t PeerSession::consume(std::string_view bytes) {
     }
     const PeerWire::Step step = wire_.next(bytes.substr(taken));
     taken += step.taken_bytes;
+    const bool is_first = !std::exchange(has_consumed_, true);
     if (step.found == PeerWire::Found::Bad) {
       refuse_message();
       return bytes.size();
@@ -109,11 +114,28 @@ std::size_t PeerSession::consume(std::string_view bytes) {
     if (step.found == PeerWire::Found::More) {
       break;
     }
+    if (is_first && !stream_->is_tls() && host_.claims_connection(step.message)) [[unlikely]] {
+      phase_ = Phase::Moving;
+      first_input_ = bytes;
+      stream_->pause_reading();
+      loop_.timers().arm(move_timer_, loop_.now() + kMoveCheckInterval);
+      return bytes.size();
+    }
     take(step.message);
   }
   stats_.resyncs.add(wire_.resync_count() - resyncs_);
   resyncs_ = wire_.resync_count();
   return taken;
+}
+
+void PeerSession::move_when_at_rest() {
+  std::string input = first_input_;
+  stream_->copy_held_input(input);
+  if (stream_->is_at_rest() && host_.move_connection(stream_->fd(), input)) {
+    shut({});
+  } else {
+    loop_.timers().arm(move_timer_, loop_.now() + kMoveCheckInterval);
+  }
 }
 
 void PeerSession::take(std::string_view message) {

@@ -7,6 +7,9 @@
 // nodes otherwise drop their clients' requests. The length comes first, so a streamed reply is
 // buffered until it is complete.
 //
+// The host may claim a connection for another worker by its first request, whose sender must wait
+// for the reply. The session is then Moving until the socket is at rest. TLS connections stay.
+//
 // A malformed request gets an error and ends the connection. If the peer encrypts its requests, the
 // replies are encrypted too.
 //
@@ -68,6 +71,10 @@ class PeerSessionHost {
                                std::string_view /*payload*/) {}
   /// Takes a message of that protocol which gets no reply.
   virtual void on_peer_post(std::string_view /*payload*/) {}
+  /// Whether a connection that starts with `request` belongs on another worker.
+  virtual bool claims_connection(std::string_view /*request*/) const { return false; }
+  /// Passes on a duplicate of `fd`, and all its input so far. Returns false to be called again.
+  virtual bool move_connection(int /*fd*/, std::string_view /*input*/) { return true; }
   /// `payload` is for dnode::parse_gossip().
   virtual void on_peer_gossip(std::string_view payload) = 0;
   /// Reports that the session has ended; the host may destroy it now or later. `reason` is for the
@@ -114,7 +121,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   void on_blocked(call::Call& call) override;
 
  private:
-  enum class Phase : std::uint8_t { Open, Ending, Closing, Dead, Over };
+  enum class Phase : std::uint8_t { Open, Moving, Ending, Closing, Dead, Over };
 
   /// A request's slot in the reply order.
   struct Answer {
@@ -147,6 +154,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   void go_on();
   void resume_paused();
   void settle();
+  void move_when_at_rest();
   void tell_over();
   void on_closing_late();
 
@@ -167,15 +175,18 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   base::Slots<std::uint64_t> message_ids_;  // Of the messages that have no reply yet.
   std::vector<call::Call*> paused_;         // Calls paused at the store until the peer reads.
   std::string rewritten_;                   // An inline command, rewritten as RESP.
+  std::string first_input_;                 // Only in phase Moving.
   std::string reason_;
   net::Task go_on_task_;
   net::Task over_task_;
   net::Timer closing_timer_;
+  net::Timer move_timer_{net::Timer::Callback::to<&PeerSession::move_when_at_rest>(this)};
   std::uint64_t resyncs_ = 0;  // The resyncs that stats_ already includes.
   Phase phase_ = Phase::Open;
   bool is_waiting_ = false;   // Reading is paused until replies have been sent.
   bool is_spilling_ = false;  // No call is paused until the output has been sent.
   bool is_consuming_ = false;
+  bool has_consumed_ = false;
   bool carries_messages_ = false;
 };
 

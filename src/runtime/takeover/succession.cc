@@ -186,13 +186,18 @@ base::Result<void> Succession::commit(const std::vector<ListenerPlan>& listeners
   awaits_resume_ = true;
   surplus_listeners_ = net::ListenerRegistry::of_process().finish_inheriting();
   context_.store.adopt_snapshot_lock(snapshot_lock_.release());
-  if (offer_.is_exclusive) {
-    // The predecessor sends nothing more, and closes the channel when its engine has stopped.
+  // The predecessor sends nothing more, and closes the channel when its engine has stopped.
+  while (offer_.is_exclusive) {
     if (const auto end = predecessor_.receive();
-        end || end.error().code() != base::ErrorCode::NotFound) {
-      log().write(base::LogLevel::Error, "takeover",
-                  "the predecessor has not ended; kill it, because two processes act for one node");
+        !end && end.error().code() != base::ErrorCode::TimedOut) {
+      break;
     }
+    if (context_.is_interrupted()) {
+      return takeover_error({base::ErrorCode::Refused, "the new process was asked to shut down"});
+    }
+    log().write(base::LogLevel::Error, "takeover",
+                "the predecessor has not ended, and this process serves nothing until it has; "
+                "kill it if it hangs");
   }
   if (late_hints_ != nullptr) {
     late_hints_->open(log());

@@ -51,6 +51,11 @@ base::Result<bool> repeat_on_workers(const WorkerSet& workers, base::Millis time
   }
 }
 
+bool hand_over_ranges(const Worker::Parts& parts) {
+  convergence::WorkerService* const ring = parts.node.convergence_service();
+  return ring == nullptr || ring->hand_over_ranges();
+}
+
 bool stop_accepting(const Worker::Parts& parts) {
   bool is_done = true;
   for_each_listener(parts,
@@ -72,6 +77,9 @@ void resume_worker(const Worker::Parts& parts) {
     slot.service->for_each_session(&front::Session::resume_after_takeover);
   });
   for_each_listener(parts, &net::Listener::resume);
+  if (convergence::WorkerService* const ring = parts.node.convergence_service()) {
+    ring->resume();
+  }
 }
 
 /// Appends the sessions of the returned clients to `moved`.
@@ -153,6 +161,10 @@ WorkerPause::~WorkerPause() {
 
 base::Result<LeavingClients> WorkerPause::suspend(const std::vector<std::string>& listeners,
                                                   Remaining remaining) {
+  // A suspended leader would stall the clients of other nodes until they elect another one.
+  if (auto handed = repeat_on_workers(workers_, timeout_, hand_over_ranges); !handed) {
+    return std::move(handed).error();
+  }
   // Workers pass accepted clients to each other, so all stop accepting before any settles.
   if (const auto stopped = repeat_on_workers(workers_, timeout_, stop_accepting);
       !stopped || !*stopped) {

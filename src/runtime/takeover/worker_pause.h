@@ -4,6 +4,8 @@
 //         |              |           |
 //         +--------------+-----------+--destructor--> everything continues as before
 //
+// A ring node first hands over the ranges that it leads.
+//
 // While a session settles it starts no new request, its replies are sent, and the kernel's receive
 // is cancelled. A suspended worker's thread runs nothing, so the embedded store cannot change and
 // the descriptors of its clients stay valid.

@@ -536,10 +536,18 @@ void Worker::ping(std::function<void()> on_answer) {
 }
 
 void Worker::drain(base::Millis deadline) {
-  mailbox_->post([this, deadline] { begin_drain(deadline); });
+  mailbox_->post([this, deadline] { begin_drain(loop_->now() + deadline); });
 }
 
-void Worker::begin_drain(base::Millis deadline) {
+void Worker::drain_ring() {
+  mailbox_->post([this] {
+    if (room_->node.convergence_service() != nullptr && !room_->is_draining) {
+      begin_drain(base::SteadyTime::max());
+    }
+  });
+}
+
+void Worker::begin_drain(base::SteadyTime deadline) {
   if (!room_->is_draining) {
     room_->is_draining = true;
     for (std::vector<ServiceSlot>* slots : {&room_->services, &room_->lingering_services}) {
@@ -553,7 +561,7 @@ void Worker::begin_drain(base::Millis deadline) {
     }
     room_->node.drain();
   }
-  room_->drain_deadline = loop_->now() + deadline;
+  room_->drain_deadline = deadline;
   check_drained();
 }
 
@@ -582,8 +590,13 @@ void Worker::check_drained() {
   const base::SteadyTime now = loop_->now();
   std::erase_if(room_->retired_services,
                 [](const ServiceSlot& slot) { return slot.service->is_drained(); });
+  convergence::WorkerService* const ring = room_->node.convergence_service();
+  if (ring != nullptr && room_->retired_services.empty()) {
+    ring->on_clients_gone();
+  }
+  const bool may_end = room_->drain_deadline != base::SteadyTime::max();
   // Writes that other nodes have not confirmed yet are waited for, too.
-  if (room_->retired_services.empty() && room_->node.is_over()) {
+  if (may_end && room_->retired_services.empty() && room_->node.is_over()) {
     shut_pools();
     if (room_->script_deadline == base::SteadyTime{}) {
       room_->script_deadline = now + kLastTurns;

@@ -175,6 +175,9 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   /// Closes each session once its requests are answered, or at `deadline`, and then ends the
   /// thread.
   void drain(base::Millis deadline);
+  /// In a converging ring, whose workers wait for each other's clients, this starts to drain but
+  /// keeps the thread and its pools until drain(). Otherwise it does nothing.
+  void drain_ring();
   /// Blocks until the thread has ended, so a started worker must be told to drain() first.
   void join();
 
@@ -219,7 +222,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   void announce_backends(const backend::PoolOptions& options, const Backends& backends) const;
   base::Micros pace();
   void keep_house();
-  void begin_drain(base::Millis deadline);
+  void begin_drain(base::SteadyTime deadline);
   void check_drained();
   void shut_pools();
   bool has_busy_scripts() const;

@@ -55,6 +55,11 @@ class WorkerNode final : private ring::LocalNodeHost {
   /// Returns the ring if it serves the clients of the pool `name`, and null otherwise.
   call::Target* find(const std::string& name);
 
+  /// Returns null unless the server is a node with `convergence: on`.
+  convergence::WorkerService* convergence_service() const {
+    return node_ == nullptr ? nullptr : node_->convergence_service();
+  }
+
   /// Stops accepting peers, and drains their connections.
   void drain();
   /// Closes the connections, and fails the requests in flight.

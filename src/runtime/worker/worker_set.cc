@@ -104,6 +104,9 @@ base::Result<void> WorkerSet::start(Worker::Setup setup) {
 void WorkerSet::drain(base::Millis timeout) {
   drain_timeout_ = timeout;
   const std::size_t first = first_ends_last_ && running_ > 1 ? 1 : 0;
+  if (first != 0) {
+    workers_.front()->drain_ring();
+  }
   for (std::size_t i = first; i < workers_.size(); ++i) {
     workers_[i]->drain(timeout);
   }

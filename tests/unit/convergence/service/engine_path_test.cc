@@ -31,11 +31,11 @@ class EnginePathTest : public testing::Test, public call::ReplySink {
   bool uses_engine(std::vector<ring::RingNode> nodes) {
     const auto ring = ring::Ring::make({}, std::move(nodes)).value();
     port_.shut();  // It then answers at once.
-    EnginePath path(hub_, port_, calls_, routing_, *ring);
+    EnginePath path(hub_, port_, batcher_, calls_, routing_, *ring);
     const std::array<ring::Replica, 1> replicas{};
     call::Call& call = calls_.acquire_child(call::Origin{}, *this);
-    const bool is_taken =
-        path.take(call, ring::RingRequest(ring::read_words("GET key")).request(), {}, replicas);
+    const bool is_taken = path.take(call, ring::RingRequest(ring::read_words("GET key")).request(),
+                                    {}, {.replicas = replicas});
     calls_.release(call);
     return is_taken;
   }
@@ -53,6 +53,7 @@ class EnginePathTest : public testing::Test, public call::ReplySink {
   call::CallPool calls_{budget_};
   Hub hub_{*log_, nullptr, 1};
   EnginePort port_{hub_, *loop_, true};
+  RequestBatcher batcher_{*loop_, port_, true};
 };
 
 TEST_F(EnginePathTest, ReadsFromACompleteReplicaWithoutTheEngine) {

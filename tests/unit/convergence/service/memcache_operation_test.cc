@@ -13,6 +13,11 @@ memcache::Request parsed(std::string_view bytes) {
   return memcache::RequestParser(memcache::ParserLimits{}).parse(bytes).value();
 }
 
+std::string command_of(const memcache::Request& request, std::int64_t unix_ms) {
+  std::string scratch = "old";
+  return std::string(store_command(request, unix_ms, scratch));
+}
+
 TEST(MemcacheOperation, KnowsTheWritesThatIgnoreTheOldValue) {
   for (const char* const bytes : {"set k 1 2 1\r\nv\r\n", "set k 1 2 1 noreply\r\nv\r\n",
                                   "delete k\r\n", "delete k 0\r\n", "delete k 0 noreply\r\n"}) {
@@ -25,23 +30,23 @@ TEST(MemcacheOperation, KnowsTheWritesThatIgnoreTheOldValue) {
 }
 
 TEST(MemcacheOperation, MakesTheExpiryOfASetAbsolute) {
-  EXPECT_EQ(store_command(parsed("set k 7 10 1 noreply\r\nv\r\n"), 1'800'000'000'500),
+  EXPECT_EQ(command_of(parsed("set k 7 10 1 noreply\r\nv\r\n"), 1'800'000'000'500),
             "set k 7 1800000010 1\r\nv\r\n");
   for (const char* const bytes :
        {"set k 7 0 1\r\nv\r\n", "set k 7 -1 1\r\nv\r\n", "set k 7 2592001 1\r\nv\r\n"}) {
-    EXPECT_EQ(store_command(parsed(bytes), 1'800'000'000'500), bytes);
+    EXPECT_EQ(command_of(parsed(bytes), 1'800'000'000'500), bytes);
   }
 }
 
 TEST(MemcacheOperation, AlwaysAsksTheStoreForAReply) {
-  EXPECT_FALSE(parsed(store_command(parsed("incr k 1 noreply\r\n"), 0)).noreply);
-  EXPECT_FALSE(parsed(store_command(parsed("mg k v q\r\n"), 0)).quiet);
+  EXPECT_FALSE(parsed(command_of(parsed("incr k 1 noreply\r\n"), 0)).noreply);
+  EXPECT_FALSE(parsed(command_of(parsed("mg k v q\r\n"), 0)).quiet);
 }
 
 TEST(MemcacheOperation, DropsTheNoreplyThatARouteHasSpoiled) {
   EXPECT_TRUE(is_overwrite(parsed("set k 0 0 1 noreplY\r\nv\r\n")));
-  EXPECT_EQ(store_command(parsed("set k 0 0 1 noreplY\r\nv\r\n"), 0), "set k 0 0 1\r\nv\r\n");
-  EXPECT_EQ(store_command(parsed("cas k 0 0 1 9 noreplY\r\nv\r\n"), 0), "cas k 0 0 1 9\r\nv\r\n");
+  EXPECT_EQ(command_of(parsed("set k 0 0 1 noreplY\r\nv\r\n"), 0), "set k 0 0 1\r\nv\r\n");
+  EXPECT_EQ(command_of(parsed("cas k 0 0 1 9 noreplY\r\nv\r\n"), 0), "cas k 0 0 1 9\r\nv\r\n");
 }
 
 TEST(MemcacheOperation, RefusesToMarkAnItemAsStale) {

@@ -35,7 +35,8 @@ TEST(RedisOperation, LeavesConditionalAndMalformedWritesToTheLeader) {
 
 TEST(RedisOperation, MakesARelativeExpiryAbsolute) {
   const auto command = [](std::string_view text) {
-    return overwrite_command(RingRequest(read_words(text)).request(), 5'000);
+    std::string scratch;
+    return std::string(overwrite_command(RingRequest(read_words(text)).request(), 5'000, scratch));
   };
   EXPECT_EQ(command("SET k v EX 2"), bytes_of("SET k v PXAT 7000"));
   EXPECT_EQ(command("SET k v px 2"), bytes_of("SET k v PXAT 5002"));
@@ -48,7 +49,9 @@ TEST(RedisOperation, MakesARelativeExpiryAbsolute) {
 TEST(RedisOperation, NamesEachKeyOnce) {
   redis::KeyPlaces places;
   const RingRequest request(read_words("SUNIONSTORE b a b c"));
-  EXPECT_EQ(distinct_keys(request.request(), places), (std::vector<std::string>{"a", "b", "c"}));
+  std::vector<std::string_view> keys{"old"};
+  find_distinct_keys(request.request(), places, keys);
+  EXPECT_EQ(keys, (std::vector<std::string_view>{"a", "b", "c"}));
 }
 
 TEST(RedisOperation, RefusesWhatReachesBeyondItsKeysOrItsDatabase) {
@@ -90,11 +93,13 @@ TEST(RedisOperation, SendsAKnownScriptInPlaceOfItsDigest) {
   pool::ScriptCache scripts;
   const std::string call = "EVALSHA " + pool::ScriptDigest::of("return").text() + " 1 k";
   const RingRequest request(read_words(call));
-  EXPECT_EQ(self_contained_command(request.request(), scripts), bytes_of(call));
+  std::string scratch;
+  EXPECT_EQ(self_contained_command(request.request(), scripts, scratch), bytes_of(call));
   note_scripts(RingRequest(read_words("SCRIPT LOAD return")).request(), scripts);
-  EXPECT_EQ(self_contained_command(request.request(), scripts), bytes_of("EVAL return 1 k"));
+  EXPECT_EQ(self_contained_command(request.request(), scripts, scratch),
+            bytes_of("EVAL return 1 k"));
   note_scripts(RingRequest(read_words("SCRIPT FLUSH")).request(), scripts);
-  EXPECT_EQ(self_contained_command(request.request(), scripts), bytes_of(call));
+  EXPECT_EQ(self_contained_command(request.request(), scripts, scratch), bytes_of(call));
 }
 
 }  // namespace

@@ -9,7 +9,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/memory_budget.h"
+#include "tests/support/loop_rig.h"
+#include "tests/unit/convergence/service/fake_batch_target.h"
 #include "tests/unit/ring/replication/ring_request.h"
 
 namespace kvferry::convergence::request_order_test {
@@ -66,14 +67,24 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
                     const ring::LevelOverride& /*wanted*/) override {
     FAIL();
   }
+  ring::LogUse log_use(const redis::Request& /*request*/,
+                       const ring::LevelOverride& /*wanted*/) override {
+    return ring::LogUse::Never;
+  }
+  ring::LogUse log_use(const memcache::Request& /*request*/,
+                       const ring::LevelOverride& /*wanted*/) override {
+    return ring::LogUse::Never;
+  }
   call::Flow on_reply(call::Call& call, const call::ReplyPart& /*part*/) override {
     calls_.release(call);
     return call::Flow::Continue;
   }
 
-  base::MemoryBudget budget_{std::size_t{1} << 30};
-  call::CallPool calls_{budget_};
-  RequestOrder order_{calls_, *this};
+  kvferry::test::LoopRig rig_{kvferry::test::kEpoll};
+  call::CallPool calls_{rig_.budget};
+  FakeBatchTarget batches_;
+  RequestBatcher batcher_{*rig_.loop, batches_, true};
+  RequestOrder order_{calls_, *this, batcher_};
   std::deque<std::pair<std::string, call::Call*>> running_;
   Texts started_;
   bool answers_at_once_ = false;
