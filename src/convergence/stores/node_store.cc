@@ -15,9 +15,6 @@
 namespace kvferry::convergence {
 namespace {
 
-constexpr std::string_view kKeysApartError =
-    "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
-
 class PoolStore final : public NodeStore {
  public:
   PoolStore(const StoreContext& context, StorePlace place)
@@ -58,12 +55,12 @@ class PoolStore final : public NodeStore {
       fail_later(std::move(done));
       return;
     }
-    if (const std::optional<std::size_t> index = group_->common_server(keys)) {
+    if (const std::optional<std::size_t> index = server_of_all(group_->layout(), keys)) {
       group_->server(*index).read(keys, command, group_->in_turn(*index, std::move(done)));
     } else {
-      answer_later(
-          Inspection{.outcome = StoreOutcome::Rejected, .reply = std::string(keys_apart_error())},
-          std::move(done));
+      answer_later(Inspection{.outcome = StoreOutcome::Rejected,
+                              .reply = std::string(keys_apart_error(context_.options.is_redis))},
+                   std::move(done));
     }
   }
   void write(const Write& write, Done<Written> done) override {
@@ -71,12 +68,12 @@ class PoolStore final : public NodeStore {
       fail_later(std::move(done));
       return;
     }
-    if (const std::optional<std::size_t> index = group_->common_server(write.keys)) {
+    if (const std::optional<std::size_t> index = server_of_all(group_->layout(), write.keys)) {
       write_in_ring_time(group_->server(*index), write, group_->in_turn(*index, std::move(done)));
     } else {
-      answer_later(
-          Written{.outcome = StoreOutcome::Rejected, .replies = {std::string(keys_apart_error())}},
-          std::move(done));
+      answer_later(Written{.outcome = StoreOutcome::Rejected,
+                           .replies = {std::string(keys_apart_error(context_.options.is_redis))}},
+                   std::move(done));
     }
   }
   std::optional<std::string> replay_form(std::string_view command,
@@ -88,14 +85,14 @@ class PoolStore final : public NodeStore {
     if (!is_open_) {
       fail_later(std::move(done));
     } else {
-      execute_in_ring_time(group_->server(0), work, std::move(done));
+      group_->execute(work, std::move(done));
     }
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {
     if (!is_open_) {
       fail_later(std::move(done));
     } else {
-      apply_in_ring_time(group_->server(0), work, std::move(done));
+      group_->apply(work, std::move(done));
     }
   }
 
@@ -182,11 +179,6 @@ class PoolStore final : public NodeStore {
     StoreOpening opening;
     StoreFigures figures;
   };
-
-  std::string_view keys_apart_error() const noexcept {
-    return context_.options.is_redis ? kKeysApartError
-                                     : "SERVER_ERROR the keys are on different servers\r\n";
-  }
 
   template <typename Result>
   void fail_later(Done<Result> done) {

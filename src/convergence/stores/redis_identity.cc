@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/number_text.h"
+#include "convergence/stores/redis_log/redis_recorder.h"
 #include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/redis_writes.h"
 #include "convergence/stores/resp_text.h"
@@ -127,11 +128,13 @@ void RedisIdentity::on_greeted(Replies replies) {
   append_command(commands, {"EVAL", kPermissionScript, "0", kNeededCommands});
   append_identity_reads(commands);
   append_command(commands, {"GET", kUnsettledKey});
+  append_command(commands, {"HGETALL", kMarksKey});
+  append_command(commands, {"HGETALL", kPendingKey});
   append_write_probe(commands);
   asked_at_ = std::chrono::steady_clock::now();
   link_.session.send(commands);
-  link_.session.expect(kills + 5, {}, [this, kills](Replies identity) {
-    if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 4)})) {
+  link_.session.expect(kills + 7, {}, [this, kills](Replies identity) {
+    if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 6)})) {
       on_identified({.all = identity.all.subspan(kills)});
     }
   });
@@ -159,7 +162,10 @@ void RedisIdentity::on_identified(Replies replies) {
       link_.spoiled_keys.push_back(std::move(record.key));
     }
   }
-  has_seen_loss_ = has_seen_loss_ || may_hide_flush(info);
+  if (!read_log_keys(replies)) {
+    return;
+  }
+  link_.has_seen_loss = link_.has_seen_loss || may_hide_flush(info);
   if (!measure(info, replies.next())) {
     return;
   }
@@ -174,24 +180,54 @@ void RedisIdentity::on_identified(Replies replies) {
       shows_flush(run_id_ == found.run_id ? flushes_ : saved_flushes, found.flushes) ||
       saved.data_db != found.data_db;
   found.is_intact = saved.is_intact && saved.run_id == found.run_id && !is_flushed &&
-                    !has_seen_loss_ && link_.spoiled_keys.empty();
+                    !link_.has_seen_loss && link_.spoiled_keys.empty();
 
-  const bool has_records = keys_in(info, link_.version_db_text) > (value.empty() ? 0U : 1U);
+  const std::uint64_t own_keys = (value.empty() ? 0U : 1U) + (link_.slots.empty() ? 0U : 1U);
+  const bool has_records = keys_in(info, link_.version_db_text) > own_keys;
+  // Records whose data was flushed would pass for tombstones.
+  const bool drops_records = (has_records || !link_.slots.empty()) && is_flushed;
+  if (drops_records) {
+    opening_.marks.clear();
+    link_.slots.clear();
+    pending_.clear();
+  }
   opening_ = {.state = saved.state,
               .is_intact = found.is_intact,
               .has_records = has_records && !is_flushed,
               .has_data = keys_ != 0,
-              .format = format_in(info)};
+              .format = format_in(info),
+              .marks = std::move(opening_.marks)};
   note_eviction(info);
-  // Records whose data was flushed would pass for tombstones.
-  const bool drops_records = has_records && is_flushed;
   if (link_.write_ban.empty()) {
     settle(std::move(found), drops_records);
-  } else if (drops_records || !link_.spoiled_keys.empty() || value.empty()) {
+  } else if (drops_records || !link_.spoiled_keys.empty() || !pending_.empty() || value.empty()) {
     link_.close_for(link_.write_ban);
   } else {
     finish_opening(found, std::string(value), found.is_intact);
   }
+}
+
+bool RedisIdentity::read_log_keys(Replies& replies) {
+  opening_.marks.clear();
+  link_.slots.clear();
+  pending_.clear();
+  std::vector<std::string_view> words;
+  bool is_sound = resp::split_words(replies.next(), words);
+  for (std::size_t i = 0; is_sound && i + 1 < words.size(); i += 2) {
+    StoredMarks& marks = opening_.marks.emplace_back();
+    is_sound = base::read_number(words[i], marks.slot);
+    marks.bytes = words[i + 1];
+    link_.slots.insert(marks.slot);
+  }
+  is_sound = is_sound && resp::split_words(replies.next(), words);
+  for (std::size_t i = 1; is_sound && i < words.size(); i += 2) {
+    is_sound = read_pending(words[i], pending_);
+  }
+  if (!is_sound) {
+    link_.session.close("the key kvf:marks or kvf:pending in database " + link_.version_db_text +
+                        " has an unknown format; upgrade kvferry, or empty that database");
+  }
+  return is_sound;
 }
 
 void RedisIdentity::settle(RedisState found, bool drops_records) {
@@ -203,11 +239,12 @@ void RedisIdentity::settle(RedisState found, bool drops_records) {
     spoiled.push_back({.key = key});
   }
   std::string removal;
+  append_forced_change(removal, link_, pending_, false);
   append_forced_change(removal, link_, spoiled, true);
-  append_command(removal, {"DEL", kUnsettledKey});
+  append_command(removal, {"DEL", kUnsettledKey, kPendingKey});
   link_.session.send(removal);
   link_.session.expect(
-      3, drops_records ? kRemoveAllTime : base::Seconds(0),
+      4, drops_records ? kRemoveAllTime : base::Seconds(0),
       [this, identity = std::move(found), written = std::move(value)](Replies replies) {
         if (link_.accept(replies)) {
           finish_opening(identity, written, true);
@@ -220,9 +257,10 @@ void RedisIdentity::finish_opening(const RedisState& found, std::string value, b
   run_id_ = found.run_id;
   flushes_ = found.flushes;
   confirmed_value_ = std::move(value);
-  has_seen_loss_ = !is_settled;
+  link_.has_seen_loss = !is_settled;
   refused_state_.reset();
   link_.spoiled_keys.clear();
+  link_.allows_evalsha = true;
   link_.session.set_open();
   on_opened_(opening_);
 }
@@ -231,6 +269,9 @@ bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
   link_.is_full = is_out_of_memory(probe);
   link_.write_ban = is_write_ban(probe) ? probe : "";
   keys_ = keys_in(info, link_.data_db_text);
+  link_.note_keys(keys_);
+  link_.evicts_persistent_keys =
+      evicts_by(info) && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
   commands_ = info_number(info, "total_commands_processed");
   StoreFigures figures{.items = keys_,
                        .bytes = info_number(info, "used_memory"),
@@ -253,7 +294,7 @@ bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
 }
 
 bool RedisIdentity::may_hide_flush(std::string_view info) const {
-  const bool has_records = keys_in(info, link_.version_db_text) > 1;
+  const bool has_records = keys_in(info, link_.version_db_text) > (link_.slots.empty() ? 1U : 2U);
   return has_records && !resp::info_field(info, "cmdstat_config|resetstat").empty() &&
          keys_in(info, link_.data_db_text) <= keys_ / 2;
 }
@@ -262,7 +303,7 @@ bool RedisIdentity::accept_role(std::string_view info) {
   if (resp::info_field(info, "role") == "master") {
     return true;
   }
-  has_seen_loss_ = true;  // A primary replaces the data of its replicas.
+  link_.has_seen_loss = true;  // A primary replaces the data of its replicas.
   link_.session.close(
       "the server is a replica; point the pool at a primary, or run REPLICAOF NO ONE");
   return false;
@@ -271,8 +312,7 @@ bool RedisIdentity::accept_role(std::string_view info) {
 void RedisIdentity::note_eviction(std::string_view info) {
   opening_.evicts = evicts_by(info);
   const std::string_view policy = resp::info_field(info, "maxmemory_policy");
-  if (opening_.evicts && policy.starts_with("allkeys-") &&
-      !std::exchange(has_warned_of_policy_, true)) {
+  if (link_.evicts_persistent_keys && !std::exchange(has_warned_of_policy_, true)) {
     link_.context.log.write(
         base::LogLevel::Warning, kStoreLogModule,
         "the store may evict version records, which lets keys revert to older values; set "
@@ -310,9 +350,7 @@ void RedisIdentity::on_checked(Replies replies) {
   const bool was_read_only = !link_.write_ban.empty();
   if (resp::info_field(info, "run_id") != run_id_ || shows_flush(flushes_, flushes) ||
       (was_reset && may_hide_flush(info)) || resp::bulk_of(replies.next()) != confirmed_value_) {
-    has_seen_loss_ = true;
-    link_.session.close(
-        "the server was flushed or has lost the key kvf:state; flush only through the ring");
+    close_for_loss();
   } else if (evicts_by(info) != opening_.evicts) {
     link_.session.close("the server's eviction settings have changed");
   } else {
@@ -323,9 +361,21 @@ void RedisIdentity::on_checked(Replies replies) {
   }
 }
 
+void RedisIdentity::check_flushes(std::string_view info) {
+  if (shows_flush(flushes_, flushes_in(info))) {
+    close_for_loss();
+  }
+}
+
+void RedisIdentity::close_for_loss() {
+  link_.has_seen_loss = true;
+  link_.session.close(
+      "the server was flushed or has lost the key kvf:state; flush only through the ring");
+}
+
 /// No write may be stored under a state key that is out of date.
 void RedisIdentity::resume_writes() {
-  if (has_seen_loss_) {
+  if (link_.has_seen_loss) {
     link_.session.close("the server takes writes again, so the node opens it anew");
   } else if (const std::optional<std::string> state = std::exchange(refused_state_, {})) {
     store("save", *state, [](StoreOutcome /*outcome*/) {});
@@ -405,6 +455,9 @@ void RedisIdentity::store(std::string_view mode, std::string_view state,
         }
         if (is_wipe && !link_.session.is_open()) {
           run_id_.clear();
+        }
+        if (is_wipe) {
+          link_.slots.clear();
         }
         confirmed_value_ = std::move(written);
         finish(link_.session.is_open() ? StoreOutcome::Done : StoreOutcome::Failed);

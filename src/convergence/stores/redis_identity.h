@@ -4,7 +4,8 @@
 //
 // 1. Log in, name the connection, and list the server's clients.
 // 2. Kill earlier connections of that name, then read the server's identity and the state key.
-// 3. Write the state key with that identity, and remove records that can no longer be trusted.
+// 3. Write the state key with that identity, write the records of pending keys, and remove records
+//    that can no longer be trusted.
 //
 // The state key is always written by a script that starts with a deletion, which a full server
 // accepts. A read-only server opens without the third step, unless it has records to remove.
@@ -20,6 +21,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/delegate.h"
 #include "convergence/stores/redis_link.h"
@@ -40,6 +42,8 @@ class RedisIdentity {
   void open();
   /// Measures the server, and closes the store if its identity has changed.
   void check();
+  /// Closes the store if `info`, a reply to INFO commandstats, shows a flush behind the ring.
+  void check_flushes(std::string_view info);
   /// Writes `state` to the state key. `done` runs after this call has returned, as in the next two.
   void save(std::string_view state, Store::Done<StoreOutcome> done);
   /// Reports whether the server would refuse wipe(), and changes nothing.
@@ -52,6 +56,9 @@ class RedisIdentity {
  private:
   void on_greeted(Replies replies);
   void on_identified(Replies replies);
+  /// Takes in the marks and the pending keys. Returns false if it closes the store.
+  bool read_log_keys(Replies& replies);
+  void close_for_loss();
   void on_checked(Replies replies);
   /// Closes the store and returns false if the server is a replica.
   bool accept_role(std::string_view info);
@@ -70,12 +77,12 @@ class RedisIdentity {
   const OnOpened on_opened_;
   const OnMeasured on_measured_;
   StoreOpening opening_;
+  std::vector<Record> pending_;  // The records that the opening still has to write.
   /// The identity for which the records are valid, once all commands sent so far have run. The
   /// run_id is empty while only the state key can tell.
   std::string run_id_;
   std::uint64_t flushes_ = 0;
   std::string confirmed_value_;               // Of the state key.
-  bool has_seen_loss_ = false;                // The state key does not record it yet.
   std::optional<std::string> refused_state_;  // The last one that a read-only server did not save.
   base::SteadyTime asked_at_{};
   // As of the last measurement.

@@ -92,6 +92,12 @@ std::string_view outage_advice(std::string_view error) noexcept {
   return {};
 }
 
+std::string cause_of_abort(std::string_view error) {
+  constexpr std::string_view kBecause = "-EXECABORT Transaction discarded because of: ";
+  return error.starts_with(kBecause) ? "-" + std::string(error.substr(kBecause.size()))
+                                     : std::string(error);
+}
+
 bool is_write_ban(std::string_view error) noexcept {
   return error.starts_with("-MISCONF ") || error.starts_with("-NOREPLICAS ");
 }

@@ -11,12 +11,15 @@
 // Threads: that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "convergence/stores/redis_session.h"
 #include "convergence/stores/server_store.h"
 
 namespace kvferry::convergence {
@@ -37,6 +40,8 @@ void append_record_change(std::string& out, std::string_view key, const Version&
 /// present, whatever the command was. Otherwise it returns "".
 std::string_view outage_advice(std::string_view error) noexcept;
 
+/// EXEC reports a cause that arose after the commands were queued inside its own error.
+std::string cause_of_abort(std::string_view error);
 /// Whether `error` shows that the server takes no writes at all, although it serves reads.
 bool is_write_ban(std::string_view error) noexcept;
 inline bool is_out_of_memory(std::string_view error) noexcept {
@@ -63,9 +68,11 @@ struct RedisLink {
   Version decode_record(std::uint64_t key_hash, std::string_view record);
   /// The same for a reply to HGET. An error closes the store.
   Version decode_reply(std::uint64_t key_hash, std::string_view reply);
+  /// Notes that the data database may have held `count` keys.
+  void note_keys(std::uint64_t count) noexcept { keys_seen = std::max(keys_seen, count); }
 
   const StoreContext& context;
-  backend::ServerSession session;
+  RedisSession session;
   const std::uint32_t data_db;
   const std::string data_db_text;
   const std::string version_db_text;
@@ -76,7 +83,13 @@ struct RedisLink {
   std::uint64_t wipes = 0;
   /// The error with which a read-only server refuses writes. While it is set, none is sent.
   std::string write_ban;
-  bool is_full = false;  // As of the last check or refusal.
+  bool is_full = false;        // As of the last check or refusal.
+  bool has_seen_loss = false;  // The state key does not record it yet.
+  bool evicts_persistent_keys = false;
+  bool allows_evalsha = true;
+  /// The most keys since a range's leader last made sure that the server has not been flushed.
+  std::uint64_t keys_seen = 0;
+  std::set<std::uint64_t> slots;  // Those that have marks.
   std::vector<RecordCorrection> corrections;
   /// Keys whose data may not match their record. The next opening removes both.
   std::vector<std::string> spoiled_keys;

@@ -69,7 +69,7 @@ void RedisReads::flush() {
   if (batch_->reads.empty()) {
     return;
   }
-  backend::ServerSession& session = link_.session;
+  RedisSession& session = link_.session;
   std::size_t count = batch_->key_hashes.size();
   session.send(record_commands_);
   if (value_command_count_ != 0) {

@@ -35,6 +35,29 @@ if ARGV[1] ~= '' then
 end
 return replies)";
 
+/// Runs commands and returns their replies. The arguments are the version database, and for each
+/// command the number of its words and those words.
+inline constexpr std::string_view kForcedCommandsScript = R"(redis.call('SELECT', ARGV[1])
+local refusal = redis.pcall('DEL', 'kvf:staging')
+if type(refusal) == 'table' then
+  return refusal
+end
+local replies, at = {}, 2
+local function run()
+  return redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
+end
+while ARGV[at] do
+  local has_run, reply = pcall(run)
+  replies[#replies + 1] = not has_run and {err = 'ERR too many arguments for a script'} or reply
+  at = at + 1 + ARGV[at]
+end
+return replies)";
+
+/// A hash from each slot, in decimal, to the marks of its log.
+inline constexpr std::string_view kMarksKey = "kvf:marks";
+/// A hash of the keys that scripts have written, and whose records are not yet up to date.
+inline constexpr std::string_view kPendingKey = "kvf:pending";
+
 /// Notes the keys that the following commands change outside a transaction. The arguments are the
 /// version database and the encoded keys.
 inline constexpr std::string_view kUnsettledScript = R"(redis.call('SELECT', ARGV[1])
@@ -105,6 +128,7 @@ if redis.call('DEL', 'kvf:state') == 0 and ARGV[1] == 'save' then
   return 0
 end
 if ARGV[1] == 'drop' then
+  redis.call('UNLINK', 'kvf:marks')
   for segment = 0, 65535 do
     redis.call('UNLINK', 'kvf:' .. segment)
   end

@@ -1,9 +1,13 @@
 // The store of one Redis or Valkey server, which keeps the records in a database of their own.
+#include <algorithm>
+#include <deque>
 #include <utility>
 #include <vector>
 
 #include "convergence/stores/redis_copy.h"
 #include "convergence/stores/redis_identity.h"
+#include "convergence/stores/redis_log/redis_apply.h"
+#include "convergence/stores/redis_log/redis_execute.h"
 #include "convergence/stores/redis_reads.h"
 #include "convergence/stores/redis_writes.h"
 #include "convergence/stores/resp_text.h"
@@ -21,7 +25,8 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
         reads_(link_, flush_),
         writes_(link_, flush_),
         identity_(link_, RedisIdentity::OnOpened::to<&RedisStore::on_opened>(this),
-                  RedisIdentity::OnMeasured::to<&RedisStore::on_measured>(this)) {}
+                  RedisIdentity::OnMeasured::to<&RedisStore::on_measured>(this)),
+        recorder_(link_.version_db_text) {}
 
   void open(StoreListener& listener) override {
     listener_ = &listener;
@@ -31,6 +36,8 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   void update(const StorePlace& place, std::size_t index) override {
     link_.session.update(session_setup(*place.pool, index));
   }
+  std::string_view write_ban() const noexcept override { return link_.write_ban; }
+  bool is_full() const noexcept override { return link_.is_full; }
 
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
     if (detail == Detail::WithDigest) {
@@ -45,6 +52,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   }
   void write(const Write& write, Done<Written> done) override {
     if (link_.write_ban.empty()) {
+      link_.note_keys(1);
       writes_.write(write, std::move(done));
     } else {
       reject(
@@ -57,10 +65,20 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     return redis_replay_form(command, reply);
   }
 
+  void execute(const LogWork& work, Done<LogExecuted> done) override {
+    flush();
+    idle_of(executions_, identity_, recorder_, clock_shift()).start(work, std::move(done));
+  }
+  void apply(const LogWork& work, Done<LogApplied> done) override {
+    flush();
+    idle_of(applications_).start(work, std::move(done));
+  }
+
   void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
     load_redis_item(link_, reads_, key, format == identity_.format(), std::move(done));
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
+    link_.note_keys(1);
     const bool is_string = static_cast<Encoding>(item.value.encoding) == Encoding::String;
     if (!link_.write_ban.empty()) {
       reject(StoreOutcome::Rejected, std::move(done));
@@ -126,6 +144,12 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
         });
   }
 
+  template <typename Work, typename... Parts>
+  Work& idle_of(std::deque<Work>& all, Parts&... parts) {
+    const auto idle = std::ranges::find_if(all, &Work::is_idle);
+    return idle != all.end() ? *idle : all.emplace_back(link_, parts...);
+  }
+
   void flush() {
     reads_.flush();
     writes_.flush();
@@ -157,6 +181,10 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   RedisReads reads_;
   RedisWrites writes_;
   RedisIdentity identity_;
+  RedisRecorder recorder_;
+  // Each has as many elements as there have been ranges at work at once.
+  std::deque<RedisExecute> executions_;
+  std::deque<RedisApply> applications_;
   std::vector<std::string_view> words_;
 };
 

@@ -26,13 +26,6 @@ Written rejected_write(std::string_view error, std::size_t command) {
           .is_full = is_out_of_memory(error) || is_write_ban(error)};
 }
 
-/// EXEC reports a cause that arose after the commands were queued inside its own error.
-std::string cause_of_abort(std::string_view error) {
-  constexpr std::string_view kBecause = "-EXECABORT Transaction discarded because of: ";
-  return error.starts_with(kBecause) ? "-" + std::string(error.substr(kBecause.size()))
-                                     : std::string(error);
-}
-
 }  // namespace
 
 void append_forced_change(std::string& out, const RedisLink& link, std::span<const Record> records,
@@ -189,7 +182,7 @@ void RedisWrites::send(std::unique_ptr<Batch> batch) {
     }
   }
   scratch_ += "*1\r\n$4\r\nEXEC\r\n";
-  backend::ServerSession& session = link_.session;
+  RedisSession& session = link_.session;
   session.send("*1\r\n$5\r\nMULTI\r\n");
   session.send(link_.select_data);
   session.send(batch->commands);

@@ -29,19 +29,6 @@ ServerGroup::ServerGroup(const StoreContext& context, const StorePlace& place)
   }
 }
 
-std::optional<std::size_t> ServerGroup::common_server(std::span<const std::string> keys) const {
-  if (servers_.size() == 1 || keys.empty()) {
-    return 0;
-  }
-  const std::size_t index = layout_.server_of(keys.front());
-  for (const std::string& key : keys.subspan(1)) {
-    if (layout_.server_of(key) != index) {
-      return std::nullopt;
-    }
-  }
-  return index;
-}
-
 template <typename Result>
 ServerGroup::Gathering<Result> ServerGroup::gather(std::size_t server_count, Result initial,
                                                    Done<Result> done) {
@@ -55,7 +42,7 @@ ServerGroup::Gathering<Result> ServerGroup::gather(std::size_t server_count, Res
 }
 
 void ServerGroup::inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) {
-  if (const std::optional<std::size_t> index = common_server(keys)) {
+  if (const std::optional<std::size_t> index = server_of_all(layout_, keys)) {
     inspect_in_ring_time(*servers_[*index], keys, detail, in_turn(*index, std::move(done)));
     return;
   }

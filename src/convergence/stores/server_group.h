@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -22,6 +23,28 @@
 
 namespace kvferry::convergence {
 
+/// Returns the server that holds all of `keys`, if there is one.
+template <typename Keys, typename Name = std::identity>
+std::optional<std::size_t> server_of_all(const KeyLayout& layout, const Keys& keys,
+                                         Name name = {}) {
+  if (layout.server_count() == 1 || keys.empty()) {
+    return 0;
+  }
+  const std::size_t index = layout.server_of(std::invoke(name, keys.front()));
+  for (const auto& key : std::span(keys).subspan(1)) {
+    if (layout.server_of(std::invoke(name, key)) != index) {
+      return std::nullopt;
+    }
+  }
+  return index;
+}
+
+/// Returns the reply to a command whose keys have no such server.
+constexpr std::string_view keys_apart_error(bool is_redis) noexcept {
+  return is_redis ? "-CROSSSLOT Keys in request don't hash to the same slot\r\n"
+                  : "SERVER_ERROR the keys are on different servers\r\n";
+}
+
 class ServerGroup {
  public:
   template <typename Result>
@@ -33,8 +56,6 @@ class ServerGroup {
   const KeyLayout& layout() const noexcept { return layout_; }
   /// `index` must be below layout().server_count().
   ServerStore& server(std::size_t index) noexcept { return *servers_[index]; }
-  /// Returns the server that holds all of `keys`, if there is one.
-  std::optional<std::size_t> common_server(std::span<const std::string> keys) const;
 
   /// Returns the callback to use for an operation on one server, so that it keeps its turn.
   template <typename Result>
@@ -56,6 +77,10 @@ class ServerGroup {
   }
 
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done);
+  /// These reject the work beforehand if a server is known to be full or read-only. If only some
+  /// servers take it nevertheless, they close one.
+  void execute(const LogWork& work, Done<LogExecuted> done);
+  void apply(const LogWork& work, Done<LogApplied> done);
   void list(std::uint32_t segment, Done<Listing> done);
   void scan(const std::string& cursor, Done<ScanPage> done);
   void check_wipe(Done<FlushRefusals> done);
@@ -72,6 +97,9 @@ class ServerGroup {
   };
   template <typename Result>
   static Gathering<Result> gather(std::size_t server_count, Result initial, Done<Result> done);
+  template <typename Divided>
+  void run_divided(const std::shared_ptr<Divided>& divided, Done<typename Divided::Result> done);
+  std::string_view write_ban() const noexcept;
 
   const KeyLayout layout_;
   CallbackOrder order_;

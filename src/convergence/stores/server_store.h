@@ -70,6 +70,10 @@ class ServerStore : public Store {
   virtual void close(std::string_view reason) = 0;
   /// Applies new settings that move no key. This part is server number `index` of `place`.
   virtual void update(const StorePlace& place, std::size_t index) = 0;
+  /// Returns the error with which a read-only server refuses all writes, or "".
+  virtual std::string_view write_ban() const noexcept { return {}; }
+  /// Whether the server is known to have no memory left.
+  virtual bool is_full() const noexcept { return false; }
 
   ClockShift& clock_shift() noexcept { return clock_shift_; }
 

@@ -1,0 +1,460 @@
+#include "convergence/stores/redis_log/redis_execute.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "convergence/stores/redis_scripts.h"
+#include "convergence/stores/resp_text.h"
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_table.h"
+#include "protocol/resp/words.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr std::string_view kUnframedCommandError =
+    "-ERR kvferry: the ring has received a malformed command\r\n";
+constexpr std::string_view kWriteAmongReadsError =
+    "-ERR kvferry: the ring has received a write in a batch of reads\r\n";
+
+/// A server keeps at least this many of the scripts that EVAL has sent last.
+constexpr std::uint64_t kServerScriptsKept = 256;
+/// Stands for the old version of an undeclared key until its record has been read.
+constexpr Version kUnreadVersion{.count = 1};
+
+/// Whether `reply` is an error with which a server declines to start a script.
+bool is_script_refusal(std::string_view reply) noexcept {
+  constexpr std::array<std::string_view, 6> kPrefixes = {"-NOSCRIPT ",
+                                                         "-NOPERM ",
+                                                         "-OOM ",
+                                                         "-ERR Function not found",
+                                                         "-ERR Error compiling",
+                                                         "-ERR Invalid script shebang"};
+  return std::ranges::any_of(kPrefixes,
+                             [reply](auto prefix) { return reply.starts_with(prefix); }) &&
+         (is_out_of_memory(reply) || reply.find(", on @") == std::string_view::npos);
+}
+
+}  // namespace
+
+RedisExecute::RedisExecute(RedisLink& link, RedisIdentity& identity, RedisRecorder& recorder,
+                           const ClockShift& shift)
+    : RedisWork(link),
+      identity_(identity),
+      recorder_(recorder),
+      shift_(shift),
+      effects_(RedisEffects::OnEffect::to<&RedisExecute::on_effect>(this)) {}
+
+template <void (RedisExecute::*Next)(RedisWork::ReplyList)>
+void RedisExecute::then() {
+  await([this](Replies replies) {
+    replies.is_lost ? finish(StoreOutcome::Failed) : (this->*Next)(replies.all);
+  });
+}
+
+void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
+  begin_work(work);
+  done_ = std::move(done);
+  executed_.outcome = StoreOutcome::Done;
+  wipes_ = link_.wipes;
+  for (std::size_t step = 0; step < work.steps.size(); ++step) {
+    for_each_in(work.steps[step].bytes, decoded_, [this, step] { add_request(step); });
+  }
+  declared_count_ = keys_.size();
+  link_.session.reserve([this] { begin(); });
+}
+
+void RedisExecute::add_request(std::size_t step) {
+  Request& request = requests_.emplace_back();
+  request.step = step;
+  request.bytes = decoded_.command;
+  request.is_malformed = !resp::split_words(request.bytes, results_) || results_.size() < 2;
+  if (request.is_malformed || decoded_.kind == LogRequest::Kind::Read) {
+    return;
+  }
+  const redis::Command& command = *redis::resolve(results_).command;
+  request.command = &command;
+  request.words_begin = static_cast<std::uint32_t>(words_.size());
+  request.word_count = static_cast<std::uint32_t>(results_.size());
+  words_.insert(words_.end(), results_.begin(), results_.end());
+  request.uses_begin = static_cast<std::uint32_t>(uses_.size());
+  request.is_understood = effects_.add_keys(command, results_, {}, uses_);
+  if (request.is_understood) {
+    request.probes_keys = needs_old_expiry(command);
+    request.probe = probe_for(command, results_);
+  } else {
+    for (const std::string_view name : decoded_.keys) {
+      uses_.push_back({.name = name});
+    }
+  }
+  request.use_count = static_cast<std::uint32_t>(uses_.size()) - request.uses_begin;
+  for (const EffectKey& use : uses_of(request)) {
+    Key& key = keys_[key_index(use.name)];
+    key.stored = use.is_written ? work_.steps[step].version : key.stored;
+  }
+}
+
+void RedisExecute::find_scripts() {
+  const Request* last = nullptr;
+  has_one_script_ = true;
+  for (Request& request : requests_) {
+    if (request.command == nullptr) {
+      continue;
+    }
+    const redis::CommandId id = request.command->id;
+    if (request.is_understood && id == redis::Id::Eval) {
+      request.script = recorder_.wrap_script(words_of(request)[1]);
+    } else if (request.is_understood && id == redis::Id::Evalsha) {
+      request.script = recorder_.find_script(words_of(request)[1]);
+    } else if (request.is_understood && id == redis::Id::Fcall) {
+      request.script = recorder_.wrap_function(words_of(request)[1]);
+    }
+    has_one_script_ = has_one_script_ && request.script != nullptr && request.script->is_loaded &&
+                      (last == nullptr || last->script == request.script);
+    last = &request;
+  }
+  has_one_script_ = has_one_script_ && last != nullptr;
+}
+
+void RedisExecute::compose(Mode mode) {
+  mode_ = mode;
+  commands_.clear();
+  commands_.add() += "*1\r\n$6\r\nDBSIZE\r\n";
+  const std::uint64_t texts_before = recorder_.texts_sent;
+  for (const Request& request : requests_) {
+    if (!is_sent(request)) {
+      continue;
+    }
+    for (const EffectKey& use : request.probes_keys ? uses_of(request) : std::span<EffectKey>()) {
+      append_probe(commands_.add(), RedisProbe::ExpiryTime, use.name);
+    }
+    if (request.script != nullptr && !request.script->text.empty()) {
+      add_script_call(request, texts_before);
+    } else {
+      commands_.add() += request.bytes;
+    }
+    if (request.probe != RedisProbe::None) {
+      append_probe(commands_.add(), request.probe, words_of(request)[1]);
+    }
+  }
+}
+
+std::string RedisExecute::pending_field(const Request& request) const {
+  return encode(work_.slot) + encode(static_cast<std::uint32_t>(&request - requests_.data()));
+}
+
+// A script that the server has forgotten cannot run after the writes that follow it. So its text is
+// sent once in each transaction, unless there are no other writes or the client expects NOSCRIPT.
+void RedisExecute::add_script_call(const Request& request, std::uint64_t texts_before) {
+  WrappedScript& script = *request.script;
+  const bool is_just_sent =
+      script.sent_at > texts_before && recorder_.texts_sent - script.sent_at < kServerScriptsKept;
+  const bool sends_digest = request.command->id == redis::Id::Evalsha ||
+                            (mode_ == Mode::Transaction && link_.allows_evalsha &&
+                             script.is_loaded && (has_one_script_ || is_just_sent));
+  if (!sends_digest) {
+    script.sent_at = ++recorder_.texts_sent;
+  }
+  if (pending_prefix_.empty()) {
+    pending_prefix_ = pending_prefix(std::ranges::max(work_.steps, {}, &LogStep::version).version);
+  }
+  std::string& out = commands_.add();
+  append_array_header(out, request.word_count + 2);
+  append_bulk(out, sends_digest ? "EVALSHA" : "EVAL");
+  append_bulk(out, sends_digest ? script.digest : script.text);
+  for (const std::string_view word : words_of(request).subspan(2)) {
+    append_bulk(out, word);
+  }
+  append_bulk(out, pending_field(request));
+  append_bulk(out, pending_prefix_);
+}
+
+void RedisExecute::begin() {
+  const auto is_fcall = [](const Request& request) {
+    return request.is_understood && request.command->id == redis::Id::Fcall;
+  };
+  if (work_.marks.empty()) {
+    refusal_ = kWriteAmongReadsError;
+    run_plainly(Mode::ReadsOnly);
+  } else if (!link_.write_ban.empty()) {
+    reject();
+  } else if (std::ranges::any_of(requests_, is_fcall)) {
+    send("*3\r\n$8\r\nFUNCTION\r\n$4\r\nLIST\r\n$8\r\nWITHCODE\r\n", 1);
+    then<&RedisExecute::on_libraries>();
+  } else {
+    run_transaction();
+  }
+}
+
+void RedisExecute::on_libraries(ReplyList replies) {
+  recorder_.set_libraries(replies.front());
+  run_transaction();
+}
+
+void RedisExecute::run_transaction() {
+  for (const Key& key : keys_) {
+    append_record_read(lookups_.add(), key.name, key.hash);
+  }
+  send(lookups_);
+  lookups_.clear();
+  find_scripts();
+  compose(Mode::Transaction);
+  add_records();
+  send_transaction();
+  then<&RedisExecute::on_transaction>();
+}
+
+void RedisExecute::on_transaction(ReplyList replies) {
+  for (std::size_t i = 0; i < keys_.size(); ++i) {
+    keys_[i].current = link_.decode_reply(keys_[i].hash, replies[i]);
+  }
+  if (is_redis_error(replies.back())) {
+    on_aborted(replies.subspan(keys_.size()));
+    return;
+  }
+  if (!take_results(replies.back(), 2 + commands_.count + records_.count) ||
+      !accept_records(ReplyList(results_).last(records_.count))) {
+    finish(StoreOutcome::Failed);
+    return;
+  }
+  if (has_one_script_) {
+    const auto call = std::ranges::find_if(
+        requests_, [](const Request& request) { return request.script != nullptr; });
+    const auto reads = std::ranges::count(requests_.begin(), call, false, &Request::is_malformed);
+    // Without EVALSHA, some of the calls have sent the text and have run.
+    if (link_.allows_evalsha &&
+        results_[2 + static_cast<std::size_t>(reads)].starts_with("-NOSCRIPT ")) {
+      call->script->is_loaded = false;
+      find_scripts();
+      run_plainly(Mode::OneByOne);
+      return;
+    }
+  }
+  on_results(ReplyList(results_).first(2 + commands_.count));
+}
+
+void RedisExecute::on_aborted(ReplyList replies) {
+  const bool is_full = note_abort(replies);
+  for (const std::string_view reply : replies) {
+    if (std::ranges::search(reply, std::string_view("evalsha"), {}, resp::small_letter)) {
+      link_.allows_evalsha = false;
+    }
+  }
+  if (!link_.session.is_open()) {
+    finish(StoreOutcome::Failed);
+  } else if (!link_.write_ban.empty() || (is_full && !work_.is_forced && !keys_.empty())) {
+    reject();
+  } else {
+    send_forced(records_.bytes);
+    then<&RedisExecute::on_records_forced>();
+  }
+}
+
+void RedisExecute::on_records_forced(ReplyList replies) {
+  if (note_write_ban(replies.front())) {
+    reject();
+  } else if (take_results(replies.front(), records_.count) && accept_records(results_)) {
+    run_plainly(Mode::OneByOne);
+  } else {
+    finish(StoreOutcome::Failed);
+  }
+}
+
+void RedisExecute::reject() {
+  executed_.outcome = StoreOutcome::Rejected;
+  executed_.is_full = true;
+  refusal_ = link_.write_ban;
+  if (work_.is_forced) {
+    run_plainly(Mode::ReadsOnly);
+  } else {
+    await([this](Replies replies) {
+      finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
+    });
+  }
+}
+
+void RedisExecute::run_plainly(Mode mode) {
+  compose(mode);
+  send_commands();
+  then<&RedisExecute::on_results>();
+}
+
+void RedisExecute::on_results(ReplyList replies) {
+  // A client's script can return any error, so only the node's own commands prove an outage.
+  const std::size_t own_count = outage_advice(replies[1]).empty() ? 1 : 2;
+  if (!link_.accept({.all = replies.first(own_count)}) || !link_.accept({.all = replies.last(1)})) {
+    finish(StoreOutcome::Failed);
+    return;
+  }
+  const std::optional<std::int64_t> key_count = resp::integer_of(replies[1]);
+  may_be_flushed_ = key_count && 2 * static_cast<std::uint64_t>(*key_count) < link_.keys_seen;
+  key_count_ = std::max<std::uint64_t>(static_cast<std::uint64_t>(key_count.value_or(0)),
+                                       keys_.empty() ? 0 : 1);
+  link_.note_keys(key_count_);
+  unix_ms_ = link_.context.ring_unix_ms() + (shift_.seconds() * kMillisPerSecond);
+  executed_.steps.resize(work_.steps.size());
+  Replies rest{.all = replies.subspan(2)};
+  for (const Request& request : requests_) {
+    step_ = request.step;
+    std::string_view reply = request.is_malformed ? kUnframedCommandError : refusal_;
+    if (is_sent(request)) {
+      reply = request.command == nullptr ? rest.next() : take_write(request, rest);
+    }
+    executed_.is_full = executed_.is_full || (mode_ == Mode::OneByOne && is_out_of_memory(reply));
+    Encoder(executed_.steps[step_].replies).put(reply);
+  }
+  mode_ == Mode::ReadsOnly ? check_for_flush() : settle();
+}
+
+std::string_view RedisExecute::take_write(const Request& request, Replies& replies) {
+  const std::span<EffectKey> uses = uses_of(request);
+  for (EffectKey& use : request.probes_keys ? uses : std::span<EffectKey>()) {
+    use.expiry = resp::integer_of(replies.next()).value_or(kUncertainExpiry);
+    // Outside a transaction, the key may have expired between the probe and the command.
+    if (mode_ == Mode::OneByOne && use.expiry >= 0 &&
+        use.expiry <= unix_ms_ + (2 * kClockTolerance.count())) {
+      use.expiry = kUncertainExpiry;
+    }
+  }
+  const std::string_view reply = replies.next();
+  if (request.is_understood && request.command->key_rule == redis::KeyRule::Script) {
+    return take_script(request, reply);
+  }
+  if (request.is_understood) {
+    effects_.derive(
+        {.command = request.command,
+         .words = words_of(request),
+         .bytes = request.bytes,
+         .keys = uses,
+         .reply = reply,
+         .probe = request.probe == RedisProbe::None ? std::string_view() : replies.next(),
+         .unix_ms = unix_ms_});
+  } else if (!is_redis_error(reply)) {
+    effects_.report_opaque(uses);
+  }
+  return reply;
+}
+
+std::string_view RedisExecute::take_script(const Request& request, std::string_view reply) {
+  WrappedScript* const script = request.script.get();
+  bool may_have_written = !is_script_refusal(reply) &&
+                          (request.command->flags & redis::kReadonly) == 0 &&
+                          (script == nullptr || !script->is_read_only);
+  if (script != nullptr && !script->text.empty()) {
+    if (report_.read(reply, *script)) {
+      script->is_loaded = true;
+      report_.derive(effects_, uses_of(request), unix_ms_);
+      if (report_.has_pending_keys()) {
+        append_command(settlement_.add(), {"HDEL", kPendingKey, pending_field(request)});
+      }
+      return report_.client_reply();
+    }
+    script->is_loaded = script->is_loaded && !reply.starts_with("-NOSCRIPT ");
+    // The wrapper catches the script's errors, and the server names a wrapper that fails itself.
+    may_have_written =
+        !is_redis_error(reply) || reply.find(script->digest) != std::string_view::npos;
+    reply = report_.read_failure(reply, *script);
+  }
+  if (may_have_written) {
+    effects_.report_opaque(uses_of(request));
+  }
+  return reply;
+}
+
+void RedisExecute::on_effect(Effect& effect) {
+  for (EffectKey& use : effect.keys) {
+    const std::size_t known_count = keys_.size();
+    Key& key = keys_[key_index(use.name)];
+    if (keys_.size() != known_count) {
+      key.name = undeclared_.emplace_back(use.name);
+      key.current = kUnreadVersion;
+    }
+    use.version = key.current;
+    if (use.is_written) {
+      key.current = work_.steps[step_].version;
+      key.is_changed = true;
+    }
+  }
+  std::string& out = executed_.steps[step_].effects;
+  if (out.empty()) {
+    out.reserve(work_.steps[step_].bytes.size() * 3 / 2);
+  }
+  Encoder(out).put(effect);
+}
+
+void RedisExecute::settle() {
+  for (const Key& key : keys_) {
+    if ((key.is_changed || !key.stored.is_zero()) && key.current != key.stored) {
+      append_record_change(settlement_.add(), key.name, key.current);
+    }
+  }
+  for (const Key& key : std::span(keys_).subspan(declared_count_)) {
+    append_record_read(lookups_.add(), key.name, key.hash);
+  }
+  if (settlement_.count + lookups_.count == 0) {
+    check_for_flush();
+    return;
+  }
+  send(lookups_);
+  send_forced(settlement_.bytes);
+  then<&RedisExecute::on_settled>();
+}
+
+void RedisExecute::on_settled(ReplyList replies) {
+  if (take_results(replies.back(), settlement_.count) && !link_.accept({.all = results_})) {
+    spoil_keys();
+  }
+  Effect effect;
+  for (std::size_t step = 0; !undeclared_.empty() && step < executed_.steps.size(); ++step) {
+    std::string& out = executed_.steps[step].effects;
+    for_each_in(std::exchange(out, {}), effect, [&] {
+      for (EffectKey& use : effect.keys) {
+        const std::size_t index = key_index(use.name);
+        if (index >= declared_count_ && use.version == kUnreadVersion) {
+          use.version = link_.decode_reply(keys_[index].hash, replies[index - declared_count_]);
+        }
+      }
+      Encoder(out).put(effect);
+    });
+  }
+  link_.session.is_open() ? check_for_flush() : finish(StoreOutcome::Failed);
+}
+
+// Otherwise a leader would serve from a flushed server until the next check of its identity.
+void RedisExecute::check_for_flush() {
+  if (may_be_flushed_) {
+    send("*2\r\n$4\r\nINFO\r\n$12\r\ncommandstats\r\n", 1);
+    then<&RedisExecute::on_statistics>();
+  } else {
+    finish(executed_.outcome);
+  }
+}
+
+void RedisExecute::on_statistics(ReplyList replies) {
+  // A wipe that waits for this work has already been counted.
+  if (link_.accept({.all = replies}) && wipes_ == link_.wipes) {
+    identity_.check_flushes(replies.front());
+    link_.keys_seen = key_count_;
+    if (!link_.session.is_open()) {
+      spoil_keys();
+    }
+  }
+  finish(link_.session.is_open() ? executed_.outcome : StoreOutcome::Failed);
+}
+
+void RedisExecute::finish(StoreOutcome outcome) {
+  LogExecuted executed = std::exchange(executed_, {});
+  Store::Done<LogExecuted> done = std::move(done_);
+  reuse(requests_);
+  reuse(words_);
+  reuse(uses_);
+  undeclared_.clear();
+  settlement_.clear();
+  lookups_.clear();
+  pending_prefix_.clear();
+  end_work();
+  done(outcome == StoreOutcome::Failed ? LogExecuted{} : std::move(executed));
+}
+
+}  // namespace kvferry::convergence

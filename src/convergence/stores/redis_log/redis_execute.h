@@ -1,0 +1,126 @@
+// RedisExecute: Store::execute() on one Redis server.
+//
+// Reads alone need no transaction and no record. With writes, the old records are read ahead of the
+// transaction, which gives the new version to every key that a request may write. That is normally
+// the only round trip. These cases add one:
+//
+// - FCALL needs the source of its library first.
+// - The server refuses the transaction, because it is full or forbids a command. A script then
+//   stores the records and the marks, and the commands follow one by one.
+// - A key has not changed and gets its old version back, or a script has written an undeclared key.
+// - The database has lost half of its keys, so the server is asked whether it was flushed.
+//
+// If the connection ends in between, some keys may have a new version for their old value. No key
+// has an old version for a new value once the next opening has settled `kvf:pending`.
+//
+// Lifetime: the constructor's arguments must outlive this object.
+// Threads:  that of the engine, which versions and repairs the replicas of this node.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/stores/redis_identity.h"
+#include "convergence/stores/redis_log/redis_recorder.h"
+#include "convergence/stores/redis_log/redis_work.h"
+
+namespace kvferry::convergence {
+
+class RedisExecute : public RedisWork {
+ public:
+  RedisExecute(RedisLink& link, RedisIdentity& identity, RedisRecorder& recorder,
+               const ClockShift& shift);
+
+  /// The object must be idle, and is idle again when `done` runs.
+  void start(const LogWork& work, Store::Done<LogExecuted> done);
+
+ private:
+  enum class Mode : std::uint8_t { Transaction, OneByOne, ReadsOnly };
+  /// Its commands are a probe of each key if it has `probes_keys`, the request, and `probe`.
+  struct Request {
+    std::size_t step = 0;
+    std::string_view bytes{};
+    const redis::Command* command = nullptr;  // It is null for a read.
+    std::uint32_t words_begin = 0;            // In `words_`.
+    std::uint32_t word_count = 0;
+    std::uint32_t uses_begin = 0;  // In `uses_`.
+    std::uint32_t use_count = 0;
+    bool is_malformed = false;
+    bool is_understood = false;  // It is a built-in command whose keys were found.
+    bool probes_keys = false;
+    RedisProbe probe = RedisProbe::None;
+    WrappedScriptPtr script{};
+  };
+
+  RedisWords words_of(const Request& request) const noexcept {
+    return std::span(words_).subspan(request.words_begin, request.word_count);
+  }
+  std::span<EffectKey> uses_of(const Request& request) noexcept {
+    return std::span(uses_).subspan(request.uses_begin, request.use_count);
+  }
+  bool is_sent(const Request& request) const noexcept {
+    return !request.is_malformed && (request.command == nullptr || mode_ != Mode::ReadsOnly);
+  }
+  std::string pending_field(const Request& request) const;
+
+  // These compose the commands.
+  void add_request(std::size_t step);
+  void find_scripts();
+  void compose(Mode mode);
+  void add_script_call(const Request& request, std::uint64_t texts_before);
+
+  // These are the round trips.
+  template <void (RedisExecute::*Next)(ReplyList)>
+  void then();
+  void begin();
+  void on_libraries(ReplyList replies);
+  void run_transaction();
+  void on_transaction(ReplyList replies);
+  void on_aborted(ReplyList replies);
+  void on_records_forced(ReplyList replies);
+  void reject();
+  void run_plainly(Mode mode);
+  void on_results(ReplyList replies);
+  void settle();
+  void on_settled(ReplyList replies);
+  void check_for_flush();
+  void on_statistics(ReplyList replies);
+  void finish(StoreOutcome outcome);
+
+  // These derive the effects, and return the reply for the client.
+  std::string_view take_write(const Request& request, Replies& replies);
+  std::string_view take_script(const Request& request, std::string_view reply);
+  void on_effect(Effect& effect);
+
+  RedisIdentity& identity_;
+  RedisRecorder& recorder_;
+  const ClockShift& shift_;
+  RedisEffects effects_;
+  ScriptReport report_;
+  Store::Done<LogExecuted> done_;
+  LogExecuted executed_;  // Its outcome holds unless the store closes.
+
+  LogRequest decoded_;
+  std::vector<Request> requests_;
+  std::vector<std::string_view> words_;
+  std::vector<EffectKey> uses_;
+  std::size_t declared_count_ = 0;      // The other `keys_` are undeclared ones of scripts.
+  std::deque<std::string> undeclared_;  // Their names.
+  CommandList settlement_;
+  CommandList lookups_;
+  std::string pending_prefix_;
+  std::string refusal_;  // The reply to each write in the mode ReadsOnly.
+  Mode mode_ = Mode::Transaction;
+  bool has_one_script_ = false;  // All writes call the same wrapped script.
+  bool may_be_flushed_ = false;
+  std::uint64_t key_count_ = 0;  // Of the database; at least 1 if this work may have added a key.
+  std::uint64_t wipes_ = 0;
+  std::size_t step_ = 0;      // The step whose effects are being derived.
+  std::int64_t unix_ms_ = 0;  // An estimate of the server's clock.
+};
+
+}  // namespace kvferry::convergence
