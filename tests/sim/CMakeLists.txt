@@ -31,4 +31,3 @@ if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT KVFERRY_SANITIZE)
 endif()
 
 add_subdirectory(convergence)
-add_subdirectory(log)

@@ -2,22 +2,30 @@
 add_executable(convergence_sim_test
   clients.cc
   cluster.cc
+  commands.cc
   describe.cc
   fake_network.cc
   fake_store.cc
+  fake_store_log.cc
   faults.cc
   history.cc
+  log_scenarios.cc
+  log_stage.cc
   machine.cc
   random_run.cc
   ring_changes.cc
   run.cc
   scenarios.cc
+  serial_history.cc
   simulation.cc
   stage.cc
   traps.cc
+  workload.cc
+  availability_test.cc
   convergence_sim_test.cc
   history_test.cc
-  scripted_faults_test.cc)
+  scripted_faults_test.cc
+  serial_history_test.cc)
 kvferry_batched(convergence_sim_test)
 target_compile_definitions(convergence_sim_test PRIVATE KVF_SIM_SANITIZED=${is_sanitized})
 target_compile_options(convergence_sim_test PRIVATE ${KVFERRY_TEST_OPTIONS})
@@ -28,7 +36,7 @@ kvferry_discover_tests(convergence_sim_test sim)
 # As for sim_test, the program has its own optimized copies of the libraries that work most.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT KVFERRY_SANITIZE)
   add_library(convergence_sim_optimized OBJECT "${PROJECT_SOURCE_DIR}/src/ring/topology/ring.cc")
-  foreach(module model engine)
+  foreach(module model log engine)
     get_target_property(sources kvf_convergence_${module} SOURCES)
     list(FILTER sources INCLUDE REGEX "[.]cc$")
     list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/src/convergence/${module}/")

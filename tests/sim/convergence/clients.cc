@@ -1,6 +1,8 @@
 #include "tests/sim/convergence/clients.h"
 
+#include <algorithm>
 #include <array>
+#include <ranges>
 #include <utility>
 
 #include "convergence/model/codec.h"
@@ -11,6 +13,9 @@ namespace {
 
 using ring::Consistency;
 
+/// The pipelines of machines have lower numbers.
+constexpr std::size_t kBatchPipelines = 1'000;
+
 /// By Operation::Kind and OperationResult::Outcome.
 constexpr std::array<std::array<std::string_view, 3>, 4> kOutcomeNames = {{
     {"reads done", "reads not executed", "reads unknown"},
@@ -20,17 +25,29 @@ constexpr std::array<std::array<std::string_view, 3>, 4> kOutcomeNames = {{
 }};
 
 Operation::Kind classify(const Command& command) {
-  switch (command.kind) {
-    case Command::Kind::Get:
-      return Operation::Kind::Read;
-    case Command::Kind::Set:
-    case Command::Kind::Delete:
-      return Operation::Kind::Overwrite;
-    case Command::Kind::Append:
-    case Command::Kind::AppendRandom:
-      break;
+  if (command.kind == Command::Kind::Get) {
+    return Operation::Kind::Read;
   }
-  return Operation::Kind::Update;
+  return command.is_overwrite() ? Operation::Kind::Overwrite : Operation::Kind::Update;
+}
+
+void add_to(RequestBatch& batch, const Command& command) {
+  const std::string bytes = encode(command);
+  LogRequest request{.keys = {command.keys.begin(), command.keys.end()}, .command = bytes};
+  if (command.kind == Command::Kind::Get) {
+    ++batch.reads;
+  } else if (command.is_overwrite()) {
+    request.kind = LogRequest::Kind::Overwrite;
+    ++batch.overwrites;
+  } else {
+    request.kind = LogRequest::Kind::Update;
+    ++batch.updates;
+  }
+  Encoder(batch.requests).put(request);
+}
+
+bool takes_requests(const Machine& machine) {
+  return machine.engine() != nullptr && machine.process->routing().phase >= Phase::Switched;
 }
 
 std::string label_of(const Clients::Request& request) {
@@ -43,21 +60,56 @@ Clients::Clients(Run& run, Cluster& cluster, History& history, std::vector<std::
     : run_(run), cluster_(cluster), history_(history), keys_(std::move(keys)) {}
 
 const Clients::Request* Clients::send(Machine& machine, Command command, Consistency level) {
+  if (!takes_requests(machine)) {
+    return nullptr;
+  }
   const Operation::Kind kind = classify(command);
-  return begin(machine, kind, level, std::move(command));
+  Request& request = begin(machine, kind, level, std::move(command));
+  execute(request);
+  return &request;
+}
+
+std::vector<const Clients::Request*> Clients::send_batch(Machine& machine, std::vector<Command> commands, Consistency level) {
+  if (!takes_requests(machine)) {
+    return {};
+  }
+  const Routing& routing = machine.process->routing();
+  const bool is_routing_stale = run_.chance(0.03);
+  RequestBatch batch{.level = level};
+  std::vector<const Request*> all;
+  std::vector<Request*> batched;
+  for (Command& command : commands) {
+    const Operation::Kind kind = classify(command);
+    Request& request = begin(machine, kind, level, std::move(command));
+    all.push_back(&request);
+    if (is_routing_stale || (!routing.log_datacenter.empty() && needs_log(kind, level, routing.is_in_log_datacenter))) {
+      batched.push_back(&request);
+      request.pipeline = kBatchPipelines + batched.front()->command.element;
+      record(request);
+      add_to(batch, request.command);
+    } else {
+      execute(request);
+    }
+  }
+  if (!batched.empty()) {
+    run_.count("batches");
+    machine.engine()->submit(std::move(batch), [this, batched](BatchResult&& result) { finish_batch(batched, result); });
+  }
+  return all;
 }
 
 const Clients::Request* Clients::flush(Machine& machine) {
-  return begin(machine, Operation::Kind::Flush, Consistency::DcEachSafeQuorum,
-               {.kind = Command::Kind::Delete, .keys = keys_});
-}
-
-Clients::Request* Clients::begin(Machine& machine, Operation::Kind kind, Consistency level,
-                                 Command command) {
-  Engine* const engine = machine.engine();
-  if (engine == nullptr || machine.process->routing().phase < Phase::Switched) {
+  if (!takes_requests(machine)) {
     return nullptr;
   }
+  Request& request = begin(machine, Operation::Kind::Flush, Consistency::DcEachSafeQuorum,
+               {.kind = Command::Kind::Delete, .keys = keys_});
+  execute(request);
+  return &request;
+}
+
+Clients::Request& Clients::begin(Machine& machine, Operation::Kind kind, Consistency level,
+                                 Command command) {
   command.element = history_.new_element();
   Request& request = requests_.emplace_back(Request{.machine = &machine,
                                                     .process = machine.process,
@@ -66,19 +118,105 @@ Clients::Request* Clients::begin(Machine& machine, Operation::Kind kind, Consist
                                                     .command = std::move(command),
                                                     .began = history_.tick()});
   choose_scope(request);
-  record(request);
-  Operation operation{.kind = kind, .level = level};
-  if (kind != Operation::Kind::Flush) {
-    operation.keys = request.command.keys;
-    operation.command = encode(request.command);
-    operation.runs_alone = kind == Operation::Kind::Update && run_.chance(0.1);
-  }
+  review_order(request);
   if (run_.is_traced()) {
     run_.trace("CLIENT " + label_of(request) + " begins, " + std::string(name_of(level)));
   }
-  engine->execute(std::move(operation),
+  return request;
+}
+
+void Clients::execute(Request& request) {
+  request.pipeline = request.machine->address.machine + 1;
+  record(request);
+  Operation operation{.kind = request.kind, .level = request.level};
+  if (request.kind != Operation::Kind::Flush) {
+    operation.keys = request.command.keys;
+    operation.command = encode(request.command);
+    operation.runs_alone = request.kind == Operation::Kind::Update && run_.chance(0.1);
+  }
+  request.machine->engine()->execute(std::move(operation),
                   [this, &request](OperationResult&& result) { finish(request, result); });
-  return &request;
+}
+
+void Clients::finish_batch(const std::vector<Request*>& requests, const BatchResult& result) {
+  std::vector<std::string> replies;
+  std::string reply;
+  if (!for_each_in(result.replies, reply, [&] { replies.push_back(reply); }) || replies.size() != requests.size() ||
+      (!result.outcomes.empty() && result.outcomes.size() != requests.size())) {
+    run_.fail("the batch of " + label_of(*requests.front()) + " has a malformed result");
+    return;
+  }
+  for (std::size_t i = 0; i < requests.size(); ++i) {
+    finish(*requests[i], {result.outcomes.empty() ? OperationResult::Outcome::Done : result.outcomes[i], replies[i]});
+  }
+}
+
+bool Clients::is_serial(const Machine& machine, const Command& command, Consistency level) {
+  const auto is_recovering = [](const Machine* member) {
+    return member->address.datacenter == 0 && !member->is_whole();
+  };
+  return level != Consistency::DcOne && needs_log(classify(command), level, machine.address.datacenter == 0) &&
+         cluster_.has_switched_to_logs() &&
+         (cluster_.rack_count(0) > 1 || (cluster_.changing_member == nullptr && std::ranges::none_of(cluster_.members(), is_recovering)));
+}
+
+void Clients::review_order(Request& request) {
+  request.is_serial = request.is_serial && request.kind != Operation::Kind::Flush && is_serial(*request.machine, request.command, request.level);
+  if (!request.is_serial && request.kind != Operation::Kind::Read) {
+    for (const std::string& key : request.command.keys) {
+      unordered_tags_.emplace(tag_of(key));
+    }
+  }
+}
+
+std::vector<SerialRequest> Clients::serial_requests(std::string_view tag) {
+  std::vector<SerialRequest> serial;
+  for (const Request& request : requests_ | std::views::drop(checked_requests_)) {
+    if (!request.is_serial || tag_of(request.command.keys.front()) != tag || request.is_rejected ||
+        request.outcome == OperationResult::Outcome::NotExecuted) {
+      continue;
+    }
+    serial.push_back({.command = request.command, .began = request.began,
+                      .ended = request.has_succeeded() ? request.ended : History::kNever});
+    for (const Execution& execution : cluster_.ledger().executions[request.command.element]) {
+      if (request.has_succeeded() ? execution.reply == request.reply : execution.has_changed()) {
+        serial.back().executions.push_back(&execution);
+      }
+    }
+  }
+  return serial;
+}
+
+void Clients::check_serial_order(bool are_replicas_equal) {
+  std::map<std::string_view, std::map<std::string, Elements>> baselines_by_tag;
+  for (const std::string& key : keys_) {
+    const std::vector<Elements>& values = history_.baselines(key);
+    baselines_by_tag[tag_of(key)][key] = values.front();
+    if (std::ranges::count(values, values.front()) != std::ssize(values)) {
+      unordered_tags_.emplace(tag_of(key));
+    }
+  }
+  for (const auto& [tag, baselines] : baselines_by_tag) {
+    if (unordered_tags_.contains(tag)) {
+      continue;
+    }
+    std::vector<SerialRequest> requests = serial_requests(tag);
+    run_.count("requests checked for a serial order", requests.size());
+    Execution last{.unix_ms = run_.unix_ms()};
+    if (are_replicas_equal) {
+      requests.push_back({.began = history_.tick(), .ended = history_.tick(), .executions = {&last}});
+      for (const auto& [key, baseline] : baselines) {
+        requests.back().command.keys.push_back(key);
+        last.before.push_back(cluster_.owners_of(key).front()->server.find(key, last.unix_ms));
+      }
+      last.after = last.before;
+    }
+    if (const std::string anomaly = find_serial_anomaly(requests, baselines); !anomaly.empty()) {
+      run_.fail(anomaly);
+    }
+  }
+  checked_requests_ = requests_.size();
+  unordered_tags_.clear();
 }
 
 void Clients::choose_scope(Request& request) {
@@ -109,11 +247,16 @@ void Clients::record(const Request& request) {
       .element = command.element, .scope = request.scope, .began = request.began};
   if (request.kind == Operation::Kind::Update) {
     change.effect = History::Effect::Append;
-    change.pipeline = command.keys.size() == 1 ? request.machine->address.machine + 1 : 0;
+    change.pipeline = command.keys.size() == 1 ? request.pipeline : 0;
   } else if (command.kind == Command::Kind::Delete) {
     change.effect = History::Effect::Delete;
   }
   for (const std::string& key : command.keys) {
+    if (command.is_conditional()) {
+      history_.exempt(key);
+      rearranged_keys_.insert(key);
+      continue;
+    }
     history_.add(key, change);
     if (command.expiry > 0 && is_volatile(key)) {
       history_.add(key, {.effect = History::Effect::Delete,
@@ -128,6 +271,9 @@ void Clients::finish(Request& request, const OperationResult& result) {
     run_.fail(label_of(request) + " is answered twice");
   }
   request.outcome = result.outcome;
+  request.reply = result.reply;
+  request.ended = history_.tick();
+  review_order(request);
   request.is_rejected = result.reply == kErrorReply;
   const std::string_view outcome = kOutcomeNames.at(static_cast<std::size_t>(request.kind))
                                        .at(static_cast<std::size_t>(result.outcome));
@@ -150,7 +296,7 @@ void Clients::finish(Request& request, const OperationResult& result) {
                (request.is_rejected ? "rejected" : describe(values.front().elements)));
   }
 
-  const History::Moment now = history_.tick();
+  const History::Moment now = request.ended;
   const bool is_durable = request.is_durable && (request.level != Consistency::DcOne ||
                                                  cluster_.changing_member == nullptr);
   for (std::size_t i = 0; i < keys.size(); ++i) {
@@ -180,7 +326,7 @@ void Clients::finish(Request& request, const OperationResult& result) {
 /// built on both executions. The value alone does not show that, if an overwrite came in between.
 void Clients::check_single_execution(const Request& update, const std::string& key,
                                      const Elements& reply) {
-  if (cluster_.layout().settings.options.ordering_datacenter == ring::kLocalOrdering) {
+  if (cluster_.layout().settings.options.ordering_datacenter == ring::kLocalOrdering || rearranged_keys_.contains(key)) {
     return;
   }
   Element before = 0;

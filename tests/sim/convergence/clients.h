@@ -5,12 +5,14 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "tests/sim/convergence/cluster.h"
 #include "tests/sim/convergence/history.h"
+#include "tests/sim/convergence/serial_history.h"
 
 namespace kvferry::convergence::sim {
 
@@ -23,8 +25,12 @@ class Clients {
     ring::Consistency level = ring::Consistency::DcOne;
     Command command{};
     Scope scope = 0;
+    bool is_serial = true;  // Strict serializability was promised when it began and when it ended.
     bool is_durable = false;  // An acknowledgement promises that the write is not lost.
     History::Moment began = 0;
+    History::Moment ended = History::kNever;
+    std::size_t pipeline = 0;  // As in History::Change.
+    std::string reply{};
     std::optional<OperationResult::Outcome> outcome{};
     bool is_rejected = false;  // The reply is an error of the store.
 
@@ -36,12 +42,23 @@ class Clients {
   const std::vector<std::string>& keys() const noexcept { return keys_; }
   /// Returns null if the node takes no versioned requests now. The command gets a new element.
   const Request* send(Machine& machine, Command command, ring::Consistency level);
+  /// Sends the commands that a log serves as one batch, like a worker, and the others one by one.
+  std::vector<const Request*> send_batch(Machine& machine, std::vector<Command> commands, ring::Consistency level);
   const Request* flush(Machine& machine);
   /// Returns a request whose node still runs and has not answered it, or null.
   const Request* find_unanswered() const;
+  /// Whether strict serializability is promised for such a request now.
+  bool is_serial(const Machine& machine, const Command& command, ring::Consistency level);
+  /// Checks the requests since the last call, for each tag whose requests were all serial, and that
+  /// they lead to the present values of the replicas if `are_replicas_equal`.
+  void check_serial_order(bool are_replicas_equal);
 
  private:
-  Request* begin(Machine& machine, Operation::Kind kind, ring::Consistency level, Command command);
+  Request& begin(Machine& machine, Operation::Kind kind, ring::Consistency level, Command command);
+  void execute(Request& request);
+  void finish_batch(const std::vector<Request*>& requests, const BatchResult& result);
+  std::vector<SerialRequest> serial_requests(std::string_view tag);
+  void review_order(Request& request);
   void choose_scope(Request& request);
   void record(const Request& request);
   void finish(Request& request, const OperationResult& result);
@@ -52,6 +69,9 @@ class Clients {
   History& history_;
   std::vector<std::string> keys_;
   std::deque<Request> requests_;
+  std::size_t checked_requests_ = 0;
+  std::set<std::string, std::less<>> unordered_tags_;
+  std::set<std::string> rearranged_keys_;  // Their elements may have changed places.
   /// For each key and element in the reply to an update, the element before it, or 0.
   std::map<std::pair<std::string, Element>, Element> predecessors_;
 };

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "tests/sim/convergence/describe.h"
+
 namespace kvferry::convergence::sim {
 namespace {
 
@@ -29,6 +31,14 @@ Settings fast_settings() {
   settings.horizon_lag = Millis(400);
   settings.purge_delay = Millis(600);
   settings.segment_bits = 4;
+  settings.log = {.heartbeat_interval = Millis(40),
+                  .election_timeout = Millis(120),
+                  .election_stagger = Millis(20),
+                  .repeat_interval = Millis(20),
+                  .handover_delay = Millis(300),
+                  .pause_max = Millis(40),
+                  .stall_timeout = Millis(100),
+                  .resubmit_interval = Millis(60)};
   return settings;
 }
 
@@ -58,6 +68,19 @@ Machine& Cluster::any_member() {
   return *all[run_.below(all.size())];
 }
 
+Machine* Cluster::leader() {
+  Machine* leader = nullptr;
+  std::uint64_t term = 0;
+  for (Machine* const machine : members()) {
+    const Report report = machine->engine() != nullptr ? machine->engine()->report() : Report();
+    if (!report.ranges.empty() && report.ranges.front().leader == report.name && report.ranges.front().term > term) {
+      leader = machine;
+      term = report.ranges.front().term;
+    }
+  }
+  return leader;
+}
+
 std::size_t Cluster::rack_count(std::size_t datacenter) {
   std::set<std::string_view> racks;
   for (const Machine* const machine : members()) {
@@ -83,7 +106,7 @@ std::vector<Machine*> Cluster::owners_of(const std::string& key) {
 }
 
 Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack) {
-  constexpr std::size_t kStoreClockErrorMaxMs = 60;
+  const std::uint32_t protocol = machines_.empty() ? layout_.settings.protocol : std::ranges::max_element(machines_, {}, &Machine::protocol)->protocol;
   Machine& machine = machines_.emplace_back();
   machine.address = {.machine = machines_.size() - 1, .datacenter = datacenter};
   machine.node = {.datacenter = "dc" + std::to_string(datacenter),
@@ -91,12 +114,13 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack) {
                   .tokens = {{.magnitude = static_cast<std::uint32_t>(run_.world().random())}},
                   .name = machine.address.name()};
   machine.id = id_of(machine.node);
+  machine.protocol = protocol;
   machine.server.name = machine.node.name;
   machine.server.reorders = layout_.stores_reorder;
-  machine.server.clock_offset_ms = static_cast<std::int64_t>(run_.below(kStoreClockErrorMaxMs));
+  machine.server.clock_offset_ms = static_cast<std::int64_t>(run_.below(kStoreClockErrorMax.count()));
   if (run_.is_traced()) {
     run_.trace(machine.node.name + " is " + machine.node.datacenter + "/" + rack + "/" +
-               std::to_string(machine.node.tokens.front().magnitude));
+               std::to_string(machine.node.tokens.front().magnitude) + ", id " + std::to_string(static_cast<std::int64_t>(machine.id) % kShownNumbersEnd));
   }
   return machine;
 }
@@ -121,7 +145,9 @@ void Cluster::start(Machine& machine) {
     return;
   }
   run_.trace(machine.node.name + " STARTS");
-  processes_.push_back(std::make_unique<Process>(run_, fabric_, machine, ledger_, layout_.settings,
+  Settings settings = layout_.settings;
+  settings.protocol = machine.protocol;
+  processes_.push_back(std::make_unique<Process>(run_, fabric_, machine, ledger_, settings,
                                                  describe_ring(machine, nullptr)));
   machine.process = processes_.back().get();
 }
@@ -157,6 +183,18 @@ void Cluster::announce(Machine& machine, const Machine* omitted) {
                (omitted != nullptr ? " without " + omitted->node.name : ""));
     machine.process->set_ring(describe_ring(machine, omitted));
   }
+}
+
+bool Cluster::expects_logs() {
+  return layout_.settings.options.ordering_datacenter != ring::kLocalOrdering &&
+         std::ranges::count(members(), 1U, &Machine::protocol) == 0;
+}
+
+bool Cluster::has_switched_to_logs() {
+  has_switched_to_logs_ = has_switched_to_logs_ || std::ranges::all_of(members(), [](const Machine* member) {
+    return member->process != nullptr && !member->process->routing().log_datacenter.empty();
+  });
+  return has_switched_to_logs_;
 }
 
 bool Cluster::may_lose_data(const Machine& machine) {

@@ -31,10 +31,13 @@ class Cluster {
 
   const Layout& layout() const noexcept { return layout_; }
   Fabric& fabric() noexcept { return fabric_; }
+  Ledger& ledger() noexcept { return ledger_; }
   Machine& machine(std::size_t index) { return machines_.at(index); }
   /// The machines that have not been retired.
   std::vector<Machine*> members();
   Machine& any_member();
+  /// The running member that leads the latest term of the first range, or null.
+  Machine* leader();
   std::size_t rack_count(std::size_t datacenter);
   /// The members that should have `key`.
   std::vector<Machine*> owners_of(const std::string& key);
@@ -47,6 +50,10 @@ class Cluster {
   /// Lets discovery update a node's ring. It wrongly leaves out `omitted`, unless that is null.
   void announce(Machine& machine, const Machine* omitted = nullptr);
 
+  /// Whether the ring should have logs, by its settings and the programs of its members.
+  bool expects_logs();
+  /// Whether all members have been seen to use logs, now or earlier.
+  bool has_switched_to_logs();
   /// Whether the promises still hold if this machine's store loses data now.
   bool may_lose_data(const Machine& machine);
   /// Set while a node joins, leaves or is removed.
@@ -58,8 +65,9 @@ class Cluster {
   Run& run_;
   Layout layout_;
   Fabric fabric_;
-  VersionLedger ledger_;
+  Ledger ledger_;
   bool has_adopted_ = false;
+  bool has_switched_to_logs_ = false;
   std::deque<Machine> machines_;
   std::vector<std::unique_ptr<Process>> processes_;
 };

@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
 #include <vector>
 
+#include "base/clock.h"
 #include "convergence/model/version.h"
 
 namespace kvferry::convergence::sim {
@@ -23,7 +25,16 @@ struct Content {
   friend bool operator==(const Content&, const Content&) = default;
 };
 
-/// Reads and appends reply with the Content of each key. Overwrites reply with kOkReply.
+struct Entry {
+  Version version{};
+  Expiry expiry = kAbsent;
+  Content content{};
+
+  bool is_present() const noexcept { return expiry != kAbsent; }
+  friend bool operator==(const Entry&, const Entry&) = default;
+};
+
+/// Overwrites reply with kOkReply, and the others with the Content of each key afterwards.
 struct Command {
   enum class Kind : std::uint8_t {
     Get,
@@ -31,6 +42,13 @@ struct Command {
     Delete,
     Append,
     AppendRandom,  // Also draws a new salt, so replicas cannot repeat it, like SPOP.
+    AppendOpaque,  // Has no effect that a follower could apply, like some scripts.
+    // History has no model of the following, which change nothing unless their condition holds.
+    Create,  // Sets a key that is absent.
+    Take,    // Deletes a key, and replies with the Content from before.
+    Renew,   // Sets the expiry time of a key that is present.
+    Move,    // Moves the first element of one key to the end of another.
+    Copy,    // Does the same, but only reads the first key.
   };
   static constexpr Expiry kKeepExpiry = 0;
 
@@ -40,10 +58,34 @@ struct Command {
   Expiry expiry = kKeepExpiry;
   std::uint32_t salt = 0;  // Replaces the value's salt unless it is 0.
 
+  bool is_overwrite() const noexcept { return kind == Kind::Set || kind == Kind::Delete; }
+  bool is_append() const noexcept { return kind >= Kind::Append && kind <= Kind::AppendOpaque; }
+  bool is_conditional() const noexcept { return kind >= Kind::Create; }
+  bool writes(std::size_t key) const noexcept { return kind != Kind::Copy || key > 0; }
+  bool needs_memory() const noexcept {
+    return kind != Kind::Get && kind != Kind::Delete && kind != Kind::Take && kind != Kind::Renew;
+  }
+
   static auto fields(auto& self) {
     return std::tie(self.kind, self.keys, self.element, self.expiry, self.salt);
   }
 };
+
+/// `entries` are those of the command's keys, and keep their versions. Returns the reply.
+std::string run_command(const Command& command, std::span<Entry> entries);
+
+/// What one store found and left when it ran a client's command.
+struct Execution {
+  std::int64_t unix_ms = 0;  // The true time.
+  std::vector<Entry> before{};
+  std::vector<Entry> after{};
+  std::string reply{};
+
+  bool has_changed() const { return before != after; }
+};
+
+/// How far the clock of a store may be ahead of the true time.
+inline constexpr base::Millis kStoreClockErrorMax{60};
 
 inline constexpr std::string_view kOkReply = "+OK\r\n";
 inline constexpr std::string_view kErrorReply = "-ERR rejected\r\n";
@@ -53,6 +95,11 @@ inline constexpr char kVolatileMark = '~';
 
 inline bool is_volatile(std::string_view key) noexcept {
   return key.find(kVolatileMark) != std::string_view::npos;
+}
+
+/// Keys with the same tag have the same owners, so one request may name them together.
+inline std::string_view tag_of(std::string_view key) noexcept {
+  return key.substr(0, key.find('}'));
 }
 
 }  // namespace kvferry::convergence::sim

@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/sim/convergence/log_scenarios.h"
 #include "tests/sim/convergence/random_run.h"
 #include "tests/sim/convergence/scenarios.h"
 #include "tests/sim/seed_runs.h"
@@ -17,6 +18,7 @@ namespace {
 
 /// Each of these happens many times in any few hundred seeds.
 constexpr std::array kRequiredEvents = {
+    "batches",
     "direct overwrites",
     "flushes done",
     "keys adopted",
@@ -26,6 +28,10 @@ constexpr std::array kRequiredEvents = {
     "keys repaired by recovery",
     "keys repaired for a read",
     "keys repaired for a write",
+    "leader handovers",
+    "log copies",
+    "log gaps",
+    "logs founded",
     "nodes joined",
     "nodes left",
     "nodes removed",
@@ -36,10 +42,15 @@ constexpr std::array kRequiredEvents = {
     "overwrites unknown",
     "racks added",
     "reads done",
+    "renewals just before an expiry",
+    "requests checked for a serial order",
     "requests rejected by a full store",
     "requests with several keys",
+    "retries answered from the log",
     "rings of two datacenters",
+    "rings upgraded",
     "rings with an incapable member",
+    "rollbacks",
     "snapshots older than a purge",
     "store writes with a lost reply",
     "stores restarted empty",
@@ -49,6 +60,7 @@ constexpr std::array kRequiredEvents = {
     "updates done",
     "updates not executed",
     "updates unknown",
+    "updates without an effect",
 };
 constexpr std::uint64_t kSeedsForAllEvents = 400;
 
@@ -91,14 +103,15 @@ struct Removal {
 
   std::string run(std::uint64_t seed, Safeguard removed) const {
     Statistics statistics;
-    return scenario != nullptr ? scenario(seed, removed) : run_random(seed, statistics, removed);
+    const auto protocols = safeguard < Safeguard::OneVotePerTerm ? Protocols::OnlyFirst : Protocols::Any;
+    return scenario != nullptr ? scenario(seed, removed) : run_random(seed, statistics, removed, protocols);
   }
   friend std::ostream& operator<<(std::ostream& out, const Removal& removal) {
     return out << removal.name;
   }
 };
 
-constexpr std::array<Removal, 13> kRemovals = {{
+constexpr auto kRemovals = std::to_array<Removal>({
     {"PullAfterPrepare", Safeguard::PullAfterPrepare},
     {"VoteBound", Safeguard::VoteBound},
     {"Floor", Safeguard::Floor, 3979},
@@ -112,8 +125,31 @@ constexpr std::array<Removal, 13> kRemovals = {{
     {"VersionCheckAfterPull", Safeguard::VersionCheckAfterPull, 1, run_source_loses_data},
     {"RivalCheck", Safeguard::RivalCheck, 1, run_paused_leader},
     {"PurgeDelay", Safeguard::PurgeDelay, 1, run_read_across_purge},
-}};
-static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::PurgeDelay));
+    {"NoVoteWhenSuspect", Safeguard::NoVoteWhenSuspect, 1, run_diverged_follower},
+    {"OneVotePerTerm", Safeguard::OneVotePerTerm},
+    {"PositionCheck", Safeguard::PositionCheck},
+    {"CommitInOwnTerm", Safeguard::CommitInOwnTerm, 1, run_replaced_majority},
+    {"ReadRound", Safeguard::ReadRound, 1, run_deposed_leader},
+    {"ReadAfterCommit", Safeguard::ReadAfterCommit, 1, run_uncommitted_read},
+    {"Rollback", Safeguard::Rollback},
+    {"NoConfirmingWhileCopying", Safeguard::NoConfirmingWhileCopying, 1, run_write_only_on_a_copy},
+    {"ReplayToEnd", Safeguard::ReplayToEnd},
+    {"LearnTermAfterLoss", Safeguard::LearnTermAfterLoss, 1, run_forgotten_term},
+    {"Witnesses", Safeguard::Witnesses},
+    {"CurrentVoters", Safeguard::CurrentVoters, 1, run_forgotten_vote},
+    {"StoredReplies", Safeguard::StoredReplies},
+    {"RetryWithinTail", Safeguard::RetryWithinTail},
+    {"SkipContained", Safeguard::SkipContained},
+    {"FetchOnMismatch", Safeguard::FetchOnMismatch},
+    {"RepairMissed", Safeguard::RepairMissed},
+    {"ReplaceHigherVersions", Safeguard::ReplaceHigherVersions},
+    {"LoggedOnlyFromLeader", Safeguard::LoggedOnlyFromLeader},
+    {"Fence", Safeguard::Fence},
+    {"FoundingWitnesses", Safeguard::FoundingWitnesses},
+    {"FoundFromBest", Safeguard::FoundFromBest},
+    {"UnorderedBarrier", Safeguard::UnorderedBarrier},
+});
+static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::UnorderedBarrier));
 
 class ConvergenceSafeguard : public ::testing::TestWithParam<Removal> {};
 

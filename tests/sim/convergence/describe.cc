@@ -4,8 +4,10 @@
 #include <array>
 #include <fmt/format.h>
 
+#include "convergence/engine/ranges/courier.h"
 #include "convergence/model/codec.h"
 #include "convergence/model/messages.h"
+#include "tests/sim/convergence/run.h"
 
 namespace kvferry::convergence::sim {
 namespace {
@@ -14,25 +16,26 @@ class Printer {
  public:
   template <Scalar T>
   void put(T value) {
-    // The last digits are enough to tell hashes apart.
-    constexpr std::int64_t kShownEnd = 1'000'000'000;
-    text_ += std::to_string(static_cast<std::int64_t>(value) % kShownEnd);
+    text_ += std::to_string(static_cast<std::int64_t>(value) % kShownNumbersEnd);
   }
   void put(const Stamp& stamp) {
     text_ += stamp.is_zero() ? "0"
-                             : fmt::format("{}.{}@{:x}", stamp.unix_ms(), stamp.time & 0xffffU,
+                             : fmt::format("{}.{}@{:x}", stamp.unix_ms() - kStartUnixMs, stamp.time & 0xffffU,
                                            stamp.origin & 0xfffU);
   }
   void put(const Version& version) {
     put(version.stamp);
-    text_ += "#" + std::to_string(version.count);
+    text_ += version.is_logged() ? "#L" : "#" + std::to_string(version.count);
   }
   void put(const std::string& bytes) {
     Command command;
+    log::Marks marks;
     if (std::ranges::all_of(bytes, [](char byte) { return byte >= ' ' && byte <= '~'; })) {
       text_ += "'" + bytes + "'";
     } else if (decode(bytes, command)) {
       text_ += "<" + describe(command) + ">";
+    } else if (decode(bytes, marks)) {
+ put(marks);
     } else {
       text_ += "<bytes>";
     }
@@ -91,6 +94,16 @@ std::string printed_message(const std::string& name, bool is_reply, std::string_
                   : name + printed_body<Request>(body);
 }
 
+std::string printed_frame(std::string_view payload) {
+  constexpr std::array kNames = {"Heartbeat", "Append", "Progress", "Handover", "PositionRequest", "PositionReply", "VoteRequest", "Vote", "TermRequest", "TermReply", "Submission", "LeaderRequest", "LeaderNews", "Answer"};
+  static_assert(kNames.size() == std::variant_size_v<log::Message>);
+  const std::optional<LogFrame> frame = parse_log_frame(payload);
+  if (!frame) {
+    return "a malformed log message";
+  }
+  return kNames.at(frame->message.index()) + std::visit([](const auto& body) { return printed(body); }, frame->message) + " in " + printed(frame->header.ballot);
+}
+
 }  // namespace
 
 std::string describe(const Version& version) {
@@ -102,7 +115,7 @@ std::string describe(const Elements& elements) {
 }
 
 std::string describe(const Command& command) {
-  constexpr std::array kNames = {"get", "set", "delete", "append", "append-random"};
+  constexpr std::array kNames = {"get", "set", "delete", "append", "append-random", "append-opaque", "create", "take", "renew", "move", "copy"};
   std::string text = kNames.at(static_cast<std::size_t>(command.kind) % kNames.size());
   for (const std::string& key : command.keys) {
     text += " " + key;
@@ -142,6 +155,10 @@ std::string describe_message(MessageType type, bool is_reply, std::string_view p
       return printed_message<Inspect>("Inspect", is_reply, body);
     case MessageType::Flush:
       return printed_message<Flush>("Flush", is_reply, body);
+    case MessageType::Log:
+      return printed_frame(payload);
+    case MessageType::Survey:
+      return printed_message<Survey>("Survey", is_reply, body);
   }
   return "an unknown message";
 }

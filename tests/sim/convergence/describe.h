@@ -10,6 +10,9 @@
 
 namespace kvferry::convergence::sim {
 
+/// Traces show only the last digits of a number, which are enough to tell hashes apart.
+inline constexpr std::int64_t kShownNumbersEnd = 100'000;
+
 std::string describe(const Version& version);
 std::string describe(const Elements& elements);
 std::string describe(const Command& command);

@@ -73,7 +73,7 @@ void Fabric::route(Transmission& message, bool is_remote) {
   if (run_.is_traced()) {
     run_.trace("n" + std::to_string(message.from) + ">n" + std::to_string(message.to) + " +" +
                std::to_string(message.delay.count()) +
-               (message.breaks_connection ? " LOST " : " ") +
+               (message.breaks_connection || message.is_dropped ? " LOST " : " ") +
                describe_message(message.type, message.is_reply, message.payload));
   }
 }
@@ -105,6 +105,7 @@ FakeNetwork::FakeNetwork(Run& run, Fabric& fabric, EventLoop& loop, const Addres
 void FakeNetwork::listen(Engine* engine) {
   engine_ = engine;
   fabric_.listeners_[id_] = this;
+  fabric_.refusers_.erase(id_);
 }
 
 void FakeNetwork::set_peers(const std::vector<NodeId>& peers) {
@@ -123,6 +124,9 @@ void FakeNetwork::set_peers(const std::vector<NodeId>& peers) {
 
 void FakeNetwork::shut_down(bool notifies_peers) {
   fabric_.listeners_.erase(id_);
+  if (notifies_peers) {
+ fabric_.refusers_.insert(id_);
+}
   engine_ = nullptr;
   outstanding_.clear();
   for (Connection& connection : fabric_.connections_) {
@@ -159,7 +163,7 @@ void FakeNetwork::connect(NodeId peer) {
   if (server == nullptr || !server->loop_.is_running() ||
       !is_reachable(address_.machine, server->address_.machine)) {
     connect_after(peer, run_.up_to(kReconnectDelayMax));
-    report(peer, LinkState::Down);
+    report(peer, fabric_.refusers_.contains(peer) ? LinkState::Refused : LinkState::Down);
     return;
   }
   link.connection = &fabric_.connect(*this, *server, peer);
@@ -220,15 +224,36 @@ bool FakeNetwork::send(NodeId peer, MessageType type, std::string_view payload,
               " sends on a link that is not up: " + describe_message(type, false, payload));
     return false;
   }
-  if (link->second.connection == nullptr || !link->second.connection->is_open) {
+  Connection* const connection = open_connection(peer);
+  if (connection == nullptr) {
     return false;
   }
-  Connection& connection = *link->second.connection;
-  FakeNetwork& server = *connection.server;
   const std::uint64_t id = next_id_++;
-  outstanding_[id] = {&connection, run_.now() + timeout, std::move(on_reply)};
+  outstanding_[id] = {connection, run_.now() + timeout, std::move(on_reply)};
   loop_.after(timeout, [this, id] { finish(id, std::nullopt); });
+  transmit(*connection, id, type, payload);
+  return true;
+}
 
+bool FakeNetwork::post(NodeId peer, std::string_view payload) {
+  Connection* const connection = open_connection(peer);
+  if (connection != nullptr) {
+    transmit(*connection, 0, MessageType::Log, payload);
+  }
+  return connection != nullptr;
+}
+
+FakeNetwork::Connection* FakeNetwork::open_connection(NodeId peer) {
+  const auto link = links_.find(peer);
+  if (link == links_.end() || link->second.reported != LinkState::Up) {
+    return nullptr;
+  }
+  Connection* const connection = link->second.connection;
+  return connection != nullptr && connection->is_open ? connection : nullptr;
+}
+
+void FakeNetwork::transmit(Connection& connection, std::uint64_t id, MessageType type, std::string_view payload) {
+  FakeNetwork& server = *connection.server;
   Transmission request{.from = address_.machine,
                        .to = server.address_.machine,
                        .type = type,
@@ -236,7 +261,9 @@ bool FakeNetwork::send(NodeId peer, MessageType type, std::string_view payload,
   fabric_.route(request, address_.datacenter != server.address_.datacenter);
   if (request.breaks_connection) {
     close(connection);
-    return true;
+  }
+  if (request.breaks_connection || request.is_dropped) {
+    return;
   }
   EventLoop::Task serve = [&connection, id, type, bytes = std::move(request.payload)]() mutable {
     connection.server->serve(connection, id, type, std::move(bytes));
@@ -244,11 +271,14 @@ bool FakeNetwork::send(NodeId peer, MessageType type, std::string_view payload,
   fabric_.carry(
       connection.requests.at(index_of_channel(type)), request.delay,
       [&server, serve = std::move(serve)]() mutable { server.loop_.after({}, std::move(serve)); });
-  return true;
 }
 
 void FakeNetwork::serve(Connection& connection, std::uint64_t id, MessageType type,
                         std::string request) {
+  if (type == MessageType::Log) {
+    engine_->on_post(request);
+    return;
+  }
   const std::uint64_t ticket = next_id_++;
   unanswered_[ticket] = run_.now();
   const std::string bytes = request;

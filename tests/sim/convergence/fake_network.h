@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "convergence/engine/engine.h"
+#include "convergence/engine/ranges/courier.h"
 #include "convergence/model/environment.h"
 #include "tests/sim/convergence/event_loop.h"
 #include "tests/sim/convergence/run.h"
@@ -42,6 +43,11 @@ struct Transmission {
   std::string_view request{};  // What a reply answers.
   base::Micros delay{};
   bool breaks_connection = false;
+  bool is_dropped = false;  // A script makes a request vanish from a working connection.
+
+  std::optional<LogFrame> log_frame() const {
+    return type == MessageType::Log ? parse_log_frame(payload) : std::nullopt;
+  }
 };
 
 class Fabric {
@@ -88,6 +94,7 @@ class Fabric {
 
   Run& run_;
   std::map<NodeId, FakeNetwork*> listeners_;
+  std::set<NodeId> refusers_;  // Their machines run, and their processes do not.
   std::deque<Connection> connections_;
   std::multiset<std::tuple<Barrier, std::size_t, std::size_t>> barriers_;
   std::vector<std::function<void(Transmission&)>> hooks_;
@@ -110,6 +117,7 @@ class FakeNetwork final : public Network {
 
   bool send(NodeId peer, MessageType type, std::string_view payload, base::Millis timeout,
             ReplyHandler& on_reply) override;
+  bool post(NodeId peer, std::string_view payload) override;
   void reset(NodeId peer) override;
   void reconnect_now(NodeId peer) override;
 
@@ -135,6 +143,9 @@ class FakeNetwork final : public Network {
   /// Closes a connection of which this is the client.
   void close(Connection& connection);
   void on_closed(const Connection& connection);
+  /// Returns null unless the link's connection is open.
+  Connection* open_connection(NodeId peer);
+  void transmit(Connection& connection, std::uint64_t id, MessageType type, std::string_view payload);
   void serve(Connection& connection, std::uint64_t id, MessageType type, std::string request);
   void respond(Connection& connection, std::uint64_t id, Transmission reply);
   void finish(std::uint64_t id, std::optional<std::string_view> payload);

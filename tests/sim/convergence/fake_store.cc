@@ -30,14 +30,37 @@ std::vector<std::string> copy_of(std::span<const std::string> texts) {
   return {texts.begin(), texts.end()};
 }
 
+std::uint64_t hash_of(const LogWork& work) {
+  std::uint64_t hash = hash_bytes(work.marks);
+  for (const LogStep& step : work.steps) {
+    hash = hash_bytes(step.bytes, hash + step.version.stamp.time);
+  }
+  return hash;
+}
+
+/// `Part` is LogRequest or Effect.
+template <typename Part>
+std::vector<std::string> keys_in(const LogWork& work) {
+  std::vector<std::string> keys;
+  Part part;
+  for (const LogStep& step : work.steps) {
+    for_each_in(step.bytes, part, [&] {
+      for (const auto& key : part.keys) {
+        keys.emplace_back(EffectKey{key}.name);
+      }
+    });
+  }
+  return keys;
+}
+
 }  // namespace
 
 Entry StoreServer::find(const std::string& key, std::int64_t unix_ms) const {
   const auto found = image.entries.find(key);
-  if (found == image.entries.end()) {
-    return {};
-  }
-  const Entry& entry = found->second;
+  return found == image.entries.end() ? Entry{} : at_time(found->second, unix_ms);
+}
+
+Entry StoreServer::at_time(const Entry& entry, std::int64_t unix_ms) const {
   const bool has_expired = entry.expiry >= 0 && entry.expiry <= unix_ms + clock_offset_ms;
   return has_expired ? Entry{.version = entry.version} : entry;
 }
@@ -89,6 +112,9 @@ void FakeStore::enqueue(std::unique_ptr<Call> call) {
       run_.fail(server_.name + " has two outstanding changes of " + key);
     }
   }
+  if (changing_slots_ > 0 && !changing_keys_.empty()) {
+    run_.fail(server_.name + " changes " + *changing_keys_.begin() + " beside a batch of a log");
+  }
   const bool is_wipe = call->stripes == kAllStripes;
   const std::uint64_t id = next_id_++;
   calls_.emplace(id, std::move(call));
@@ -102,10 +128,10 @@ void FakeStore::enqueue(std::unique_ptr<Call> call) {
   }
   last_execution_ = std::max(last_execution_, time);
   run_.world().after(std::chrono::ceil<base::Micros>(time - run_.now()),
-                     [this, id] { execute(id); });
+                     [this, id] { execute_call(id); });
 }
 
-void FakeStore::execute(std::uint64_t id) {
+void FakeStore::execute_call(std::uint64_t id) {
   const auto found = calls_.find(id);
   if (found == calls_.end() || connection_ != Connection::Open) {
     return;
@@ -190,6 +216,9 @@ void FakeStore::try_to_open() {
       image.entries, [](const auto& entry) { return !entry.second.version.is_zero(); });
   opening.has_data = std::ranges::any_of(
       image.entries, [](const auto& entry) { return entry.second.is_present(); });
+  for (const auto& [slot, bytes] : image.marks) {
+    opening.marks.push_back({slot, bytes});
+  }
   run_.trace(server_.name + (image.is_intact ? " opens its store" : " opens a changed store"));
   listener_->on_store_opened(std::move(opening));
 }
@@ -229,18 +258,18 @@ void FakeStore::inspect(std::span<const std::string> keys, Detail detail, Done<I
   });
 }
 
-void FakeStore::read(std::span<const std::string> keys, std::string_view /*command*/,
+void FakeStore::read(std::span<const std::string> keys, std::string_view command,
                      Done<Inspection> done) {
-  submit(stripes_of(keys), {}, std::move(done), [this, keys = copy_of(keys)] {
+  submit(stripes_of(keys), {}, std::move(done), [this, keys = copy_of(keys), bytes = std::string(command)] {
     Inspection inspection{.outcome = StoreOutcome::Done};
-    std::vector<Content> contents;
     for (const std::string& key : keys) {
       const Entry entry = find(key);
       inspection.keys.push_back(
           {.version = entry.version, .expiry = entry.is_present() ? kPersistent : kAbsent});
-      contents.push_back(entry.content);
     }
-    inspection.reply = encode(contents);
+    Command get;
+    inspection.reply = decode(bytes, get) && !get.keys.empty() ? run_for_client(get).reply : "";
+    staged_.clear();
     return inspection;
   });
 }
@@ -257,14 +286,13 @@ void FakeStore::write(const Write& write, Done<Written> done) {
                    .before = {write.before.begin(), write.before.end()},
                    .set_expiry = {write.set_expiry.begin(), write.set_expiry.end()}};
   submit(stripes_of(write.keys), write.keys, std::move(done),
-         [this, owned = std::move(owned)] { return apply(owned); });
+         [this, owned = std::move(owned)] { return write_now(owned); });
 }
 
-Written FakeStore::apply(const OwnedWrite& write) {
+Written FakeStore::write_now(const OwnedWrite& write) {
   Written written{.outcome = StoreOutcome::Done};
-  std::map<std::string, Entry> entries;
   for (std::size_t i = 0; i < write.keys.size(); ++i) {
-    const Entry& entry = entries[write.keys[i]] = find(write.keys[i]);
+    const Entry& entry = staged(write.keys[i]);
     written.previous = i == 0 ? entry.version : written.previous;
     if (write.before.empty() ? entry.version >= write.version
                              : entry.version != write.before[i].version) {
@@ -276,51 +304,93 @@ Written FakeStore::apply(const OwnedWrite& write) {
   }
   for (std::size_t i = 0; i < write.commands.size(); ++i) {
     Command command;
-    if (!decode(write.commands[i], command) ||
-        (server_.is_full && command.kind != Command::Kind::Delete)) {
+    if (!decode(write.commands[i], command) || command.keys.empty() ||
+        (server_.is_full && command.needs_memory())) {
+      staged_.clear();
       return {.outcome = StoreOutcome::Rejected,
               .replies = {std::string(kErrorReply)},
               .rejected_command = i};
     }
-    written.replies.push_back(run_command(command, entries));
+    written.replies.push_back(run_for_client(command).reply);
+  }
+  if (staged_.size() > write.keys.size()) {
+    run_.fail(server_.name + " runs a command on a key that Write::keys lacks");
   }
   for (std::size_t i = 0; i < write.keys.size(); ++i) {
-    Entry& entry = entries[write.keys[i]];
+    Entry& entry = staged(write.keys[i]);
     entry.version = write.version;
     if (write.set_expiry.empty() && !write.is_overwrite) {
       written.expiry.push_back(entry.expiry);
     } else if (!write.set_expiry.empty() && entry.is_present() && write.set_expiry[i] != kAbsent) {
       entry.expiry = write.set_expiry[i];
     }
-    replace(write.keys[i], entry);
   }
+  store_staged();
   return written;
 }
 
-std::string FakeStore::run_command(const Command& command, std::map<std::string, Entry>& entries) {
-  const bool is_overwrite =
-      command.kind == Command::Kind::Set || command.kind == Command::Kind::Delete;
-  const std::uint32_t salt = command.kind == Command::Kind::AppendRandom
-                                 ? static_cast<std::uint32_t>(run_.world().random()) | 1U
-                                 : command.salt;
-  std::vector<Content> contents;
-  for (const std::string& key : command.keys) {
-    if (!entries.contains(key)) {
-      run_.fail(server_.name + " runs a command on " + key + ", which Write::keys lacks");
+Entry& FakeStore::staged(const std::string& key) {
+  const auto [entry, is_new] = staged_.try_emplace(key);
+  return entry->second = is_new ? find(key) : server_.at_time(entry->second, run_.unix_ms());
+}
+
+void FakeStore::store_staged() {
+  for (const auto& [key, entry] : std::exchange(staged_, {})) {
+    if (entry != find(key)) {
+      replace(key, entry);
     }
-    Entry& entry = entries[key];
-    if (is_overwrite) {
-      entry = {};
-    }
-    if (command.kind != Command::Kind::Delete) {
-      entry.content.elements.push_back(command.element);
-      entry.content.salt = salt != 0 ? salt : entry.content.salt;
-      entry.expiry = command.expiry != Command::kKeepExpiry ? command.expiry
-                                                            : std::max(entry.expiry, kPersistent);
-    }
-    contents.push_back(entry.content);
   }
-  return is_overwrite ? std::string(kOkReply) : encode(contents);
+}
+
+Execution FakeStore::run_staged(const Command& command) {
+  Execution execution{.unix_ms = run_.unix_ms()};
+  for (const std::string& key : command.keys) {
+    execution.before.push_back(staged(key));
+  }
+  execution.after = execution.before;
+  execution.reply = run_command(command, execution.after);
+  for (std::size_t i = 0; i < command.keys.size(); ++i) {
+    staged_[command.keys[i]] = execution.after[i];
+  }
+  return execution;
+}
+
+Execution FakeStore::run_for_client(Command& command) {
+  if (command.kind == Command::Kind::AppendRandom) {
+    command.salt = static_cast<std::uint32_t>(run_.world().random()) | 1U;
+  }
+  Execution execution = run_staged(command);
+  if (run_.is_traced()) {
+    run_.trace(server_.name + " EXECUTES <" + describe(command) + ">");
+  }
+  observer_.on_executed(command, execution);
+  return execution;
+}
+
+template <typename Part, typename Result>
+void FakeStore::submit_work(const LogWork& work, Done<Result> done, Result (FakeStore::*action)(const LogWork&)) {
+  if (!busy_slots_.insert(work.slot).second) {
+    run_.fail(server_.name + " has two outstanding operations of one log");
+  }
+  const std::size_t changes = changes_keys(work) ? 1 : 0;
+  changing_slots_ += changes;
+  Done<Result> checked = [this, work, changes, hash = hash_of(work), done = std::move(done)](Result&& result) mutable {
+    if (hash_of(work) != hash) {
+      run_.fail(server_.name + " has changed a LogWork before its callback");
+    }
+    busy_slots_.erase(work.slot);
+    changing_slots_ -= changes;
+    done(std::move(result));
+  };
+  submit(stripes_of(keys_in<Part>(work)), {}, std::move(checked), [this, work, action] { return (this->*action)(work); });
+}
+
+void FakeStore::execute(const LogWork& work, Done<LogExecuted> done) {
+  submit_work<LogRequest>(work, std::move(done), &FakeStore::execute_now);
+}
+
+void FakeStore::apply(const LogWork& work, Done<LogApplied> done) {
+  submit_work<Effect>(work, std::move(done), &FakeStore::apply_now);
 }
 
 std::optional<std::string> FakeStore::replay_form(std::string_view command,

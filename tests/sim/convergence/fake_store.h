@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 
+#include "convergence/model/batch.h"
 #include "convergence/model/store.h"
 #include "tests/sim/convergence/commands.h"
 #include "tests/sim/convergence/event_loop.h"
@@ -18,18 +19,10 @@
 
 namespace kvferry::convergence::sim {
 
-struct Entry {
-  Version version{};
-  Expiry expiry = kAbsent;
-  Content content{};
-
-  bool is_present() const noexcept { return expiry != kAbsent; }
-  friend bool operator==(const Entry&, const Entry&) = default;
-};
-
 /// Everything that a snapshot contains.
 struct StoreImage {
   std::map<std::string, Entry> entries{};
+  std::map<std::uint64_t, std::string> marks{};  // By slot.
   std::string state{};
   bool is_intact = false;
 };
@@ -40,17 +33,20 @@ struct StoreServer {
   std::int64_t clock_offset_ms = 0;
   bool is_up = true;
   bool is_full = false;
+  bool can_exceed_limit = true;  // See LogWork::is_forced.
   bool reorders = false;
   double stall_chance = 0;  // Of each call, and again of its reply.
 
   /// Returns the entry as a client would see it at the true time `unix_ms`.
   Entry find(const std::string& key, std::int64_t unix_ms) const;
+  Entry at_time(const Entry& entry, std::int64_t unix_ms) const;
 };
 
 class StoreObserver {
  public:
   /// The store is about to replace `before` with `after`.
   virtual void on_change(const std::string& key, const Entry& before, const Entry& after) = 0;
+  virtual void on_executed(const Command& command, const Execution& execution) = 0;
 
  protected:
   ~StoreObserver() = default;
@@ -73,6 +69,8 @@ class FakeStore final : public Store {
   void write(const Write& write, Done<Written> done) override;
   std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view reply) const override;
+  void execute(const LogWork& work, Done<LogExecuted> done) override;
+  void apply(const LogWork& work, Done<LogApplied> done) override;
   void load(const std::string& key, std::string_view format, Done<Loaded> done) override;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override;
   void erase(const std::string& key, Done<StoreOutcome> done) override;
@@ -110,8 +108,10 @@ class FakeStore final : public Store {
   template <typename Result, typename Action>
   void submit(Stripes stripes, std::span<const std::string> changed_keys, Done<Result> done,
               Action action);
+  template <typename Part, typename Result>
+  void submit_work(const LogWork& work, Done<Result> done, Result (FakeStore::*action)(const LogWork&));
   void enqueue(std::unique_ptr<Call> call);
-  void execute(std::uint64_t id);
+  void execute_call(std::uint64_t id);
   void complete(std::uint64_t id, bool has_failed);
   void fail_outstanding();
   void try_to_open();
@@ -120,8 +120,20 @@ class FakeStore final : public Store {
   Stripes stripes_of(std::span<const std::string> keys) const;
   Entry find(const std::string& key) const { return server_.find(key, run_.unix_ms()); }
   void replace(const std::string& key, const Entry& entry);
-  Written apply(const OwnedWrite& write);
-  std::string run_command(const Command& command, std::map<std::string, Entry>& entries);
+  /// Commands work on staged entries, so that the observer sees one change for each version.
+  Entry& staged(const std::string& key);
+  void store_staged();
+  Execution run_staged(const Command& command);
+  /// Also draws the command's salt, and reports to the observer.
+  Execution run_for_client(Command& command);
+  Written write_now(const OwnedWrite& write);
+
+  static bool changes_keys(const LogWork& work);
+  LogExecuted execute_now(const LogWork& work);
+  void execute_request(const LogRequest& request, const Version& version, LogExecuted& executed);
+  LogApplied apply_now(const LogWork& work);
+  /// Returns false if the effect has missed.
+  bool apply_effect(const Effect& effect);
 
   Run& run_;
   EventLoop& loop_;
@@ -133,6 +145,9 @@ class FakeStore final : public Store {
   std::map<std::uint64_t, std::unique_ptr<Call>> calls_;
   std::uint64_t next_id_ = 0;
   std::set<std::string> changing_keys_;
+  std::set<std::uint64_t> busy_slots_;
+  std::size_t changing_slots_ = 0;
+  std::map<std::string, Entry> staged_;
   base::SteadyTime last_execution_;
   std::array<base::SteadyTime, kStripeCount> last_completion_{};
 };

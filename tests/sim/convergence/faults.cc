@@ -43,6 +43,13 @@ void Faults::inject(Fault fault, Machine& machine, base::Micros duration) {
     case Fault::NodeRestart:
       restart_node(machine);
       break;
+    case Fault::PlannedRestart:
+      if (Engine* const engine = machine.engine(); engine != nullptr && cluster_.layout().keeps_records) {
+        run_.trace(machine.node.name + " DRAINS");
+        engine->drain();
+        restart_when_drained(machine, process, run_.now() + duration);
+      }
+      break;
     case Fault::StoreDisconnect:
       if (process != nullptr) {
         run_.trace(machine.node.name + " LOSES its store connection");
@@ -55,6 +62,7 @@ void Faults::inject(Fault fault, Machine& machine, base::Micros duration) {
     case Fault::StoreFull:
       run_.trace("the store of " + machine.node.name + " is FULL");
       machine.server.is_full = true;
+      machine.server.can_exceed_limit = run_.chance(0.5);
       at_end([&machine] { machine.server.is_full = false; });
       break;
     case Fault::StoreRestartIntact:
@@ -145,6 +153,20 @@ void Faults::restart_node(Machine& machine) {
     cluster_.kill(machine, run_.chance(0.7));
     at_end([this, &machine] { cluster_.start(machine); });
   }
+}
+
+void Faults::restart_when_drained(Machine& machine, const Process* process, base::SteadyTime end) {
+  constexpr base::Millis kPollInterval{5};
+  if (machine.process != process) {
+    return;
+  }
+  if (run_.now() + kPollInterval < end && !process->engine()->is_drained()) {
+    run_.world().after(kPollInterval, [this, &machine, process, end] { restart_when_drained(machine, process, end); });
+    return;
+  }
+  duration_ = std::chrono::floor<base::Micros>(end - run_.now());
+  cluster_.kill(machine);
+  at_end([this, &machine] { cluster_.start(machine); });
 }
 
 void Faults::restart_store(Machine& machine, Fault fault) {

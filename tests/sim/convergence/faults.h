@@ -18,6 +18,7 @@ enum class Fault : std::uint8_t {
   OneWayConnections,
   Freeze,
   NodeRestart,
+  PlannedRestart,  // The node drains first.
   StoreDisconnect,
   StoreOutage,
   StoreFull,
@@ -50,6 +51,7 @@ class Faults {
   void block(Fabric::Barrier barrier, const Machine& from, const Machine& to);
   void partition(const std::vector<Machine*>& group);
   void restart_node(Machine& machine);
+  void restart_when_drained(Machine& machine, const Process* process, base::SteadyTime end);
   void restart_store(Machine& machine, Fault fault);
   void interrupt_store(Machine& machine);
   void at_end(std::function<void()> repair);

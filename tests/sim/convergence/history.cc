@@ -155,7 +155,7 @@ void History::observe(const std::string& key, Observation observation) {
 std::string History::check() const {
   for (const auto& [key, history] : keys_) {
     for (const Observation& observation : history.observations) {
-      const std::string violation = Explanation(history, observation).find_violation();
+      const std::string violation = history.is_exempt ? "" : Explanation(history, observation).find_violation();
       if (!violation.empty()) {
         return observation.observer + " shows " + key + " as " + describe(observation.value) +
                ", but " + violation;

@@ -56,6 +56,9 @@ class History {
 
   /// Forgets the key's past. Replicas that differ before convergence is on give several baselines.
   void restart(const std::string& key, std::vector<Elements> baselines);
+  const std::vector<Elements>& baselines(const std::string& key) const { return keys_.at(key).baselines; }
+  /// Skips the key until it is restarted, because a command has an effect that Change lacks.
+  void exempt(const std::string& key) { keys_[key].is_exempt = true; }
   void add(const std::string& key, const Change& change);
   /// Returns null if the key has been restarted since.
   Change* find(const std::string& key, Element element);
@@ -69,6 +72,7 @@ class History {
     std::vector<Elements> baselines{};
     std::map<Element, Change> changes{};
     std::vector<Observation> observations{};
+    bool is_exempt = false;
   };
   class Explanation;
 

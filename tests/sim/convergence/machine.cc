@@ -24,7 +24,7 @@ bool Machine::is_whole() const {
   return state && !state->complete.empty() && state->complete.contains(state->owned);
 }
 
-Process::Process(Run& run, Fabric& fabric, Machine& machine, VersionLedger& ledger,
+Process::Process(Run& run, Fabric& fabric, Machine& machine, Ledger& ledger,
                  const Settings& settings, const RingDescription& ring)
     : run_(run),
       machine_(machine),
@@ -90,6 +90,13 @@ void Process::add_statistics(const Report& report) {
   run_.count("keys adopted", counters.adopted_keys);
   run_.count("store resets noticed", counters.store_resets);
   run_.count("content mismatches", counters.content_mismatches);
+  run_.count("elections won", counters.elections_won);
+  run_.count("leader handovers", counters.leader_handovers);
+  run_.count("logs founded", counters.logs_founded);
+  run_.count("rollbacks", counters.rollbacks);
+  run_.count("log copies", counters.log_copies);
+  run_.count("log gaps", counters.log_gaps);
+  run_.count("retries answered from the log", counters.stored_replies);
   if (counters.malformed_messages > 0) {
     run_.fail(machine_.node.name + " has received a message that it takes for malformed");
   }
@@ -123,16 +130,21 @@ bool Process::votes_for(const std::string& key) const {
          engine_->report().condition == Condition::Serving;
 }
 
+void Process::on_executed(const Command& command, const Execution& execution) {
+  ledger_.executions[command.element].push_back(execution);
+}
+
 void Process::on_change(const std::string& key, const Entry& before, const Entry& after) {
   const bool is_purge = !before.is_present() && after == Entry{};
-  if (after.version < before.version && !is_purge && votes_for(key)) {
+  // A logged version may be rolled back, and the histories show whether that was right.
+  if (after.version < before.version && !is_purge && !before.version.is_logged() && votes_for(key)) {
     run_.fail(machine_.node.name + " lowers the version of " + key + " from " +
               describe(before.version) + " to " + describe(after.version));
   }
   if (after.version.is_zero() || is_volatile(key)) {
     return;
   }
-  const Content& first = ledger_.try_emplace({key, after.version}, after.content).first->second;
+  const Content& first = ledger_.contents.try_emplace({key, after.version}, after.content).first->second;
   if (first != after.content) {
     run_.fail("version " + describe(after.version) + " of " + key + " is " +
               describe(after.content.elements) + " on " + machine_.node.name + ", and was " +

@@ -19,8 +19,11 @@ namespace kvferry::convergence::sim {
 
 class Process;
 
-/// The content that any store has had for each key and version.
-using VersionLedger = std::map<std::pair<std::string, Version>, Content>;
+/// What all stores of a run have done.
+struct Ledger {
+  std::map<std::pair<std::string, Version>, Content> contents{};  // Of each key and version.
+  std::map<Element, std::vector<Execution>> executions{};  // Of each request.
+};
 
 struct Machine {
   Address address{};
@@ -29,6 +32,7 @@ struct Machine {
   StoreServer server{};
   std::optional<StoreImage> snapshot{};
   std::int64_t clock_offset_ms = 0;
+  std::uint32_t protocol = 2;  // The highest that its program offers.
   bool is_capable = true;  // Its configuration has `convergence: on`.
   bool is_listed = true;   // Discovery reports it.
   bool has_lost_data = false;
@@ -46,7 +50,7 @@ struct Machine {
 /// Lifetime: the world refers to a process even after kill().
 class Process final : private EngineHost, private Environment, private StoreObserver {
  public:
-  Process(Run& run, Fabric& fabric, Machine& machine, VersionLedger& ledger,
+  Process(Run& run, Fabric& fabric, Machine& machine, Ledger& ledger,
           const Settings& settings, const RingDescription& ring);
   ~Process();
 
@@ -69,6 +73,7 @@ class Process final : private EngineHost, private Environment, private StoreObse
   void log(base::LogLevel level, std::string_view message,
            std::initializer_list<base::LogField> fields) override;
   void on_change(const std::string& key, const Entry& before, const Entry& after) override;
+  void on_executed(const Command& command, const Execution& execution) override;
 
   void connect_to(const RingDescription& ring);
   bool votes_for(const std::string& key) const;
@@ -76,7 +81,7 @@ class Process final : private EngineHost, private Environment, private StoreObse
 
   Run& run_;
   Machine& machine_;
-  VersionLedger& ledger_;
+  Ledger& ledger_;
   std::shared_ptr<const ring::Ring> ring_;
   EventLoop loop_;
   FakeNetwork network_;

@@ -6,6 +6,7 @@
 
 #include "tests/sim/convergence/simulation.h"
 #include "tests/sim/convergence/traps.h"
+#include "tests/sim/convergence/workload.h"
 
 namespace kvferry::convergence::sim {
 namespace {
@@ -15,7 +16,14 @@ using ring::Consistency;
 
 constexpr Millis kDuelLength{800};
 
-Layout random_layout(Run& run, Safeguard removed) {
+void shrink_some_limits(Run& run, LogTuning& tuning) {
+  for (std::size_t* const bytes : {&tuning.tail_bytes_max, &tuning.window_bytes_max, &tuning.work_bytes_max}) {
+    *bytes = run.chance(0.25) ? run.one_of<std::size_t>({1, 500, 2'000}) : *bytes;
+  }
+  tuning.unanswered_max = run.chance(0.05) ? 2 : tuning.unanswered_max;
+}
+
+Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   Layout layout;
   Settings& settings = layout.settings;
   if (run.chance(0.15)) {
@@ -37,21 +45,10 @@ Layout random_layout(Run& run, Safeguard removed) {
   settings.options.has_hints = run.chance(0.5);
   settings.options.repairs_reads = run.chance(0.5);
   settings.segment_bits = run.chance(0.03) ? 8 : 4;
+  settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kLogProtocol;
+  shrink_some_limits(run, settings.log);
   settings.removed_for_test = removed;
   return layout;
-}
-
-/// Keys with the same tag have the same owners, so one request may name them together.
-std::vector<std::string> random_keys(Run& run) {
-  std::vector<std::string> keys;
-  for (auto tags = run.one_of<std::size_t>({1, 1, 2, 4}); tags > 0; --tags) {
-    const std::string tag = "{" + std::to_string(run.below(1000) * 10 + tags) + "}";
-    keys.push_back(tag + "a");
-    if (run.chance(0.5)) {
-      keys.push_back(tag + (run.chance(0.4) ? kVolatileMark : 'b'));
-    }
-  }
-  return keys;
 }
 
 class RandomRun {
@@ -60,18 +57,23 @@ class RandomRun {
       : run_(run),
         simulation_(run, std::move(layout), keys),
         cluster_(simulation_.cluster()),
-        traps_(run, cluster_, simulation_.faults()) {}
+        traps_(run, cluster_, simulation_.faults()), workload_(run, simulation_) {}
 
-  void play() {
+  void play(Protocols protocols) {
     if (run_.chance(0.25)) {
       add_existing_data();
     }
     start_nodes();
+    if (protocols == Protocols::Any && cluster_.layout().settings.protocol == 1 && run_.chance(0.5)) {
+      stage_upgrade();
+    }
     for (auto periods = run_.one_of({1, 1, 1, 2}); periods > 0 && !run_.has_failed(); --periods) {
       choose_mixture();
-      if (run_.chance(0.08)) {
+      if (cluster_.expects_logs() && run_.chance(0.25)) {
+        duel(random_trap(run_, any_fault(), true));
+      } else if (!cluster_.expects_logs() && run_.chance(0.08)) {
         stage_rival_leaders();
-      } else if (run_.chance(0.08)) {
+      } else if (!cluster_.expects_logs() && run_.chance(0.08)) {
         stage_lost_votes();
       } else if (run_.chance(0.1)) {
         stage_resurrection();
@@ -129,28 +131,40 @@ class RandomRun {
   }
 
   void choose_mixture() {
-    using Kind = Command::Kind;
-    kinds_ = {Kind::Get, Kind::Append};
-    for (const Kind kind : {Kind::Get, Kind::Set, Kind::Set, Kind::Delete, Kind::Delete,
-                            Kind::Append, Kind::Append, Kind::AppendRandom}) {
-      if (run_.chance(0.5)) {
-        kinds_.push_back(kind);
-      }
-    }
-    levels_ = {Consistency::DcQuorum};
-    for (const Consistency level :
-         {Consistency::DcOne, Consistency::DcSafeQuorum, Consistency::DcEachSafeQuorum}) {
-      if (run_.chance(0.35)) {
-        levels_.push_back(level);
-      }
-    }
-    flush_chance_ = run_.chance(0.1) ? 0.04 : 0;
+    workload_.choose_mixture();
     trap_chance_ = run_.one_of({0.0, 0.2, 0.5});
-    key_count_ = simulation_.clients().keys().size();
     faults_.clear();
     for (auto count = run_.one_of({1, 2, 3, 4, 6, 10}); count > 0; --count) {
       faults_.push_back(static_cast<Fault>(run_.below(kFaultCount)));
     }
+  }
+
+  /// Restarts one node after the other with a program that offers logs, amid requests and faults.
+  void stage_upgrade() {
+    choose_mixture();
+    upgrade_next();
+    disturb(Millis(1'500), 20);
+    simulation_.await("the upgrade", [this] { return is_upgraded_; });
+    simulation_.settle();
+    run_.count("rings upgraded");
+  }
+
+  void upgrade_next() {
+    const std::vector<Machine*> members = cluster_.members();
+    const auto old = std::ranges::find(members, 1U, &Machine::protocol);
+    is_upgraded_ = old == members.end();
+    if (is_upgraded_) {
+      return;
+    }
+    if (cluster_.layout().keeps_records || cluster_.may_lose_data(**old)) {
+      cluster_.kill(**old);
+      (*old)->protocol = kLogProtocol;
+      run_.world().after(run_.up_to(Millis(50)), [this, machine = *old] { cluster_.start(*machine); });
+    } else if (cluster_.rack_count((*old)->address.datacenter) == 1) {
+      is_upgraded_ = true;  // It cannot restart without a loss, so the ring stays mixed.
+      return;
+    }
+    run_.world().after(Millis(50) + run_.up_to(Millis(250)), [this] { upgrade_next(); });
   }
 
   /// Lets two leaders compete for one key, while replicas restart just after a promise.
@@ -158,26 +172,24 @@ class RandomRun {
     const std::vector<Machine*> members = cluster_.members();
     const std::size_t one = run_.below(members.size());
     simulation_.faults().cut(*members[one], *members[(one + 1) % members.size()], kDuelLength);
-    duel({.fault = Fault::NodeRestart, .type = MessageType::Prepare, .is_reply = true},
-         {Command::Kind::Append});
+    workload_.focus({Command::Kind::Append});
+    duel({.fault = Fault::NodeRestart, .type = MessageType::Prepare, .is_reply = true});
   }
 
   /// Makes replicas lose a write for which they have voted, while it travels to the others.
   void stage_lost_votes() {
-    duel({.fault = Fault::StoreRestartEmpty, .type = MessageType::Accept, .hold_max = Millis(190)},
-         {Command::Kind::Append, Command::Kind::Get, Command::Kind::Get});
+    workload_.focus({Command::Kind::Append, Command::Kind::Get, Command::Kind::Get});
+    duel({.fault = Fault::StoreRestartEmpty, .type = MessageType::Accept, .hold_max = Millis(190)});
   }
 
-  /// Springs the same trap again and again, in dense traffic on one key.
-  void duel(const Trap& trap, std::vector<Command::Kind> kinds) {
-    kinds_ = std::move(kinds);
-    key_count_ = 1;
+  /// Springs the same trap again and again, in dense traffic.
+  void duel(const Trap& trap) {
     end_ = run_.now() + kDuelLength;
     for (int count = 0; count < 8; ++count) {
       run_.world().after(run_.up_to(kDuelLength), [this, trap] { traps_.arm(trap, end_); });
     }
     for (int count = 0; count < 80; ++count) {
-      run_.world().after(run_.up_to(kDuelLength), [this] { send_request(); });
+      run_.world().after(run_.up_to(kDuelLength), [this] { workload_.send(); });
     }
     run_.world().run_until(end_ + kTimeToLiveMax);
   }
@@ -221,10 +233,10 @@ class RandomRun {
       const base::Micros start = run_.up_to(length * 9 / 10);
       for (std::size_t count = 1 + run_.below(6); count > 0; --count) {
         run_.world().after(start + run_.up_to(Millis(run_.chance(0.7) ? 4 : 40)),
-                           [this] { send_request(); });
+                           [this] { workload_.send(); });
       }
       if (run_.chance(trap_chance_)) {
-        run_.world().after(start, [this] { traps_.arm(random_trap(run_, any_fault()), end_); });
+        run_.world().after(start, [this] { traps_.arm(random_trap(run_, any_fault(), cluster_.expects_logs()), end_); });
       } else if (run_.chance(0.2)) {
         run_.world().after(start + run_.up_to(Millis(6)), [this] { inject_fault(); });
       }
@@ -250,53 +262,24 @@ class RandomRun {
     simulation_.faults().inject(fault, cluster_.any_member(), std::min(duration, left));
   }
 
-  void send_request() {
-    Clients& clients = simulation_.clients();
-    if (run_.chance(flush_chance_)) {
-      clients.flush(cluster_.any_member());
-      return;
-    }
-    const std::string& key = clients.keys()[run_.below(key_count_)];
-    Command command{.kind = kinds_[run_.below(kinds_.size())], .keys = {key}};
-    const bool is_overwrite =
-        command.kind == Command::Kind::Set || command.kind == Command::Kind::Delete;
-    if (!is_overwrite && run_.chance(0.3)) {
-      for (const std::string& other : clients.keys()) {
-        if (other != key && other.starts_with(key.substr(0, key.size() - 1))) {
-          command.keys.push_back(other);
-          run_.count("requests with several keys");
-        }
-      }
-    }
-    if (command.keys.size() == 1 && run_.chance(0.4)) {
-      const Millis life =
-          is_volatile(key) ? Millis(run_.below(kTimeToLiveMax.count())) : std::chrono::hours(24);
-      command.expiry = run_.chance(0.2) ? kPersistent : run_.unix_ms() + life.count();
-    }
-    const Consistency level = levels_[run_.below(levels_.size())];
-    clients.send(cluster_.any_member(), std::move(command), level);
-  }
-
   Run& run_;
   Simulation simulation_;
   Cluster& cluster_;
   Traps traps_;
-  std::vector<Command::Kind> kinds_;
-  std::vector<Consistency> levels_;
+  Workload workload_;
   std::vector<Fault> faults_;
-  std::size_t key_count_ = 0;  // Requests use only so many of the keys.
-  double flush_chance_ = 0;
   double trap_chance_ = 0;
+  bool is_upgraded_ = false;
   base::SteadyTime end_;
 };
 
 }  // namespace
 
-std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
+std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard removed, Protocols protocols) {
   Run run(seed, statistics);
-  Layout layout = random_layout(run, removed);
+  Layout layout = random_layout(run, removed, protocols);
   const std::vector<std::string> keys = random_keys(run);
-  RandomRun(run, std::move(layout), keys).play();
+  RandomRun(run, std::move(layout), keys).play(protocols);
   return run.violation();
 }
 

@@ -12,8 +12,13 @@
 
 namespace kvferry::convergence::sim {
 
+enum class Protocols : std::uint8_t {
+  Any,  // Most rings use logs, some are upgraded to them, and some stay with protocol 1.
+  OnlyFirst,
+};
+
 /// Returns the first violation of an invariant, or an empty string.
 std::string run_random(std::uint64_t seed, Statistics& statistics,
-                       Safeguard removed = Safeguard::None);
+                       Safeguard removed = Safeguard::None, Protocols protocols = Protocols::Any);
 
 }  // namespace kvferry::convergence::sim

@@ -15,9 +15,7 @@ Run::Run(std::uint64_t seed, Statistics& statistics)
       is_traced_(std::getenv("KVFERRY_SIM_TRACE") != nullptr) {}
 
 std::int64_t Run::unix_ms() const noexcept {
-  // A small number keeps traces short, and leaves room for clocks that are hours behind.
-  constexpr std::int64_t kStartMs = 100'000'000;
-  return kStartMs + std::chrono::duration_cast<base::Millis>(now() - start_).count();
+  return kStartUnixMs + std::chrono::duration_cast<base::Millis>(now() - start_).count();
 }
 
 void Run::fail(const std::string& violation) {

@@ -18,6 +18,9 @@ namespace kvferry::convergence::sim {
 /// How often each notable event has happened. The names are string literals.
 using Statistics = std::map<std::string_view, std::uint64_t>;
 
+/// It leaves room for clocks that are hours behind. Traces show stamps relative to it.
+inline constexpr std::int64_t kStartUnixMs = 100'000'000;
+
 class Run {
  public:
   Run(std::uint64_t seed, Statistics& statistics);

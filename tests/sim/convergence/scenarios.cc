@@ -99,7 +99,7 @@ std::string run_source_loses_data(std::uint64_t seed, Safeguard removed) {
 
 std::string run_paused_leader(std::uint64_t seed, Safeguard removed) {
   constexpr Millis kPause{1'500};
-  Settings settings = fast_settings();
+  Settings settings = settings_of(1);
   settings.local_timeout = Millis(1'000);
   settings.remote_timeout = Millis(4'000);
   settings.purge_delay = Millis(5'000);
@@ -121,7 +121,7 @@ std::string run_paused_leader(std::uint64_t seed, Safeguard removed) {
 }
 
 std::string run_read_across_purge(std::uint64_t seed, Safeguard removed) {
-  Settings settings = fast_settings();
+  Settings settings = settings_of(1);
   settings.local_timeout = settings.remote_timeout = Millis(4'000);
   settings.purge_delay = Millis(5'000);
   Stage stage(seed, removed, settings);
@@ -135,6 +135,20 @@ std::string run_read_across_purge(std::uint64_t seed, Safeguard removed) {
   };
   stage.complete(*stage.third, Kind::Delete);
   stage.complete(stale, Kind::Get);
+  return stage.finish();
+}
+
+std::string run_diverged_follower(std::uint64_t seed, Safeguard removed) {
+  Stage stage(seed, removed);
+  Machine& damaged = *stage.second;
+  damaged.server.image.entries[stage.key].content.elements = {stage.simulation.history().new_element()};
+  // The follower cannot pull the key, and is asked first by its own client's read.
+  stage.hook = [&](Transmission& message) {
+    message.breaks_connection = is_request(message, MessageType::Fetch);
+  };
+  stage.complete(*stage.leader, Kind::Append);
+  stage.run.world().run_for(Millis(20));
+  stage.complete(damaged, Kind::Get);
   return stage.finish();
 }
 

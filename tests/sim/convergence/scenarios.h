@@ -23,5 +23,7 @@ std::string run_source_loses_data(std::uint64_t seed, Safeguard removed);
 std::string run_paused_leader(std::uint64_t seed, Safeguard removed);
 /// A read has a stale replica's reply, and reaches the other replicas much later.
 std::string run_read_across_purge(std::uint64_t seed, Safeguard removed);
+/// An update has another result on a follower, whose value was changed behind the ring.
+std::string run_diverged_follower(std::uint64_t seed, Safeguard removed);
 
 }  // namespace kvferry::convergence::sim

@@ -18,6 +18,12 @@ using Kind = Command::Kind;
 
 class ConvergenceScript : public ::testing::TestWithParam<std::uint64_t> {};
 
+/// Odd seeds use logs.
+class EitherProtocol : public ConvergenceScript {
+ protected:
+  static Settings settings() { return settings_of(GetParam() % 2 == 0 ? 1 : kLogProtocol); }
+};
+
 bool announces_departure(const Transmission& message) {
   Decoder decoder(message.payload);
   Envelope envelope;
@@ -26,8 +32,8 @@ bool announces_departure(const Transmission& message) {
          std::ranges::count(status.state.roster, Standing::Left, &RosterEntry::standing) != 0;
 }
 
-TEST_P(ConvergenceScript, ANodeHasLeftOnlyWhenTheOthersKnow) {
-  Stage stage(GetParam());
+TEST_P(EitherProtocol, ANodeHasLeftOnlyWhenTheOthersKnow) {
+  Stage stage(GetParam(), Safeguard::None, settings());
   stage.hook = [](Transmission& message) {
     message.breaks_connection = announces_departure(message);
   };
@@ -38,8 +44,8 @@ TEST_P(ConvergenceScript, ANodeHasLeftOnlyWhenTheOthersKnow) {
   EXPECT_TRUE(stage.second->is_retired);
 }
 
-TEST_P(ConvergenceScript, TombstonesArePurgedAfterAllClocksWereAhead) {
-  Stage stage(GetParam());
+TEST_P(EitherProtocol, TombstonesArePurgedAfterAllClocksWereAhead) {
+  Stage stage(GetParam(), Safeguard::None, settings());
   for (const std::int64_t offset_ms : {3'600'000, 0}) {
     for (Machine* const machine : stage.simulation.cluster().members()) {
       machine->clock_offset_ms = offset_ms;
@@ -51,13 +57,13 @@ TEST_P(ConvergenceScript, TombstonesArePurgedAfterAllClocksWereAhead) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(ConvergenceScript, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
-  Stage stage(GetParam());
+TEST_P(EitherProtocol, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
+  Stage stage(GetParam(), Safeguard::None, settings());
   Machine& stale = *stage.third;
   stage.hook = [&](Transmission& message) {
     message.breaks_connection =
         message.to == stale.address.machine &&
-        (message.type == MessageType::Put || message.type == MessageType::List);
+        (message.type == MessageType::Put || message.type == MessageType::List || message.type == MessageType::Log);
   };
   stage.complete(*stage.leader, Kind::Set);
   stage.simulation.faults().inject(Fault::Remove, *stage.second, {});
@@ -68,8 +74,8 @@ TEST_P(ConvergenceScript, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(ConvergenceScript, AnOldSnapshotRevivesNothingWhenAllStoresRestartTogether) {
-  Stage stage(GetParam());
+TEST_P(EitherProtocol, AnOldSnapshotRevivesNothingWhenAllStoresRestartTogether) {
+  Stage stage(GetParam(), Safeguard::None, settings());
   const StoreImage old = stage.second->server.image;
   stage.complete(*stage.leader, Kind::Delete);
   stage.simulation.await_purge();
@@ -80,8 +86,8 @@ TEST_P(ConvergenceScript, AnOldSnapshotRevivesNothingWhenAllStoresRestartTogethe
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(ConvergenceScript, ABackupThatIsRestoredOnAllStoresIsKept) {
-  Stage stage(GetParam());
+TEST_P(EitherProtocol, ABackupThatIsRestoredOnAllStoresIsKept) {
+  Stage stage(GetParam(), Safeguard::None, settings());
   const std::vector<Machine*> members = stage.simulation.cluster().members();
   const Entry saved = stage.leader->server.find(stage.key, stage.run.unix_ms());
   for (Machine* const machine : members) {
@@ -104,8 +110,8 @@ bool starts_epoch(const Transmission& message) {
          !flush.epoch.is_zero();
 }
 
-TEST_P(ConvergenceScript, AFlushThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
-  Stage stage(GetParam());
+TEST_P(EitherProtocol, AFlushThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
+  Stage stage(GetParam(), Safeguard::None, settings());
   stage.hook = [](Transmission& message) {
     message.breaks_connection = starts_epoch(message);
     message.delay += Millis(message.type == MessageType::Digests ? 200 : 0);
@@ -117,8 +123,8 @@ TEST_P(ConvergenceScript, AFlushThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(ConvergenceScript, AFlushRemovesTheWritesOfAnEpochThatItsCoordinatorHasNotSeen) {
-  Stage stage(GetParam());
+TEST_P(EitherProtocol, AFlushRemovesTheWritesOfAnEpochThatItsCoordinatorHasNotSeen) {
+  Stage stage(GetParam(), Safeguard::None, settings());
   stage.hook = [&](Transmission& message) {
     message.delay += Millis(message.to == stage.third->address.machine ? 60 : 0);
   };
@@ -196,7 +202,7 @@ TEST_P(ConvergenceScript, AReadOfSeveralKeysFindsOneWithoutAVersionOnAnyVoter) {
   const std::vector<std::string> keys = {"{0}new", "{0}old"};
   Statistics statistics;
   sim::Run run(GetParam(), statistics);
-  Simulation simulation(run, {.datacenters = {{1, 1}}}, keys);
+  Simulation simulation(run, {.datacenters = {{1, 1}}, .settings = settings_of(1)}, keys);
   simulation.start_all();
   simulation.await_serving();
   // Each replica has one of the keys, as it may before adoption has ended.
@@ -301,6 +307,7 @@ TEST_P(ConvergenceScript, AnOverwriteWithoutAQuorumCountsAsAWrite) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, ConvergenceScript, ::testing::Values(1U, 2U, 3U));
+INSTANTIATE_TEST_SUITE_P(Seeds, EitherProtocol, ::testing::Values(1U, 2U, 3U, 4U));
 
 }  // namespace
 }  // namespace kvferry::convergence::sim::scripted_faults_test

@@ -23,6 +23,12 @@ bool is_granted_vote(const Transmission& reply) {
   return begins_with_vote && decoder.get(envelope) && decoder.get(vote) && vote.is_granted();
 }
 
+bool is_in_service(const RangeReport& range) {
+  return !range.leader.empty() && std::ranges::all_of(range.replicas, [](const auto& replica) {
+    return replica.role <= RangeReplicaReport::Role::Follower;
+  });
+}
+
 }  // namespace
 
 Simulation::Simulation(Run& run, Layout layout, const std::vector<std::string>& keys)
@@ -76,6 +82,12 @@ bool Simulation::await(const std::string& what, const std::function<bool()>& is_
           const Report report = engine->report();
           violation += "; " + machine->node.name + " is " + std::string(name_of(report.condition)) +
                        " " + report.blocked_by;
+          for (const RangeReport& range : report.ranges) {
+            violation += " |";
+            for (const RangeReplicaReport& replica : range.replicas) {
+              violation += " " + std::string(kRoleNames.at(static_cast<std::size_t>(replica.role)));
+            }
+          }
         }
       }
       run_.fail(violation);
@@ -86,12 +98,12 @@ bool Simulation::await(const std::string& what, const std::function<bool()>& is_
 }
 
 bool Simulation::await_serving() {
-  const auto serves = [](const Machine* machine) {
+  const auto serves = [this](const Machine* machine) {
     if (machine->engine() == nullptr || !machine->is_whole()) {
       return false;
     }
     const Report report = machine->engine()->report();
-    return report.condition == Condition::Serving &&
+    return report.condition == Condition::Serving && report.ranges.empty() != cluster_.expects_logs() && std::ranges::all_of(report.ranges, is_in_service) &&
            std::ranges::all_of(report.members, [](const MemberReport& member) {
              return member.condition == Condition::Serving || member.condition == Condition::Left;
            });
@@ -134,6 +146,7 @@ void Simulation::settle() {
   if (const std::string violation = history_.check(); !violation.empty()) {
     run_.fail(violation);
   }
+  clients_.check_serial_order(true);
   for (std::size_t i = 0; i < values.size(); ++i) {
     history_.restart(clients_.keys()[i], {values[i]});
   }
@@ -191,6 +204,7 @@ void Simulation::probe() {
   if (const std::string violation = history_.check(); !violation.empty()) {
     run_.fail(violation);
   }
+  clients_.check_serial_order(false);
 }
 
 void Simulation::await_purge() {

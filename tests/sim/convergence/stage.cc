@@ -14,6 +14,12 @@ Layout stage_layout(Settings settings, Safeguard removed) {
 
 }  // namespace
 
+Settings settings_of(std::uint32_t protocol) {
+  Settings settings = fast_settings();
+  settings.protocol = protocol;
+  return settings;
+}
+
 Stage::Stage(std::uint64_t seed, Safeguard removed, const Settings& settings)
     : run(seed, statistics), simulation(run, stage_layout(settings, removed), {key}) {
   Cluster& cluster = simulation.cluster();
@@ -31,6 +37,7 @@ Stage::Stage(std::uint64_t seed, Safeguard removed, const Settings& settings)
   };
   complete(cluster.machine(0), Command::Kind::Append);
   hook = {};
+  first = cluster.expects_logs() ? cluster.leader()->address.machine : first;
   leader = &cluster.machine(first);
   second = &cluster.machine((first + 1) % 3);
   third = &cluster.machine((first + 2) % 3);

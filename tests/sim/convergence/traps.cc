@@ -10,14 +10,22 @@ constexpr base::Micros kTrapWindow{1'000};
 
 }  // namespace
 
-Trap random_trap(Run& run, Fault fault) {
+Trap random_trap(Run& run, Fault fault, bool has_logs) {
   using enum MessageType;
-  return {.fault = fault,
+  Trap trap{.fault = fault,
           .fault_duration_max = base::Millis(run.one_of({10, 300})),
           .type = run.one_of({Put, Put, Prepare, Prepare, Accept, Accept, Read, Fetch, Purge}),
           .is_reply = run.chance(0.4),
           .strikes_sender = run.chance(0.7),
           .hold_max = base::Millis(run.one_of({0, 0, 100, 190, 190, 4'000}))};
+  if (has_logs && run.chance(0.8)) {
+    trap.type = Log;
+    trap.is_reply = false;
+    trap.log_message = run.chance(0.4) ? log::Message(log::Append{}).index() : run.below(std::variant_size_v<log::Message>);
+  } else if (has_logs) {
+    trap.type = run.one_of({Put, Fetch, Fetch, List, Survey, Survey});
+  }
+  return trap;
 }
 
 Traps::Traps(Run& run, Cluster& cluster, Faults& faults)
@@ -35,6 +43,9 @@ void Traps::on_message(Transmission& message) {
   const auto left = std::chrono::floor<base::Micros>(end_ - run_.now()) - kTrapWindow;
   if (message.type != trap_.type || message.is_reply != trap_.is_reply || left.count() <= 0 ||
       run_.now() > sprung_at_.value_or(run_.now()) + kTrapWindow) {
+    return;
+  }
+  if (const std::optional<LogFrame> frame = message.log_frame(); frame && frame->message.index() != trap_.log_message) {
     return;
   }
   if (trap_.hold_max.count() > 0) {

@@ -12,13 +12,14 @@ struct Trap {
   Fault fault = Fault::Freeze;
   base::Millis fault_duration_max{10};
   MessageType type = MessageType::Put;
+  std::size_t log_message = 0;  // With the type Log, the index in log::Message.
   bool is_reply = false;
   bool strikes_sender = true;
   /// Unless this is 0, the message and its siblings are held back for up to so long, or lost.
   base::Millis hold_max{0};
 };
 
-Trap random_trap(Run& run, Fault fault);
+Trap random_trap(Run& run, Fault fault, bool has_logs);
 
 class Traps {
  public:

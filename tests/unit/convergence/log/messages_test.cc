@@ -9,7 +9,7 @@ bool parses(const Message& message, std::size_t bytes_cut = 0) {
   std::string bytes;
   append_message(bytes, message);
   bytes.resize(bytes.size() - bytes_cut);
-  return parse_message(bytes, {.members = {{.id = 1}, {.id = 2}}}).has_value();
+  return parse_message(bytes).has_value();
 }
 
 TEST(LogMessages, EntriesMustBeConsecutiveAndNotFromALaterTerm) {
@@ -23,12 +23,12 @@ TEST(LogMessages, EntriesMustBeConsecutiveAndNotFromALaterTerm) {
   EXPECT_FALSE(parses(append({2, 4}, {3, 5})));
 }
 
-TEST(LogMessages, NumbersMustFitTheGroupAndLeaveRoomToCount) {
+TEST(LogMessages, NumbersMustLeaveRoomToCount) {
   EXPECT_TRUE(parses(TermRequest{.incarnations = {0, 1}}));
-  EXPECT_FALSE(parses(TermRequest{.incarnations = {0}}));
+  EXPECT_FALSE(parses(TermRequest{}));
   EXPECT_FALSE(parses(TermRequest{.incarnations = {0, ~std::uint64_t{0}}}));
   EXPECT_FALSE(parses(Handover{.term = ~Term{0}}));
-  EXPECT_FALSE(parses(Heartbeat{.term = 1}));
+  EXPECT_FALSE(parses(Heartbeat{.term = 1, .last = {1, 1}}));
   EXPECT_FALSE(parses(LeaderRequest{}, 1));
 }
 

@@ -1,0 +1,149 @@
+// How FakeStore runs the batches of a range's log.
+#include <algorithm>
+#include <utility>
+
+#include "tests/sim/convergence/fake_store.h"
+
+namespace kvferry::convergence::sim {
+namespace {
+
+Effect::Kind effect_kind_of(const Command& command) {
+  if (command.is_overwrite()) {
+    return Effect::Kind::Overwrite;
+  }
+  if (command.kind == Command::Kind::AppendOpaque) {
+    return Effect::Kind::Opaque;
+  }
+  const bool keeps_expiry = command.keys.size() == 1 && command.expiry == Command::kKeepExpiry;
+  return keeps_expiry ? Effect::Kind::KeepsExpiry : Effect::Kind::Update;
+}
+
+void append_effect(std::string& effects, Command command, const Execution& execution) {
+  Effect effect{.kind = effect_kind_of(command)};
+  for (std::size_t i = 0; i < command.keys.size(); ++i) {
+    const Entry& before = execution.before[i];
+    effect.keys.push_back({.name = command.keys[i],
+                           .version = before.version,
+                           .expiry = command.is_overwrite() ? kPersistent : before.expiry,
+                           .is_written = command.writes(i)});
+  }
+  command.kind = command.is_append() ? Command::Kind::Append : command.kind;
+  const std::string bytes = effect.kind == Effect::Kind::Opaque ? "" : encode(command);
+  effect.command = bytes;
+  Encoder(effects).put(effect);
+}
+
+}  // namespace
+
+bool FakeStore::changes_keys(const LogWork& work) {
+  return std::ranges::any_of(work.steps, [](const LogStep& step) {
+    return !step.version.is_zero() && !step.bytes.empty();
+  });
+}
+
+LogExecuted FakeStore::execute_now(const LogWork& work) {
+  if (server_.is_full && !work.is_forced && changes_keys(work)) {
+    return {.outcome = StoreOutcome::Rejected, .is_full = true};
+  }
+  LogExecuted executed{.outcome = StoreOutcome::Done};
+  LogRequest request;
+  for (const LogStep& step : work.steps) {
+    executed.steps.emplace_back();
+    KVF_CHECK(for_each_in(step.bytes, request, [&] {
+      KVF_CHECK(request.kind == LogRequest::Kind::Read ||
+                (!step.version.is_zero() && !work.marks.empty()));
+      execute_request(request, step.version, executed);
+    }));
+    store_staged();
+  }
+  if (!work.marks.empty()) {
+    server_.image.marks[work.slot] = work.marks;
+  }
+  return executed;
+}
+
+void FakeStore::execute_request(const LogRequest& request, const Version& version,
+                                LogExecuted& executed) {
+  LogExecuted::Step& step = executed.steps.back();
+  Command command;
+  if (!decode(request.command, command) || !std::ranges::equal(command.keys, request.keys) ||
+      (command.kind == Command::Kind::Get) != (request.kind == LogRequest::Kind::Read) ||
+      (server_.is_full && command.needs_memory())) {
+    executed.is_full = server_.is_full;
+    Encoder(step.replies).put(kErrorReply);
+    return;
+  }
+  const Execution execution = run_for_client(command);
+  Encoder(step.replies).put(execution.reply);
+  if (!execution.has_changed() && !command.is_overwrite()) {
+    run_.count(command.kind == Command::Kind::Get ? "logged reads" : "updates without an effect");
+    return;
+  }
+  append_effect(step.effects, command, execution);
+  for (std::size_t i = 0; i < command.keys.size(); ++i) {
+    if (command.writes(i)) {
+      staged(command.keys[i]).version = version;
+    }
+  }
+}
+
+LogApplied FakeStore::apply_now(const LogWork& work) {
+  if (work.marks.empty()) {
+    KVF_CHECK(work.steps.empty());
+    server_.image.marks.erase(work.slot);
+    return {.outcome = StoreOutcome::Done};
+  }
+  if (server_.is_full && changes_keys(work) && !(work.is_forced && server_.can_exceed_limit)) {
+    return {.outcome = StoreOutcome::Rejected};
+  }
+  LogApplied applied{.outcome = StoreOutcome::Done};
+  Effect effect;
+  std::size_t number = 0;
+  for (const LogStep& step : work.steps) {
+    KVF_CHECK(for_each_in(step.bytes, effect, [&] {
+      if (!apply_effect(effect)) {
+        run_.count("effects that missed a key");
+        applied.missed.push_back(number);
+      }
+      ++number;
+      for (const EffectKey& key : effect.keys) {
+        if (key.is_written) {
+          Version& version = staged(std::string(key.name)).version;
+          applied.had_record.push_back(!std::exchange(version, step.version).is_zero());
+        }
+      }
+    }));
+    store_staged();
+  }
+  server_.image.marks[work.slot] = work.marks;
+  return applied;
+}
+
+bool FakeStore::apply_effect(const Effect& effect) {
+  KVF_CHECK(effect.kind < Effect::Kind::Opaque && !effect.keys.empty());
+  bool has_all_keys = true;
+  for (const EffectKey& key : effect.keys) {
+    Entry& entry = staged(std::string(key.name));
+    if (effect.kind != Effect::Kind::Overwrite && key.expiry != kAbsent) {
+      has_all_keys = has_all_keys && entry.is_present();
+    } else if (effect.kind != Effect::Kind::Overwrite && !key.version.is_zero()) {
+      entry = {.version = entry.version};
+    }
+  }
+  if (effect.command.empty()) {
+    return has_all_keys;
+  }
+  Command command;
+  if (!decode(effect.command, command) || command.keys.empty()) {
+    return false;
+  }
+  run_staged(command);
+  const EffectKey& key = effect.keys.front();
+  if (Entry& entry = staged(std::string(key.name));
+      effect.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0 && entry.is_present()) {
+    entry.expiry = key.expiry;
+  }
+  return has_all_keys;
+}
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,159 @@
+#include "tests/sim/convergence/log_scenarios.h"
+
+#include "tests/sim/convergence/log_stage.h"
+
+namespace kvferry::convergence::sim {
+namespace {
+
+using base::Millis;
+using Kind = Command::Kind;
+
+/// Long enough for any exchange of messages that is not held up.
+constexpr Millis kExchangeTime{300};
+
+/// Leaders stay in office, and clients wait, for as long as a script needs.
+Layout patient_layout(Safeguard removed, std::size_t racks = 3) {
+  Layout layout = real_layout(racks);
+  Settings& settings = layout.settings;
+  settings.local_timeout = settings.remote_timeout = settings.retry_window = Millis(20'000);
+  settings.log.election_timeout = Millis(2'000);
+  settings.log.handover_delay = Millis(60'000);
+  settings.removed_for_test = removed;
+  return layout;
+}
+
+bool has_entries(const Sent& sent) {
+  return sent.is<log::Append>() && !sent.as<log::Append>()->entries.empty();
+}
+
+log::Term term_of(LogStage& stage) {
+  return static_cast<log::Term>(stage.report(0).ranges.at(0).term);
+}
+
+/// Lets seats 1 and 2 elect seat 1, while seat 0 still leads.
+void depose_leader(LogStage& stage) {
+  stage.isolate(0);
+  stage.run_for(Millis(5));
+  stage.forge(0, 1, log::Handover{term_of(stage)});
+  stage.elect(1);
+}
+
+}  // namespace
+
+std::string run_replaced_majority(std::uint64_t seed, Safeguard removed) {
+  Layout layout = patient_layout(removed);
+  layout.settings.log.window_bytes_max = 1;
+  LogStage stage(seed, layout);
+  const log::Term first_term = term_of(stage);
+  stage.drops = has_entries;
+  stage.send(0, Kind::Append);
+  stage.run_for(kExchangeTime);
+  stage.isolate(0);
+  stage.elect(2);
+  stage.run_for(kExchangeTime);
+
+  stage.rejoin(0);
+  stage.isolate(2);
+  stage.drops = [first_term](const Sent& sent) {
+    return has_entries(sent) && sent.as<log::Append>()->entries.back().position.term != first_term;
+  };
+  stage.elect(0);
+  stage.run_for(kExchangeTime);
+
+  stage.rejoin(2);
+  stage.isolate(0);
+  stage.drops = {};
+  stage.elect(2);
+  stage.ask(2, Kind::Get);
+  return stage.finish();
+}
+
+std::string run_deposed_leader(std::uint64_t seed, Safeguard removed) {
+  LogStage stage(seed, patient_layout(removed));
+  depose_leader(stage);
+  stage.ask(1, Kind::Set);
+  stage.send(0, Kind::Get);
+  stage.run_for(kExchangeTime);
+  return stage.finish();
+}
+
+std::string run_uncommitted_read(std::uint64_t seed, Safeguard removed) {
+  LogStage stage(seed, patient_layout(removed));
+  stage.drops = has_entries;
+  stage.send(0, Kind::Set);
+  stage.run_for(kExchangeTime);
+  stage.send(1, Kind::Get);
+  stage.run_for(kExchangeTime);
+  stage.cluster.kill(stage.node(0));
+  stage.drops = {};
+  stage.elect(1);
+  stage.ask(1, Kind::Get);
+  return stage.finish();
+}
+
+std::string run_write_only_on_a_copy(std::uint64_t seed, Safeguard removed) {
+  Layout layout = patient_layout(removed);
+  layout.settings.log.tail_bytes_max = 1;
+  LogStage stage(seed, layout);
+  stage.isolate(2);
+  stage.ask(0, Kind::Append);
+  stage.drops = [](const Sent& sent) { return sent.is<log::PositionReply>() || sent.to == 1; };
+  stage.rejoin(2);
+  stage.run_for(kExchangeTime);
+  stage.send(0, Kind::Append);
+  stage.run_for(kExchangeTime);
+  stage.cluster.kill(stage.node(0));
+  stage.drops = {};
+  stage.elect(1);
+  stage.ask(1, Kind::Get);
+  return stage.finish();
+}
+
+std::string run_forgotten_term(std::uint64_t seed, Safeguard removed) {
+  LogStage stage(seed, patient_layout(removed));
+  depose_leader(stage);
+  stage.ask(1, Kind::Set);
+  stage.drops = [](const Sent& sent) { return sent.from == 1 && !sent.is<log::TermReply>(); };
+  stage.run_for(Millis(5));
+  stage.cluster.restart_store(stage.node(2), {});
+  stage.run_for(Millis(5));
+  stage.heal(0, 2);
+  stage.run_for(2 * kExchangeTime);
+  stage.send(0, Kind::Get);
+  stage.run_for(kExchangeTime);
+  return stage.finish();
+}
+
+std::string run_forgotten_vote(std::uint64_t seed, Safeguard removed) {
+  constexpr Seat kCandidate = 1;
+  constexpr Seat kForgetful = 2;
+  constexpr Seat kLate = 4;
+  LogStage stage(seed, patient_layout(removed, 5));
+  stage.only_candidate = kCandidate;
+  bool is_late = true;
+  stage.drops = [&](const Sent& sent) {
+    const bool is_from_leader = sent.from == 0 && !sent.is<log::TermReply>();
+    return sent.to == kLate && (is_from_leader || (is_late && sent.is<log::VoteRequest>()));
+  };
+  stage.cut(kCandidate, 3);
+  stage.cut(kCandidate, 0);
+  stage.cut(kForgetful, 0);
+  stage.run_for(Millis(5));
+  stage.forge(0, kCandidate, log::Handover{term_of(stage)});
+  stage.run_for(Millis(20));
+
+  stage.cut(kCandidate, kForgetful);
+  stage.cluster.restart_store(stage.node(kForgetful), {});
+  stage.run_for(Millis(5));
+  stage.heal(kForgetful, 0);
+  stage.ask(0, Kind::Append);
+
+  stage.cluster.kill(stage.node(0));
+  is_late = false;
+  stage.run_for(kExchangeTime);
+  stage.rejoin(kCandidate);
+  stage.run_for(kExchangeTime);
+  return stage.finish();
+}
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,24 @@
+// Directed scenarios for a range's log, like those of scenarios.h for protocol 1.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "convergence/model/settings.h"
+
+namespace kvferry::convergence::sim {
+
+/// A leader brings an entry of an earlier term to a majority, and a rival still replaces it.
+std::string run_replaced_majority(std::uint64_t seed, Safeguard removed);
+/// A leader that does not know of its successor receives a read.
+std::string run_deposed_leader(std::uint64_t seed, Safeguard removed);
+/// A read follows a write that only the leader has, and the leader then dies.
+std::string run_uncommitted_read(std::uint64_t seed, Safeguard removed);
+/// Besides the leader, only a replica that is copying has a write.
+std::string run_write_only_on_a_copy(std::uint64_t seed, Safeguard removed);
+/// A voter loses its store, and then meets the leader that it has helped to depose.
+std::string run_forgotten_term(std::uint64_t seed, Safeguard removed);
+/// A voter loses its store while a candidate still collects votes, and follows the old leader.
+std::string run_forgotten_vote(std::uint64_t seed, Safeguard removed);
+
+}  // namespace kvferry::convergence::sim

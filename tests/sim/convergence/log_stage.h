@@ -1,0 +1,83 @@
+// LogStage: a serving ring with one range, whose log messages a script can drop and whose elections
+// it can steer. Scripts name the nodes by seats, of which 0 leads at first.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "tests/sim/convergence/simulation.h"
+
+namespace kvferry::convergence::sim {
+
+using log::Seat;
+
+/// A log message with its first sender and its final receiver.
+struct Sent {
+  Seat from = 0;
+  Seat to = 0;
+  const log::Message& message;
+
+  template <typename Body>
+  const Body* as() const { return std::get_if<Body>(&message); }
+  template <typename Body>
+  bool is() const { return as<Body>() != nullptr; }
+};
+
+/// Has the times of a real ring, and one node in each of so many racks.
+Layout real_layout(std::size_t racks = 3, std::size_t remote_racks = 0);
+
+class LogStage {
+ public:
+  /// The keys have a common tag, and scripts name them by their last characters: a, b, c, d and ~.
+  LogStage(std::uint64_t seed, const Layout& layout);
+
+  static std::string key(char name) { return std::string("{0}") + name; }
+  Machine& node(Seat seat) { return *seats_.at(seat); }
+  Report report(Seat seat) { return node(seat).engine()->report(); }
+  Entry stored(Seat seat, char name = 'a') { return node(seat).server.find(key(name), run.unix_ms()); }
+  void run_for(base::Millis time) { run.world().run_for(time); }
+  bool await(const std::string& what, const std::function<bool()>& is_reached);
+
+  /// These concern only log messages, on any route.
+  void cut(Seat one, Seat other) { cuts_.emplace(std::minmax(one, other)); }
+  void heal(Seat one, Seat other) { cuts_.erase(std::minmax(one, other)); }
+  void isolate(Seat seat);
+  void rejoin(Seat seat);
+  /// Delivers a message that `from` has not sent.
+  void forge(Seat from, Seat to, const log::Message& message);
+  /// From now on only this seat can ask for votes. The function returns when it leads.
+  void elect(Seat seat);
+
+  /// Each character of `keys` names one.
+  const Clients::Request& send(Seat seat, Command::Kind kind, std::string_view keys = "a",
+                               ring::Consistency level = ring::Consistency::DcQuorum);
+  /// Returns when the request has succeeded, and otherwise fails the run.
+  const Clients::Request& ask(Seat seat, Command::Kind kind, std::string_view keys = "a",
+                              ring::Consistency level = ring::Consistency::DcQuorum);
+  /// Ends the faults, lets the ring settle, and returns the first violation of an invariant.
+  std::string finish();
+
+  Statistics statistics;
+  Run run;
+  Simulation simulation;
+  Cluster& cluster;
+  std::function<bool(const Sent&)> drops;
+  std::function<void(Transmission&)> hook;  // Sees every message, unless it is empty.
+  std::optional<Seat> only_candidate;
+
+ private:
+  Seat seat_of(NodeId id) const;
+  void on_message(Transmission& message);
+
+  std::vector<Machine*> seats_;
+  std::set<std::pair<Seat, Seat>> cuts_;
+  Stamp ballot_;  // That of the latest log.
+};
+
+}  // namespace kvferry::convergence::sim
