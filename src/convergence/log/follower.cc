@@ -151,7 +151,7 @@ void Follower::on_stored(Work& work) {
   if (work.outcome == Work::Outcome::Ahead) {
     context_.journal.mark_copying();
     stage_ = Stage::Replaying;
-  } else if (arrived_.empty()) {
+  } else if (arrived_.empty() || !is_in_step()) {
     apply_at_ = context_.now + context_.tuning.repeat_interval;
   }
   put_off_ = is_in_step() ? 0 : work.entries.size();
