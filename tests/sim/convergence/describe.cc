@@ -32,7 +32,7 @@ class Printer {
     log::Marks marks;
     if (std::ranges::all_of(bytes, [](char byte) { return byte >= ' ' && byte <= '~'; })) {
       text_ += "'" + bytes + "'";
-    } else if (decode(bytes, command)) {
+    } else if (decode(bytes, command) && !command.keys.empty() && command.keys.front().starts_with('{')) {
       text_ += "<" + describe(command) + ">";
     } else if (decode(bytes, marks)) {
  put(marks);

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "tests/sim/convergence/fake_store.h"
 
 namespace kvferry::convergence::sim {
