@@ -100,6 +100,12 @@ class Network:
         rule = "add rule ip cut passing ip saddr %s ip daddr %s drop;"
         self._router.run("nft", rule % (inside, "!= " + inside) + rule % ("!= " + inside, inside))
 
+    def drop(self, sources, destinations, port=None):
+        """Drops packets in one direction. With `port`, the connections that the destinations have opened keep working."""
+        sets = tuple(", ".join(host.address for host in hosts) for hosts in (sources, destinations))
+        match = "ip saddr { %s } ip daddr { %s }" % sets + (" tcp dport %d" % port if port else "")
+        self._router.run("nft", "add rule ip cut passing %s drop" % match)
+
     def heal(self):
         self._router.run("nft", "flush chain ip cut passing")
 

@@ -6,32 +6,50 @@ import random
 import subprocess
 import threading
 import time
+from dataclasses import dataclass, field
 
 from support.load import ROOT, built_tool
+from support.process import wait_for
 from support.redis import request
 
 STRINGS = ["GET s0", "GET s1", "MGET s0 s1 n", "EXISTS s0 s1", "SET s0 V", "SET s1 V", "SET s0 V NX", "MSET s0 V s1 V", "DEL s0",
            "DEL s0 s1", "GETDEL s1", "APPEND s0 V", "INCR n", "COPY n s1 REPLACE"]
 LISTS = ["RPUSH l0 V", "RPUSH l1 V", "LPOP l0", "LMOVE l0 l1 LEFT RIGHT", "LMOVE l1 l0 LEFT RIGHT", "LRANGE l1 0 -1", "DEL l1"]
+UPDATES = ["SET s0 V NX", "GETDEL s1", "APPEND s0 V", "INCR n", "RPUSH l0 V", "LPOP l0", "LMOVE l0 l1 LEFT RIGHT"]
+FINAL_READS = ["MGET s0 s1 n", "LRANGE l0 0 -1", "LRANGE l1 0 -1"]
 KEYS = {"s0", "s1", "n", "l0", "l1"}
 # The clients move on to new keys after this many operations. One with an unknown outcome counts as many.
 GENERATION_LENGTH = 150
 UNKNOWN_OUTCOME_WEIGHT = 50
 PAUSE_AFTER_ERROR_SECONDS = 0.1
+PATIENCE_SECONDS = 120
 CHECKER_SOURCES = ["tests/history/%s.cc" % name for name in ("check_history", "checker", "keyspace")]
 
 
-class SerialWorkload:
-    """Runs one client for each function in `connectors`, which returns a RedisWire. A client reconnects after a failure."""
+@dataclass
+class SerialClient:
+    """`connect` returns a RedisWire, and is called again after a failure."""
 
-    def __init__(self, connectors, commands, transactions=False, seed=1):
+    connect: object
+    commands: list
+    name: str = "client"
+    successes: int = 0
+    errors: list = field(default_factory=list)
+    longest_wait_seconds: float = 0.0
+
+
+class SerialWorkload:
+    """Runs each SerialClient in a thread. The keys start with `prefix`, and a client pauses for `pause_seconds` on average."""
+
+    def __init__(self, clients, transactions=False, seed=1, prefix="", pause_seconds=0.0):
+        self.clients = clients
         self.lines = []  # The input of check_history.
-        self.unknown_outcomes = 0
-        self._commands, self._transactions = commands, transactions
+        self._unknown_outcomes = 0
+        self._transactions, self._prefix, self._pause_seconds = transactions, prefix, pause_seconds
         self._numbers = itertools.count(1)
         self._stopping = threading.Event()
-        self._threads = [threading.Thread(target=self._run, args=(connect, "%d/%d" % (seed, number)), daemon=True)
-                         for number, connect in enumerate(connectors)]
+        self._threads = [threading.Thread(target=self._run, args=(client, "%d/%d" % (seed, number)), daemon=True)
+                         for number, client in enumerate(clients)]
         for thread in self._threads:
             thread.start()
 
@@ -43,13 +61,38 @@ class SerialWorkload:
         for thread in self._threads:
             thread.join()
 
-    def _draw(self, chance) -> list:
-        generation = (len(self.lines) + self.unknown_outcomes * UNKNOWN_OUTCOME_WEIGHT) // GENERATION_LENGTH
+    def wait_successes(self, count: int, clients=None):
+        """Waits until each of the clients, by default all, has had that many more."""
+        for client, goal in [(client, client.successes + count) for client in clients or self.clients]:
+            try:
+                wait_for(lambda: client.successes >= goal, PATIENCE_SECONDS, client.name + " makes progress")
+            except AssertionError as failure:
+                raise AssertionError("%s; its last errors: %s" % (failure, client.errors[-3:])) from None
 
-        def filled(word):
-            return "{%d}%s" % (generation, word) if word in KEYS else str(next(self._numbers)) if word == "V" else word
+    def errors(self) -> list:
+        return [error for client in self.clients for error in client.errors]
+
+    def check(self):
+        """Reads all keys once more through the first client, so that a write that was lost later shows too."""
+        reader = SerialClient(self.clients[0].connect, FINAL_READS, "the final reader")
+        has_lists = set(LISTS) & set(self.clients[0].commands)
+        with reader.connect() as wire:
+            for generation, read in itertools.product(range(self._generation() + 1), FINAL_READS[:None if has_lists else 1]):
+                assert self._ask(reader, wire, [self._words(read, generation)]), reader.errors
+        anomaly = anomaly_of(self.lines)
+        assert not anomaly, anomaly
+
+    def _generation(self) -> int:
+        return (len(self.lines) + self._unknown_outcomes * UNKNOWN_OUTCOME_WEIGHT) // GENERATION_LENGTH
+
+    def _words(self, command: str, generation: int) -> list:
+        return ["%s{%d}%s" % (self._prefix, generation, word) if word in KEYS else
+                str(next(self._numbers)) if word == "V" else word for word in command.split()]
+
+    def _draw(self, client, chance) -> list:
+        generation = self._generation()
         count = chance.choice([1, 1, 1, 2, 3]) if self._transactions else 1
-        return [[filled(word) for word in chance.choice(self._commands).split()] for _ in range(count)]
+        return [self._words(chance.choice(client.commands), generation) for _ in range(count)]
 
     @staticmethod
     def _exchange(client, commands) -> bytes:
@@ -59,26 +102,32 @@ class SerialWorkload:
         reply = [client.receive_reply() for _ in range(len(commands) + 2)][-1]
         return reply.removeprefix(b"*%d\r\n" % len(commands))
 
-    def _ask(self, client, name: str, commands) -> bool:
+    def _ask(self, client, wire, commands) -> bool:
         """Returns whether the operation has succeeded."""
         began = time.monotonic_ns()
         try:
-            reply = self._exchange(client, commands).decode()
+            reply = self._exchange(wire, commands).decode()
         except (OSError, AssertionError):
-            reply = "-"
+            reply = "-no reply"
+        ended = time.monotonic_ns()
         is_known = not reply.startswith("-")
-        end = [str(time.monotonic_ns()), reply.replace("\r\n", " ")] if is_known else ["?", ""]
-        self.unknown_outcomes += not is_known
-        self.lines.append("\t".join(["client " + name, str(began), *end, *map(" ".join, commands)]))
+        end = [str(ended), reply.replace("\r\n", " ")] if is_known else ["?", ""]
+        self.lines.append("\t".join([client.name, str(began), *end, *map(" ".join, commands)]))
+        client.longest_wait_seconds = max(client.longest_wait_seconds, (ended - began) / 1e9)
+        if is_known:
+            client.successes += 1
+        else:
+            self._unknown_outcomes += 1
+            client.errors.append(reply[1:].strip())
         return is_known
 
-    def _run(self, connect, name: str):
-        chance = random.Random(name)
+    def _run(self, client, seed: str):
+        chance = random.Random(seed)
         while not self._stopping.is_set():
             try:
-                with connect() as client:
-                    while not self._stopping.is_set() and self._ask(client, name, self._draw(chance)):
-                        pass
+                with client.connect() as wire:
+                    while not self._stopping.is_set() and self._ask(client, wire, self._draw(client, chance)):
+                        time.sleep(chance.uniform(0, 2 * self._pause_seconds))
             except (OSError, AssertionError):
                 pass
             self._stopping.wait(PAUSE_AFTER_ERROR_SECONDS)

@@ -1,15 +1,12 @@
 """Concurrent clients on the same keys see a strictly serializable history."""
 
-import os
-
 import pytest
 
-from support.converging_ring import ConvergingRing
+from support.faulty_ring import FaultyRing
 from support.kvferry import store
-from support.process import wait_for
 from support.redis import RedisServer, RedisWire
 from support.ring import engine_in_turn
-from support.serial_history import LISTS, STRINGS, SerialWorkload, anomaly_of
+from support.serial_history import LISTS, STRINGS, SerialClient, SerialWorkload, anomaly_of
 
 CLIENTS = 4
 OPERATIONS = 3000
@@ -17,9 +14,10 @@ PATIENCE_SECONDS = 120
 
 
 def anomaly_among(connectors, commands, transactions=False) -> str:
-    with SerialWorkload(connectors, commands, transactions) as workload:
-        wait_for(lambda: len(workload.lines) >= OPERATIONS, PATIENCE_SECONDS, "the clients make progress")
-    return anomaly_of(workload.lines) or ("%d requests failed" % workload.unknown_outcomes if workload.unknown_outcomes else "")
+    clients = [SerialClient(connect, commands, "client %d" % number) for number, connect in enumerate(connectors)]
+    with SerialWorkload(clients, transactions) as workload:
+        workload.wait_successes(OPERATIONS // len(clients))
+    return anomaly_of(workload.lines) or "\n".join(workload.errors())
 
 
 def test_one_redis_server_passes_and_two_unrelated_ones_fail(tmp_path, cleanup):
@@ -37,10 +35,11 @@ def test_a_store_with_several_workers(kvferry, tmp_path, is_durable):
     assert anomaly_among([lambda: RedisWire(port, seconds=PATIENCE_SECONDS)] * CLIENTS, STRINGS, transactions=True) == ""
 
 
-@pytest.mark.skipif(not os.environ.get("KVFERRY_RING_HISTORY"),
-                    reason="a ring does not promise this until it uses src/convergence/log; KVFERRY_RING_HISTORY=1 shows why")
-def test_a_ring_without_faults(tmp_path):
-    with ConvergingRing(tmp_path, engine_in_turn(0)) as ring:
-        ring.wait_serving()
-        anomaly = anomaly_among([lambda node=node: ring.client(node) for node in ring.nodes] * 2, STRINGS + LISTS)
-        assert not anomaly, anomaly
+@pytest.mark.parametrize("number, kind", enumerate(["redis", "embedded-redis", "durable-redis"]))
+def test_a_ring_without_faults(tmp_path, number, kind):
+    with FaultyRing(tmp_path, engine_in_turn(number), {"dc/a": 2, "dc/b": 1, "dc/c": 1}, kind) as ring:
+        ring.start_all()
+        with SerialWorkload([ring.serial_client(node) for node in ring.nodes + ring.nodes[2:]]) as workload:
+            workload.wait_successes(OPERATIONS // len(workload.clients))
+        workload.check()
+        assert workload.errors() == []
