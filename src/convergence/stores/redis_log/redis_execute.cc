@@ -18,6 +18,8 @@ constexpr std::string_view kUnframedCommandError =
 constexpr std::string_view kWriteAmongReadsError =
     "-ERR kvferry: the ring has received a write in a batch of reads\r\n";
 
+/// An error has this text if it arose while a script was running.
+constexpr std::string_view kScriptLocation = " on @";
 /// A server keeps at least this many of the scripts that EVAL has sent last.
 constexpr std::uint64_t kServerScriptsKept = 256;
 /// Stands for the old version of an undeclared key until its record has been read.
@@ -33,7 +35,7 @@ bool is_script_refusal(std::string_view reply) noexcept {
                                                          "-ERR Invalid script shebang"};
   return std::ranges::any_of(kPrefixes,
                              [reply](auto prefix) { return reply.starts_with(prefix); }) &&
-         (is_out_of_memory(reply) || reply.find(", on @") == std::string_view::npos);
+         (is_out_of_memory(reply) || reply.find(kScriptLocation) == std::string_view::npos);
 }
 
 }  // namespace
@@ -351,9 +353,9 @@ std::string_view RedisExecute::take_script(const Request& request, std::string_v
       return report_.client_reply();
     }
     script->is_loaded = script->is_loaded && !reply.starts_with("-NOSCRIPT ");
-    // The wrapper catches the script's errors, and the server names a wrapper that fails itself.
+    // The wrapper catches the script's errors, so one with a location is the wrapper's own.
     may_have_written =
-        !is_redis_error(reply) || reply.find(script->digest) != std::string_view::npos;
+        !is_redis_error(reply) || reply.find(kScriptLocation) != std::string_view::npos;
     reply = report_.read_failure(reply, *script);
   }
   if (may_have_written) {

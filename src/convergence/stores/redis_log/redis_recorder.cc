@@ -31,7 +31,7 @@ local function copy(value)
   if type(value) ~= 'table' then return value end
   local result = {}
   for k, v in pairs(value) do result[k] = copy(v) end
-  for i = 1, table.maxn(value) do result[i] = result[i] or false end
+  for i = 1, table.maxn(value) do result[i] = result[i] or copy end -- A function gives a null.
   return result
 end
 local function defer(words)

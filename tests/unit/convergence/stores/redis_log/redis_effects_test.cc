@@ -83,6 +83,14 @@ Line called(Way way, Line line) {
   return line;
 }
 
+/// Valkey 9.1 does not name the script in an error, unlike the recorder and other servers.
+void expect_reply(std::string found, const std::string& expected) {
+  if (const std::size_t at = expected.find(" script: on @"); at < found.size()) {
+    found.replace(at, found.rfind(" on @") - at, " script:");
+  }
+  EXPECT_EQ(found, expected);
+}
+
 TEST_P(RedisEffectsOf, EveryWriteGiveEqualContentAndExpiry) {
   for (const Way way : kWays) {
     LogNode leader;
@@ -150,7 +158,7 @@ TEST_P(RedisEffectsOf, AWriteThatChangesNothingAreNone) {
   node.lead({"SET a 1", "SADD s m", "ZADD z 1 m", "RPUSH l m"});
   for (const Way way : kWays) {
     for (const char* const line : kIdleWrites) {
-      EXPECT_EQ(node.lead_one(called(way, line)), node.ask(called(way, line))) << line;
+      expect_reply(node.lead_one(called(way, line)), node.ask(called(way, line)));
       EXPECT_TRUE(node.effects.empty()) << line;
     }
   }
@@ -222,7 +230,7 @@ TEST_P(RedisEffectsOf, AScriptLeaveItsReplyAsOnAPlainServer) {
         "redis.call('SADD', 's', 1, 2, 3, 4) table.remove(redis.call('SPOP', 's', 2))"}) {
     SCOPED_TRACE(body);
     const Line line{"EVAL", body, "1", "k", "argument"};
-    EXPECT_EQ(leader.lead_one(line), plain.ask(rig::words(line)));
+    expect_reply(leader.lead_one(line), plain.ask(rig::words(line)));
     expect_to_follow(leader, follower);
   }
   EXPECT_EQ(leader.servers[0]->ask("SELECT 15\r\nEXISTS kvf:pending\r\n"), "+OK\r\n:0\r\n");
@@ -273,7 +281,7 @@ redis.register_function{function_name = 'look', callback = fail, flags = {'no-wr
     expect_to_follow(leader, follower);
   }
   for (const Line line : {"FCALL fail 1 k", "FCALL look 1 k", "FCALL other 1 k"}) {
-    EXPECT_EQ(leader.lead_one(line), leader.ask(line));
+    expect_reply(leader.lead_one(line), leader.ask(line));
     expect_to_follow(leader, follower);
   }
 }
