@@ -92,6 +92,7 @@ std::string connection_name(const RedisLink& link) {
 }  // namespace
 
 void RedisIdentity::open() {
+  link_.has_expiring_keys = false;
   std::string commands = link_.select_data + link_.select_versions;
   append_command(commands, {"CLIENT", "SETNAME", connection_name(link_)});
   append_command(commands, {"INFO", "server"});
@@ -261,6 +262,7 @@ void RedisIdentity::finish_opening(const RedisState& found, std::string value, b
   refused_state_.reset();
   link_.spoiled_keys.clear();
   link_.allows_evalsha = true;
+  link_.allows_mset = true;
   link_.session.set_open();
   on_opened_(opening_);
 }
@@ -270,6 +272,7 @@ bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
   link_.write_ban = is_write_ban(probe) ? probe : "";
   keys_ = keys_in(info, link_.data_db_text);
   link_.note_keys(keys_);
+  link_.note_expiring_keys(info);
   link_.evicts_persistent_keys =
       evicts_by(info) && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
   commands_ = info_number(info, "total_commands_processed");

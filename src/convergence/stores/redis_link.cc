@@ -47,32 +47,61 @@ std::string_view advice_for_own_command(std::string_view reply) noexcept {
   return "check that the server is a standalone Redis 7.0 or later, or Valkey, and see its log";
 }
 
+/// Collects the short pieces around a key, which is faster than appending each to a string.
+class RecordText {
+ public:
+  RecordText& add(std::string_view piece) noexcept {
+    size_ += piece.copy(bytes_.data() + size_, piece.size());
+    return *this;
+  }
+  RecordText& add_line(std::uint32_t number) noexcept {
+    char* const begin = bytes_.data();
+    size_ = static_cast<std::size_t>(
+        std::to_chars(begin + size_, begin + size_ + kDigitsMax, number).ptr - begin);
+    return add("\r\n");
+  }
+  RecordText& add_segment_name(std::uint32_t segment) noexcept {
+    static_assert(kSegmentBits <= 16, "the length of a name has one digit");
+    const std::size_t name_at = add("$0\r\n").size_;
+    add("kvf:").add_line(segment);
+    bytes_[name_at - 3] = static_cast<char>('0' + (size_ - 2 - name_at));
+    return *this;
+  }
+  RecordText& add_length_of(std::string_view key) noexcept {
+    return add("$").add_line(static_cast<std::uint32_t>(key.size()));
+  }
+  std::string_view text() const noexcept { return {bytes_.data(), size_}; }
+
+ private:
+  static constexpr std::size_t kDigitsMax = 10;
+  std::array<char, 48> bytes_{};
+  std::size_t size_ = 0;
+};
+
 }  // namespace
 
 void append_segment_name(std::string& out, std::uint32_t segment) {
-  static_assert(kSegmentBits <= 16, "the length of a name has one digit");
-  std::array<char, 16> bytes{'$', '0', '\r', '\n', 'k', 'v', 'f', ':'};
-  char* end = std::to_chars(bytes.data() + 8, bytes.data() + 13, segment).ptr;
-  bytes[1] = static_cast<char>('0' + (end - (bytes.data() + 4)));
-  *end++ = '\r';
-  *end++ = '\n';
-  out.append(bytes.data(), end);
+  out += RecordText().add_segment_name(segment).text();
 }
 
 void append_record_read(std::string& out, std::string_view key, std::uint64_t key_hash) {
-  out += "*3\r\n$4\r\nHGET\r\n";
-  append_segment_name(out, segment_of_hash(key_hash));
-  append_bulk(out, key);
+  RecordText head;
+  head.add("*3\r\n$4\r\nHGET\r\n").add_segment_name(segment_of_hash(key_hash)).add_length_of(key);
+  out.append(head.text()).append(key).append("\r\n");
 }
 
 void append_record_change(std::string& out, std::string_view key, const Version& version) {
-  out += version.is_zero() ? "*3\r\n$4\r\nHDEL\r\n" : "*4\r\n$4\r\nHSET\r\n";
-  append_segment_name(out, segment_of(key));
-  append_bulk(out, key);
-  if (!version.is_zero()) {
-    const std::array<char, kVersionBytes> record = pack_version(version);
-    append_bulk(out, {record.data(), record.size()});
+  RecordText head;
+  RecordText tail;
+  if (version.is_zero()) {
+    head.add("*3\r\n$4\r\nHDEL\r\n");
+  } else {
+    static_assert(kVersionBytes == 16);
+    head.add("*4\r\n$4\r\nHSET\r\n");
+    tail.add("\r\n$16\r\n").add({pack_version(version).data(), kVersionBytes});
   }
+  head.add_segment_name(segment_of(key)).add_length_of(key);
+  out.append(head.text()).append(key).append(tail.add("\r\n").text());
 }
 
 std::string_view outage_advice(std::string_view error) noexcept {
@@ -125,6 +154,12 @@ bool RedisLink::accept(const Replies& replies) {
     return false;
   }
   return !replies.is_lost;
+}
+
+void RedisLink::note_expiring_keys(std::string_view info) {
+  const std::string_view line = resp::info_field(info, "db" + data_db_text);
+  has_expiring_keys = has_expiring_keys || is_redis_error(info) ||
+                      (!line.empty() && line.find(",expires=0,") == std::string_view::npos);
 }
 
 Version RedisLink::decode_reply(std::uint64_t key_hash, std::string_view reply) {

@@ -68,6 +68,8 @@ struct RedisLink {
   Version decode_record(std::uint64_t key_hash, std::string_view record);
   /// The same for a reply to HGET. An error closes the store.
   Version decode_reply(std::uint64_t key_hash, std::string_view reply);
+  /// Sets `has_expiring_keys` from a reply to INFO keyspace.
+  void note_expiring_keys(std::string_view info);
   /// Notes that the data database may have held `count` keys.
   void note_keys(std::uint64_t count) noexcept { keys_seen = std::max(keys_seen, count); }
 
@@ -86,7 +88,9 @@ struct RedisLink {
   bool is_full = false;        // As of the last check or refusal.
   bool has_seen_loss = false;  // The state key does not record it yet.
   bool evicts_persistent_keys = false;
+  bool has_expiring_keys = false;  // Some check on this connection has found one.
   bool allows_evalsha = true;
+  bool allows_mset = true;
   /// The most keys since a range's leader last made sure that the server has not been flushed.
   std::uint64_t keys_seen = 0;
   std::set<std::uint64_t> slots;  // Those that have marks.

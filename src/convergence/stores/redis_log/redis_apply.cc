@@ -21,17 +21,27 @@ void RedisApply::begin() {
     });
     return;
   }
+  compose(link_.allows_mset);
+  send_transaction();
+  await([this](Replies replies) { on_transaction(replies); });
+}
+
+void RedisApply::compose(bool merges_sets) {
+  merges_sets_ = merges_sets;
+  applied_ = {};
+  clear_work();
+  reuse(words_);
+  reuse(checks_);
+  reuse(first_uses_);
   std::size_t count = 0;
   for (const LogStep& step : work_.steps) {
     for_each_in(step.bytes, effect_, [&] { add_effect(count++, step.version); });
   }
   add_records();
-  send_transaction();
-  await([this](Replies replies) { on_transaction(replies); });
 }
 
 std::string& RedisApply::add_command(std::size_t effect, std::string_view reply) {
-  checks_.push_back({effect, reply});
+  checks_.push_back({effect, commands_.count, reply});
   return commands_.add();
 }
 
@@ -65,7 +75,12 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
     }
   }
   if (is_runnable()) {
-    add_command(number, effect_.note) += effect_.command;
+    if (merges_sets_) {
+      commands_.add_or_merge(effect_.command);
+    } else {
+      commands_.add() += effect_.command;
+    }
+    checks_.push_back({number, commands_.count - 1, effect_.note});
     const EffectKey& key = effect_.keys.front();
     if (effect_.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0) {
       append_expiry_change(add_command(number), key.name, key.expiry);
@@ -90,6 +105,7 @@ void RedisApply::on_transaction(Replies replies) {
   } else if (!link_.write_ban.empty() || (is_full && !work_.is_forced && !keys_.empty())) {
     finish(StoreOutcome::Rejected);
   } else {
+    compose(false);
     send_forced(link_.select_data + commands_.bytes + link_.select_versions + records_.bytes);
     await([this](Replies forced) {
       if (forced.is_lost || note_write_ban(forced.all.front())) {
@@ -108,10 +124,10 @@ void RedisApply::on_results(std::string_view reply) {
     return;
   }
   std::vector<std::size_t>& missed = applied_.missed;
-  for (std::size_t i = 0; i < checks_.size(); ++i) {
-    const std::string_view result = results_[1 + i];
-    if (checks_[i].reply.empty() ? is_redis_error(result) : result != checks_[i].reply) {
-      missed.push_back(checks_[i].effect);
+  for (const Check& check : checks_) {
+    const std::string_view result = results_[1 + check.command];
+    if (check.reply.empty() ? is_redis_error(result) : result != check.reply) {
+      missed.push_back(check.effect);
     }
   }
   std::ranges::sort(missed);
@@ -127,9 +143,6 @@ void RedisApply::finish(StoreOutcome outcome) {
   LogApplied applied = std::exchange(applied_, {});
   applied.outcome = outcome;
   Store::Done<LogApplied> done = std::move(done_);
-  reuse(words_);
-  reuse(checks_);
-  reuse(first_uses_);
   end_work();
   done(outcome == StoreOutcome::Done ? std::move(applied) : LogApplied{outcome});
 }

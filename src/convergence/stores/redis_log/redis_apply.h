@@ -28,10 +28,12 @@ class RedisApply : public RedisWork {
   /// The effect is missed if its command gets an error, or another reply than one that is given.
   struct Check {
     std::size_t effect = 0;
+    std::size_t command = 0;  // An index in `commands_`.
     std::string_view reply{};
   };
 
   void begin();
+  void compose(bool merges_sets);
   void add_effect(std::size_t number, const Version& version);
   std::string& add_command(std::size_t effect, std::string_view reply = {});
   bool is_runnable();
@@ -41,9 +43,10 @@ class RedisApply : public RedisWork {
 
   Store::Done<LogApplied> done_;
   LogApplied applied_;
+  bool merges_sets_ = false;
   Effect effect_;
   std::vector<std::string_view> words_;
-  std::vector<Check> checks_;            // One for each of `commands_`.
+  std::vector<Check> checks_;
   std::vector<std::size_t> first_uses_;  // For each of `keys_`, an index in `had_record`.
 };
 

@@ -26,24 +26,6 @@ using redis::Trait;
 constexpr std::string_view kEndlessIdleTime = "9223372036854775807";
 constexpr std::size_t kClaimIdsAt = 5;
 
-bool is_among(std::string_view word, std::initializer_list<std::string_view> names) noexcept {
-  return std::ranges::any_of(names, [word](auto name) { return resp::is_word(word, name); });
-}
-
-/// Returns the index of the first of `names` from `begin` on, or the number of words.
-std::size_t index_among(RedisWords words, std::size_t begin,
-                        std::initializer_list<std::string_view> names) noexcept {
-  while (begin < words.size() && !is_among(words[begin], names)) {
-    ++begin;
-  }
-  return std::min(begin, words.size());
-}
-
-bool has_among(RedisWords words, std::size_t begin,
-               std::initializer_list<std::string_view> names) noexcept {
-  return index_among(words, begin, names) < words.size();
-}
-
 /// Returns the words from `begin` up to the first one that is not among `names`.
 RedisWords leading_options(RedisWords words, std::size_t begin,
                            std::initializer_list<std::string_view> names) noexcept {
@@ -62,16 +44,6 @@ bool is_null_or_empty(std::string_view reply) noexcept {
 /// Whether this is a SET that always succeeds, and has no relative expiry.
 bool is_absolute_set(RedisWords words) noexcept {
   return words.size() == 3 || (words.size() == 5 && is_among(words[3], {"pxat", "exat"}));
-}
-
-/// Returns the first string in a reply, at any depth of arrays.
-std::optional<std::string_view> first_text_in(std::string_view reply) noexcept {
-  resp::ReplyCursor cursor(reply);
-  for (std::int64_t count = 0; cursor.type() == '*';) {
-    cursor.array(count);
-  }
-  std::string_view text;
-  return cursor.text(text) ? std::optional(text) : std::nullopt;
 }
 
 /// Whether the reply to a command on hash fields shows that none of them has changed.
@@ -122,6 +94,12 @@ bool needs_old_expiry(const redis::Command& command) noexcept {
   return !command.has(Trait::Overwrites) && command.key_rule != redis::KeyRule::Script;
 }
 
+bool is_counter(const redis::Command& command) noexcept {
+  const redis::CommandId id = command.id;
+  return id == Id::Incr || id == Id::Incrby || id == Id::Decr || id == Id::Decrby ||
+         id == Id::Incrbyfloat;
+}
+
 bool RedisEffects::add_keys(const redis::Command& command, RedisWords words,
                             std::span<const Expiry> expiry, std::vector<EffectKey>& keys) {
   if (command.id == Id::Unknown ||
@@ -163,7 +141,7 @@ void RedisEffects::derive(const RedisWrite& write) {
     return;
   }
   effect_.keys.assign(write.keys.begin(), write.keys.end());
-  derive_by_name();
+  is_counter(*write.command) ? derive_counter() : derive_by_name();
 }
 
 bool RedisEffects::has_changed_nothing() const {
@@ -227,11 +205,6 @@ void RedisEffects::derive_by_name() {
     case Id::Delifeq:
       report_string({}, kAbsent);
       break;
-    case Id::Incrbyfloat: {
-      const Expiry expiry = std::max(effect_.keys.front().expiry, kPersistent);
-      report_string(resp::bulk_of(write_->reply).value_or(""), expiry);
-      break;
-    }
     case Id::Hincrby:
     case Id::Hincrbyfloat:
     case Id::Hsetnx:
@@ -312,6 +285,17 @@ void RedisEffects::derive_set() {
   }
   if (is_stored) {
     report_string(words[2], resp::integer_of(write_->probe).value_or(kAbsent));
+  }
+}
+
+void RedisEffects::derive_counter() {
+  constexpr std::size_t kExactDigitsMax = 15;
+  const std::optional<std::string_view> fraction = resp::bulk_of(write_->reply);
+  const std::string_view integer = write_->reply.substr(1, write_->reply.size() - 3);
+  if (!fraction && write_->is_from_script && integer.size() > kExactDigitsMax) {
+    report(Effect::Kind::KeepsExpiry, write_->bytes);
+  } else {
+    report_string(fraction.value_or(integer), std::max(effect_.keys.front().expiry, kPersistent));
   }
 }
 

@@ -9,7 +9,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <initializer_list>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,11 +16,10 @@
 
 #include "base/delegate.h"
 #include "convergence/model/batch.h"
+#include "convergence/stores/redis_log/redis_words.h"
 #include "protocol/redis_commands/key_places.h"
 
 namespace kvferry::convergence {
-
-using RedisWords = std::span<const std::string_view>;
 
 /// What must be read after a command. The recorder of scripts uses the same numbers.
 enum class RedisProbe : std::uint8_t { None, ExpiryTime, FirstEntry, Clock };
@@ -33,6 +31,8 @@ RedisProbe probe_for(const redis::Command& command, RedisWords words) noexcept;
 void append_probe(std::string& out, RedisProbe probe, std::string_view key);
 /// Whether the effects of `command` depend on the expiry that its keys had before.
 bool needs_old_expiry(const redis::Command& command) noexcept;
+/// Whether `command` returns the new value of its string, so that its effect is a SET.
+bool is_counter(const redis::Command& command) noexcept;
 
 /// The expiry of a key whose probe has failed, or may have been out of date when the command ran.
 inline constexpr Expiry kUncertainExpiry = -3;
@@ -43,8 +43,9 @@ struct RedisWrite {
   std::string_view bytes{};           // The whole command.
   std::span<const EffectKey> keys{};  // From add_keys(), with their expiry but without versions.
   std::string_view reply{};
-  std::string_view probe{};  // The reply to probe_for().
-  std::int64_t unix_ms = 0;  // An estimate of the server's clock, in case it refuses that probe.
+  std::string_view probe{};     // The reply to probe_for().
+  std::int64_t unix_ms = 0;     // An estimate of the server's clock, in case it refuses that probe.
+  bool is_from_script = false;  // Lua has rounded the large integers in the reply.
 };
 
 class RedisEffects {
@@ -69,6 +70,7 @@ class RedisEffects {
   void derive_other();
   void derive_each_key(std::size_t stride);
   void derive_set();
+  void derive_counter();
   void derive_key_expiry();
   void derive_field_expiry();
   void derive_pop();

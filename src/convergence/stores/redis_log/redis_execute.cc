@@ -7,8 +7,6 @@
 #include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/resp_text.h"
 #include "protocol/redis_commands/command_ids.h"
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/resp/words.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -20,8 +18,6 @@ constexpr std::string_view kWriteAmongReadsError =
 
 /// An error has this text if it arose while a script was running.
 constexpr std::string_view kScriptLocation = " on @";
-/// A server keeps at least this many of the scripts that EVAL has sent last.
-constexpr std::uint64_t kServerScriptsKept = 256;
 /// Stands for the old version of an undeclared key until its record has been read.
 constexpr Version kUnreadVersion{.count = 1};
 
@@ -65,111 +61,6 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
   }
   declared_count_ = keys_.size();
   link_.session.reserve([this] { begin(); });
-}
-
-void RedisExecute::add_request(std::size_t step) {
-  Request& request = requests_.emplace_back();
-  request.step = step;
-  request.bytes = decoded_.command;
-  request.is_malformed = !resp::split_words(request.bytes, results_) || results_.size() < 2;
-  if (request.is_malformed || decoded_.kind == LogRequest::Kind::Read) {
-    return;
-  }
-  const redis::Command& command = *redis::resolve(results_).command;
-  request.command = &command;
-  request.words_begin = static_cast<std::uint32_t>(words_.size());
-  request.word_count = static_cast<std::uint32_t>(results_.size());
-  words_.insert(words_.end(), results_.begin(), results_.end());
-  request.uses_begin = static_cast<std::uint32_t>(uses_.size());
-  request.is_understood = effects_.add_keys(command, results_, {}, uses_);
-  if (request.is_understood) {
-    request.probes_keys = needs_old_expiry(command);
-    request.probe = probe_for(command, results_);
-  } else {
-    for (const std::string_view name : decoded_.keys) {
-      uses_.push_back({.name = name});
-    }
-  }
-  request.use_count = static_cast<std::uint32_t>(uses_.size()) - request.uses_begin;
-  for (const EffectKey& use : uses_of(request)) {
-    Key& key = keys_[key_index(use.name)];
-    key.stored = use.is_written ? work_.steps[step].version : key.stored;
-  }
-}
-
-void RedisExecute::find_scripts() {
-  const Request* last = nullptr;
-  has_one_script_ = true;
-  for (Request& request : requests_) {
-    if (request.command == nullptr) {
-      continue;
-    }
-    const redis::CommandId id = request.command->id;
-    if (request.is_understood && id == redis::Id::Eval) {
-      request.script = recorder_.wrap_script(words_of(request)[1]);
-    } else if (request.is_understood && id == redis::Id::Evalsha) {
-      request.script = recorder_.find_script(words_of(request)[1]);
-    } else if (request.is_understood && id == redis::Id::Fcall) {
-      request.script = recorder_.wrap_function(words_of(request)[1]);
-    }
-    has_one_script_ = has_one_script_ && request.script != nullptr && request.script->is_loaded &&
-                      (last == nullptr || last->script == request.script);
-    last = &request;
-  }
-  has_one_script_ = has_one_script_ && last != nullptr;
-}
-
-void RedisExecute::compose(Mode mode) {
-  mode_ = mode;
-  commands_.clear();
-  commands_.add() += "*1\r\n$6\r\nDBSIZE\r\n";
-  const std::uint64_t texts_before = recorder_.texts_sent;
-  for (const Request& request : requests_) {
-    if (!is_sent(request)) {
-      continue;
-    }
-    for (const EffectKey& use : request.probes_keys ? uses_of(request) : std::span<EffectKey>()) {
-      append_probe(commands_.add(), RedisProbe::ExpiryTime, use.name);
-    }
-    if (request.script != nullptr && !request.script->text.empty()) {
-      add_script_call(request, texts_before);
-    } else {
-      commands_.add() += request.bytes;
-    }
-    if (request.probe != RedisProbe::None) {
-      append_probe(commands_.add(), request.probe, words_of(request)[1]);
-    }
-  }
-}
-
-std::string RedisExecute::pending_field(const Request& request) const {
-  return encode(work_.slot) + encode(static_cast<std::uint32_t>(&request - requests_.data()));
-}
-
-// A script that the server has forgotten cannot run after the writes that follow it. So its text is
-// sent once in each transaction, unless there are no other writes or the client expects NOSCRIPT.
-void RedisExecute::add_script_call(const Request& request, std::uint64_t texts_before) {
-  WrappedScript& script = *request.script;
-  const bool is_just_sent =
-      script.sent_at > texts_before && recorder_.texts_sent - script.sent_at < kServerScriptsKept;
-  const bool sends_digest = request.command->id == redis::Id::Evalsha ||
-                            (mode_ == Mode::Transaction && link_.allows_evalsha &&
-                             script.is_loaded && (has_one_script_ || is_just_sent));
-  if (!sends_digest) {
-    script.sent_at = ++recorder_.texts_sent;
-  }
-  if (pending_prefix_.empty()) {
-    pending_prefix_ = pending_prefix(std::ranges::max(work_.steps, {}, &LogStep::version).version);
-  }
-  std::string& out = commands_.add();
-  append_array_header(out, request.word_count + 2);
-  append_bulk(out, sends_digest ? "EVALSHA" : "EVAL");
-  append_bulk(out, sends_digest ? script.digest : script.text);
-  for (const std::string_view word : words_of(request).subspan(2)) {
-    append_bulk(out, word);
-  }
-  append_bulk(out, pending_field(request));
-  append_bulk(out, pending_prefix_);
 }
 
 void RedisExecute::begin() {
@@ -238,11 +129,6 @@ void RedisExecute::on_transaction(ReplyList replies) {
 
 void RedisExecute::on_aborted(ReplyList replies) {
   const bool is_full = note_abort(replies);
-  for (const std::string_view reply : replies) {
-    if (std::ranges::search(reply, std::string_view("evalsha"), {}, resp::small_letter)) {
-      link_.allows_evalsha = false;
-    }
-  }
   if (!link_.session.is_open()) {
     finish(StoreOutcome::Failed);
   } else if (!link_.write_ban.empty() || (is_full && !work_.is_forced && !keys_.empty())) {
@@ -297,6 +183,9 @@ void RedisExecute::on_results(ReplyList replies) {
   unix_ms_ = link_.context.ring_unix_ms() + (shift_.seconds() * kMillisPerSecond);
   executed_.steps.resize(work_.steps.size());
   Replies rest{.all = replies.subspan(2)};
+  if (skips_counter_probes_) {
+    link_.note_expiring_keys(rest.next());
+  }
   for (const Request& request : requests_) {
     step_ = request.step;
     std::string_view reply = request.is_malformed ? kUnframedCommandError : refusal_;
@@ -319,7 +208,11 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
       use.expiry = kUncertainExpiry;
     }
   }
-  const std::string_view reply = replies.next();
+  if (skips_counter_probes_ && link_.has_expiring_keys && is_counter(*request.command)) {
+    uses.front().expiry = kUncertainExpiry;
+  }
+  const std::string_view reply = request.is_merged ? last_write_reply_ : replies.next();
+  last_write_reply_ = reply;
   if (request.is_understood && request.command->key_rule == redis::KeyRule::Script) {
     return take_script(request, reply);
   }
@@ -380,7 +273,7 @@ void RedisExecute::on_effect(Effect& effect) {
   }
   std::string& out = executed_.steps[step_].effects;
   if (out.empty()) {
-    out.reserve(work_.steps[step_].bytes.size() * 3 / 2);
+    out.reserve(work_.steps[step_].bytes.size() * 2);
   }
   Encoder(out).put(effect);
 }

@@ -52,6 +52,8 @@ class RedisExecute : public RedisWork {
     bool is_malformed = false;
     bool is_understood = false;  // It is a built-in command whose keys were found.
     bool probes_keys = false;
+    bool is_merged =
+        false;  // It shares the command and the reply of the last request that was sent.
     RedisProbe probe = RedisProbe::None;
     WrappedScriptPtr script{};
   };
@@ -70,6 +72,7 @@ class RedisExecute : public RedisWork {
   // These compose the commands.
   void add_request(std::size_t step);
   void find_scripts();
+  bool may_skip_counter_probes() const;
   void compose(Mode mode);
   void add_script_call(const Request& request, std::uint64_t texts_before);
 
@@ -116,6 +119,8 @@ class RedisExecute : public RedisWork {
   std::string refusal_;  // The reply to each write in the mode ReadsOnly.
   Mode mode_ = Mode::Transaction;
   bool has_one_script_ = false;  // All writes call the same wrapped script.
+  bool skips_counter_probes_ = false;
+  std::string_view last_write_reply_;
   bool may_be_flushed_ = false;
   std::uint64_t key_count_ = 0;  // Of the database; at least 1 if this work may have added a key.
   std::uint64_t wipes_ = 0;

@@ -331,7 +331,8 @@ void ScriptReport::derive(RedisEffects& effects, std::span<const EffectKey> decl
                       .keys = keys_,
                       .reply = parts_[1],
                       .probe = probe == 0 ? std::string_view() : parts_[2 + probe],
-                      .unix_ms = unix_ms});
+                      .unix_ms = unix_ms,
+                      .is_from_script = true});
     } else if (command.id == redis::Id::Unknown || command.key_rule != redis::KeyRule::None) {
       keys_.push_back({.name = words_[1]});
       std::ranges::copy_if(declared, std::back_inserter(keys_), [this](const EffectKey& key) {

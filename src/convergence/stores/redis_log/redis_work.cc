@@ -5,20 +5,46 @@
 
 #include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/resp_text.h"
+#include "protocol/resp/request_writer.h"
+#include "protocol/resp/words.h"
 
 namespace kvferry::convergence {
+
+bool CommandList::add_or_merge(std::string_view command) {
+  constexpr std::size_t kMergedSetsMax = 256;
+  constexpr std::string_view kSetHead = "*3\r\n$3\r\nset\r\n";
+  const bool is_set = resp::is_word(command.substr(0, kSetHead.size()), kSetHead);
+  if (!is_set || set_count == 0 || set_count == kMergedSetsMax) {
+    sets_begin = bytes.size();
+    add() += command;
+    set_count = is_set ? 1 : 0;
+    return false;
+  }
+  if (++set_count == 2) {
+    bytes.replace(sets_begin, kSetHead.size(), "*5\r\n$4\r\nMSET\r\n");
+  } else {
+    bytes.replace(sets_begin, bytes.find('$', sets_begin) - sets_begin,
+                  resp::LengthLine('*', 1 + (2 * set_count)).text());
+  }
+  bytes += command.substr(kSetHead.size());
+  return true;
+}
 
 void RedisWork::begin_work(const LogWork& work) {
   work_ = work;
   is_idle_ = false;
 }
 
-void RedisWork::end_work() {
+void RedisWork::clear_work() {
   reuse(keys_);
   reuse(buckets_);
   reuse(results_);
   commands_.clear();
   records_.clear();
+}
+
+void RedisWork::end_work() {
+  clear_work();
   is_idle_ = true;
   link_.session.release();
 }
@@ -144,6 +170,11 @@ bool RedisWork::note_abort(ReplyList replies) {
       continue;
     }
     const std::string cause = cause_of_abort(replies[i]);
+    const auto names = [&cause](std::string_view lower) {
+      return !std::ranges::search(cause, lower, {}, resp::small_letter).empty();
+    };
+    link_.allows_evalsha = link_.allows_evalsha && !names("'evalsha'");
+    link_.allows_mset = link_.allows_mset && (!names("'mset'") || names("number of arguments"));
     const bool is_own = i < 2 || (i >= 2 + commands_.count && i + 1 < replies.size());
     if (is_out_of_memory(cause)) {
       is_full = true;

@@ -23,13 +23,20 @@ namespace kvferry::convergence {
 struct CommandList {
   std::string bytes{};
   std::size_t count = 0;
+  std::size_t set_count = 0;   // The plain SETs for which the last command stands.
+  std::size_t sets_begin = 0;  // Its offset in `bytes`.
 
   /// Returns the buffer, to which the caller must append one command.
   std::string& add() noexcept {
     ++count;
+    set_count = 0;
     return bytes;
   }
+  /// Adds a well-formed command. Consecutive plain SETs become one MSET, which costs a server less.
+  /// Returns whether the command has joined the last one, and shares its reply.
+  bool add_or_merge(std::string_view command);
   void clear() {
+    set_count = 0;
     recycle(bytes);
     count = 0;
   }
@@ -52,6 +59,8 @@ class RedisWork {
   explicit RedisWork(RedisLink& link) noexcept : link_(link) {}
 
   void begin_work(const LogWork& work);
+  /// Forgets the keys and the commands.
+  void clear_work();
   /// Ends the reservation of the connection. The object may be reused at once.
   void end_work();
   /// Returns the index of `name` in `keys_`, to which it is added if it is new.

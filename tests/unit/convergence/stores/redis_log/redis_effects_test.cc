@@ -173,7 +173,7 @@ TEST_P(RedisEffectsOf, AWriteNameItsKeysAsTheyWere) {
   node.lead({"SET a 1 PXAT 4000000000000", "SET u 1", "SET v 1"});
   node.lead(
       {"COPY a b",
-       "INCR b",
+       "APPEND b 1",
        "DEL b none",
        {"EVAL", "redis.call('COPY', 'v', 'u', 'REPLACE') redis.call('INCR', 'u')", "1", "a"}});
   std::vector<std::string> found;
@@ -186,7 +186,7 @@ TEST_P(RedisEffectsOf, AWriteNameItsKeysAsTheyWere) {
   }
   EXPECT_THAT(found, ElementsAre("U reads a1@4000000000000 writes b0@-2",
                                  "K writes b2@4000000000000", "O writes b2@-1", "O writes none0@-1",
-                                 "U writes u1@-1 reads v1@-1", "K writes u2@-1"));
+                                 "U writes u1@-1 reads v1@-1", "O writes u2@-1"));
   EXPECT_EQ(node.step_of("a"), 1U);
   EXPECT_EQ(node.step_of("v"), 1U);
 }
@@ -200,6 +200,7 @@ TEST_P(RedisEffectsOf, AScriptLeaveItsReplyAsOnAPlainServer) {
         "return nil -- comment",
         "return {1, 'a', false, true, 2.5, {}, nil, 3}",
         "return 1, 2",
+        "redis.call('INCRBY', 'large', '9007199254740993')",
         "return {KEYS, ARGV}",
         "return redis.status_reply('FINE')",
         "return redis.error_reply('MY error')",
@@ -242,7 +243,7 @@ TEST_P(RedisEffectsOf, AScriptSurviveAFlushOfTheScriptCache) {
   const Line by_digest{"EVALSHA", pool::ScriptDigest::of(count[1]).text(), "1", "k"};
   node.lead_one(count);
   EXPECT_THAT(node.lead({count, by_digest}), ElementsAre(":2\r\n", ":3\r\n"));
-  EXPECT_EQ(node.effects.at(1).command, node.increment("k"));
+  EXPECT_EQ(node.effects.at(1).command, node.set("k", "3"));
   EXPECT_THAT(node.ask("INFO commandstats"), HasSubstr("cmdstat_evalsha:calls=2,"));
   node.ask("SCRIPT FLUSH");
   EXPECT_THAT(node.lead({"STRLEN k", count, "GET k"}),

@@ -82,13 +82,13 @@ TEST_P(RedisLog, AFollowerReportsWhatItHasMissed) {
   for (const rig::Kind& kind : {rig::kRedis, rig::kRedisPool}) {
     LogNode leader;
     LogNode follower(kind);
-    leader.lead({"SET early 1 EX 900", "SET late 5 EX 900", "SET odd 1"});
+    leader.lead({"SET early 1 EX 900", "SET late 5 EX 900", "SADD odd 1"});
     expect_to_follow(leader, follower);
     leader.ask("DEL late");
     for (const auto& server : follower.servers) {
       server->ask("DEL early\r\nSET odd x XX\r\n");
     }
-    leader.lead({"INCR new", "INCR early", "INCR late", "INCR odd", "INCR new"});
+    leader.lead({"INCR new", "APPEND early 1", "APPEND late 1", "SADD odd 2", "INCR new"});
     const LogApplied applied = follower.follow(leader);
     EXPECT_THAT(applied.missed, ElementsAre(1, 3));
     EXPECT_THAT(applied.had_record, ElementsAre(false, true, true, true, true));
@@ -96,6 +96,38 @@ TEST_P(RedisLog, AFollowerReportsWhatItHasMissed) {
     EXPECT_EQ(follower.state_of("early").expiry, leader.state_of("early").expiry);
     EXPECT_EQ(follower.step_of("odd"), 2U);
   }
+}
+
+TEST_P(RedisLog, MergedSetsActLikeSingleOnes) {
+  LogNode leader;
+  LogNode follower;
+  follower.ask("ACL SETUSER default -mset");
+  std::vector<Line> lines;
+  for (int i = 0; i < 600; ++i) {
+    lines.push_back({"set", "k" + std::to_string(i % 200), std::to_string(i)});
+  }
+  lines[300] = "GET k1";
+  const std::vector<std::string> replies = leader.lead(lines);
+  EXPECT_EQ(replies.at(300), "$3\r\n201\r\n");
+  EXPECT_THAT(leader.ask("INFO commandstats"), HasSubstr("cmdstat_mset:calls=4,"));
+  expect_to_follow(leader, follower);
+  EXPECT_EQ(follower.lead(lines), replies);
+  expect_to_follow(follower, leader);
+}
+
+TEST_P(RedisLog, CountersNeedNoProbesWhileNoKeyExpires) {
+  LogNode leader;
+  LogNode follower;
+  const std::vector<Line> counters(20, "INCR k");
+  leader.lead(counters);
+  EXPECT_THAT(leader.ask("INFO commandstats"), testing::Not(HasSubstr("pexpiretime")));
+  expect_to_follow(leader, follower);
+  leader.lead_one("EXPIREAT k 4000000000");
+  leader.lead(counters);
+  const Effect& last = leader.effects.at(19);
+  EXPECT_TRUE(last.kind == Effect::Kind::Opaque || last.command.ends_with("4000000000000\r\n"));
+  leader.lead(counters);
+  expect_to_follow(leader, follower);
 }
 
 TEST_P(RedisLog, MalformedCommandsDoNotReachTheServer) {
@@ -115,11 +147,11 @@ TEST_P(RedisLog, ExpiryTimesFollowTheClockOfTheRing) {
   LogNode leader;
   LogNode follower;
   leader.store->set_clock_correction(-600'000);
-  leader.lead({"SET a 1 PXAT 4000000000000", "INCR a", "SET b 1 EX 9000"});
+  leader.lead({"SET a 1 PXAT 4000000000000", "APPEND a 1", "SET b 1 EX 9000"});
   expect_to_follow(leader, follower);
   EXPECT_EQ(follower.ask("EXPIRETIME a"), ":4000000000\r\n");
   EXPECT_GT(leader.ask("EXPIRETIME a"), ":4000000500\r\n");
-  follower.lead({"INCR a", "INCR b", "EXPIRE b 8000"});
+  follower.lead({"APPEND a 1", "INCR b", "EXPIRE b 8000"});
   expect_to_follow(follower, leader);
 }
 
