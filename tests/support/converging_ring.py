@@ -18,6 +18,7 @@ from support.wire import Wire, storage
 
 THREE_RACKS = {"dc/a": 1, "dc/b": 1, "dc/c": 1}
 PATIENCE_SECONDS = 60
+SWITCHING = re.compile("switches to protocol 2|has no leader|is catching up")
 POLL_SECONDS = 0.04
 READ_PAUSE_SECONDS = 0.005
 # With the long timeout, a busy machine causes no errors. Tests that freeze a process set a shorter one.
@@ -262,6 +263,8 @@ class ConvergingRing(Ring):
         nodes = nodes or self.running()
         wanted = {name_of(node): "serving" for node in nodes}
         self.wait(lambda: all(wanted.items() <= self.states_seen_by(node).items() for node in nodes), "all nodes are serving")
+        self.wait(lambda: not any(SWITCHING.search(self.report(node)["blocked_by"]) for node in nodes) or len(nodes) < len(self.nodes),
+                  "the ring has switched to its logs")
         return self
 
     def wait_connected(self, others=None):

@@ -19,6 +19,8 @@ from support.ring import engine_in_turn
 
 # Without hints and read repair, only anti-entropy can find what a node has missed.
 ANTI_ENTROPY_ONLY = {"enable_hinted_handoff": "false", "read_repairs_enabled": "false"}
+# Such a ring has no logs, so repair alone brings a node the writes that it has missed.
+UNORDERED = {"racks": {"east/a": 1, "east/b": 1, "west/c": 1}, "ordering_datacenter": "local"}
 MESSAGE_TYPES = range(64, 77)
 ENVELOPE_BYTES = 20
 PURGE_PATIENCE_SECONDS = 600
@@ -44,8 +46,9 @@ def at_store(node, *words):
         return store.value(*words)
 
 
-def test_every_redis_type_is_repaired_with_its_expiry(start_ring):
-    ring = start_ring(**ANTI_ENTROPY_ONLY)
+@pytest.mark.parametrize("keys", [{}, UNORDERED], ids=["logged", "unordered"])
+def test_every_redis_type_is_repaired_with_its_expiry(start_ring, keys):
+    ring = start_ring(**ANTI_ENTROPY_ONLY, **keys)
     first, _, away = ring.nodes
     with ring.client(first) as client:
         changed, deleted = write_every_type(client, "changed:"), write_every_type(client, "deleted:")
@@ -59,7 +62,8 @@ def test_every_redis_type_is_repaired_with_its_expiry(start_ring):
     assert set(expected) == set(changed + created)
     ring.start(away)
     assert ring.wait_equal() == expected
-    ring.wait(lambda: repaired(ring, away, "anti_entropy") == len(changed + deleted + created), "each key is counted once")
+    copies = len(changed + deleted + created) if keys else 0
+    ring.wait(lambda: repaired(ring, away, "anti_entropy") == copies, "each key is counted once")
     ring.wait_serving()
     ring.empty_store(first)
     ring.wait_serving()
@@ -346,21 +350,18 @@ def test_a_rolling_restart_causes_no_errors_for_keys_that_one_other_node_updates
                 workload.check({each.key: (client.get(each.key), -1) for each in workload.requests})
 
 
-def test_a_rolling_restart_can_fail_only_writes_of_keys_that_are_being_updated(start_ring):
-    """Two nodes learn of a new leader at different times, so two leaders can compete for a moment."""
+def test_a_rolling_restart_causes_no_errors_for_keys_that_both_other_nodes_write(start_ring):
     ring = start_ring()
     for restarting in ring.nodes:
         workload = restart_under_load(ring, restarting, [node for node in ring.nodes if node is not restarting], COMMANDS)
-        for failure in workload.failures():
-            assert failure.command != "GET" and not failure.key.startswith("register:"), failure
-            assert "may or may not take effect" in str(failure.reply), failure
+        assert [(each.command, each.reply) for each in workload.failures()] == []
         workload.check(ring.wait_equal())
 
 
 @pytest.mark.parametrize("is_damaged", [False, True], ids=["intact", "damaged"])
 def test_hints_survive_a_kill(start_ring, tmp_path, is_damaged):
     """Anti-entropy also runs when a link comes up, and may be faster than the hints."""
-    ring = start_ring(played=range(3), repair_interval="200ms" if is_damaged else "1h")
+    ring = start_ring(played=range(3), repair_interval="200ms" if is_damaged else "1h", **UNORDERED)
     keeper, _, away = ring.nodes
     hint_keys = {"hint_dir": tmp_path / "hints", "hint_sync_interval": "10ms"}
     for node in ring.nodes:

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "convergence/engine/node.h"
+#include "convergence/engine/ranges/batch_errand.h"
 #include "convergence/engine/repair/fetch_service.h"
 #include "convergence/engine/repair/round.h"
 #include "convergence/engine/requests/flush_path.h"
@@ -132,7 +133,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
   Decoder decoder(payload);
   Envelope envelope;
   const bool is_known =
-      type >= MessageType::Status && type <= MessageType::Survey && type != MessageType::Log;
+      type >= MessageType::Status && type <= MessageType::Forward && type != MessageType::Log;
   if (!is_known || !decoder.get(envelope)) {
     report_malformed(type);
     respond({});
@@ -143,7 +144,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
     return;
   }
   using Dispatch = void (Messenger::*)(NodeId, std::string_view, Engine::Responder);
-  static constexpr std::array<Dispatch, 15> kByType = {
+  static constexpr std::array<Dispatch, 16> kByType = {
       &Messenger::dispatch<Status>,  &Messenger::dispatch<Put>,
       &Messenger::dispatch<Read>,    &Messenger::dispatch<Submit>,
       &Messenger::dispatch<Prepare>, &Messenger::dispatch<Accept>,
@@ -151,7 +152,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
       &Messenger::dispatch<Purge>,   &Messenger::dispatch<Digests>,
       &Messenger::dispatch<List>,    &Messenger::dispatch<Inspect>,
       &Messenger::dispatch<Flush>,   nullptr,
-      &Messenger::dispatch<Survey>};
+      &Messenger::dispatch<Survey>,  &Messenger::dispatch<Forward>};
   const Dispatch handler =
       kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
   (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));
@@ -220,6 +221,10 @@ void Messenger::serve(NodeId /*sender*/, const Flush& request, Respond<FlushRepl
 
 void Messenger::serve(NodeId /*sender*/, Survey request, Respond<SurveyReply> respond) {
   node_.logs.serve(std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Forward& request, Respond<ForwardReply> respond) {
+  serve_forward(node_, request, std::move(respond));
 }
 
 }  // namespace kvferry::convergence

@@ -115,6 +115,7 @@ class Messenger {
   void serve(NodeId sender, const Inspect& request, Respond<InspectReply> respond);
   void serve(NodeId sender, const Flush& request, Respond<FlushReply> respond);
   void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
+  void serve(NodeId sender, const Forward& request, Respond<ForwardReply> respond);
 
   Node& node_;
   NodeId self_;

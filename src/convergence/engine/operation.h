@@ -34,7 +34,7 @@ struct Operation {
 struct OperationResult {
   enum class Outcome : std::uint8_t {
     Done,         // `reply` is for the client. It may be an error of the store.
-    NotExecuted,  // Too few replicas were available, and nothing has changed.
+    NotExecuted,  // Too few replicas were available, and nothing has changed. `reply` may say why.
     Unknown,      // The write may take effect, now or later.
   };
 
@@ -63,7 +63,7 @@ struct RequestBatch {
 };
 
 struct BatchResult {
-  std::string replies{};  // One encoded string for each request, which is empty unless it is Done.
+  std::string replies{};  // One encoded string for each request, as in OperationResult.
   std::vector<OperationResult::Outcome> outcomes{};  // Of each request; empty if all are Done.
 };
 

@@ -190,7 +190,7 @@ Condition condition_of(const Node& node) {
     const bool has_left = standing == Standing::Left && node.membership.is_departure_known();
     return has_left ? Condition::Left : Condition::Leaving;
   }
-  if (state.complete != state.owned) {
+  if (state.complete != state.owned || (node.logs.is_on() && node.logs.is_catching_up())) {
     return Condition::Recovering;
   }
   return state.has_adopted ? Condition::Serving : Condition::Adopting;

@@ -66,6 +66,7 @@ void Replica::drop_roles() {
     context_.journal.storage().forget_leader();
   }
   leader_.reset();
+  handover_end_ = {};
   follower_.reset();
   for (const SubmissionId& id : unbegun) {
     refuse(id);
@@ -140,8 +141,9 @@ void Replica::handle(Seat from, PositionRequest request) {
 
 void Replica::handle(Seat /*from*/, Handover handover) {
   if (observe(handover.term) && follower_ && follower_->is_in_step() && context_.may_lead) {
-    drop_roles();
-    elector_.campaign_now();
+    context_.journal.edit();
+    handover_probe_ = context_.journal.save();
+    handover_end_ = context_.now + context_.tuning.election_timeout;
   }
 }
 
@@ -189,6 +191,10 @@ void Replica::step(base::SteadyTime now) {
   context_.now = now;
   if (leader_) {
     elector_.on_leader_heard();
+  }
+  if (now < handover_end_ && context_.journal.is_stored(handover_probe_)) {
+    drop_roles();
+    elector_.campaign_now();
   }
   registrar_.step();
   const Term term = marks().term;

@@ -96,6 +96,10 @@ class Replica {
   Elector elector_;
   std::optional<Leader> leader_;
   std::optional<Follower> follower_;
+  /// After a Handover, the replica campaigns if its store has taken this write in time. One that
+  /// refuses writes would only depose the leader.
+  Ticket handover_probe_ = 0;
+  base::SteadyTime handover_end_{};
 };
 
 }  // namespace kvferry::convergence::log

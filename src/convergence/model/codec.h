@@ -97,7 +97,7 @@ class Decoder {
     return true;
   }
   /// The result is a view into the input.
-  bool get(std::string_view& text) noexcept {
+  [[gnu::always_inline]] bool get(std::string_view& text) noexcept {
     std::size_t length = 0;
     if (!get_length(length)) {
       return false;
@@ -138,7 +138,15 @@ class Decoder {
 
  private:
   /// Every element takes at least one byte, so no length exceeds the remaining input.
-  bool get_length(std::size_t& length) noexcept {
+  [[gnu::always_inline]] bool get_length(std::size_t& length) noexcept {
+    if (rest_.empty() || static_cast<std::uint8_t>(rest_.front()) >= kVarintMore) {
+      return get_long_length(length);
+    }
+    length = static_cast<std::uint8_t>(rest_.front());
+    rest_.remove_prefix(1);
+    return length <= rest_.size();
+  }
+  bool get_long_length(std::size_t& length) noexcept {
     constexpr unsigned kShiftMax = 4 * kVarintBits;
     std::uint8_t byte = kVarintMore;
     for (unsigned shift = 0; byte >= kVarintMore; shift += kVarintBits) {

@@ -49,6 +49,7 @@ enum class MessageType : std::uint8_t {
   Flush = 76,
   Log = 77,  // It has no reply.
   Survey = 78,
+  Forward = 79,
 };
 
 /// Each peer has one connection per channel, so that large copies do not delay requests.

@@ -377,6 +377,24 @@ struct LogHeader {
   }
 };
 
+struct ForwardReply {
+  std::vector<SubmitReply> results{};  // For each request, with one reply.
+
+  static auto fields(auto& self) { return std::tie(self.results); }
+};
+
+/// Asks the receiver to coordinate a batch, because no member has a connection to the sender on
+/// which a leader could answer. The sender has left the ring, or the others do not know it yet.
+struct Forward {
+  using Reply = ForwardReply;
+  static constexpr MessageType kType = MessageType::Forward;
+
+  ring::Consistency level = ring::Consistency::DcQuorum;
+  std::string requests{};  // As in batch.h.
+
+  static auto fields(auto& self) { return std::tie(self.level, self.requests); }
+};
+
 struct SurveyReply {
   Stamp clock{};
   Stamp fence{};  // The highest at the places.

@@ -1,5 +1,8 @@
 #include "convergence/service/engine_call.h"
 
+#include <string>
+
+#include "base/printable.h"
 #include "call/target.h"
 #include "ring/replication/failure.h"
 
@@ -24,7 +27,8 @@ void answer_client(call::Call& call, Operation::Kind kind, OperationResult::Outc
         call, reply,
         is_redis ? call::redis_reply_code(reply[0], reply[1]) : memcache::find_reply_code(reply));
   } else if (outcome == Outcome::NotExecuted || kind == Operation::Kind::Read) {
-    ring::fail_call(call, is_flush ? kFlushRefusedText : ring::kNoQuorumText,
+    const std::string cause = reply.empty() ? "" : "; " + base::printable(reply);
+    ring::fail_call(call, std::string(is_flush ? kFlushRefusedText : ring::kNoQuorumText) + cause,
                     call::not_sent(call::FailureKind::Down), is_redis);
   } else {
     ring::fail_call(call, kUnknownOutcomeText, call::outcome_unknown(call::FailureKind::Timeout),

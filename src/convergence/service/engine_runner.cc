@@ -10,6 +10,17 @@ constexpr base::Millis kDrainCheckInterval{20};
 /// A range that has no other leader by then elects one when this node has stopped.
 constexpr base::Millis kDrainTimeMax{1'500};
 
+/// The tails of the logs take at most this part of `memory_limit`, on top of it.
+constexpr std::size_t kMemoryLimitPerTail = 4;
+
+Settings within_memory(Settings settings, std::size_t limit_bytes) {
+  if (limit_bytes != 0) {
+    settings.log.tail_bytes_max =
+        std::min(settings.log.tail_bytes_max, limit_bytes / kMemoryLimitPerTail);
+  }
+  return settings;
+}
+
 NodeStoreOptions store_options_of(const EngineSetup& setup) {
   const ring::ConvergenceOptions& options = setup.settings.options;
   return {.is_redis = setup.is_redis,
@@ -35,7 +46,7 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
                .network = network_,
                .store = suspendable_,
                .hints = hub.hints()},
-              setup.settings, plan.ring) {
+              within_memory(setup.settings, loop.blocks().budget().limit_bytes()), plan.ring) {
   follow(plan);
   hub_.set_runner(this, loop.mailbox());
 }

@@ -20,8 +20,8 @@ class Printer {
   }
   void put(const Stamp& stamp) {
     text_ += stamp.is_zero() ? "0"
-                             : fmt::format("{}.{}@{:x}", stamp.unix_ms() - kStartUnixMs, stamp.time & 0xffffU,
-                                           stamp.origin & 0xfffU);
+                             : fmt::format("{}.{}@{:x}", stamp.unix_ms() - kStartUnixMs,
+                                           stamp.time & 0xffffU, stamp.origin & 0xfffU);
   }
   void put(const Version& version) {
     put(version.stamp);
@@ -32,10 +32,11 @@ class Printer {
     log::Marks marks;
     if (std::ranges::all_of(bytes, [](char byte) { return byte >= ' ' && byte <= '~'; })) {
       text_ += "'" + bytes + "'";
-    } else if (decode(bytes, command) && !command.keys.empty() && command.keys.front().starts_with('{')) {
+    } else if (decode(bytes, command) && !command.keys.empty() &&
+               command.keys.front().starts_with('{')) {
       text_ += "<" + describe(command) + ">";
     } else if (decode(bytes, marks)) {
- put(marks);
+      put(marks);
     } else {
       text_ += "<bytes>";
     }
@@ -95,13 +96,18 @@ std::string printed_message(const std::string& name, bool is_reply, std::string_
 }
 
 std::string printed_frame(std::string_view payload) {
-  constexpr std::array kNames = {"Heartbeat", "Append", "Progress", "Handover", "PositionRequest", "PositionReply", "VoteRequest", "Vote", "TermRequest", "TermReply", "Submission", "LeaderRequest", "LeaderNews", "Answer"};
+  constexpr std::array kNames = {"Heartbeat",       "Append",        "Progress",    "Handover",
+                                 "PositionRequest", "PositionReply", "VoteRequest", "Vote",
+                                 "TermRequest",     "TermReply",     "Submission",  "LeaderRequest",
+                                 "LeaderNews",      "Answer"};
   static_assert(kNames.size() == std::variant_size_v<log::Message>);
   const std::optional<LogFrame> frame = parse_log_frame(payload);
   if (!frame) {
     return "a malformed log message";
   }
-  return kNames.at(frame->message.index()) + std::visit([](const auto& body) { return printed(body); }, frame->message) + " in " + printed(frame->header.ballot);
+  return kNames.at(frame->message.index()) +
+         std::visit([](const auto& body) { return printed(body); }, frame->message) + " in " +
+         printed(frame->header.ballot);
 }
 
 }  // namespace
@@ -115,7 +121,9 @@ std::string describe(const Elements& elements) {
 }
 
 std::string describe(const Command& command) {
-  constexpr std::array kNames = {"get", "set", "delete", "append", "append-random", "append-opaque", "create", "take", "renew", "move", "copy"};
+  constexpr std::array kNames = {"get",           "set",           "delete", "append",
+                                 "append-random", "append-opaque", "create", "take",
+                                 "renew",         "move",          "copy"};
   std::string text = kNames.at(static_cast<std::size_t>(command.kind) % kNames.size());
   for (const std::string& key : command.keys) {
     text += " " + key;
@@ -157,6 +165,8 @@ std::string describe_message(MessageType type, bool is_reply, std::string_view p
       return printed_message<Flush>("Flush", is_reply, body);
     case MessageType::Log:
       return printed_frame(payload);
+    case MessageType::Forward:
+      return printed_message<Forward>("Forward", is_reply, body);
     case MessageType::Survey:
       return printed_message<Survey>("Survey", is_reply, body);
   }

@@ -23,6 +23,13 @@ constexpr int kTimeoutsPerFailover = 2;
 /// A request that no leader has received fails after this many of them.
 constexpr int kTimeoutsWithoutLeaderMax = 10;
 
+/// Converts between the outcomes of the engine and those of the peer protocol.
+template <typename To, typename From>
+To convert(From outcome) {
+  const To failure = outcome == From::NotExecuted ? To::NotExecuted : To::Unknown;
+  return outcome == From::Done ? To::Done : failure;
+}
+
 class BatchErrand final : public log::Errand, public std::enable_shared_from_this<BatchErrand> {
  public:
   BatchErrand(Node& node, RequestBatch batch, BatchHandler done)
@@ -52,6 +59,8 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
       run_unordered();
     } else if (is_hopeless(false)) {
       fail(Outcome::NotExecuted);
+    } else if (const NodeId proxy = find_proxy(); proxy != 0) {
+      forward(proxy);
     } else if (others != 0 && node_.settings.has(Safeguard::UnorderedBarrier)) {
       pass_barrier(others);
     } else {
@@ -107,17 +116,26 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
         return true;
       }
     }
-    const bool is_stuck = route.submitter.is_leaderless() || age() > failover_time();
+
     if (is_dc_one()) {
-      return (is_stuck && batch_.updates == 0) ||
+      return (is_stuck(route) && batch_.updates == 0) ||
              (!node_.dispatcher.has_majority(voters) && !node_.peers.is_settling());
     }
-    // Stores that take no writes cannot record an election, but they still answer reads.
+    return batch_.is_read() && is_stuck(route) && lacks_writable_stores();
+  }
+
+  bool is_stuck(const Route& route) const {
+    return route.submitter.is_leaderless() || age() > failover_time();
+  }
+
+  /// Stores that take no writes cannot record an election, but they still answer reads.
+  bool lacks_writable_stores() const {
+    const std::vector<NodeId>& voters = range_->voters;
     const auto is_read_only = [this](NodeId id) { return node_.peers.refuses_writes(id); };
     const auto is_writable = [&](NodeId id) {
       return node_.peers.is_responsive(id) && !is_read_only(id);
     };
-    return is_stuck && batch_.is_read() && std::ranges::any_of(voters, is_read_only) &&
+    return std::ranges::any_of(voters, is_read_only) &&
            2 * std::ranges::count_if(voters, is_writable) <= std::ssize(voters);
   }
 
@@ -126,9 +144,43 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     const bool is_local = demand_.datacenters == only_datacenter(range_->range->local_datacenter());
     const base::Millis timeout = std::max(
         is_local ? settings.local_timeout : settings.remote_timeout, settings.retry_window);
-    return age() >= timeout ||
+    return age() >= timeout || (!is_sent && age() > failover_time() && lacks_writable_stores()) ||
            (!is_sent && age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
            (!node_.peers.can_reach(*range_->range, demand_) && !node_.peers.is_settling());
+  }
+
+  /// Returns the member that should coordinate the batch instead of this node, or 0.
+  NodeId find_proxy() const {
+    if (node_.courier.is_reachable()) {
+      return 0;
+    }
+    for (const Owner& owner : range_->range->owners) {
+      const Status* const status = node_.peers.status(owner.id);
+      if (status != nullptr && !status->is_stopping &&
+          owner.datacenter == range_->range->local_datacenter() &&
+          node_.peers.is_responsive(owner.id)) {
+        return owner.id;
+      }
+    }
+    return 0;
+  }
+
+  void forward(NodeId proxy) {
+    const auto has_one_reply = [](const SubmitReply& one) { return one.replies.size() == 1; };
+    node_.messenger.call(
+        proxy, Forward{batch_.level, std::move(batch_.requests)},
+        [this, self = shared_from_this(), has_one_reply](ForwardReply* reply, bool may_have_run) {
+          if (reply == nullptr || reply->results.size() != batch_.size() ||
+              !std::ranges::all_of(reply->results, has_one_reply)) {
+            fail(may_have_run && !batch_.is_read() ? Outcome::Unknown : Outcome::NotExecuted);
+            return;
+          }
+          for (SubmitReply& result : reply->results) {
+            results_.push_back(
+                {convert<Outcome>(result.outcome), std::move(result.replies.front())});
+          }
+          answer();
+        });
   }
 
   void pass_barrier(DatacenterSet datacenters) {
@@ -197,7 +249,12 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
 
   void fail(Outcome outcome) {
     node_.counters.leader_overwrites += batch_.overwrites;
-    results_.assign(batch_.size(), {.outcome = outcome});
+    std::string cause;
+    if (lacks_writable_stores()) {
+      const std::string& own = node_.state.figures().write_refusal;
+      cause = "too many stores refuse writes" + (own.empty() ? "" : ": " + own);
+    }
+    results_.assign(batch_.size(), {outcome, cause});
     answer();
   }
 
@@ -299,6 +356,25 @@ std::vector<OperationResult> unpack_results(const BatchResult& result) {
 
 void start_errand(Node& node, RequestBatch batch, BatchHandler done) {
   std::make_shared<BatchErrand>(node, std::move(batch), std::move(done))->run();
+}
+
+void serve_forward(Node& node, const Forward& request, Respond<ForwardReply> respond) {
+  if (!node.courier.is_reachable() && !node.roster.others().empty()) {
+    respond(nullptr);  // The batch must not travel in a circle.
+    return;
+  }
+  RequestBatch batch{.level = request.level};
+  LogRequest one;
+  for_each_in(request.requests, one, [&] { add_request(batch, one); });
+  start_errand(node, std::move(batch),
+               [respond = std::move(respond)](BatchResult&& result) mutable {
+                 ForwardReply reply;
+                 for (OperationResult& each : unpack_results(result)) {
+                   reply.results.push_back(
+                       {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
+                 }
+                 respond(&reply);
+               });
 }
 
 }  // namespace kvferry::convergence

@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "convergence/engine/operation.h"
+#include "convergence/engine/messenger.h"
 #include "convergence/model/batch.h"
 
 namespace kvferry::convergence {
@@ -18,5 +18,6 @@ std::vector<OperationResult> unpack_results(const BatchResult& result);
 
 /// `batch` must not be empty. `done` runs once, possibly before this returns.
 void start_errand(Node& node, RequestBatch batch, BatchHandler done);
+void serve_forward(Node& node, const Forward& request, Respond<ForwardReply> respond);
 
 }  // namespace kvferry::convergence

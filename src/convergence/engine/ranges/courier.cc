@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "convergence/engine/node.h"
-#include "convergence/model/batch.h"
+#include "convergence/engine/validation.h"
 
 namespace kvferry::convergence {
 
@@ -14,15 +14,7 @@ namespace {
 constexpr std::size_t kFrameBytesKept = std::size_t{1} << 20;
 
 bool has_sound_content(const log::Submission& submission) {
-  LogRequest request;
-  bool is_sound = !submission.requests.empty();
-  const auto check = [&] {
-    is_sound =
-        is_sound && !request.keys.empty() && !request.command.empty() &&
-        request.kind <= (submission.is_read ? LogRequest::Kind::Read : LogRequest::Kind::Update) &&
-        (request.kind != LogRequest::Kind::Overwrite || request.keys.size() == 1);
-  };
-  return for_each_in(submission.requests, request, check) && is_sound;
+  return are_valid_requests(submission.requests, submission.is_read);
 }
 
 bool has_sound_content(const log::Append& append) {
@@ -69,6 +61,14 @@ std::vector<NodeId> Courier::unreached() const {
   std::ranges::copy_if(node_.roster.others(), std::back_inserter(ids),
                        [this](NodeId id) { return !is_prompt(id); });
   return ids;
+}
+
+bool Courier::is_reachable() const {
+  return node_.roster.own().entry.standing == Standing::Member &&
+         std::ranges::any_of(node_.roster.others(), [this](NodeId id) {
+           const Peer* const peer = node_.peers.find(id);
+           return peer != nullptr && peer->has_connected;
+         });
 }
 
 /// Returns 0 if there is no way.

@@ -42,6 +42,8 @@ class Courier {
   void step();
   /// Returns the members that this node has no working connection to.
   std::vector<NodeId> unreached() const;
+  /// Whether other members connect to this node, which they need to send it messages.
+  bool is_reachable() const;
 
  private:
   bool is_prompt(NodeId id) const;

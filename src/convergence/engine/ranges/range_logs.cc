@@ -113,6 +113,25 @@ void RangeLogs::tick() {
   for (const auto& [shape, founder] : founders_) {
     founder->step();
   }
+  check_catching_up();
+}
+
+void RangeLogs::check_catching_up() {
+  const auto is_behind = [this](const LogRange& range) {
+    const RangeStatus* const status =
+        range.range->is_own ? status_of(node_.self(), range) : nullptr;
+    const RangeReplica* const replica = status == nullptr ? nullptr : find(status->charter.ballot);
+    return range.range->is_own && (replica == nullptr || !replica->log().is_up_to_date()) &&
+           (node_.dispatcher.has_majority(range.voters) || node_.peers.is_settling());
+  };
+  if (node_.state.get().complete != node_.state.get().owned) {
+    is_catching_up_ = true;
+  } else if (is_catching_up_ && node_.state.is_ready() &&
+             (!is_on() || node_.replica.is_full() || !obstacle().empty() ||
+              std::ranges::none_of(layout()->ranges, is_behind))) {
+    is_catching_up_ = false;
+    node_.announce();
+  }
 }
 
 void RangeLogs::pump() {

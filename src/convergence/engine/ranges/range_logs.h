@@ -54,6 +54,8 @@ class RangeLogs {
   const RangeStatus* status_of(NodeId id, const LogRange& range) const;
   /// Whether each own range has a leader, and this node has all but its latest entries.
   bool is_up_to_date() const;
+  /// Whether it has yet to be up to date since it started or recovered, and waiting will do.
+  bool is_catching_up() const noexcept { return is_catching_up_; }
   /// Whether this node leads a range that another voter could take over.
   bool has_range_to_hand_over() const;
   /// Explains why a range cannot get a leader, or is empty.
@@ -66,6 +68,7 @@ class RangeLogs {
   /// Stops the replicas at `places` of logs below `ballot`, and returns whether all have ended.
   bool end_replicas(const PlaceSet& places, const Stamp& ballot);
   void resume_replicas();
+  void check_catching_up();
   void join(const LogRange& range, const Charter& charter);
   void join_announced(const LogRange& range);
   void save();
@@ -88,6 +91,7 @@ class RangeLogs {
   std::uint64_t edits_ = 0;
   std::uint64_t saved_edits_ = 0;
   bool is_saving_ = false;
+  bool is_catching_up_ = true;
 };
 
 }  // namespace kvferry::convergence

@@ -40,6 +40,7 @@ void RecordIndex::rebuild(bool may_have_records) {
 void RecordIndex::follow_layout() {
   layout_ = node_.roster.layout();
   digests_.clear();
+  toggles_.clear();
   for (const NodeId partner : layout_->partners()) {
     digests_[partner].resize(segment_count());
   }
@@ -77,8 +78,18 @@ void RecordIndex::rebuild_from(std::uint32_t first, std::uint64_t rebuild) {
 
 void RecordIndex::toggle(std::uint32_t segment, std::string_view key, std::uint64_t hash) {
   for (std::uint64_t* const digests : digests_by_range_[layout_->range_of(key).index]) {
-    digests[segment] ^= hash;
+    toggles_.push_back({digests + segment, hash});
   }
+  if (toggles_.size() >= kTogglesPendingMax) {
+    apply_toggles();
+  }
+}
+
+void RecordIndex::apply_toggles() {
+  for (const auto& [digest, hash] : toggles_) {
+    *digest ^= hash;
+  }
+  toggles_.clear();
 }
 
 void RecordIndex::raise_latest(std::uint64_t key_hash, const Version& version) {
@@ -148,6 +159,7 @@ void RecordIndex::finish_listing(Overlays::iterator overlay, std::vector<Record>
       records.push_back(written);
     }
   }
+  apply_toggles();
   for (auto& [partner, digests] : digests_) {
     digests[segment] = 0;
   }
@@ -161,7 +173,8 @@ void RecordIndex::finish_listing(Overlays::iterator overlay, std::vector<Record>
 }
 
 std::vector<std::uint64_t> RecordIndex::children(NodeId peer, unsigned depth,
-                                                 std::span<const std::uint16_t> nodes) const {
+                                                 std::span<const std::uint16_t> nodes) {
+  apply_toggles();
   const auto digests = digests_.find(peer);
   if (digests == digests_.end()) {
     return {};

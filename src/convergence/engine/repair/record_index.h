@@ -70,7 +70,7 @@ class RecordIndex {
 
   /// Returns the digests of the children of `nodes`, or nothing if `peer` is not a partner.
   std::vector<std::uint64_t> children(NodeId peer, unsigned depth,
-                                      std::span<const std::uint16_t> nodes) const;
+                                      std::span<const std::uint16_t> nodes);
 
  private:
   /// For each listing in progress, the writes that its segment has received meanwhile.
@@ -79,6 +79,15 @@ class RecordIndex {
   /// More groups make it rarer that a newer write of another key hides that a version is low.
   static constexpr std::size_t kStampGroups = 2048;
 
+  /// Digests rarely are in the CPU's cache, and many misses in one loop overlap.
+  static constexpr std::size_t kTogglesPendingMax = 256;
+
+  struct Toggle {
+    std::uint64_t* digest = nullptr;
+    std::uint64_t hash = 0;
+  };
+
+  void apply_toggles();
   void raise_latest(std::uint64_t key_hash, const Version& version);
   void rebuild_from(std::uint32_t first, std::uint64_t rebuild);
   void finish_listing(Overlays::iterator overlay, std::vector<Record>& records);
@@ -88,6 +97,7 @@ class RecordIndex {
   std::shared_ptr<const Layout> layout_;
   std::map<NodeId, std::vector<std::uint64_t>> digests_;
   std::vector<std::vector<std::uint64_t*>> digests_by_range_;
+  std::vector<Toggle> toggles_;       // They are applied before any digest is read.
   std::vector<std::int32_t> counts_;  // By segment. They may be negative during a rebuild.
   std::int64_t count_ = 0;
   /// For each group of keys, a time that no record's stamp exceeds. It never goes back.
