@@ -62,9 +62,7 @@ bool Replica::observe(Term term) {
 void Replica::drop_roles() {
   const std::vector<SubmissionId> unbegun =
       leader_ ? leader_->unbegun() : std::vector<SubmissionId>();
-  if (follower_) {
-    context_.journal.storage().forget_leader();
-  }
+  context_.journal.storage().forget_leader();
   leader_.reset();
   handover_end_ = {};
   follower_.reset();

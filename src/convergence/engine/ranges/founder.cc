@@ -14,6 +14,10 @@ namespace {
 /// An election gets this many election timeouts, and so does each more preferred founder.
 constexpr int kTimeoutsPerTurn = 3;
 
+bool holds(const Status& status, const PlaceSet& places) {
+  return status.state.owned.overlaps(places) || status.state.outgoing.overlaps(places);
+}
+
 }  // namespace
 
 Founder::Founder(Node& node, std::shared_ptr<const LogLayout> layout, const LogRange& range)
@@ -102,8 +106,7 @@ std::vector<NodeId> Founder::find_holders() const {
   for (const NodeId id : node_.roster.others()) {
     const Status* const status = node_.peers.status(id);
     if (status != nullptr && node_.peers.is_responsive(id) &&
-        (range_.range->find(id) != nullptr || status->state.owned.overlaps(places) ||
-         status->state.outgoing.overlaps(places))) {
+        (range_.range->find(id) != nullptr || holds(*status, places))) {
       holders.push_back(id);
     }
   }
@@ -115,7 +118,9 @@ void Founder::survey(const Stamp& ballot, Next next) {
       Census{.founder = node_.self(), .places = range_.range->places, .voters = range_.voters});
   const auto proceed = [this, self = shared_from_this(), census, next] {
     for (const NodeId id : node_.roster.others()) {
-      if (!is_forced_ && node_.peers.at(id).is_local && !census->replies.contains(id) &&
+      const Status* const status = node_.peers.in_step(id);
+      const bool may_have_data = status == nullptr || holds(*status, census->places);
+      if (!is_forced_ && may_have_data && node_.peers.at(id).is_local && !census->replies.contains(id) &&
           !node_.peers.has_lost_records(id)) {
         census->absent.insert(id);
       }

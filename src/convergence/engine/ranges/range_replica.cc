@@ -187,6 +187,10 @@ void RangeReplica::on_applied(log::Work& work) {
   if (work.outcome == Outcome::Done && !work.entries.empty()) {
     applied_time_ = work.entries.back().time;
   }
+  // The work may have asked its leader for keys after the term had ended.
+  if (work.marks.term != log_.marks().term) {
+    applier_->forget_fetched();
+  }
   is_checked_ = is_checked_ || work.outcome == Outcome::Ahead;
   end(work);
 }
