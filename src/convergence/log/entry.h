@@ -77,7 +77,7 @@ struct Marks {
   /// Whether decoded marks have the form that the log assumes.
   bool is_well_formed() const noexcept {
     return standing <= Standing::Lost && lineage.is_well_formed() && position.term <= term &&
-           lineage.ends_with(position);
+           lineage.ends_with(position) && term <= kTermMax && position.sequence <= kCounterMax;
   }
 
   static auto fields(auto& self) {

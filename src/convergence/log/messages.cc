@@ -1,17 +1,12 @@
 #include "convergence/log/messages.h"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "convergence/model/codec.h"
 
 namespace kvferry::convergence::log {
 namespace {
-
-/// Numbers from other nodes stay far enough from the end of their range to be counted up.
-constexpr Term kTermMax = std::numeric_limits<Term>::max() / 2;
-constexpr std::uint64_t kCounterMax = std::numeric_limits<std::uint64_t>::max() / 2;
 
 bool is_sound(const Position& position, Term term) {
   return position.term <= term && position.sequence <= kCounterMax;

@@ -140,11 +140,15 @@ struct Submission {
   NodeId home = 0;
   /// Unordered writes that the requests must see. The leader's node fetches them beforehand.
   std::vector<Record> needs{};
+  /// Unless it is 0, the coordinator runs the requests without the log at this time of its wall
+  /// clock. The leader's node refuses them afterwards, because they would undo later writes.
+  std::int64_t deadline_unix_ms = 0;
   std::string requests{};
 
   static auto fields(auto& self) {
     return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read,
-                    self.confirms_term, self.home, self.needs, self.requests);
+                    self.confirms_term, self.home, self.needs, self.deadline_unix_ms,
+                    self.requests);
   }
 };
 

@@ -7,6 +7,7 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <optional>
 #include <tuple>
 #include <vector>
@@ -16,6 +17,11 @@ namespace kvferry::convergence::log {
 using Term = std::uint32_t;
 /// Numbers the entries of a log from 1, across all terms.
 using Sequence = std::uint64_t;
+
+/// Numbers from other nodes and from the store stay far enough from the end of their range to be
+/// counted up.
+inline constexpr Term kTermMax = std::numeric_limits<Term>::max() / 2;
+inline constexpr std::uint64_t kCounterMax = std::numeric_limits<std::uint64_t>::max() / 2;
 
 /// A log without entries is at the zero position.
 struct Position {

@@ -50,8 +50,8 @@ base::Result<NodeState> parse_node_state(std::string_view bytes) {
       checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum))) &&
       state.phase <= Phase::Enforced && state.owned.is_well_formed() &&
       state.complete.is_well_formed() && state.outgoing.is_well_formed() &&
-      is_well_formed(state.roster) && state.log.phase <= LogPhase::On &&
-      is_well_formed(state.log.tenures) &&
+      is_well_formed(state.roster) && (format == 1 || state.log.phase != LogPhase::Off) &&
+      state.log.phase <= LogPhase::On && is_well_formed(state.log.tenures) &&
       std::ranges::all_of(state.log.fences, &PlaceSet::is_well_formed, &Fence::places);
   if (!is_sound) {
     return base::Error(base::ErrorCode::InvalidInput, "the node's state in the store is damaged");

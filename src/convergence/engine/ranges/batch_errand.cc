@@ -204,6 +204,11 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
                                .home = range_->range->owners.front().id,
                                .needs = std::move(needs),
                                .requests = std::move(batch_.requests)};
+    if (may_repeat()) {
+      submission.deadline_unix_ms =
+          node_.environment.unix_ms() +
+          std::chrono::floor<base::Millis>(failover_time() - age()).count();
+    }
     for (std::size_t seat = 0; seat < range_->group.members.size(); ++seat) {
       if (demand_.includes(range_->range->leaders[seat].datacenter)) {
         submission.datacenters |= only_datacenter(range_->group.members[seat].datacenter);

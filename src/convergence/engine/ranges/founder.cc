@@ -120,8 +120,8 @@ void Founder::survey(const Stamp& ballot, Next next) {
     for (const NodeId id : node_.roster.others()) {
       const Status* const status = node_.peers.in_step(id);
       const bool may_have_data = status == nullptr || holds(*status, census->places);
-      if (!is_forced_ && may_have_data && node_.peers.at(id).is_local && !census->replies.contains(id) &&
-          !node_.peers.has_lost_records(id)) {
+      if (!is_forced_ && may_have_data && node_.peers.at(id).is_local &&
+          !census->replies.contains(id) && !node_.peers.has_lost_records(id)) {
         census->absent.insert(id);
       }
     }

@@ -9,6 +9,20 @@
 
 namespace kvferry::convergence {
 
+namespace {
+
+bool is_past_deadline(const Node& node, const log::Submission& submission) {
+  if (submission.deadline_unix_ms <= 0 || submission.id.coordinator == node.self()) {
+    return false;
+  }
+  const Peer* const peer = node.peers.find(submission.id.coordinator);
+  return peer != nullptr && peer->clock_base_ms
+             ? node.clock.base_of(submission.deadline_unix_ms) < *peer->clock_base_ms
+             : submission.deadline_unix_ms < node.clock.unix_ms();
+}
+
+}  // namespace
+
 RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& range,
                            const log::Tuning& tuning)
     : node_(node),
@@ -53,6 +67,9 @@ void RangeReplica::touch() {
 
 void RangeReplica::on_message(NodeId from, log::Message message) {
   auto* const submission = std::get_if<log::Submission>(&message);
+  if (submission != nullptr && is_past_deadline(node_, *submission)) {
+    submission->term = 0;  // No leader accepts term 0.
+  }
   if (submission == nullptr || submission->needs.empty() || !log_.is_leader()) {
     log_.on_message(from, std::move(message), node_.environment.now());
     touch();
@@ -63,7 +80,7 @@ void RangeReplica::on_message(NodeId from, log::Message message) {
   node_.puller.catch_up(
       std::move(needs), home, RepairCause::Write,
       [self = shared_from_this(), from, held = std::move(*submission)](bool has_all) mutable {
-        held.term = has_all ? held.term : 0;  // No leader accepts term 0.
+        held.term = has_all ? held.term : 0;
         self->on_message(from, std::move(held));
       });
 }
