@@ -1,7 +1,8 @@
 // Sends arbitrary requests to the engines of a simulated ring, and damages the requests and replies
 // that they exchange. No engine may crash, and each must answer every request exactly once.
 //
-// The input is a list of steps. The first byte of a step chooses its kind.
+// Byte 0 chooses the protocol and the starting time, and a list of steps follows. The first byte of
+// a step chooses its kind.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -40,7 +41,7 @@ class Input {
   /// Includes one type that the protocol does not have.
   MessageType type() {
     constexpr auto kFirst = static_cast<unsigned>(MessageType::Status);
-    constexpr auto kCount = static_cast<unsigned>(MessageType::Flush) + 2 - kFirst;
+    constexpr auto kCount = static_cast<unsigned>(MessageType::Survey) + 2 - kFirst;
     return static_cast<MessageType>(kFirst + byte() % kCount);
   }
 
@@ -65,10 +66,12 @@ class Player {
   }
 
   void play() {
+    const std::uint8_t first = input_.byte();
     for (Machine* const machine : cluster_.members()) {
+      machine->protocol = first % 2 == 0 ? 1 : kLogProtocol;
       cluster_.start(*machine);
     }
-    run_.world().run_for(base::Millis(input_.byte() * 2));
+    run_.world().run_for(base::Millis(first * 2));
     for (std::size_t steps = 0; steps < kStepsMax && !input_.empty(); ++steps) {
       step();
     }
@@ -117,6 +120,10 @@ class Player {
 
   void request(Machine& machine, const std::string& envelope) {
     const MessageType type = input_.type();
+    if (type == MessageType::Log && envelope.empty()) {
+      machine.engine()->on_post(input_.bytes(input_.byte()));
+      return;
+    }
     machine.engine()->on_request(
         type, envelope + input_.bytes(input_.byte()),
         [&answers = answers_.emplace_back(0)](std::string_view) { ++answers; });

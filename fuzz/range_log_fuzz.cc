@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -18,29 +17,27 @@ namespace {
 class FuzzedReplica final : private Storage, private Outbox {
  public:
   explicit FuzzedReplica(Standing standing)
-      : replica_({.group = group_, .tuning = {.tail_bytes_max = 300}, .marks = {standing}}, *this,
-                 *this, now_) {}
+      : replica_({.group = group_, .tuning = {{.tail_bytes_max = 300}}, .marks = {standing}}, *this,
+                 *this, counters_, now_) {}
 
   /// The bits of `event` choose the sender, the passing time, and what the store completes.
   void step(unsigned event, std::string_view bytes) {
-    if (std::optional<Message> message = parse_message(bytes, group_)) {
+    if (std::optional<Message> message = parse_message(bytes)) {
       std::string encoded;
       append_message(encoded, *message);
-      fuzz::require(parse_message(encoded, group_).has_value());
+      fuzz::require(parse_message(encoded).has_value());
       // No fuzzer guesses the random id of a request.
       if (auto* const reply = std::get_if<PositionReply>(&*message)) {
         reply->id ^= request_id_;
       }
       replica_.on_message(1 + (event & 3U), std::move(*message), now_);
     }
-    now_.steady += base::Millis((event & 4U) != 0 ? 450 : 1);
-    while ((event & 8U) != 0 && !results_.empty()) {
-      StorageResult result = std::move(results_.front());
-      results_.pop_front();
-      replica_.on_stored(std::move(result));
+    now_ += base::Millis((event & 4U) != 0 ? 450 : 1);
+    if ((event & 8U) != 0 && work_ != nullptr) {
+      complete(*std::exchange(work_, nullptr), event >> 5U);
     }
     if ((event & 16U) != 0 && std::exchange(is_copying_, false)) {
-      replica_.on_copied((event & 32U) == 0);
+      replica_.on_copied();
     }
     replica_.step(now_);
   }
@@ -51,29 +48,31 @@ class FuzzedReplica final : private Storage, private Outbox {
       request_id_ = request->id;
     }
   }
-  void execute(std::string_view requests, const Version&, const Marks&) override {
-    results_.push_back({.effects = std::string(requests)});
+  void begin(Work& work) override {
+    fuzz::require(std::exchange(work_, &work) == nullptr);
+    Marks marks = work.marks;
+    work.advance(marks);
+    fuzz::require(marks.lineage.is_well_formed() && marks.lineage.ends_with(marks.position));
   }
-  void read(std::string_view /*requests*/) override { results_.emplace_back(); }
-  void apply(std::span<const Entry> /*entries*/, const Marks& marks) override {
-    fuzz::require(marks.lineage.is_well_formed() && marks.lineage.contains(marks.position));
-    results_.emplace_back();
+  void copy(NodeId /*leader*/, std::uint64_t /*time*/) override {
+    fuzz::require(!std::exchange(is_copying_, true));
   }
-  /// Keys of an odd length contain every entry.
-  void inspect(std::span<const std::string> keys) override {
-    StorageResult& result = results_.emplace_back();
-    for (const std::string& key : keys) {
-      result.versions.push_back({.stamp = {.time = key.size() % 2 == 0 ? 0 : ~std::uint64_t{0}}});
-    }
-  }
-  void copy_all(NodeId /*source*/) override { fuzz::require(!std::exchange(is_copying_, true)); }
-  void copy_keys(NodeId source, std::span<const std::string> /*keys*/) override {
-    copy_all(source);
+  void forget_leader() override { is_copying_ = false; }
+
+  void complete(Work& work, unsigned choice) {
+    const auto outcome = static_cast<Work::Outcome>(choice);
+    const bool is_possible =
+        outcome == Work::Outcome::Rejected ||
+        (!work.entries.empty() && outcome <= Work::Outcome::Diverged &&
+         (outcome != Work::Outcome::Ahead || work.marks.standing == Standing::Current));
+    work.outcome = is_possible ? outcome : Work::Outcome::Done;
+    replica_.on_stored(now_);
   }
 
   Group group_{.members = {{.id = 1}, {.id = 2}, {.id = 3}, {.id = 4, .datacenter = 1}}};
-  Now now_;
-  std::deque<StorageResult> results_;
+  base::SteadyTime now_;
+  Counters counters_;
+  Work* work_ = nullptr;
   std::uint64_t request_id_ = 0;
   bool is_copying_ = false;
   Replica replica_;

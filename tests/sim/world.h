@@ -28,13 +28,13 @@ class World {
 
   void after(base::Micros delay, Event event) {
     events_.push_back({now_ + delay, planned_++, std::move(event)});
-    std::push_heap(events_.begin(), events_.end(), is_later);
+    std::push_heap(events_.begin(), events_.end(), kIsLater);
   }
 
   /// Runs all events up to `end`, then it is `end`.
   void run_until(base::SteadyTime end) {
     while (!events_.empty() && events_.front().time <= end) {
-      std::pop_heap(events_.begin(), events_.end(), is_later);
+      std::pop_heap(events_.begin(), events_.end(), kIsLater);
       const Planned next = std::move(events_.back());
       events_.pop_back();
       now_ = next.time;
@@ -67,9 +67,9 @@ class World {
     std::uint64_t number = 0;
     Event event;
   };
-  static bool is_later(const Planned& left, const Planned& right) noexcept {
+  static constexpr auto kIsLater = [](const Planned& left, const Planned& right) noexcept {
     return std::pair(left.time, left.number) > std::pair(right.time, right.number);
-  }
+  };
 
   std::vector<Planned> events_;  // A heap, the next one first.
   base::SteadyTime now_{std::chrono::hours(1)};

@@ -21,7 +21,8 @@ using Barrier = Fabric::Barrier;
 /// fails the run.
 class Load {
  public:
-  Load(LogStage& stage, std::initializer_list<Seat> seats, Consistency level = Consistency::DcQuorum)
+  Load(LogStage& stage, std::initializer_list<Seat> seats,
+       Consistency level = Consistency::DcQuorum)
       : stage_(stage), level_(level) {
     for (const Seat seat : seats) {
       clients_[seat] = {};
@@ -77,7 +78,8 @@ void block(LogStage& stage, Seat from, Seat to) {
   const std::size_t source = stage.node(from).address.machine;
   const std::size_t target = stage.node(to).address.machine;
   fabric.block(Barrier::Packets, source, target);
-  stage.run.world().after(kFaultTime, [=, &fabric] { fabric.unblock(Barrier::Packets, source, target); });
+  stage.run.world().after(kFaultTime,
+                          [=, &fabric] { fabric.unblock(Barrier::Packets, source, target); });
 }
 
 void inject(LogStage& stage, Fault fault, Seat seat) {
@@ -135,11 +137,35 @@ TEST_P(LogAvailability, ARollingRestartFailsNothingAndThePreferredReplicaLeadsAg
   EXPECT_EQ(stage.cluster.leader(), &stage.node(0));
 }
 
+TEST_P(LogAvailability, ARollingUpgradeFailsNothingAndSwitchesToTheLog) {
+  Layout layout = real_layout();
+  layout.settings.protocol = 1;
+  LogStage stage(GetParam(), layout);
+  for (Seat seat = 0; seat < 3; ++seat) {
+    EXPECT_EQ(stage.report(0).protocol, 1U);
+    EXPECT_LE(longest_wait_in_restart(stage, seat), 1'000);
+  }
+  EXPECT_EQ(stage.report(0).protocol, kLogProtocol);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(LogAvailability, AnOperatorCanForceALogThatLacksWitnesses) {
+  LogStage stage(GetParam(), real_layout());
+  stage.cluster.kill(stage.node(0));
+  stage.cluster.restart_store(stage.node(1), {});
+  stage.run_for(kFaultTime);
+  EXPECT_EQ(stage.cluster.leader(), nullptr);
+  EXPECT_TRUE(stage.node(1).engine()->command({.kind = OperatorCommand::Kind::Force}));
+  stage.ask(2, Kind::Append, "d");
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(LogAvailability, AChangeOfMembersFailsNoRequest) {
   for (const Fault change : {Fault::Join, Fault::NewRack, Fault::Leave}) {
     for (const Seat seat : {Seat{0}, Seat{1}}) {
       LogStage stage(GetParam(), real_layout());
-      const std::string name = "change " + std::to_string(static_cast<int>(change)) + " at seat " + std::to_string(seat);
+      const std::string name =
+          "change " + std::to_string(static_cast<int>(change)) + " at seat " + std::to_string(seat);
       stage.run.trace("CASE " + name);
       Load load(stage, {1 - seat, 2});
       inject(stage, change, seat);
@@ -208,7 +234,9 @@ TEST_P(LogAvailability, AReplicaThatMissedAThousandPushesCopiesNothing) {
     stage.ask(1, Kind::Append);
   }
   stage.run_for(Millis(10));
-  EXPECT_EQ(std::ranges::count(stage.report(0).ranges.at(0).replicas, 1'000U, &RangeReplicaReport::behind_entries), 1);
+  EXPECT_EQ(std::ranges::count(stage.report(0).ranges.at(0).replicas, 1'000U,
+                               &RangeReplicaReport::behind_entries),
+            1);
   EXPECT_EQ(stage.finish(), "");
   EXPECT_EQ(stage.stored(2).content.elements.size(), 1'000U);
   EXPECT_EQ(stage.report(2).counters.value_bytes, 0U);
@@ -222,7 +250,8 @@ TEST_P(LogAvailability, ACopyEndsWhileEachWriteJoinsTwoOfAFewKeys) {
   const auto is_copying = [&] {
     const Report report = stage.report(2);
     return report.counters.log_copies == copies ||
-           std::ranges::count(report.ranges.at(0).replicas, RangeReplicaReport::Role::Follower, &RangeReplicaReport::role) < 2;
+           std::ranges::count(report.ranges.at(0).replicas, RangeReplicaReport::Role::Follower,
+                              &RangeReplicaReport::role) < 2;
   };
   for (int writes = 0; writes < 2'000 && is_copying(); ++writes) {
     stage.send(0, Kind::Move, stage.run.one_of({"ab", "bc", "cd", "da"}));
@@ -320,7 +349,8 @@ TEST_P(LogAvailability, OnlyWritesThatNameAnotherDatacenterWaitForIt) {
   LogStage stage(GetParam(), real_layout(3, 3));
   stage.isolate(4);
   stage.isolate(5);
-  const Clients::Request& everywhere = stage.send(1, Kind::Append, "a", Consistency::DcEachSafeQuorum);
+  const Clients::Request& everywhere =
+      stage.send(1, Kind::Append, "a", Consistency::DcEachSafeQuorum);
   stage.run_for(Millis(100));
   stage.ask(2, Kind::Append);
   EXPECT_FALSE(everywhere.outcome.has_value());

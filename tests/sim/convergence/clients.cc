@@ -69,7 +69,9 @@ const Clients::Request* Clients::send(Machine& machine, Command command, Consist
   return &request;
 }
 
-std::vector<const Clients::Request*> Clients::send_batch(Machine& machine, std::vector<Command> commands, Consistency level) {
+std::vector<const Clients::Request*> Clients::send_batch(Machine& machine,
+                                                         std::vector<Command> commands,
+                                                         Consistency level) {
   if (!takes_requests(machine)) {
     return {};
   }
@@ -82,7 +84,8 @@ std::vector<const Clients::Request*> Clients::send_batch(Machine& machine, std::
     const Operation::Kind kind = classify(command);
     Request& request = begin(machine, kind, level, std::move(command));
     all.push_back(&request);
-    if (is_routing_stale || (!routing.log_datacenter.empty() && needs_log(kind, level, routing.is_in_log_datacenter))) {
+    if (is_routing_stale ||
+        (!routing.log_datacenter.empty() && needs_log(kind, level, routing.is_in_log_datacenter))) {
       batched.push_back(&request);
       request.pipeline = kBatchPipelines + batched.front()->command.element;
       record(request);
@@ -93,7 +96,8 @@ std::vector<const Clients::Request*> Clients::send_batch(Machine& machine, std::
   }
   if (!batched.empty()) {
     run_.count("batches");
-    machine.engine()->submit(std::move(batch), [this, batched](BatchResult&& result) { finish_batch(batched, result); });
+    machine.engine()->submit(
+        std::move(batch), [this, batched](BatchResult&& result) { finish_batch(batched, result); });
   }
   return all;
 }
@@ -103,7 +107,7 @@ const Clients::Request* Clients::flush(Machine& machine) {
     return nullptr;
   }
   Request& request = begin(machine, Operation::Kind::Flush, Consistency::DcEachSafeQuorum,
-               {.kind = Command::Kind::Delete, .keys = keys_});
+                           {.kind = Command::Kind::Delete, .keys = keys_});
   execute(request);
   return &request;
 }
@@ -134,20 +138,24 @@ void Clients::execute(Request& request) {
     operation.command = encode(request.command);
     operation.runs_alone = request.kind == Operation::Kind::Update && run_.chance(0.1);
   }
-  request.machine->engine()->execute(std::move(operation),
-                  [this, &request](OperationResult&& result) { finish(request, result); });
+  request.machine->engine()->execute(
+      std::move(operation),
+      [this, &request](OperationResult&& result) { finish(request, result); });
 }
 
 void Clients::finish_batch(const std::vector<Request*>& requests, const BatchResult& result) {
   std::vector<std::string> replies;
   std::string reply;
-  if (!for_each_in(result.replies, reply, [&] { replies.push_back(reply); }) || replies.size() != requests.size() ||
+  if (!for_each_in(result.replies, reply, [&] { replies.push_back(reply); }) ||
+      replies.size() != requests.size() ||
       (!result.outcomes.empty() && result.outcomes.size() != requests.size())) {
     run_.fail("the batch of " + label_of(*requests.front()) + " has a malformed result");
     return;
   }
   for (std::size_t i = 0; i < requests.size(); ++i) {
-    finish(*requests[i], {result.outcomes.empty() ? OperationResult::Outcome::Done : result.outcomes[i], replies[i]});
+    finish(*requests[i],
+           {result.outcomes.empty() ? OperationResult::Outcome::Done : result.outcomes[i],
+            replies[i]});
   }
 }
 
@@ -155,13 +163,20 @@ bool Clients::is_serial(const Machine& machine, const Command& command, Consiste
   const auto is_recovering = [](const Machine* member) {
     return member->address.datacenter == 0 && !member->is_whole();
   };
-  return level != Consistency::DcOne && needs_log(classify(command), level, machine.address.datacenter == 0) &&
+  // A node that has served alone makes the others switch only once it has met them.
+  const bool joins_lone_node =
+      machine.process != nullptr && machine.process->routing().log_datacenter.empty() &&
+      cluster_.layout().datacenters == std::vector<std::vector<std::size_t>>(1, {1});
+  return !joins_lone_node && level != Consistency::DcOne &&
+         needs_log(classify(command), level, machine.address.datacenter == 0) &&
          cluster_.has_switched_to_logs() &&
-         (cluster_.rack_count(0) > 1 || (cluster_.changing_member == nullptr && std::ranges::none_of(cluster_.members(), is_recovering)));
+         (cluster_.rack_count(0) > 1 || (cluster_.changing_member == nullptr &&
+                                         std::ranges::none_of(cluster_.members(), is_recovering)));
 }
 
 void Clients::review_order(Request& request) {
-  request.is_serial = request.is_serial && request.kind != Operation::Kind::Flush && is_serial(*request.machine, request.command, request.level);
+  request.is_serial = request.is_serial && request.kind != Operation::Kind::Flush &&
+                      is_serial(*request.machine, request.command, request.level);
   if (!request.is_serial && request.kind != Operation::Kind::Read) {
     for (const std::string& key : request.command.keys) {
       unordered_tags_.emplace(tag_of(key));
@@ -176,7 +191,8 @@ std::vector<SerialRequest> Clients::serial_requests(std::string_view tag) {
         request.outcome == OperationResult::Outcome::NotExecuted) {
       continue;
     }
-    serial.push_back({.command = request.command, .began = request.began,
+    serial.push_back({.command = request.command,
+                      .began = request.began,
                       .ended = request.has_succeeded() ? request.ended : History::kNever});
     for (const Execution& execution : cluster_.ledger().executions[request.command.element]) {
       if (request.has_succeeded() ? execution.reply == request.reply : execution.has_changed()) {
@@ -204,7 +220,8 @@ void Clients::check_serial_order(bool are_replicas_equal) {
     run_.count("requests checked for a serial order", requests.size());
     Execution last{.unix_ms = run_.unix_ms()};
     if (are_replicas_equal) {
-      requests.push_back({.began = history_.tick(), .ended = history_.tick(), .executions = {&last}});
+      requests.push_back(
+          {.began = history_.tick(), .ended = history_.tick(), .executions = {&last}});
       for (const auto& [key, baseline] : baselines) {
         requests.back().command.keys.push_back(key);
         last.before.push_back(cluster_.owners_of(key).front()->server.find(key, last.unix_ms));
@@ -304,6 +321,7 @@ void Clients::finish(Request& request, const OperationResult& result) {
     if (History::Change* const change = history_.find(keys[i], request.command.element)) {
       change->is_refused = result.outcome == OperationResult::Outcome::NotExecuted;
       change->acknowledged = request.has_succeeded() && is_durable ? now : History::kNever;
+      change->bypasses_log = (request.scope & 1U) == 0 && cluster_.expects_logs();
       change->reply = value;
       if (shows_values && (value.empty() || value.back() != change->element)) {
         run_.fail(label_of(request) + " has the reply " + describe(value));
@@ -326,7 +344,8 @@ void Clients::finish(Request& request, const OperationResult& result) {
 /// built on both executions. The value alone does not show that, if an overwrite came in between.
 void Clients::check_single_execution(const Request& update, const std::string& key,
                                      const Elements& reply) {
-  if (cluster_.layout().settings.options.ordering_datacenter == ring::kLocalOrdering || rearranged_keys_.contains(key)) {
+  if (cluster_.layout().settings.options.ordering_datacenter == ring::kLocalOrdering ||
+      rearranged_keys_.contains(key)) {
     return;
   }
   Element before = 0;

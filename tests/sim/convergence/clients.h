@@ -43,7 +43,8 @@ class Clients {
   /// Returns null if the node takes no versioned requests now. The command gets a new element.
   const Request* send(Machine& machine, Command command, ring::Consistency level);
   /// Sends the commands that a log serves as one batch, like a worker, and the others one by one.
-  std::vector<const Request*> send_batch(Machine& machine, std::vector<Command> commands, ring::Consistency level);
+  std::vector<const Request*> send_batch(Machine& machine, std::vector<Command> commands,
+                                         ring::Consistency level);
   const Request* flush(Machine& machine);
   /// Returns a request whose node still runs and has not answered it, or null.
   const Request* find_unanswered() const;

@@ -73,7 +73,8 @@ Machine* Cluster::leader() {
   std::uint64_t term = 0;
   for (Machine* const machine : members()) {
     const Report report = machine->engine() != nullptr ? machine->engine()->report() : Report();
-    if (!report.ranges.empty() && report.ranges.front().leader == report.name && report.ranges.front().term > term) {
+    if (!report.ranges.empty() && report.ranges.front().leader == report.name &&
+        report.ranges.front().term > term) {
       leader = machine;
       term = report.ranges.front().term;
     }
@@ -106,7 +107,9 @@ std::vector<Machine*> Cluster::owners_of(const std::string& key) {
 }
 
 Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack) {
-  const std::uint32_t protocol = machines_.empty() ? layout_.settings.protocol : std::ranges::max_element(machines_, {}, &Machine::protocol)->protocol;
+  const std::uint32_t protocol =
+      machines_.empty() ? layout_.settings.protocol
+                        : std::ranges::max_element(machines_, {}, &Machine::protocol)->protocol;
   Machine& machine = machines_.emplace_back();
   machine.address = {.machine = machines_.size() - 1, .datacenter = datacenter};
   machine.node = {.datacenter = "dc" + std::to_string(datacenter),
@@ -117,10 +120,12 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack) {
   machine.protocol = protocol;
   machine.server.name = machine.node.name;
   machine.server.reorders = layout_.stores_reorder;
-  machine.server.clock_offset_ms = static_cast<std::int64_t>(run_.below(kStoreClockErrorMax.count()));
+  machine.server.clock_offset_ms =
+      static_cast<std::int64_t>(run_.below(kStoreClockErrorMax.count()));
   if (run_.is_traced()) {
     run_.trace(machine.node.name + " is " + machine.node.datacenter + "/" + rack + "/" +
-               std::to_string(machine.node.tokens.front().magnitude) + ", id " + std::to_string(static_cast<std::int64_t>(machine.id) % kShownNumbersEnd));
+               std::to_string(machine.node.tokens.front().magnitude) + ", id " +
+               std::to_string(static_cast<std::int64_t>(machine.id) % kShownNumbersEnd));
   }
   return machine;
 }
@@ -191,9 +196,10 @@ bool Cluster::expects_logs() {
 }
 
 bool Cluster::has_switched_to_logs() {
-  has_switched_to_logs_ = has_switched_to_logs_ || std::ranges::all_of(members(), [](const Machine* member) {
-    return member->process != nullptr && !member->process->routing().log_datacenter.empty();
-  });
+  has_switched_to_logs_ =
+      has_switched_to_logs_ || std::ranges::all_of(members(), [](const Machine* member) {
+        return member->process != nullptr && !member->process->routing().log_datacenter.empty();
+      });
   return has_switched_to_logs_;
 }
 

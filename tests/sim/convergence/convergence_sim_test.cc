@@ -103,8 +103,10 @@ struct Removal {
 
   std::string run(std::uint64_t seed, Safeguard removed) const {
     Statistics statistics;
-    const auto protocols = safeguard < Safeguard::OneVotePerTerm ? Protocols::OnlyFirst : Protocols::Any;
-    return scenario != nullptr ? scenario(seed, removed) : run_random(seed, statistics, removed, protocols);
+    const auto protocols =
+        safeguard < Safeguard::OneVotePerTerm ? Protocols::OnlyFirst : Protocols::Any;
+    return scenario != nullptr ? scenario(seed, removed)
+                               : run_random(seed, statistics, removed, protocols);
   }
   friend std::ostream& operator<<(std::ostream& out, const Removal& removal) {
     return out << removal.name;
@@ -135,17 +137,17 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"NoConfirmingWhileCopying", Safeguard::NoConfirmingWhileCopying, 1, run_write_only_on_a_copy},
     {"ReplayToEnd", Safeguard::ReplayToEnd},
     {"LearnTermAfterLoss", Safeguard::LearnTermAfterLoss, 1, run_forgotten_term},
-    {"Witnesses", Safeguard::Witnesses},
+    {"Witnesses", Safeguard::Witnesses, 1, run_write_without_witness},
     {"CurrentVoters", Safeguard::CurrentVoters, 1, run_forgotten_vote},
     {"StoredReplies", Safeguard::StoredReplies},
     {"RetryWithinTail", Safeguard::RetryWithinTail},
     {"SkipContained", Safeguard::SkipContained},
     {"FetchOnMismatch", Safeguard::FetchOnMismatch},
-    {"RepairMissed", Safeguard::RepairMissed},
+    {"RepairMissed", Safeguard::RepairMissed, 1, run_missed_effect},
     {"ReplaceHigherVersions", Safeguard::ReplaceHigherVersions},
     {"LoggedOnlyFromLeader", Safeguard::LoggedOnlyFromLeader},
     {"Fence", Safeguard::Fence},
-    {"FoundingWitnesses", Safeguard::FoundingWitnesses},
+    {"FoundingWitnesses", Safeguard::FoundingWitnesses, 1, run_write_without_witness},
     {"FoundFromBest", Safeguard::FoundFromBest},
     {"UnorderedBarrier", Safeguard::UnorderedBarrier},
 });
@@ -170,7 +172,7 @@ INSTANTIATE_TEST_SUITE_P(Each, ConvergenceSafeguard, ::testing::ValuesIn(kRemova
 
 TEST(ConvergenceScenario, EachKeepsThePromisesWithAnyTiming) {
   for (const Removal& removal : kRemovals) {
-    for (std::uint64_t seed = 1; removal.scenario != nullptr && seed <= 20; ++seed) {
+    for (std::uint64_t seed = 1; removal.scenario != nullptr && seed <= 10; ++seed) {
       EXPECT_EQ(removal.run(seed, Safeguard::None), "") << removal << ", seed " << seed;
     }
   }

@@ -67,6 +67,7 @@ void Fabric::route(Transmission& message, bool is_remote) {
     message.delay += run_.up_to(run_.chance(0.7) ? kLateMessageMax / 10 : kLateMessageMax);
   }
   message.breaks_connection = run_.chance(break_chance_);
+  message.is_dropped = message.type == MessageType::Log && run_.chance(break_chance_);
   for (const auto& hook : hooks_) {
     hook(message);
   }
@@ -125,8 +126,8 @@ void FakeNetwork::set_peers(const std::vector<NodeId>& peers) {
 void FakeNetwork::shut_down(bool notifies_peers) {
   fabric_.listeners_.erase(id_);
   if (notifies_peers) {
- fabric_.refusers_.insert(id_);
-}
+    fabric_.refusers_.insert(id_);
+  }
   engine_ = nullptr;
   outstanding_.clear();
   for (Connection& connection : fabric_.connections_) {
@@ -252,7 +253,8 @@ FakeNetwork::Connection* FakeNetwork::open_connection(NodeId peer) {
   return connection != nullptr && connection->is_open ? connection : nullptr;
 }
 
-void FakeNetwork::transmit(Connection& connection, std::uint64_t id, MessageType type, std::string_view payload) {
+void FakeNetwork::transmit(Connection& connection, std::uint64_t id, MessageType type,
+                           std::string_view payload) {
   FakeNetwork& server = *connection.server;
   Transmission request{.from = address_.machine,
                        .to = server.address_.machine,

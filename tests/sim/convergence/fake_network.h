@@ -43,7 +43,7 @@ struct Transmission {
   std::string_view request{};  // What a reply answers.
   base::Micros delay{};
   bool breaks_connection = false;
-  bool is_dropped = false;  // A script makes a request vanish from a working connection.
+  bool is_dropped = false;  // The request vanishes from a working connection.
 
   std::optional<LogFrame> log_frame() const {
     return type == MessageType::Log ? parse_log_frame(payload) : std::nullopt;
@@ -145,7 +145,8 @@ class FakeNetwork final : public Network {
   void on_closed(const Connection& connection);
   /// Returns null unless the link's connection is open.
   Connection* open_connection(NodeId peer);
-  void transmit(Connection& connection, std::uint64_t id, MessageType type, std::string_view payload);
+  void transmit(Connection& connection, std::uint64_t id, MessageType type,
+                std::string_view payload);
   void serve(Connection& connection, std::uint64_t id, MessageType type, std::string request);
   void respond(Connection& connection, std::uint64_t id, Transmission reply);
   void finish(std::uint64_t id, std::optional<std::string_view> payload);

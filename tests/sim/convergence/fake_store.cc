@@ -41,16 +41,16 @@ std::uint64_t hash_of(const LogWork& work) {
 /// `Part` is LogRequest or Effect.
 template <typename Part>
 std::vector<std::string> keys_in(const LogWork& work) {
-  std::vector<std::string> keys;
+  std::set<std::string> keys;
   Part part;
   for (const LogStep& step : work.steps) {
     for_each_in(step.bytes, part, [&] {
       for (const auto& key : part.keys) {
-        keys.emplace_back(EffectKey{key}.name);
+        keys.emplace(EffectKey{key}.name);
       }
     });
   }
-  return keys;
+  return {keys.begin(), keys.end()};
 }
 
 }  // namespace
@@ -111,9 +111,6 @@ void FakeStore::enqueue(std::unique_ptr<Call> call) {
     if (!changing_keys_.insert(key).second) {
       run_.fail(server_.name + " has two outstanding changes of " + key);
     }
-  }
-  if (changing_slots_ > 0 && !changing_keys_.empty()) {
-    run_.fail(server_.name + " changes " + *changing_keys_.begin() + " beside a batch of a log");
   }
   const bool is_wipe = call->stripes == kAllStripes;
   const std::uint64_t id = next_id_++;
@@ -260,18 +257,20 @@ void FakeStore::inspect(std::span<const std::string> keys, Detail detail, Done<I
 
 void FakeStore::read(std::span<const std::string> keys, std::string_view command,
                      Done<Inspection> done) {
-  submit(stripes_of(keys), {}, std::move(done), [this, keys = copy_of(keys), bytes = std::string(command)] {
-    Inspection inspection{.outcome = StoreOutcome::Done};
-    for (const std::string& key : keys) {
-      const Entry entry = find(key);
-      inspection.keys.push_back(
-          {.version = entry.version, .expiry = entry.is_present() ? kPersistent : kAbsent});
-    }
-    Command get;
-    inspection.reply = decode(bytes, get) && !get.keys.empty() ? run_for_client(get).reply : "";
-    staged_.clear();
-    return inspection;
-  });
+  submit(stripes_of(keys), {}, std::move(done),
+         [this, keys = copy_of(keys), bytes = std::string(command)] {
+           Inspection inspection{.outcome = StoreOutcome::Done};
+           for (const std::string& key : keys) {
+             const Entry entry = find(key);
+             inspection.keys.push_back(
+                 {.version = entry.version, .expiry = entry.is_present() ? kPersistent : kAbsent});
+           }
+           Command get;
+           inspection.reply =
+               decode(bytes, get) && !get.keys.empty() ? run_for_client(get).reply : "";
+           staged_.clear();
+           return inspection;
+         });
 }
 
 void FakeStore::write(const Write& write, Done<Written> done) {
@@ -279,6 +278,9 @@ void FakeStore::write(const Write& write, Done<Written> done) {
   KVF_CHECK(count > 0 && (!write.is_overwrite || write.commands.size() == 1));
   KVF_CHECK(write.before.size() == count || (write.is_overwrite && count == 1));
   KVF_CHECK(write.set_expiry.empty() || write.set_expiry.size() == count);
+  if (changing_slots_ > 0) {
+    run_.fail(server_.name + " writes " + write.keys.front() + " beside a batch of a log");
+  }
   OwnedWrite owned{.keys = copy_of(write.keys),
                    .version = write.version,
                    .commands = copy_of(write.commands),
@@ -368,13 +370,15 @@ Execution FakeStore::run_for_client(Command& command) {
 }
 
 template <typename Part, typename Result>
-void FakeStore::submit_work(const LogWork& work, Done<Result> done, Result (FakeStore::*action)(const LogWork&)) {
+void FakeStore::submit_work(const LogWork& work, Done<Result> done,
+                            Result (FakeStore::*action)(const LogWork&)) {
   if (!busy_slots_.insert(work.slot).second) {
     run_.fail(server_.name + " has two outstanding operations of one log");
   }
   const std::size_t changes = changes_keys(work) ? 1 : 0;
   changing_slots_ += changes;
-  Done<Result> checked = [this, work, changes, hash = hash_of(work), done = std::move(done)](Result&& result) mutable {
+  Done<Result> checked = [this, work, changes, hash = hash_of(work),
+                          done = std::move(done)](Result&& result) mutable {
     if (hash_of(work) != hash) {
       run_.fail(server_.name + " has changed a LogWork before its callback");
     }
@@ -382,7 +386,9 @@ void FakeStore::submit_work(const LogWork& work, Done<Result> done, Result (Fake
     changing_slots_ -= changes;
     done(std::move(result));
   };
-  submit(stripes_of(keys_in<Part>(work)), {}, std::move(checked), [this, work, action] { return (this->*action)(work); });
+  const std::vector<std::string> keys = keys_in<Part>(work);
+  submit(stripes_of(keys), std::span(keys).first(changes * keys.size()), std::move(checked),
+         [this, work, action] { return (this->*action)(work); });
 }
 
 void FakeStore::execute(const LogWork& work, Done<LogExecuted> done) {

@@ -109,7 +109,8 @@ class FakeStore final : public Store {
   void submit(Stripes stripes, std::span<const std::string> changed_keys, Done<Result> done,
               Action action);
   template <typename Part, typename Result>
-  void submit_work(const LogWork& work, Done<Result> done, Result (FakeStore::*action)(const LogWork&));
+  void submit_work(const LogWork& work, Done<Result> done,
+                   Result (FakeStore::*action)(const LogWork&));
   void enqueue(std::unique_ptr<Call> call);
   void execute_call(std::uint64_t id);
   void complete(std::uint64_t id, bool has_failed);

@@ -44,7 +44,8 @@ void Faults::inject(Fault fault, Machine& machine, base::Micros duration) {
       restart_node(machine);
       break;
     case Fault::PlannedRestart:
-      if (Engine* const engine = machine.engine(); engine != nullptr && cluster_.layout().keeps_records) {
+      if (Engine* const engine = machine.engine();
+          engine != nullptr && cluster_.layout().keeps_records) {
         run_.trace(machine.node.name + " DRAINS");
         engine->drain();
         restart_when_drained(machine, process, run_.now() + duration);
@@ -161,7 +162,9 @@ void Faults::restart_when_drained(Machine& machine, const Process* process, base
     return;
   }
   if (run_.now() + kPollInterval < end && !process->engine()->is_drained()) {
-    run_.world().after(kPollInterval, [this, &machine, process, end] { restart_when_drained(machine, process, end); });
+    run_.world().after(kPollInterval, [this, &machine, process, end] {
+      restart_when_drained(machine, process, end);
+    });
     return;
   }
   duration_ = std::chrono::floor<base::Micros>(end - run_.now());

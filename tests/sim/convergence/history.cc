@@ -104,10 +104,13 @@ class History::Explanation {
                                [&](const Change* shown) { return precedes(*shown, change); });
   }
 
-  /// An update that needs no quorum in the write's datacenters may win the whole key.
+  /// An update that needs no quorum in the write's datacenters may win the whole key. So may a
+  /// concurrent one that a log orders elsewhere.
   bool is_lost_to_other_datacenter(const Change& change) const {
     return std::ranges::any_of(shown_, [&](const Change* shown) {
-      return shown->effect == Effect::Append && (shown->scope & change.scope) == 0;
+      return shown->effect == Effect::Append &&
+             ((shown->scope & change.scope) == 0 ||
+              (change.bypasses_log && !precedes(change, *shown) && !precedes(*shown, change)));
     });
   }
 
@@ -155,7 +158,8 @@ void History::observe(const std::string& key, Observation observation) {
 std::string History::check() const {
   for (const auto& [key, history] : keys_) {
     for (const Observation& observation : history.observations) {
-      const std::string violation = history.is_exempt ? "" : Explanation(history, observation).find_violation();
+      const std::string violation =
+          history.is_exempt ? "" : Explanation(history, observation).find_violation();
       if (!violation.empty()) {
         return observation.observer + " shows " + key + " as " + describe(observation.value) +
                ", but " + violation;

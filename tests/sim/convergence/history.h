@@ -40,7 +40,9 @@ class History {
     Moment began = 0;
     Moment acknowledged = kNever;  // By a quorum.
     bool is_refused = false;       // The client was told that nothing has changed.
-    Elements reply{};              // Of an acknowledged append.
+    bool bypasses_log =
+        false;         // It is an overwrite, and a log in another datacenter orders the updates.
+    Elements reply{};  // Of an acknowledged append.
   };
 
   struct Observation {
@@ -56,7 +58,9 @@ class History {
 
   /// Forgets the key's past. Replicas that differ before convergence is on give several baselines.
   void restart(const std::string& key, std::vector<Elements> baselines);
-  const std::vector<Elements>& baselines(const std::string& key) const { return keys_.at(key).baselines; }
+  const std::vector<Elements>& baselines(const std::string& key) const {
+    return keys_.at(key).baselines;
+  }
   /// Skips the key until it is restarted, because a command has an effect that Change lacks.
   void exempt(const std::string& key) { keys_[key].is_exempt = true; }
   void add(const std::string& key, const Change& change);

@@ -156,4 +156,29 @@ std::string run_forgotten_vote(std::uint64_t seed, Safeguard removed) {
   return stage.finish();
 }
 
+std::string run_write_without_witness(std::uint64_t seed, Safeguard removed) {
+  Layout layout = real_layout();
+  layout.settings.removed_for_test = removed;
+  LogStage stage(seed, layout);
+  stage.drops = [](const Sent& sent) { return has_entries(sent) && sent.to == 2; };
+  stage.ask(0, Kind::Append);
+  stage.drops = [](const Sent& sent) { return sent.from == 0 && !sent.is<log::TermReply>(); };
+  stage.cluster.restart_store(stage.node(1), {});
+  stage.run_for(kExchangeTime);
+  stage.cluster.kill(stage.node(0));
+  stage.run_for(Millis(6'000));
+  stage.send(2, Kind::Get);
+  stage.run_for(kExchangeTime);
+  return stage.finish();
+}
+
+std::string run_missed_effect(std::uint64_t seed, Safeguard removed) {
+  LogStage stage(seed, patient_layout(removed));
+  stage.ask(1, Kind::Append, "~");
+  Entry& entry = stage.node(1).server.image.entries[LogStage::key('~')];
+  entry = {.version = entry.version};
+  stage.ask(0, Kind::Append, "~");
+  return stage.finish();
+}
+
 }  // namespace kvferry::convergence::sim

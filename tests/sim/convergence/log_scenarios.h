@@ -20,5 +20,9 @@ std::string run_write_only_on_a_copy(std::uint64_t seed, Safeguard removed);
 std::string run_forgotten_term(std::uint64_t seed, Safeguard removed);
 /// A voter loses its store while a candidate still collects votes, and follows the old leader.
 std::string run_forgotten_vote(std::uint64_t seed, Safeguard removed);
+/// Of the two replicas with a write, one loses its store and the other one stops for a while.
+std::string run_write_without_witness(std::uint64_t seed, Safeguard removed);
+/// A follower's store has lost a value, as it does when its clock jumps ahead.
+std::string run_missed_effect(std::uint64_t seed, Safeguard removed);
 
 }  // namespace kvferry::convergence::sim

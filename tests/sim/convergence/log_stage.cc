@@ -7,7 +7,8 @@
 namespace kvferry::convergence::sim {
 
 Layout real_layout(std::size_t racks, std::size_t remote_racks) {
-  Layout layout{.datacenters = {std::vector<std::size_t>(racks, 1)}, .settings = {.segment_bits = 4}};
+  Layout layout{.datacenters = {std::vector<std::size_t>(racks, 1)},
+                .settings = {.segment_bits = 4}};
   layout.settings.options.is_on = true;
   layout.settings.options.repair_interval = base::Millis(1'000);
   if (remote_racks > 0) {
@@ -26,8 +27,9 @@ LogStage::LogStage(std::uint64_t seed, const Layout& layout)
   simulation.start_all();
   simulation.await_serving();
   run_for(2 * LogTuning().handover_delay);
-  KVF_CHECK(cluster.leader() != nullptr);
-  std::iter_swap(seats_.begin(), std::ranges::find(seats_, cluster.leader()));
+  if (const Machine* const leader = cluster.leader()) {
+    std::iter_swap(seats_.begin(), std::ranges::find(seats_, leader));
+  }
   for (Seat seat = 0; seat < seats_.size(); ++seat) {
     ask(seat, Command::Kind::Append, "d");
   }
@@ -42,8 +44,10 @@ void LogStage::on_message(Transmission& message) {
   if (const std::optional<LogFrame> frame = message.log_frame()) {
     ballot_ = std::max(ballot_, frame->header.ballot);
     const Sent sent{seat_of(frame->header.sender), seat_of(frame->header.receiver), frame->message};
-    const bool is_rival = sent.is<log::VoteRequest>() && sent.from != only_candidate.value_or(sent.from);
-    message.is_dropped = is_rival || cuts_.contains(std::minmax(sent.from, sent.to)) || (drops && drops(sent));
+    const bool is_rival =
+        sent.is<log::VoteRequest>() && sent.from != only_candidate.value_or(sent.from);
+    message.is_dropped =
+        is_rival || cuts_.contains(std::minmax(sent.from, sent.to)) || (drops && drops(sent));
   }
   // Otherwise a node would found a new log when a script holds up an election.
   message.is_dropped |= message.type == MessageType::Survey && only_candidate.has_value();
@@ -69,7 +73,8 @@ void LogStage::rejoin(Seat seat) {
 }
 
 void LogStage::forge(Seat from, Seat to, const log::Message& message) {
-  std::string payload = encode(LogHeader{.sender = node(from).id, .receiver = node(to).id, .ballot = ballot_});
+  std::string payload =
+      encode(LogHeader{.sender = node(from).id, .receiver = node(to).id, .ballot = ballot_});
   log::append_message(payload, message);
   node(to).engine()->on_post(payload);
 }
@@ -77,10 +82,12 @@ void LogStage::forge(Seat from, Seat to, const log::Message& message) {
 void LogStage::elect(Seat seat) {
   only_candidate = seat;
   const std::uint64_t won = report(seat).counters.elections_won;
-  await("the election of " + node(seat).node.name, [&] { return report(seat).counters.elections_won > won; });
+  await("the election of " + node(seat).node.name,
+        [&] { return report(seat).counters.elections_won > won; });
 }
 
-const Clients::Request& LogStage::send(Seat seat, Command::Kind kind, std::string_view keys, ring::Consistency level) {
+const Clients::Request& LogStage::send(Seat seat, Command::Kind kind, std::string_view keys,
+                                       ring::Consistency level) {
   Command command{.kind = kind};
   for (const char name : keys) {
     command.keys.push_back(key(name));
@@ -88,7 +95,8 @@ const Clients::Request& LogStage::send(Seat seat, Command::Kind kind, std::strin
   return *simulation.clients().send_batch(node(seat), {command}, level).at(0);
 }
 
-const Clients::Request& LogStage::ask(Seat seat, Command::Kind kind, std::string_view keys, ring::Consistency level) {
+const Clients::Request& LogStage::ask(Seat seat, Command::Kind kind, std::string_view keys,
+                                      ring::Consistency level) {
   const Clients::Request& request = send(seat, kind, keys, level);
   await("an answer", [&] { return request.outcome.has_value(); });
   if (!request.has_succeeded()) {

@@ -24,9 +24,13 @@ struct Sent {
   const log::Message& message;
 
   template <typename Body>
-  const Body* as() const { return std::get_if<Body>(&message); }
+  const Body* as() const {
+    return std::get_if<Body>(&message);
+  }
   template <typename Body>
-  bool is() const { return as<Body>() != nullptr; }
+  bool is() const {
+    return as<Body>() != nullptr;
+  }
 };
 
 /// Has the times of a real ring, and one node in each of so many racks.
@@ -40,7 +44,9 @@ class LogStage {
   static std::string key(char name) { return std::string("{0}") + name; }
   Machine& node(Seat seat) { return *seats_.at(seat); }
   Report report(Seat seat) { return node(seat).engine()->report(); }
-  Entry stored(Seat seat, char name = 'a') { return node(seat).server.find(key(name), run.unix_ms()); }
+  Entry stored(Seat seat, char name = 'a') {
+    return node(seat).server.find(key(name), run.unix_ms());
+  }
   void run_for(base::Millis time) { run.world().run_for(time); }
   bool await(const std::string& what, const std::function<bool()>& is_reached);
 

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "convergence/engine/ranges/tenures.h"
 #include "convergence/hints/open_hints.h"
 #include "tests/sim/convergence/describe.h"
 
@@ -20,8 +21,22 @@ std::optional<NodeState> Machine::saved_state() const {
 }
 
 bool Machine::is_whole() const {
-  const std::optional<NodeState> state = saved_state();
-  return state && !state->complete.empty() && state->complete.contains(state->owned);
+  std::optional<NodeState> state = saved_state();
+  if (!state || state->complete.empty() || !state->complete.contains(state->owned)) {
+    return false;
+  }
+  std::vector<StoredMarks> marks;
+  for (const auto& [slot, bytes] : server.image.marks) {
+    marks.push_back({slot, bytes});
+  }
+  load_marks(state->log, marks);
+  PlaceSet witnessed;
+  for (const Tenure& tenure : state->log.tenures) {
+    if (parse_marks(tenure.marks).standing < log::Standing::Emptied) {
+      witnessed.add(tenure.places);
+    }
+  }
+  return state->log.phase == LogPhase::Off || witnessed.contains(state->owned);
 }
 
 Process::Process(Run& run, Fabric& fabric, Machine& machine, Ledger& ledger,
@@ -137,14 +152,16 @@ void Process::on_executed(const Command& command, const Execution& execution) {
 void Process::on_change(const std::string& key, const Entry& before, const Entry& after) {
   const bool is_purge = !before.is_present() && after == Entry{};
   // A logged version may be rolled back, and the histories show whether that was right.
-  if (after.version < before.version && !is_purge && !before.version.is_logged() && votes_for(key)) {
+  if (after.version < before.version && !is_purge && !before.version.is_logged() &&
+      votes_for(key)) {
     run_.fail(machine_.node.name + " lowers the version of " + key + " from " +
               describe(before.version) + " to " + describe(after.version));
   }
   if (after.version.is_zero() || is_volatile(key)) {
     return;
   }
-  const Content& first = ledger_.contents.try_emplace({key, after.version}, after.content).first->second;
+  const Content& first =
+      ledger_.contents.try_emplace({key, after.version}, after.content).first->second;
   if (first != after.content) {
     run_.fail("version " + describe(after.version) + " of " + key + " is " +
               describe(after.content.elements) + " on " + machine_.node.name + ", and was " +

@@ -22,7 +22,7 @@ class Process;
 /// What all stores of a run have done.
 struct Ledger {
   std::map<std::pair<std::string, Version>, Content> contents{};  // Of each key and version.
-  std::map<Element, std::vector<Execution>> executions{};  // Of each request.
+  std::map<Element, std::vector<Execution>> executions{};         // Of each request.
 };
 
 struct Machine {
@@ -33,8 +33,8 @@ struct Machine {
   std::optional<StoreImage> snapshot{};
   std::int64_t clock_offset_ms = 0;
   std::uint32_t protocol = 2;  // The highest that its program offers.
-  bool is_capable = true;  // Its configuration has `convergence: on`.
-  bool is_listed = true;   // Discovery reports it.
+  bool is_capable = true;      // Its configuration has `convergence: on`.
+  bool is_listed = true;       // Discovery reports it.
   bool has_lost_data = false;
   bool is_retired = false;  // It has been shut down for good.
   Process* process = nullptr;
@@ -50,8 +50,8 @@ struct Machine {
 /// Lifetime: the world refers to a process even after kill().
 class Process final : private EngineHost, private Environment, private StoreObserver {
  public:
-  Process(Run& run, Fabric& fabric, Machine& machine, Ledger& ledger,
-          const Settings& settings, const RingDescription& ring);
+  Process(Run& run, Fabric& fabric, Machine& machine, Ledger& ledger, const Settings& settings,
+          const RingDescription& ring);
   ~Process();
 
   void set_ring(const RingDescription& ring);

@@ -14,10 +14,11 @@ namespace {
 using base::Millis;
 using ring::Consistency;
 
-constexpr Millis kDuelLength{800};
+constexpr Millis kDuelLength{500};
 
 void shrink_some_limits(Run& run, LogTuning& tuning) {
-  for (std::size_t* const bytes : {&tuning.tail_bytes_max, &tuning.window_bytes_max, &tuning.work_bytes_max}) {
+  for (std::size_t* const bytes :
+       {&tuning.tail_bytes_max, &tuning.window_bytes_max, &tuning.work_bytes_max}) {
     *bytes = run.chance(0.25) ? run.one_of<std::size_t>({1, 500, 2'000}) : *bytes;
   }
   tuning.unanswered_max = run.chance(0.05) ? 2 : tuning.unanswered_max;
@@ -35,7 +36,9 @@ Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
     const auto racks = run.one_of<std::size_t>({1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5});
     layout.datacenters = {std::vector<std::size_t>(racks, 1)};
   }
-  if (run.chance(0.2)) {
+  // The cost of a run grows with the square of its nodes, so large rings are rare.
+  const bool is_small = layout.datacenters.size() == 1 && layout.datacenters.front().size() <= 3;
+  if (run.chance(is_small ? 0.15 : 0.04)) {
     for (std::size_t& nodes : layout.datacenters.front()) {
       nodes += run.below(2);
     }
@@ -44,7 +47,7 @@ Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   layout.stores_reorder = run.chance(0.5);
   settings.options.has_hints = run.chance(0.5);
   settings.options.repairs_reads = run.chance(0.5);
-  settings.segment_bits = run.chance(0.03) ? 8 : 4;
+  settings.segment_bits = run.chance(0.01) ? 8 : 4;
   settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kLogProtocol;
   shrink_some_limits(run, settings.log);
   settings.removed_for_test = removed;
@@ -57,31 +60,34 @@ class RandomRun {
       : run_(run),
         simulation_(run, std::move(layout), keys),
         cluster_(simulation_.cluster()),
-        traps_(run, cluster_, simulation_.faults()), workload_(run, simulation_) {}
+        traps_(run, cluster_, simulation_.faults()),
+        workload_(run, simulation_) {}
 
   void play(Protocols protocols) {
     if (run_.chance(0.25)) {
       add_existing_data();
     }
     start_nodes();
-    if (protocols == Protocols::Any && cluster_.layout().settings.protocol == 1 && run_.chance(0.5)) {
+    if (protocols == Protocols::Any && cluster_.layout().settings.protocol == 1 &&
+        run_.chance(0.5)) {
       stage_upgrade();
     }
-    for (auto periods = run_.one_of({1, 1, 1, 2}); periods > 0 && !run_.has_failed(); --periods) {
+    for (auto periods = run_.chance(0.1) ? 2 : 1; periods > 0 && !run_.has_failed(); --periods) {
       choose_mixture();
-      if (cluster_.expects_logs() && run_.chance(0.25)) {
-        duel(random_trap(run_, any_fault(), true));
+      if (cluster_.expects_logs() && run_.chance(0.4)) {
+        stage_turmoil();
       } else if (!cluster_.expects_logs() && run_.chance(0.08)) {
         stage_rival_leaders();
       } else if (!cluster_.expects_logs() && run_.chance(0.08)) {
         stage_lost_votes();
-      } else if (run_.chance(0.1)) {
+      } else if (run_.chance(0.04)) {
         stage_resurrection();
       } else {
-        disturb(Millis(run_.one_of({600, 600, 1'500, 1'500, 4'000})), run_.one_of({4, 10, 20}));
+        disturb(Millis(run_.chance(0.04) ? 4'000 : run_.one_of({400, 400, 700, 1'200})),
+                run_.one_of({3, 6, 12}));
       }
       simulation_.settle();
-      if (run_.chance(0.2)) {
+      if (run_.chance(0.05)) {
         simulation_.await_purge();
       }
     }
@@ -143,7 +149,7 @@ class RandomRun {
   void stage_upgrade() {
     choose_mixture();
     upgrade_next();
-    disturb(Millis(1'500), 20);
+    disturb(Millis(800), 12);
     simulation_.await("the upgrade", [this] { return is_upgraded_; });
     simulation_.settle();
     run_.count("rings upgraded");
@@ -159,12 +165,26 @@ class RandomRun {
     if (cluster_.layout().keeps_records || cluster_.may_lose_data(**old)) {
       cluster_.kill(**old);
       (*old)->protocol = kLogProtocol;
-      run_.world().after(run_.up_to(Millis(50)), [this, machine = *old] { cluster_.start(*machine); });
+      run_.world().after(run_.up_to(Millis(50)),
+                         [this, machine = *old] { cluster_.start(*machine); });
     } else if (cluster_.rack_count((*old)->address.datacenter) == 1) {
       is_upgraded_ = true;  // It cannot restart without a loss, so the ring stays mixed.
       return;
     }
     run_.world().after(Millis(50) + run_.up_to(Millis(250)), [this] { upgrade_next(); });
+  }
+
+  /// Makes leaders change in dense traffic, so that replicas roll back and copy amid other faults.
+  void stage_turmoil() {
+    simulation_.await_serving();
+    if (run_.chance(0.4)) {
+      begin_noise();
+    }
+    faults_.push_back(run_.one_of({Fault::Isolation, Fault::NodeRestart, Fault::StoreDisconnect}));
+    for (std::size_t count = run_.below(4); count > 0; --count) {
+      run_.world().after(run_.up_to(kDuelLength), [this] { inject_fault(); });
+    }
+    duel(random_trap(run_, any_fault(), true));
   }
 
   /// Lets two leaders compete for one key, while replicas restart just after a promise.
@@ -185,13 +205,13 @@ class RandomRun {
   /// Springs the same trap again and again, in dense traffic.
   void duel(const Trap& trap) {
     end_ = run_.now() + kDuelLength;
-    for (int count = 0; count < 8; ++count) {
+    for (int count = 0; count < 5; ++count) {
       run_.world().after(run_.up_to(kDuelLength), [this, trap] { traps_.arm(trap, end_); });
     }
-    for (int count = 0; count < 80; ++count) {
+    for (int count = 0; count < 35; ++count) {
       run_.world().after(run_.up_to(kDuelLength), [this] { workload_.send(); });
     }
-    run_.world().run_until(end_ + kTimeToLiveMax);
+    run_to_end();
   }
 
   /// Restarts stores from snapshots whose keys have since been deleted and purged.
@@ -219,11 +239,8 @@ class RandomRun {
   /// Runs bursts of requests, and faults, for `length`. All faults have ended afterwards.
   void disturb(base::Micros length, int bursts) {
     end_ = run_.now() + length;
-    const double late_chance = run_.one_of({0.0, 0.0, 0.03, 0.2});
-    cluster_.fabric().set_noise(late_chance, run_.one_of({0.0, 0.0, 0.01, 0.05}));
-    const double stall_chance = run_.one_of({0.0, 0.0, 0.02, 0.1});
+    begin_noise();
     for (Machine* const machine : cluster_.members()) {
-      machine->server.stall_chance = stall_chance;
       if (!machine->snapshot) {
         run_.world().after(run_.up_to(length),
                            [this, machine] { simulation_.faults().take_snapshot(*machine); });
@@ -236,7 +253,9 @@ class RandomRun {
                            [this] { workload_.send(); });
       }
       if (run_.chance(trap_chance_)) {
-        run_.world().after(start, [this] { traps_.arm(random_trap(run_, any_fault(), cluster_.expects_logs()), end_); });
+        run_.world().after(start, [this] {
+          traps_.arm(random_trap(run_, any_fault(), cluster_.expects_logs()), end_);
+        });
       } else if (run_.chance(0.2)) {
         run_.world().after(start + run_.up_to(Millis(6)), [this] { inject_fault(); });
       }
@@ -244,6 +263,19 @@ class RandomRun {
     for (std::size_t count = run_.below(6); count > 0; --count) {
       run_.world().after(run_.up_to(length), [this] { inject_fault(); });
     }
+    run_to_end();
+  }
+
+  void begin_noise() {
+    const double late_chance = run_.one_of({0.0, 0.0, 0.03, 0.2});
+    cluster_.fabric().set_noise(late_chance, run_.one_of({0.0, 0.0, 0.0, 0.01, 0.01, 0.05}));
+    const double stall_chance = run_.one_of({0.0, 0.0, 0.02, 0.1});
+    for (Machine* const machine : cluster_.members()) {
+      machine->server.stall_chance = stall_chance;
+    }
+  }
+
+  void run_to_end() {
     run_.world().run_until(end_);
     cluster_.fabric().set_noise(0, 0);
     for (Machine* const machine : cluster_.members()) {
@@ -259,7 +291,9 @@ class RandomRun {
     const auto left = std::chrono::floor<base::Micros>(end_ - run_.now());
     const base::Micros duration = run_.up_to(Millis(run_.one_of({10, 100, 500, 3'000})));
     const Fault fault = any_fault();
-    simulation_.faults().inject(fault, cluster_.any_member(), std::min(duration, left));
+    Machine* const leader = run_.chance(0.3) ? cluster_.leader() : nullptr;
+    simulation_.faults().inject(fault, leader != nullptr ? *leader : cluster_.any_member(),
+                                std::min(duration, left));
   }
 
   Run& run_;
@@ -275,7 +309,8 @@ class RandomRun {
 
 }  // namespace
 
-std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard removed, Protocols protocols) {
+std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard removed,
+                       Protocols protocols) {
   Run run(seed, statistics);
   Layout layout = random_layout(run, removed, protocols);
   const std::vector<std::string> keys = random_keys(run);

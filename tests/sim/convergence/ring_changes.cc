@@ -9,6 +9,7 @@ namespace {
 
 constexpr base::Millis kOperatorPollInterval{150};
 constexpr base::Millis kDiscoveryDelayMax{300};
+constexpr std::size_t kMembersMax = 6;
 
 }  // namespace
 
@@ -19,6 +20,7 @@ void RingChanges::begin(Kind kind, Machine& machine) {
     return other != &machine && other->address.datacenter == datacenter;
   });
   if (cluster_.changing_member != nullptr || !std::ranges::all_of(members, &Machine::is_whole) ||
+      (kind <= Kind::NewRack && members.size() >= kMembersMax) ||
       (kind == Kind::Leave && is_alone) ||
       (kind == Kind::Remove && !cluster_.may_lose_data(machine))) {
     return;

@@ -141,7 +141,8 @@ std::string run_read_across_purge(std::uint64_t seed, Safeguard removed) {
 std::string run_diverged_follower(std::uint64_t seed, Safeguard removed) {
   Stage stage(seed, removed);
   Machine& damaged = *stage.second;
-  damaged.server.image.entries[stage.key].content.elements = {stage.simulation.history().new_element()};
+  damaged.server.image.entries[stage.key].content.elements = {
+      stage.simulation.history().new_element()};
   // The follower cannot pull the key, and is asked first by its own client's read.
   stage.hook = [&](Transmission& message) {
     message.breaks_connection = is_request(message, MessageType::Fetch);

@@ -63,7 +63,8 @@ TEST_P(EitherProtocol, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
   stage.hook = [&](Transmission& message) {
     message.breaks_connection =
         message.to == stale.address.machine &&
-        (message.type == MessageType::Put || message.type == MessageType::List || message.type == MessageType::Log);
+        (message.type == MessageType::Put || message.type == MessageType::List ||
+         message.type == MessageType::Log);
   };
   stage.complete(*stage.leader, Kind::Set);
   stage.simulation.faults().inject(Fault::Remove, *stage.second, {});
@@ -98,6 +99,7 @@ TEST_P(EitherProtocol, ABackupThatIsRestoredOnAllStoresIsKept) {
   for (Machine* const machine : members) {
     stage.simulation.cluster().restart_store(*machine, *machine->snapshot);
   }
+  stage.simulation.clients().check_serial_order(false);
   stage.simulation.history().restart(stage.key, {saved.content.elements});
   EXPECT_EQ(stage.finish(), "");
 }

@@ -12,6 +12,7 @@ namespace {
 
 constexpr base::Seconds kAwaitMax{30};
 constexpr int kRoundsToAgree = 3;
+constexpr base::Millis kAgreementPollInterval{100};
 
 bool is_granted_vote(const Transmission& reply) {
   const bool begins_with_vote = reply.type == MessageType::Put || reply.type == MessageType::Read ||
@@ -103,7 +104,9 @@ bool Simulation::await_serving() {
       return false;
     }
     const Report report = machine->engine()->report();
-    return report.condition == Condition::Serving && report.ranges.empty() != cluster_.expects_logs() && std::ranges::all_of(report.ranges, is_in_service) &&
+    return report.condition == Condition::Serving &&
+           report.ranges.empty() != cluster_.expects_logs() &&
+           std::ranges::all_of(report.ranges, is_in_service) &&
            std::ranges::all_of(report.members, [](const MemberReport& member) {
              return member.condition == Condition::Serving || member.condition == Condition::Left;
            });
@@ -127,7 +130,17 @@ void Simulation::settle() {
     return;
   }
   run_.trace("SERVING");
-  run_.world().run_for(kRoundsToAgree * cluster_.layout().settings.options.repair_interval);
+  const auto has_volatile_value = [this](const Machine* machine) {
+    return std::ranges::any_of(machine->server.image.entries, [this](const auto& entry) {
+      return is_volatile(entry.first) && entry.second.expiry > run_.unix_ms();
+    });
+  };
+  const base::SteadyTime end =
+      run_.now() + kRoundsToAgree * cluster_.layout().settings.options.repair_interval;
+  do {
+    run_.world().run_for(kAgreementPollInterval);
+  } while (run_.now() < end && (std::ranges::any_of(cluster_.members(), has_volatile_value) ||
+                                !find_disagreement().empty()));
   if (const std::string disagreement = find_disagreement(); !disagreement.empty()) {
     run_.fail("after three rounds, " + disagreement);
   }

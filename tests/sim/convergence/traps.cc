@@ -13,15 +13,16 @@ constexpr base::Micros kTrapWindow{1'000};
 Trap random_trap(Run& run, Fault fault, bool has_logs) {
   using enum MessageType;
   Trap trap{.fault = fault,
-          .fault_duration_max = base::Millis(run.one_of({10, 300})),
-          .type = run.one_of({Put, Put, Prepare, Prepare, Accept, Accept, Read, Fetch, Purge}),
-          .is_reply = run.chance(0.4),
-          .strikes_sender = run.chance(0.7),
-          .hold_max = base::Millis(run.one_of({0, 0, 100, 190, 190, 4'000}))};
+            .fault_duration_max = base::Millis(run.one_of({10, 300})),
+            .type = run.one_of({Put, Put, Prepare, Prepare, Accept, Accept, Read, Fetch, Purge}),
+            .is_reply = run.chance(0.4),
+            .strikes_sender = run.chance(0.7),
+            .hold_max = base::Millis(run.one_of({0, 0, 100, 190, 190, 4'000}))};
   if (has_logs && run.chance(0.8)) {
     trap.type = Log;
     trap.is_reply = false;
-    trap.log_message = run.chance(0.4) ? log::Message(log::Append{}).index() : run.below(std::variant_size_v<log::Message>);
+    trap.log_message = run.chance(0.4) ? log::Message(log::Append{}).index()
+                                       : run.below(std::variant_size_v<log::Message>);
   } else if (has_logs) {
     trap.type = run.one_of({Put, Fetch, Fetch, List, Survey, Survey});
   }
@@ -45,7 +46,8 @@ void Traps::on_message(Transmission& message) {
       run_.now() > sprung_at_.value_or(run_.now()) + kTrapWindow) {
     return;
   }
-  if (const std::optional<LogFrame> frame = message.log_frame(); frame && frame->message.index() != trap_.log_message) {
+  if (const std::optional<LogFrame> frame = message.log_frame();
+      frame && frame->message.index() != trap_.log_message) {
     return;
   }
   if (trap_.hold_max.count() > 0) {

@@ -30,7 +30,11 @@ TEST(Tail, AReleasedEntryKeepsItsReplyUntilNoRetryCanCome) {
   const base::SteadyTime appended{base::Seconds(5)};
   Tail tail({});
   for (Sequence sequence = 1; sequence <= 2; ++sequence) {
-    tail.append({.position = {1, sequence}, .submission = {7, sequence}, .effects = "effect", .replies = "reply"}, appended);
+    tail.append({.position = {1, sequence},
+                 .submission = {7, sequence},
+                 .effects = "effect",
+                 .replies = "reply"},
+                appended);
   }
   tail.release(1, appended);
   EXPECT_EQ(tail.oldest(), 1U);

@@ -1,0 +1,109 @@
+// The formats of the ranges' logs: whatever a parser accepts survives a round trip, and is safe for
+// the code that trusts that parser. Byte 0 chooses the format, and the rest is its encoding.
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/engine/ranges/courier.h"
+#include "convergence/engine/ranges/founding_plan.h"
+#include "convergence/engine/ranges/replay_plan.h"
+#include "convergence/engine/ranges/tenures.h"
+#include "fuzz/fuzz_support.h"
+
+namespace kvferry::convergence {
+namespace {
+
+using fuzz::require;
+
+std::string bytes_of(const LogFrame& frame) {
+  std::string bytes = encode(frame.header);
+  log::append_message(bytes, frame.message);
+  return bytes;
+}
+
+void check_effects(const log::Append& append) {
+  const ReplayPlan plan = plan_replay(append.entries, {}, {.term = append.term}, {});
+  std::vector<LogStep> steps;
+  Effect effect;
+  for (const std::string& effects : plan.effects) {
+    require(for_each_in(effects, effect, [&] { require(effect.kind < Effect::Kind::Opaque); }));
+    steps.push_back({.bytes = effects});
+  }
+  const Damage damage = assess_damage(steps, std::array{std::size_t{0}}, {.evicts = false}, 0);
+  require(damage.keys.empty() || !damage.is_eviction);
+}
+
+void check_requests(const log::Submission& submission) {
+  LogRequest request;
+  require(for_each_in(submission.requests, request, [&] {
+    require(!request.keys.empty() &&
+            (!submission.is_read || request.kind == LogRequest::Kind::Read));
+  }));
+}
+
+void check_frame(std::string_view bytes) {
+  const std::optional<LogFrame> first = parse_log_frame(bytes);
+  if (!first) {
+    return;
+  }
+  const std::optional<LogFrame> second = parse_log_frame(bytes_of(*first));
+  require(second && bytes_of(*second) == bytes_of(*first));
+  if (const auto* const append = std::get_if<log::Append>(&first->message)) {
+    check_effects(*append);
+  } else if (const auto* const submission = std::get_if<log::Submission>(&first->message)) {
+    check_requests(*submission);
+  }
+}
+
+void check_marks(std::string_view bytes) {
+  log::Marks marks = parse_marks(bytes);
+  require(marks.is_well_formed() && encode(parse_marks(encode(marks))) == encode(marks));
+  marks.advance({.position = {marks.term, marks.position.sequence + 1}});
+  require(marks.lineage.contains(marks.position));
+}
+
+/// The replies are those of the nodes 1, 2 and so on.
+void check_survey(std::string_view bytes) {
+  Census census{.founder = 1, .voters = {1, 2, 3}, .absent = {1, 2, 3}};
+  census.places.append({0, 1'000});
+  SurveyReply reply;
+  NodeId node = 0;
+  for_each_in(bytes, reply, [&] {
+    if (is_well_formed(reply.tenures)) {
+      census.replies[++node] = reply;
+      census.absent.erase(node);
+    }
+  });
+  for (const FoundingPlan::Source& source : plan_founding(census, {}).sources) {
+    require(source.node != census.founder && census.replies.contains(source.node) &&
+            census.places.contains(source.places));
+  }
+}
+
+/// Adds the checksum, since no mutation finds it.
+void check_state(std::string_view bytes) {
+  base::Result<NodeState> state = parse_node_state(std::string(bytes) + encode(hash_bytes(bytes)));
+  if (state) {
+    mark_inexact(state->log, state->complete);
+    drop_tenures(state->log, state->outgoing);
+    const base::Result<NodeState> second = parse_node_state(serialize(*state));
+    require(second && (state->log.phase == LogPhase::Off || *second == *state));
+  }
+}
+
+// The corpus depends on this order, so new formats go to the end.
+constexpr std::array kChecks = {check_frame, check_marks, check_survey, check_state};
+
+}  // namespace
+}  // namespace kvferry::convergence
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  if (size != 0) {
+    const auto& checks = kvferry::convergence::kChecks;
+    checks.at(data[0] % checks.size())({reinterpret_cast<const char*>(data) + 1, size - 1});
+  }
+  return 0;
+}
