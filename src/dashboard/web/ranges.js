@@ -1,7 +1,7 @@
 // Shows the leader of each range of the ring, and how far each follower is behind.
 
 import { element, find, render } from "./dom.js";
-import { count } from "./format.js";
+import { count, plural } from "./format.js";
 import { BEHIND_ENTRIES_MAX } from "./health.js";
 import { badge, code, note, stateBadge, table } from "./widgets.js";
 
@@ -20,7 +20,7 @@ function followersCell({ replicas }) {
 
 /** @type {Column<RingRange>[]} */
 const COLUMNS = [
-  { title: "Range", cell: ({ name }) => name, help: "The keys that have the same owners, named by a token." },
+  { title: "Range", cell: ({ name }) => name, help: "The keys that have the same owners, named by the place on the ring at which they end." },
   { title: "Leader", cell: ({ leader }) => leader || badge("bad", "none") },
   { title: "Followers (entries behind)", classes: "text", cell: followersCell },
   { title: "Term", classes: "number detail", cell: ({ term }) => String(term), help: "It grows with each election." },
@@ -50,6 +50,6 @@ export function showRanges({ report }) {
     table(COLUMNS, [...ranges].sort((left, right) => urgency(right) - urgency(left)).slice(0, ROWS_MAX)),
     ranges.length > ROWS_MAX && note(`These are ${ROWS_MAX} of ${count(ranges.length)} ranges, the worst first. `,
       code("kvferry ring status --json"), " lists all."),
-    note(`Since this node started: ${count(counters.elections_won)} elections won, ${count(counters.leader_handovers)} handovers, `,
-      `${count(counters.rollbacks)} rollbacks, and ${count(counters.log_copies)} catch-ups by copying.`));
+    note(`Since this node started: ${plural(counters.elections_won, "election")} won, ${plural(counters.leader_handovers, "handover")}, `,
+      `${plural(counters.rollbacks, "rollback")}, and ${plural(counters.log_copies, "catch-up")} by copying.`));
 }
