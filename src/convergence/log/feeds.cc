@@ -33,7 +33,25 @@ void Feeds::on_progress(Seat from, const Progress& progress) {
   feed.stored = starts_again ? progress.stored : std::max(feed.stored, progress.stored);
 }
 
+void Feeds::await(Sequence sequence, std::optional<Seat> home, bool is_bulk) {
+  // Voters that are further ahead go first, so one that stalls is soon passed over.
+  const auto rank = [&](Seat seat) {
+    return std::tuple(keeps_up(seat), seat == home, feeds_[seat].confirmed, seat);
+  };
+  for (Seat seat = 0; seat < feeds_.size(); ++seat) {
+    std::size_t before = 0;
+    for (Seat other = 0; is_bulk && other < feeds_.size(); ++other) {
+      before +=
+          context_.group.is_voter(other) && (other == context_.self || rank(other) > rank(seat))
+              ? 1U
+              : 0U;
+    }
+    feeds_[seat].awaited = before < context_.group.majority() ? sequence : feeds_[seat].awaited;
+  }
+}
+
 void Feeds::step(Sequence committed) {
+  is_holding_back_ = false;
   // Reads that arrive during a round share the next one.
   if (wants_round_ && confirmed_round() == round_) {
     wants_round_ = false;
@@ -60,10 +78,14 @@ void Feeds::feed(Seat seat, Feed& feed, Sequence last) {
     feed.fit_since.reset();
   }
   Append append{.term = context_.marks().term, .round = round_, .stable = stable()};
-  while (feed.wants_entries && std::min(feed.sent, feed.stored) >= tail.oldest() &&
+  const bool is_held =
+      feed.awaited <= feed.sent && feed.sent < last && now - feed.sent_at < tuning.spare_interval;
+  is_holding_back_ = is_holding_back_ || is_held;
+  while (!is_held && feed.wants_entries && std::min(feed.sent, feed.stored) >= tail.oldest() &&
          feed.sent < last &&
          tail.bytes_after(feed.stored) - tail.bytes_after(feed.sent) < tuning.window_bytes_max) {
     append.entries.push_back(tail.at(++feed.sent));
+    feed.sent_at = now;
   }
   const bool owes_round = std::exchange(feed.sent_round, round_) != round_;
   if (!append.entries.empty() || (owes_round && context_.group.is_voter(seat))) {

@@ -19,6 +19,8 @@ class Feeds {
     Sequence stored = 0;     // Also by a follower that is copying.
     Sequence confirmed = 0;  // It counts for majorities.
     Sequence skipped = 0;    // As in Progress.
+    Sequence awaited = 0;    // The entries up to this one are sent without delay.
+    base::SteadyTime sent_at{};
     Round sent_round = 0;
     Round confirmed_round = 0;
     Sequence due = 0;  // The end of the log at the last heartbeat.
@@ -34,6 +36,11 @@ class Feeds {
 
   const Feed& of(Seat seat) const { return feeds_[seat]; }
   void on_progress(Seat from, const Progress& progress);
+  /// Sends the entry at once to all followers, or with `is_bulk` to a majority that includes
+  /// `home`.
+  void await(Sequence sequence, std::optional<Seat> home, bool is_bulk);
+  /// Whether the last step() has held entries back, for at most Tuning::spare_interval.
+  bool is_holding_back() const noexcept { return is_holding_back_; }
   /// Returns a round that begins after this call.
   Round request_round() noexcept {
     wants_round_ = true;
@@ -65,6 +72,7 @@ class Feeds {
   std::vector<Feed> feeds_;  // By seat. The leader's own is unused.
   Round round_ = 0;
   bool wants_round_ = false;
+  bool is_holding_back_ = false;
 };
 
 }  // namespace kvferry::convergence::log

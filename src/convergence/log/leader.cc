@@ -106,6 +106,8 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
     waiter.datacenters = submission.datacenters | own_datacenter();
     waiter.home =
         submission.home == context_.id() ? std::nullopt : context_.group.find(submission.home);
+    feeds_.await(assigned_, waiter.home,
+                 submission.is_bulk && waiter.datacenters == own_datacenter());
   } else {
     waiter.round = needs_round(submission) ? work_round_ : 0;
     waiter.sequence = context_.tuning.has(Safeguard::ReadAfterCommit) ? sequence : 0;

@@ -135,6 +135,7 @@ struct Submission {
   Position after{};
   Datacenters datacenters = 0;  // Besides the voters, a majority in each must store the entry.
   bool is_read = false;
+  bool is_bulk = false;  // Followers that the reply does not need may get the entry a little later.
   bool confirms_term = false;  // The coordinator is a voter, and follows this term.
   /// The reply waits briefly for this member, from which the client reads at DC_ONE.
   NodeId home = 0;
@@ -146,7 +147,7 @@ struct Submission {
   std::string requests{};
 
   static auto fields(auto& self) {
-    return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read,
+    return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read, self.is_bulk,
                     self.confirms_term, self.home, self.needs, self.deadline_unix_ms,
                     self.requests);
   }

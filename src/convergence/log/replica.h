@@ -69,6 +69,8 @@ class Replica {
   /// Whether it leads, or has all that its leader had at one of the last two heartbeats.
   bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
   bool is_leader() const noexcept { return leader_.has_value(); }
+  /// Whether it needs a step() after Tuning::spare_interval.
+  bool is_holding_back() const { return leader_ && leader_->feeds().is_holding_back(); }
   LeaderNews news() const;
   /// The term that this replica confirms for the reads of its own node, or 0.
   Term confirmed_term() const;

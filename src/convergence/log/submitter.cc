@@ -10,6 +10,10 @@ Submitter::Submitter(Group group, const Tuning& tuning, Outbox& outbox, const Su
 
 void Submitter::submit(Submission submission, std::shared_ptr<Errand> errand,
                        base::SteadyTime now) {
+  // A retry needs a tail that reaches back to the last known position, so that must be recent.
+  if (!submission.is_read && open_.empty() && now - news_at_ > tuning_.handover_delay) {
+    news_.leader = 0;
+  }
   submission.id = next_;
   open_.try_emplace(
       open_.end(), next_.number,
@@ -17,16 +21,17 @@ void Submitter::submit(Submission submission, std::shared_ptr<Errand> errand,
   ++next_.number;
 }
 
-void Submitter::on_news(const LeaderNews& news) {
+void Submitter::on_news(const LeaderNews& news, base::SteadyTime now) {
   // A later term without a leader proves nothing: its only candidate may die before it asks anyone.
   if (news.leader != 0 && news.position.term >= news_.position.term) {
     news_ = {.leader = news.leader, .position = std::max(news_.position, news.position)};
     is_leaderless_ = false;
+    news_at_ = now;
   }
 }
 
-void Submitter::on_answer(Answer& answer) {
-  on_news(answer.news);
+void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
+  on_news(answer.news, now);
   const auto found = open_.find(answer.number);
   if (found == open_.end() || found->second.attempts == 0) {
     return;

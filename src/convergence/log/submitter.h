@@ -46,8 +46,8 @@ class Submitter {
   /// The next step() fills in the id, the term and the position, and sends the submission.
   void submit(Submission submission, std::shared_ptr<Errand> errand, base::SteadyTime now);
   /// It takes the replies if the answer is for one of its submissions.
-  void on_answer(Answer& answer);
-  void on_news(const LeaderNews& news);
+  void on_answer(Answer& answer, base::SteadyTime now);
+  void on_news(const LeaderNews& news, base::SteadyTime now);
   /// `confirmed_term` is that of the own node's Replica, or 0 if there is none. The owner calls
   /// this as it does Replica::step().
   void step(base::SteadyTime now, Term confirmed_term);
@@ -85,6 +85,7 @@ class Submitter {
   Outbox& outbox_;
   SubmissionId next_;
   LeaderNews news_;
+  base::SteadyTime news_at_{};
   OpenMap open_;
   base::SteadyTime ask_at_{};
   bool is_leaderless_ = false;

@@ -83,7 +83,7 @@ class Network {
                     ReplyHandler& on_reply) = 0;
   /// Sends a message of the type Log, which the peer passes to Engine::on_post(). It arrives at
   /// most once, and in order with the requests of its channel. Returns false if it was not sent.
-  virtual bool post(NodeId /*peer*/, std::string_view /*payload*/) { return false; }
+  virtual bool post(NodeId peer, std::string_view payload) = 0;
   /// Closes the connections to an unresponsive peer, which fails their requests, and reconnects.
   virtual void reset(NodeId peer) = 0;
   /// The peer is known to run, so the next connection attempt should not wait for its back-off.

@@ -75,8 +75,7 @@ struct RangeStatus {
   std::uint32_t term = 0;
   bool is_current = false;  // The sender's data is exactly that of a position in a log.
   bool is_founding = false;
-  std::vector<std::uint64_t>
-      lags{};  // From the leader, by Range::leaders: the unconfirmed entries.
+  std::vector<std::uint64_t> lags{};  // From the leader, by seat: the unconfirmed entries.
 
   static auto fields(auto& self) {
     return std::tie(self.charter, self.fence, self.leader, self.term, self.is_current,

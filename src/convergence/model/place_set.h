@@ -30,6 +30,7 @@ class PlaceSet {
   bool empty() const noexcept { return intervals_.empty(); }
   /// The set must not be empty.
   const Interval& front() const noexcept { return intervals_.front(); }
+  const std::vector<Interval>& intervals() const noexcept { return intervals_; }
   bool contains(std::uint64_t place) const noexcept;
   bool contains(const PlaceSet& other) const { return other.without(*this).empty(); }
   bool overlaps(const PlaceSet& other) const { return without(other) != *this; }

@@ -75,6 +75,9 @@ struct LogTuning {
   /// A coordinator sends a submission to the same leader again after this time, which then doubles.
   base::Millis resubmit_interval{500};
 
+  /// Under load, a follower that no reply waits for receives its entries together, this often.
+  base::Millis spare_interval{4};
+
   std::size_t tail_bytes_max = std::size_t{64} << 20;  // For all ranges of a node together.
   /// The entries that a follower has been sent and has not stored yet. One entry may be larger.
   std::size_t window_bytes_max = std::size_t{4} << 20;

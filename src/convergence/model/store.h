@@ -115,6 +115,16 @@ struct Written {
   std::vector<Expiry> expiry{};  // Of each key afterwards, if the write asked for it.
 };
 
+/// The highest `repair_value_max`, which the peer protocol can still carry.
+inline constexpr std::uint64_t kCopiedValueBytesMax = std::uint64_t{256} << 20;
+
+struct LoadTerms {
+  std::string_view format{};  // The receiver's StoreOpening::format.
+  /// The receiver can serve no key of the range without this one, so kCopiedValueBytesMax takes
+  /// the place of `repair_value_max`.
+  bool is_for_log = false;
+};
+
 struct Loaded {
   StoreOutcome outcome = StoreOutcome::Failed;  // Rejected: the value is too large or unreadable.
   Item item{};                                  // With Rejected, only the version is set.
@@ -151,7 +161,8 @@ struct LogStep {
 /// until the engine is destroyed, after which the store is destroyed at once.
 ///
 /// The engine has one such operation outstanding for each slot, and different slots have different
-/// keys. Unless it only reads, no write(), install() or erase() is outstanding meanwhile.
+/// keys. Unless it only reads, no write(), install() or erase() of its keys is outstanding
+/// meanwhile.
 struct LogWork {
   std::uint64_t slot = 0;  // Names the marks.
   /// The log's position and votes. If it is empty, execute() only reads, and apply() has no steps
@@ -245,14 +256,14 @@ class Store {
                                                  std::string_view reply) const = 0;
 
   /// Runs requests in order, as the leader of a range.
-  virtual void execute(const LogWork& /*work*/, Done<LogExecuted> /*done*/) {}
+  virtual void execute(const LogWork& work, Done<LogExecuted> done) = 0;
   /// Runs effects in order, as a follower. Except for an Overwrite, it first deletes each key that
   /// has a version and the expiry kAbsent. After KeepsExpiry it sets the key's expiry time again,
   /// if there is one, because the key may have expired just before.
-  virtual void apply(const LogWork& /*work*/, Done<LogApplied> /*done*/) {}
+  virtual void apply(const LogWork& work, Done<LogApplied> done) = 0;
 
-  /// Reads a key for a store whose StoreOpening::format is `format`.
-  virtual void load(const std::string& key, std::string_view format, Done<Loaded> done) = 0;
+  /// Reads a key for another store.
+  virtual void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) = 0;
   /// Replaces the data and the record of a key. An item with the zero version leaves no record.
   virtual void install(const std::string& key, const Item& item, Done<StoreOutcome> done) = 0;
   /// Removes the data and the record of a key. It works in a full store too.

@@ -43,8 +43,8 @@ class SuspendableStore final : public Store, private StoreListener {
   }
   void execute(const LogWork& work, Done<LogExecuted> done) override;
   void apply(const LogWork& work, Done<LogApplied> done) override;
-  void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
-    is_suspended() ? fail(std::move(done)) : store_.load(key, format, std::move(done));
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
+    is_suspended() ? fail(std::move(done)) : store_.load(key, terms, std::move(done));
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
     is_suspended() ? fail(std::move(done), StoreOutcome::Failed)

@@ -96,13 +96,12 @@ class PoolStore final : public NodeStore {
     }
   }
 
-  void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
     if (!is_open_) {
       fail_later(std::move(done));
     } else {
       const std::size_t index = group_->layout().server_of(key);
-      load_in_ring_time(group_->server(index), key, format,
-                        group_->in_turn(index, std::move(done)));
+      load_in_ring_time(group_->server(index), key, terms, group_->in_turn(index, std::move(done)));
     }
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {

@@ -46,8 +46,8 @@ class ValueReading {
     }
     // A value may be far larger than its estimate.
     if (self.purpose_ != Purpose::Digest && self.entries_.front().step == Step::Content) {
-      extra_time =
-          std::max(extra_time, backend::time_for_bytes(self.link_.context.options.value_bytes_max));
+      extra_time = std::max(
+          extra_time, backend::time_for_bytes(self.link_.context.value_limit(self.is_for_log)));
     }
     self.reads_.query(
         self.keys_, commands, count, extra_time,
@@ -58,6 +58,7 @@ class ValueReading {
         });
   }
 
+  bool is_for_log = false;  // As in LoadTerms.
   Store::Done<Loaded> on_loaded;
   Store::Done<Inspection> on_inspected;
 
@@ -152,7 +153,7 @@ class ValueReading {
   bool take_size(Entry& entry, std::string_view type, std::string_view reply) {
     const auto memory_bytes = static_cast<std::uint64_t>(resp::integer_of(reply).value_or(0));
     entry.memory_bytes = memory_bytes;
-    if (link_.context.exceeds_value_limit(memory_bytes / kMemoryPerValueByteMax)) {
+    if (link_.context.exceeds_value_limit(memory_bytes / kMemoryPerValueByteMax, is_for_log)) {
       if (std::exchange(entry.step, Step::ExactSize) == Step::Size) {
         return false;
       }
@@ -210,7 +211,7 @@ class ValueReading {
   }
 
   void keep(Encoding encoding, std::string_view bytes) {
-    is_too_large_ = link_.context.exceeds_value_limit(bytes.size());
+    is_too_large_ = link_.context.exceeds_value_limit(bytes.size(), is_for_log);
     if (!is_too_large_) {
       value_ = {.encoding = static_cast<std::uint8_t>(encoding), .bytes = std::string(bytes)};
     }
@@ -324,11 +325,12 @@ void on_staged(RedisLink& link, Staging& staging, Replies replies) {
 }  // namespace
 
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key, bool may_dump,
-                     Store::Done<Loaded> done) {
+                     bool is_for_log, Store::Done<Loaded> done) {
   using Purpose = ValueReading::Purpose;
   auto reading = std::make_unique<ValueReading>(link, reads, std::span(&key, 1),
                                                 may_dump ? Purpose::Dump : Purpose::Elements);
   reading->on_loaded = std::move(done);
+  reading->is_for_log = is_for_log;
   ValueReading::run(std::move(reading));
 }
 

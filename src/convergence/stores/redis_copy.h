@@ -15,7 +15,7 @@ namespace kvferry::convergence {
 /// Reads the value, the expiry and the version of `key`, for Store::load(). With `may_dump`,
 /// collections are read with DUMP instead of as elements.
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key, bool may_dump,
-                     Store::Done<Loaded> done);
+                     bool is_for_log, Store::Done<Loaded> done);
 
 /// Store::inspect() with Detail::WithDigest. The digest of a value that is far too large to copy
 /// covers only its type.

@@ -74,8 +74,9 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     idle_of(applications_).start(work, std::move(done));
   }
 
-  void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
-    load_redis_item(link_, reads_, key, format == identity_.format(), std::move(done));
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
+    load_redis_item(link_, reads_, key, terms.format == identity_.format(), terms.is_for_log,
+                    std::move(done));
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
     link_.note_keys(1);

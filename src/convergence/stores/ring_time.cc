@@ -193,14 +193,14 @@ void write_in_ring_time(ServerStore& server, const Write& write, Store::Done<Wri
   });
 }
 
-void load_in_ring_time(ServerStore& server, const std::string& key, std::string_view format,
+void load_in_ring_time(ServerStore& server, const std::string& key, const LoadTerms& terms,
                        Store::Done<Loaded> done) {
   const std::int64_t seconds = server.clock_shift().seconds();
   if (seconds == 0) [[likely]] {
-    server.load(key, format, std::move(done));
+    server.load(key, terms, std::move(done));
     return;
   }
-  server.load(key, format, [seconds, finish = std::move(done)](Loaded&& loaded) mutable {
+  server.load(key, terms, [seconds, finish = std::move(done)](Loaded&& loaded) mutable {
     loaded.item.expiry = shifted_expiry(loaded.item.expiry, -seconds);
     finish(std::move(loaded));
   });

@@ -23,7 +23,7 @@ std::string with_shifted_expiry(std::string_view command, std::int64_t seconds);
 void inspect_in_ring_time(ServerStore& server, std::span<const std::string> keys, Detail detail,
                           Store::Done<Inspection> done);
 void write_in_ring_time(ServerStore& server, const Write& write, Store::Done<Written> done);
-void load_in_ring_time(ServerStore& server, const std::string& key, std::string_view format,
+void load_in_ring_time(ServerStore& server, const std::string& key, const LoadTerms& terms,
                        Store::Done<Loaded> done);
 void install_in_ring_time(ServerStore& server, const std::string& key, const Item& item,
                           Store::Done<StoreOutcome> done);

@@ -46,8 +46,12 @@ struct StoreContext {
   std::int64_t ring_base_ms() const noexcept {
     return ring_unix_ms() - millis_on<std::chrono::steady_clock>();
   }
-  bool exceeds_value_limit(std::uint64_t bytes) const noexcept {
-    return options.value_bytes_max != 0 && bytes > options.value_bytes_max;
+  /// See LoadTerms. The result is 0 if there is no limit.
+  std::uint64_t value_limit(bool is_for_log) const noexcept {
+    return is_for_log ? kCopiedValueBytesMax : options.value_bytes_max;
+  }
+  bool exceeds_value_limit(std::uint64_t bytes, bool is_for_log) const noexcept {
+    return value_limit(is_for_log) != 0 && bytes > value_limit(is_for_log);
   }
 };
 

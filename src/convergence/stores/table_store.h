@@ -39,7 +39,7 @@ class TableStore : public ServerStore {
                                          std::string_view reply) const final;
   void execute(const LogWork& work, Done<LogExecuted> done) final;
   void apply(const LogWork& work, Done<LogApplied> done) final;
-  void load(const std::string& key, std::string_view format, Done<Loaded> done) final;
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) final;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) final;
   void list(std::uint32_t segment, Done<Listing> done) final;
   void save(std::string_view state, Done<StoreOutcome> done) final;

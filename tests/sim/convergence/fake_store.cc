@@ -412,7 +412,7 @@ std::optional<std::string> FakeStore::replay_form(std::string_view command,
   return encode(replayed);
 }
 
-void FakeStore::load(const std::string& key, std::string_view /*format*/, Done<Loaded> done) {
+void FakeStore::load(const std::string& key, const LoadTerms& /*terms*/, Done<Loaded> done) {
   submit(stripes_of({&key, 1}), {}, std::move(done), [this, key] {
     const Entry entry = find(key);
     Item item{.version = entry.version, .expiry = entry.expiry};

@@ -71,7 +71,7 @@ class FakeStore final : public Store {
                                          std::string_view reply) const override;
   void execute(const LogWork& work, Done<LogExecuted> done) override;
   void apply(const LogWork& work, Done<LogApplied> done) override;
-  void load(const std::string& key, std::string_view format, Done<Loaded> done) override;
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override;
   void erase(const std::string& key, Done<StoreOutcome> done) override;
   void list(std::uint32_t segment, Done<Listing> done) override;

@@ -22,6 +22,8 @@ static_assert(static_cast<int>(LogRequest::Kind::Update) ==
 constexpr int kTimeoutsPerFailover = 2;
 /// A request that no leader has received fails after this many of them.
 constexpr int kTimeoutsWithoutLeaderMax = 10;
+/// Batches of this size show a load under which fewer messages save CPU time.
+constexpr std::size_t kBulkRequestsMin = 3;
 
 /// Converts between the outcomes of the engine and those of the peer protocol.
 template <typename To, typename From>
@@ -201,6 +203,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
 
   void submit(std::vector<Record> needs) {
     log::Submission submission{.is_read = batch_.is_read(),
+                               .is_bulk = batch_.size() >= kBulkRequestsMin && !is_dc_one(),
                                .home = range_->range->owners.front().id,
                                .needs = std::move(needs),
                                .requests = std::move(batch_.requests)};
@@ -210,7 +213,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
           std::chrono::floor<base::Millis>(failover_time() - age()).count();
     }
     for (std::size_t seat = 0; seat < range_->group.members.size(); ++seat) {
-      if (demand_.includes(range_->range->leaders[seat].datacenter)) {
+      if (demand_.includes(range_->seats[seat].datacenter)) {
         submission.datacenters |= only_datacenter(range_->group.members[seat].datacenter);
       }
     }

@@ -137,6 +137,9 @@ void Dispatcher::touch(Route& route) {
 void Dispatcher::pump() {
   for (Route* const route : touched_) {
     const RangeReplica* const replica = node_.logs.find(route->ballot);
+    if (replica != nullptr && replica->log().is_leader()) {
+      route->submitter.on_news(replica->log().news(), node_.environment.now());
+    }
     route->is_touched = false;
     route->submitter.step(node_.environment.now(),
                           replica == nullptr ? 0 : replica->log().confirmed_term());
@@ -149,9 +152,9 @@ void Dispatcher::on_message(const Stamp& ballot, log::Message message) {
        found != by_ballot_.end() && found->first == ballot; ++found) {
     Route& route = *found->second;
     if (auto* const answer = std::get_if<log::Answer>(&message)) {
-      route.submitter.on_answer(*answer);
+      route.submitter.on_answer(*answer, node_.environment.now());
     } else {
-      route.submitter.on_news(std::get<log::LeaderNews>(message));
+      route.submitter.on_news(std::get<log::LeaderNews>(message), node_.environment.now());
     }
     if (route.retired_at) {
       route.submitter.review();

@@ -49,7 +49,7 @@ std::optional<base::Millis> Founder::patience() const {
   Stamp led;
   int rank = 0;
   bool is_earlier = true;
-  for (const Owner& owner : range_.range->leaders) {
+  for (const Owner& owner : range_.seats) {
     is_earlier = is_earlier && owner.id != node_.self();
     const RangeStatus* const status = node_.logs.status_of(owner.id, range_);
     if (status == nullptr || !node_.peers.is_responsive(owner.id)) {

@@ -1,11 +1,35 @@
 #include "convergence/engine/ranges/log_layout.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "convergence/model/codec.h"
 
 namespace kvferry::convergence {
+
+namespace {
+
+/// Each rack prefers to lead an equal share of the ring. A range goes by its middle, which no
+/// change to other ranges can move.
+std::vector<Owner> seats_of(const Layout& layout, const Range& range, std::uint32_t datacenter) {
+  std::vector<Owner> seats = range.leaders;
+  std::ranges::stable_sort(seats, {}, [&](const Owner& owner) {
+    return std::pair(owner.datacenter != datacenter,
+                     std::string_view(layout.ring().racks()[owner.rack].name));
+  });
+  const PlaceSet::Interval widest =
+      std::ranges::max(range.places.intervals(), {},
+                       [](const PlaceSet::Interval& one) { return one.last - one.first; });
+  const std::uint32_t racks = layout.rack_count(datacenter);
+  const std::uint64_t share = layout.ring().arcs().back().last / racks;
+  const auto preferred =
+      static_cast<std::ptrdiff_t>(std::midpoint(widest.first, widest.last) / share % racks);
+  std::rotate(seats.begin(), seats.begin() + preferred, seats.begin() + racks);
+  return seats;
+}
+
+}  // namespace
 
 LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in,
                      const std::string& ordering_datacenter)
@@ -27,10 +51,11 @@ LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in,
         datacenters, [&](const auto& other) { return other.name < datacenters[index].name; }));
   };
   for (const Range& range : layout->ranges()) {
-    LogRange& logged = ranges.emplace_back(LogRange{.range = &range});
+    LogRange& logged = ranges.emplace_back(
+        LogRange{.range = &range, .seats = seats_of(*layout, range, datacenter)});
     logged.group.ordering_datacenter = rank_by_name(datacenter);
     std::string shape = encode(range.places);
-    for (const Owner& owner : range.leaders) {
+    for (const Owner& owner : logged.seats) {
       shape += encode(owner.id);
       logged.group.members.push_back({owner.id, rank_by_name(owner.datacenter)});
       if (owner.datacenter == datacenter) {

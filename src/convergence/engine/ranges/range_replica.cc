@@ -90,6 +90,12 @@ void RangeReplica::step() {
     return;
   }
   log_.step(node_.environment.now());
+  if (log_.is_holding_back() && !std::exchange(has_timer_, true)) {
+    node_.environment.after(node_.settings.log.spare_interval, [self = shared_from_this()] {
+      self->has_timer_ = false;
+      self->touch();
+    });
+  }
   const std::pair state(log_.news().leader, log_.marks().standing);
   if (state.first == node_.self() && announced_.first != state.first) {
     node_.log(base::LogLevel::Info, "this node now leads a range",

@@ -83,6 +83,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   bool is_checked_ = false;  // The replica can become current without a further round.
   bool is_forced_ = false;
   bool is_touched_ = false;
+  bool has_timer_ = false;
   bool is_stopped_ = false;
 };
 

@@ -25,7 +25,8 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
   void load_wave(std::size_t count) {
-    if (!node_.state.is_current(generation_) || (request_.leader && !leads(*request_.leader))) {
+    if (!node_.state.is_current(generation_) ||
+        (request_.leader && request_.leader->term != 0 && !leads(*request_.leader))) {
       respond_(nullptr);
       return;
     }
@@ -42,7 +43,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     });
     for (const std::size_t end = std::min(next_ + count, request_.wanted.size()); next_ < end;
          ++next_) {
-      node_.store.load(request_.wanted[next_].key, request_.format,
+      node_.store.load(request_.wanted[next_].key, {request_.format, request_.leader.has_value()},
                        [this, index = next_, step = join->branch()](Loaded&& loaded) {
                          take(index, std::move(loaded));
                          step(true);

@@ -34,6 +34,9 @@ class Pull : public std::enable_shared_from_this<Pull> {
       return;
     }
     Fetch request{.format = node_.state.opening().format};
+    if (options_.log != nullptr) {
+      request.leader = {.ballot = options_.log->ballot};
+    }
     asked_.clear();
     for (; !remaining_.empty() && asked_.size() < kKeysPerFetch; remaining_.pop_front()) {
       asked_.push_back(remaining_.front());

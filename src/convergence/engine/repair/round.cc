@@ -160,7 +160,7 @@ class Round : public std::enable_shared_from_this<Round> {
       if (!is_wanted(is_known ? local->version : Version{}, record)) {
         continue;
       }
-      if (node_.puller.is_too_large(record)) {
+      if (options_.pull.log == nullptr && node_.puller.is_too_large(record)) {
         is_settled_ = false;
       } else {
         // A copy for a log takes whatever the source has by now, even if that has been purged.

@@ -91,7 +91,7 @@ class DurableStore final : public ServerStore {
                DiskReplica& disk) { return copy->apply(disk.transaction()); });
   }
 
-  void load(const std::string& key, std::string_view /*format*/, Done<Loaded> done) override {
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
     submit<Loaded>(
         OnRefusal::Reject,
         [this, name = key, finish = std::move(done)](Loaded&& loaded) mutable {
@@ -101,7 +101,7 @@ class DurableStore final : public ServerStore {
             finish(std::move(loaded));
           }
         },
-        [name = key, limit = context_.options.value_bytes_max](DiskReplica& disk) {
+        [name = key, limit = context_.value_limit(terms.is_for_log)](DiskReplica& disk) {
           return disk.load(name, limit);
         });
   }

@@ -45,15 +45,29 @@ std::optional<base::ErrorCode> error_of(std::string_view bytes) {
   return state ? std::nullopt : std::optional(state.error().code());
 }
 
-TEST(NodeState, ReadsAndWritesTheFixtureOfFormatOne) {
-  const std::ifstream file(test::tests_folder() + "/data/convergence/node_state_format_1.bin",
-                           std::ios::binary);
+void expect_fixture(const std::string& name, const NodeState& expected) {
+  const std::ifstream file(test::tests_folder() + "/data/convergence/" + name, std::ios::binary);
   std::ostringstream bytes;
   bytes << file.rdbuf();
   const base::Result<NodeState> state = parse_node_state(bytes.str());
   ASSERT_TRUE(state) << state.error().text();
-  EXPECT_TRUE(*state == fixture_state());
-  EXPECT_EQ(serialize(fixture_state()), bytes.str());
+  EXPECT_TRUE(*state == expected);
+  EXPECT_EQ(serialize(expected), bytes.str());
+}
+
+TEST(NodeState, ReadsAndWritesTheFixtureOfFormatOne) {
+  expect_fixture("node_state_format_1.bin", fixture_state());
+}
+
+TEST(NodeState, ReadsAndWritesTheFixtureOfFormatTwo) {
+  NodeState state = fixture_state();
+  const Charter charter{
+      .ballot = {25, 26}, .shape = 27, .voters = {28, 29}, .heirs = {29}, .is_merged = true};
+  state.log = {
+      .phase = LogPhase::On,
+      .tenures = {{.charter = charter, .places = places({{0, 99}}), .slot = 30, .marks = "marks"}},
+      .fences = {{.ballot = {31, 32}, .places = places({{0, 199}})}}};
+  expect_fixture("node_state_format_2.bin", state);
 }
 
 TEST(NodeState, ReadsBackWhatItWrote) {
@@ -80,10 +94,10 @@ TEST(NodeState, EveryFlippedBitAfterTheFormatIsDamage) {
 }
 
 TEST(NodeState, ALaterFormatIsNotMistakenForDamage) {
-  const base::Result<NodeState> state = parse_node_state("\2anything");
+  const base::Result<NodeState> state = parse_node_state("\3anything");
   ASSERT_FALSE(state);
   EXPECT_EQ(state.error().code(), base::ErrorCode::Unsupported);
-  EXPECT_THAT(state.error().text(), HasSubstr("format 2, which needs a later release"));
+  EXPECT_THAT(state.error().text(), HasSubstr("format 3, which needs a later release"));
 }
 
 TEST(NodeState, FormatZeroIsDamage) {

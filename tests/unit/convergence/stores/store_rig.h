@@ -214,7 +214,7 @@ class StoreRig : public StoreListener, public test::LoopRig {
                   .set_expiry = set_expiry});
   }
   Loaded load(const std::string& key, const std::string& format = "") {
-    return run<Loaded>([&](auto done) { store->load(key, format, std::move(done)); });
+    return run<Loaded>([&](auto done) { store->load(key, {.format = format}, std::move(done)); });
   }
   StoreOutcome install(const std::string& key, const Item& item) {
     return run<StoreOutcome>([&](auto done) { store->install(key, item, std::move(done)); });
