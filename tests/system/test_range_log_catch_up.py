@@ -54,6 +54,7 @@ def test_missed_pushes_do_not_copy_the_list(ring):
         assert store.value("LRANGE", "list", -len(missed + later), -1) == missed + later
 
 
+@pytest.mark.parametrize("ring", [{"repair_value_max": "100kb"}], indirect=True, ids=["also above repair_value_max"])
 def test_a_follower_that_is_behind_the_tail_copies_the_keys(ring):
     leader = ring.leader()
     follower = ring.others(leader)[-1]
