@@ -13,7 +13,7 @@ RACKS = 3
 VALUE_BYTES = 100
 PATIENCE_SECONDS = 300
 NODE = """kvferry:
-  workers: 1
+  workers: {workers}
 dyn_o_mite:
   datacenter: dc
   rack: rack{rack}
@@ -68,7 +68,7 @@ class Node:
         seeds = [f"{node.host}:{ring.peer_port}:rack{node.rack}:dc:{node.token}" for node in ring.nodes if node is not self]
         file = field.folder / f"{self.name}.yml"
         file.write_text(NODE.format(rack=self.rack, token=self.token, port=self.port, host=self.host, level=ring.level,
-                                    peer_port=ring.peer_port, console=self.console, store=self.store_port,
+                                    peer_port=ring.peer_port, console=self.console, store=self.store_port, workers=ring.workers,
                                     seeds=json.dumps(seeds), more="".join(f"  {line}\n" for line in ring.keys)))
         argv = [ring.binary, "-c", file, "--io", field.options.io.split(",")[0]]
         self.process = field.start(self.name, argv, field.options.proxy_core, self.port)
@@ -83,8 +83,8 @@ class Node:
 
 
 class Ring:
-    def __init__(self, field: Field, name: str, level: str, keys: list[str], binary: str = "") -> None:
-        self.field, self.name, self.level, self.keys = field, name, level, keys
+    def __init__(self, field: Field, name: str, level: str, keys: list[str], binary: str = "", workers: int = 1) -> None:
+        self.field, self.name, self.level, self.keys, self.workers = field, name, level, keys, workers
         self.binary, self.peer_port = binary or field.options.binary, free_port()
         self.nodes = [Node(self, number, number, 0) for number in range(RACKS)]
         for node in reversed(self.nodes):

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -65,6 +66,8 @@ struct RequestBatch {
 struct BatchResult {
   std::string replies{};  // One encoded string for each request, as in OperationResult.
   std::vector<OperationResult::Outcome> outcomes{};  // Of each request; empty if all are Done.
+  /// The first request whose keys are in several ranges. Neither it nor a later one was executed.
+  std::optional<std::size_t> stopped_at{};
 };
 
 using BatchHandler = base::Callback<void(BatchResult&&)>;

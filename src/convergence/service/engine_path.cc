@@ -1,6 +1,7 @@
 #include "convergence/service/engine_path.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <utility>
 
@@ -8,6 +9,8 @@
 #include "convergence/service/redis_operation.h"
 #include "fanout/redis_parts.h"
 #include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_table.h"
+#include "protocol/resp/request_writer.h"
 #include "ring/replication/failure.h"
 #include "ring/replication/memcache_plan.h"
 #include "ring/replication/nondeterministic.h"
@@ -134,6 +137,9 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
     ring::reject_redis(call, refusal);
     return true;
   }
+  if (note_scripts(request, hub_.scripts()) && is_logged) [[unlikely]] {
+    spread_script(call.origin, request.args[1], *owners.ring);
+  }
   find_distinct_keys(request, places_, request_.keys);
   const std::size_t key_count = request_.keys.size();
   const auto stride = static_cast<std::size_t>(request.command.key_step);
@@ -150,6 +156,28 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
     send_whole(call, request, terms, owners);
   }
   return true;
+}
+
+/// Only the leader runs an EVAL, but its client may then send EVALSHA to any node.
+void EnginePath::spread_script(const call::Origin& origin, std::string_view body,
+                               call::Target& ring) {
+  const std::array<std::string_view, 3> words = {"SCRIPT", "LOAD", body};
+  std::string bytes;
+  resp::append_request(words, bytes);
+  const redis::Command& command = *redis::resolve(words).command;
+  call::Call& call = calls_.acquire_child(origin, *this);
+  call.origin.is_unawaited = true;
+  call.redis_command = command.id;
+  ring.send(
+      call,
+      redis::Request{.command = command, .args = words, .arg_count = words.size(), .bytes = bytes});
+}
+
+call::Flow EnginePath::on_reply(call::Call& call, const call::ReplyPart& part) {
+  if (part.is_last) {
+    calls_.release(call);
+  }
+  return call::Flow::Continue;
 }
 
 void EnginePath::send_whole(call::Call& call, const redis::Request& request,

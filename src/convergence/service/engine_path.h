@@ -18,7 +18,7 @@
 
 namespace kvferry::convergence {
 
-class EnginePath final : public ring::VersionedPath {
+class EnginePath final : public ring::VersionedPath, private call::ReplySink {
  public:
   /// `routing` is the worker's present one. All references outlive the path, except `ring`.
   EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher, call::CallPool& calls,
@@ -54,6 +54,9 @@ class EnginePath final : public ring::VersionedPath {
   /// Sends the keys and the command in request_.
   void send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
             const Owners& owners, bool runs_alone = false);
+  void spread_script(const call::Origin& origin, std::string_view body, call::Target& ring);
+  /// Discards the reply to spread_script().
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   std::int64_t unix_ms() const;
 
   Hub& hub_;

@@ -167,24 +167,25 @@ void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
   }
 }
 
-void note_scripts(const redis::Request& request, pool::ScriptCache& scripts) {
+bool note_scripts(const redis::Request& request, pool::ScriptCache& scripts) {
   const redis::CommandId id = request.command.id;
   if (id == redis::Id::ScriptFlush) {
     scripts.clear();
   } else if ((id == redis::Id::Eval || id == redis::Id::EvalRo || id == redis::Id::ScriptLoad) &&
              request.args.size() > 2) {
     const std::string_view body = request.args[id == redis::Id::ScriptLoad ? 2 : 1];
-    scripts.put(pool::ScriptDigest::of(body), body);
+    const pool::ScriptDigest digest = pool::ScriptDigest::of(body);
+    if (scripts.find(digest) == nullptr) {
+      scripts.put(digest, body);
+      return true;
+    }
   }
+  return false;
 }
 
 std::string_view self_contained_command(const redis::Request& request, pool::ScriptCache& scripts,
                                         std::string& scratch) {
   const redis::CommandId id = request.command.id;
-  if (request.command.key_rule != redis::KeyRule::Script) {
-    return request.bytes;
-  }
-  note_scripts(request, scripts);
   const auto digest = id == redis::Id::Evalsha || id == redis::Id::EvalshaRo
                           ? pool::ScriptDigest::parse(request.args[1])
                           : std::nullopt;

@@ -42,8 +42,9 @@ bool is_flush(const redis::Request& request);
 void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
                         std::vector<std::string_view>& keys);
 
-/// Keeps `scripts` up to date with EVAL, SCRIPT LOAD and SCRIPT FLUSH.
-void note_scripts(const redis::Request& request, pool::ScriptCache& scripts);
+/// Keeps `scripts` up to date with EVAL, SCRIPT LOAD and SCRIPT FLUSH. Returns whether the request
+/// has brought a new script.
+bool note_scripts(const redis::Request& request, pool::ScriptCache& scripts);
 /// Returns the bytes of the request, with EVALSHA made EVAL if the script is known, because a
 /// replica's store may have lost it.
 std::string_view self_contained_command(const redis::Request& request, pool::ScriptCache& scripts,

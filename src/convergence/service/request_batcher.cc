@@ -6,6 +6,10 @@
 
 #include "base/check.h"
 #include "call/tracer.h"
+#include "convergence/service/redis_operation.h"
+#include "fanout/redis_parts.h"
+#include "protocol/redis_commands/command_table.h"
+#include "ring/peer/message_meter.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -18,6 +22,25 @@ constexpr std::size_t kLaneBytesKept = std::size_t{32} << 10;
 constexpr std::size_t kReadBytesDecay = 16;
 
 }  // namespace
+
+class RequestBatcher::PartAppender final : public call::Target {
+ public:
+  using call::Target::send;
+  PartAppender(RequestBatcher& batcher, Lane& lane, const Item& whole)
+      : batcher_(batcher), lane_(lane), whole_(whole) {}
+
+  void send(call::Call& call, const redis::Request& part) override {
+    const LogRequest request{.kind = is_overwrite(part) ? LogRequest::Kind::Overwrite : whole_.kind,
+                             .keys = {part.args[1]},
+                             .command = part.bytes};
+    batcher_.append(lane_, call, request, {.level = whole_.level, .needs_log = whole_.needs_log});
+  }
+
+ private:
+  RequestBatcher& batcher_;
+  Lane& lane_;
+  const Item& whole_;
+};
 
 bool RequestBatcher::Run::is_full() const noexcept {
   return size >= kBatchRequestsMax || bytes >= kBatchRequestBytesMax ||
@@ -42,8 +65,13 @@ void RequestBatcher::Run::add(const Run& other) noexcept {
   reply_bytes += other.reply_bytes;
 }
 
-RequestBatcher::RequestBatcher(net::Loop& loop, BatchTarget& target, bool is_redis)
-    : loop_(loop), target_(target), charge_(loop.blocks().budget()), is_redis_(is_redis) {}
+RequestBatcher::RequestBatcher(net::Loop& loop, call::CallPool& calls, BatchTarget& target,
+                               bool is_redis)
+    : loop_(loop),
+      calls_(calls),
+      target_(target),
+      charge_(loop.blocks().budget()),
+      is_redis_(is_redis) {}
 
 RequestBatcher::~RequestBatcher() {
   KVF_CHECK(is_idle());
@@ -68,7 +96,11 @@ void RequestBatcher::add(call::Call& call, const LogRequest& request, const Term
     call::trace_call(call, call::Callee::ConvergenceEngine, {});
   }
   Client& client = clients_.of(call.origin.client, call.origin.client);
-  Lane& lane = lane_of(client, terms.range);
+  append(lane_of(client, terms.range), call, request, terms);
+}
+
+void RequestBatcher::append(Lane& lane, call::Call& call, const LogRequest& request,
+                            const Terms& terms) {
   const std::size_t before = lane.requests.size();
   Encoder(lane.requests).put(request);
   const std::size_t bytes = lane.requests.size() - before;
@@ -76,8 +108,9 @@ void RequestBatcher::add(call::Call& call, const LogRequest& request, const Term
                         .bytes = bytes,
                         .kind = request.kind,
                         .level = terms.level,
-                        .needs_log = terms.needs_log});
-  client.logged += terms.needs_log ? 1 : 0;
+                        .needs_log = terms.needs_log,
+                        .has_several_keys = request.keys.size() > 1});
+  lane.client->logged += terms.needs_log ? 1 : 0;
   charge_.add(kCopiesPerRequest * bytes);
 }
 
@@ -125,7 +158,7 @@ RequestBatcher::Run RequestBatcher::next_run(const Lane& lane) {
   return run;
 }
 
-void RequestBatcher::flush() {
+void RequestBatcher::submit_ready(bool may_gather) {
   KVF_CHECK(flushing_.empty());
   flushing_.swap(ready_);
   for (Lane* const lane : flushing_) {
@@ -139,10 +172,39 @@ void RequestBatcher::flush() {
   }
   for (std::span<Lane* const> rest = flushing_; !rest.empty();) {
     const auto end = std::ranges::upper_bound(rest, batch_key(rest.front()), {}, batch_key);
-    rest = rest.subspan(submit_first({rest.begin(), end}));
+    const std::span<Lane* const> alike(rest.begin(), end);
+    rest = rest.subspan(may_gather && gathers(alike) ? alike.size() : submit_first(alike));
   }
   flushing_.clear();
+  if (ready_.empty()) {
+    gather_timer_.cancel();
+  }
   target_.flush();
+}
+
+RequestBatcher::LatestBatch& RequestBatcher::latest_batch_like(const Lane& lane) {
+  const std::size_t index = (std::size_t{2} * lane.range) + (lane.run.has_writes() ? 1 : 0);
+  latest_batches_.resize(std::max(latest_batches_.size(), index + 1));
+  return latest_batches_[index];
+}
+
+bool RequestBatcher::gathers(std::span<Lane* const> lanes) {
+  const LatestBatch& latest = latest_batch_like(*lanes.front());
+  if (latest.first == nullptr || loop_.now() >= latest.sent_at + kGatherTimeMax) {
+    return false;
+  }
+  Run sum;
+  for (const Lane* const lane : lanes) {
+    sum.add(lane->run);
+  }
+  if (sum.size >= kGatherRequestsMax || sum.is_full()) {
+    return false;
+  }
+  ready_.insert(ready_.end(), lanes.begin(), lanes.end());
+  if (!gather_timer_.is_armed()) {
+    loop_.timers().arm(gather_timer_, latest.sent_at + kGatherTimeMax);
+  }
+  return true;
 }
 
 std::size_t RequestBatcher::submit_first(std::span<Lane* const> lanes) {
@@ -162,8 +224,9 @@ std::size_t RequestBatcher::submit_first(std::span<Lane* const> lanes) {
                      .reads = sum.reads,
                      .overwrites = sum.size - sum.reads - sum.updates,
                      .updates = sum.updates};
-  // A request that is alone in its batch is never repeated, so a large one need not be copied.
-  if (sum.size == 1 && sum.bytes > kLaneBytesKept && sum.bytes == first.requests.size()) {
+  // A batch with only one key is never repeated, so a large one need not be copied.
+  if (sum.size == 1 && !first.items.front().has_several_keys && sum.bytes > kLaneBytesKept &&
+      sum.bytes == first.requests.size()) {
     batch.requests = std::exchange(first.requests, {});
     first.run.bytes = 0;
   } else {
@@ -172,6 +235,7 @@ std::size_t RequestBatcher::submit_first(std::span<Lane* const> lanes) {
       batch.requests.append(lane->requests, lane->begin, lane->run.bytes);
     }
   }
+  latest_batch_like(first) = {.first = &first, .sent_at = loop_.now()};
   target_.submit(std::move(batch), [this, &first, size = sum.size](BatchResult&& result) {
     finish(&first, size, result);
   });
@@ -180,6 +244,13 @@ std::size_t RequestBatcher::submit_first(std::span<Lane* const> lanes) {
 
 void RequestBatcher::finish(Lane* lanes, std::size_t size, const BatchResult& result) {
   KVF_CHECK(result.outcomes.empty() || result.outcomes.size() == size);
+  if (LatestBatch& latest = latest_batch_like(*lanes); latest.first == lanes) {
+    latest.first = nullptr;
+    for (auto i = size; i-- > 0;)
+      if (!ready_.empty()) {
+        loop_.defer(flush_task_);
+      }
+  }
   Decoder replies(result.replies);
   std::size_t position = 0;
   while (lanes != nullptr) {
@@ -187,11 +258,9 @@ void RequestBatcher::finish(Lane* lanes, std::size_t size, const BatchResult& re
     lanes = std::exchange(lane.next_in_batch, nullptr);
     if (result.outcomes.empty()) [[likely]] {
       finish_run(lane, replies);
-      continue;
+    } else {
+      finish_failed_run(lane, replies, result, std::exchange(position, position + lane.run.size));
     }
-    const auto outcomes = std::span(result.outcomes).subspan(position, lane.run.size);
-    position += outcomes.size();
-    finish_failed_run(lane, replies, outcomes, result.outcomes.front() == Outcome::Done);
   }
 }
 
@@ -202,12 +271,15 @@ void RequestBatcher::finish_run(Lane& lane, Decoder& replies) {
     replies.get(reply);
     answer(*lane.client, lane.items[i], Outcome::Done, reply);
   }
-  advance(lane, lane.run.size, lane.run.bytes);
+  advance(lane);
 }
 
-void RequestBatcher::finish_failed_run(Lane& lane, Decoder& replies,
-                                       std::span<const Outcome> outcomes, bool is_cut) {
+void RequestBatcher::finish_failed_run(Lane& lane, Decoder& replies, const BatchResult& result,
+                                       std::size_t position) {
   const Run run = lane.run;
+  const auto outcomes = std::span(result.outcomes).subspan(position, run.size);
+  const bool is_cut = result.outcomes.front() == Outcome::Done;
+  const std::size_t stopped_at = result.stopped_at.value_or(result.outcomes.size());
   const auto has_no_effect = [&](std::size_t i) {
     return outcomes[i] == Outcome::NotExecuted ||
            (outcomes[i] == Outcome::Unknown && lane.items[i].is_read());
@@ -216,26 +288,47 @@ void RequestBatcher::finish_failed_run(Lane& lane, Decoder& replies,
   while (first_repeatable != 0 && has_no_effect(first_repeatable - 1)) {
     --first_repeatable;
   }
-  std::vector<Item> items;
-  std::string requests;
+  Lane again{.client = lane.client};
   for (std::size_t i = 0, at = lane.begin; i < run.size; at += lane.items[i++].bytes) {
     const Item item = lane.items[i];
     std::string_view reply;
     replies.get(reply);
-    const bool demands_less = item.level != run.level || item.needs_log != run.needs_log;
-    if (i >= first_repeatable && (demands_less || (is_cut && item.is_read()))) {
-      items.emplace_back(item).is_repeated = true;
-      requests.append(lane.requests, at, item.bytes);
+    const std::string_view encoded = std::string_view(lane.requests).substr(at, item.bytes);
+    const bool is_stop = position + i == stopped_at;
+    const bool may_succeed = item.level != run.level || item.needs_log != run.needs_log ||
+                             (is_cut && item.is_read()) || position + i > stopped_at;
+    if (i >= first_repeatable && is_stop && divide(again, item, encoded)) {
+      forget(*lane.client, item);
+    } else if (i >= first_repeatable && !is_stop && may_succeed) {
+      again.items.emplace_back(item).is_repeated = true;
+      again.requests += encoded;
     } else {
       answer(*lane.client, item, outcomes[i], reply);
     }
   }
-  // The requests to repeat take the place of the run's last ones.
-  const std::size_t count = run.size - items.size();
-  const std::size_t bytes = run.bytes - requests.size();
-  std::ranges::copy(items, lane.items.data() + count);
-  lane.requests.replace(lane.begin + bytes, requests.size(), requests);
-  advance(lane, count, bytes);
+  lane.items.insert(lane.items.begin() + run.size, again.items.begin(), again.items.end());
+  lane.requests.insert(lane.begin + run.bytes, again.requests);
+  advance(lane);
+}
+
+bool RequestBatcher::divide(Lane& lane, const Item& item, std::string_view encoded) {
+  LogRequest whole;
+  ring::RedisRequestMeter parser;
+  if (!item.has_several_keys || !decode(encoded, whole) ||
+      parser.measure(whole.command).state != ring::MessageMeter::State::Complete) {
+    return false;
+  }
+  const redis::Request request{.command = *redis::resolve(parser.args()).command,
+                               .args = parser.args(),
+                               .arg_count = static_cast<std::uint32_t>(parser.args().size()),
+                               .bytes = whole.command};
+  PartAppender appender(*this, lane, item);
+  return fanout::RedisParts::start_each_key(calls_, *item.call, request, appender, true);
+}
+
+void RequestBatcher::forget(Client& client, const Item& item) {
+  client.logged -= item.needs_log ? 1 : 0;
+  charge_.remove(kCopiesPerRequest * item.bytes);
 }
 
 void RequestBatcher::answer(Client& client, Item item, Outcome outcome, std::string_view reply) {
@@ -243,15 +336,14 @@ void RequestBatcher::answer(Client& client, Item item, Outcome outcome, std::str
     client.read_bytes =
         std::max(reply.size(), client.read_bytes - (client.read_bytes / kReadBytesDecay));
   }
-  client.logged -= item.needs_log ? 1 : 0;
-  charge_.remove(kCopiesPerRequest * item.bytes);
+  forget(client, item);
   answer_client(*item.call, item.is_read() ? Operation::Kind::Read : Operation::Kind::Update,
                 outcome, reply, is_redis_);
 }
 
-void RequestBatcher::advance(Lane& lane, std::size_t count, std::size_t bytes) {
-  lane.items.erase(lane.items.begin(), lane.items.begin() + static_cast<std::ptrdiff_t>(count));
-  lane.begin += bytes;
+void RequestBatcher::advance(Lane& lane) {
+  lane.items.erase(lane.items.begin(), lane.items.begin() + lane.run.size);
+  lane.begin += lane.run.bytes;
   if (2 * lane.begin >= lane.requests.size()) {
     lane.requests.erase(0, std::exchange(lane.begin, 0));
     if (lane.requests.capacity() > std::max(kLaneBytesKept, 4 * lane.requests.size())) {

@@ -7,10 +7,16 @@
 // requests in flight, and the others wait in it. At the end of an event-loop iteration, the runs of
 // one range and level form one batch, or two if some runs only read.
 //
+// A batch costs each replica several system calls, however small it is. While a recent batch of the
+// same range and kind is open, a small one therefore waits for its end, and gathers more requests.
+//
 // A run may demand more than one of its requests does: a leader, or for a read a higher level. If
 // that request fails without effect, it is sent again on its own terms, unless a later write of the
 // run may have taken effect. The same applies to the reads that a batch has left unanswered after
 // answering its first request, so the engine may limit the size of the replies.
+//
+// A ring change may separate the keys of a command such as MSET on its way. It is then sent again
+// key by key, followed by the rest of its run.
 //
 // Memory:   Requests are charged to `memory_limit` until they are answered.
 // Lifetime: A call must live until it is answered.
@@ -32,6 +38,7 @@
 #include "convergence/service/client_table.h"
 #include "convergence/service/engine_call.h"
 #include "net/loop.h"
+#include "net/timer.h"
 
 namespace kvferry::convergence {
 
@@ -39,6 +46,9 @@ namespace kvferry::convergence {
 inline constexpr std::size_t kBatchReplyBytesExpectedMax = std::size_t{1} << 20;
 /// Reads that are expected to return more share no batch with writes, whose replies are replicated.
 inline constexpr std::size_t kReplicatedReadBytesMax = std::size_t{16} << 10;
+/// A batch of fewer requests than this waits for the previous one, until that has this age.
+inline constexpr std::size_t kGatherRequestsMax = 128;
+inline constexpr base::Millis kGatherTimeMax{4};
 
 class BatchTarget {
  public:
@@ -66,8 +76,8 @@ class RequestBatcher {
     Stale,      // They were added before change_ring(), so new ones would not wait for them.
   };
 
-  /// `loop` and `target` must outlive the batcher.
-  RequestBatcher(net::Loop& loop, BatchTarget& target, bool is_redis);
+  /// All references must outlive the batcher.
+  RequestBatcher(net::Loop& loop, call::CallPool& calls, BatchTarget& target, bool is_redis);
   /// No call may be outstanding.
   ~RequestBatcher();
 
@@ -79,8 +89,8 @@ class RequestBatcher {
   void add(call::Call& call, const LogRequest& request, const Terms& terms);
   /// Declares that the ranges have new numbers from now on.
   void change_ring() noexcept { ++ring_; }
-  /// Submits the requests whose turn has come, without waiting for the end of the iteration.
-  void flush();
+  /// Submits the requests whose turn has come, without waiting for more.
+  void flush() { submit_ready(false); }
 
   Backlog backlog_of(call::ClientId id);
   bool is_idle() const noexcept { return busy_lanes_ == 0; }
@@ -94,6 +104,7 @@ class RequestBatcher {
     LogRequest::Kind kind = LogRequest::Kind::Read;
     ring::Consistency level = ring::Consistency::DcOne;
     bool needs_log = false;
+    bool has_several_keys = false;
     bool is_repeated = false;  // It shares a run only with requests that have the same terms.
 
     bool is_read() const noexcept { return kind == LogRequest::Kind::Read; }
@@ -135,28 +146,48 @@ class RequestBatcher {
     std::size_t read_bytes = kReplicatedReadBytesMax;  // The expected size of a read's reply.
   };
 
+  /// The latest batch of a range with writes, or the latest without.
+  struct LatestBatch {
+    const Lane* first = nullptr;  // Null once it has ended.
+    base::SteadyTime sent_at{};
+  };
+  class PartAppender;
+
+  void append(Lane& lane, call::Call& call, const LogRequest& request, const Terms& terms);
   Lane& lane_of(Client& client, std::uint32_t range);
   void schedule(Lane& lane);
   static Run next_run(const Lane& lane);
+  void on_iteration_end() { submit_ready(true); }
+  void submit_ready(bool may_gather);
+  LatestBatch& latest_batch_like(const Lane& lane);
+  /// Returns whether the runs of one batch should wait, and then schedules their lanes again.
+  bool gathers(std::span<Lane* const> lanes);
   /// Submits one batch with the runs of the first lanes, and returns their number.
   std::size_t submit_first(std::span<Lane* const> lanes);
   void finish(Lane* lanes, std::size_t size, const BatchResult& result);
   void finish_run(Lane& lane, Decoder& replies);
-  void finish_failed_run(Lane& lane, Decoder& replies, std::span<const Outcome> outcomes,
-                         bool is_cut);
+  /// `position` is that of the run in its batch.
+  void finish_failed_run(Lane& lane, Decoder& replies, const BatchResult& result,
+                         std::size_t position);
+  /// Appends a request for each key of `item`, or returns false if its command is not divisible.
+  bool divide(Lane& lane, const Item& item, std::string_view encoded);
+  void forget(Client& client, const Item& item);
   void answer(Client& client, Item item, Outcome outcome, std::string_view reply);
-  /// Drops the first `count` requests, which have `bytes`, and schedules or frees the lane.
-  void advance(Lane& lane, std::size_t count, std::size_t bytes);
+  /// Drops the lane's run, and schedules or frees the lane.
+  void advance(Lane& lane);
 
   net::Loop& loop_;
+  call::CallPool& calls_;
   BatchTarget& target_;
   base::Callback<void(call::ClientId)> on_client_idle_ = [](call::ClientId /*id*/) {};
   SteppedCharge charge_;
   ClientTable<Client> clients_;
   base::ObjectPool<Lane> lanes_;
   std::vector<Lane*> ready_;     // They have requests, and no run in flight.
-  std::vector<Lane*> flushing_;  // What flush() has taken from ready_.
-  net::Task flush_task_{net::Task::Callback::to<&RequestBatcher::flush>(this)};
+  std::vector<Lane*> flushing_;  // What submit_ready() has taken from ready_.
+  net::Task flush_task_{net::Task::Callback::to<&RequestBatcher::on_iteration_end>(this)};
+  net::Timer gather_timer_{net::Timer::Callback::to<&RequestBatcher::on_iteration_end>(this)};
+  std::vector<LatestBatch> latest_batches_;  // Two for each range.
   std::size_t busy_lanes_ = 0;
   std::uint64_t ring_ = 0;
   bool is_redis_;

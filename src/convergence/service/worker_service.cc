@@ -10,7 +10,7 @@ WorkerService::WorkerService(std::shared_ptr<Hub> hub, const pool::PoolContext& 
       context_(context),
       clients_(targets.clients),
       port_(*hub_, context.loop, is_redis),
-      batcher_(context.loop, port_, is_redis),
+      batcher_(context.loop, context.calls, port_, is_redis),
       order_(context.calls, targets.clients, batcher_),
       store_gate_(*hub_, routing_, buckets_, targets.store),
       datacenter_gate_(*hub_, routing_, buckets_, targets.datacenter),

@@ -243,10 +243,16 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOv
 /// Sends a command with keys of several bucket types, in sites_, at the highest of their levels.
 void Coordinator::send_together(Call& call, const Request& request, const LevelOverride& wanted) {
   Quorum::Terms terms = plan(request, sites_.front(), wanted).terms;
+  Site decisive = sites_.front();
   for (const Site& site : sites_) {
+    // One key that no log serves keeps the whole command out of the log.
+    if (versioned_ != nullptr &&
+        versioned_->log_use(request, terms, site.bucket) == LogUse::Never) {
+      decisive = site;
+    }
     terms.level = std::max(terms.level, plan(request, site, wanted).terms.level);
   }
-  send_to_site(sites_.front(), call, request, terms);
+  send_to_site(decisive, call, request, terms);
 }
 
 /// Sends one part for each of the different sites in sites_.

@@ -153,7 +153,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   bool is_taken(const Site& site, call::Call& call, const AnyRequest& request,
                 const Quorum::Terms& terms) {
     return versioned_ != nullptr && site.copies_max() == 0 &&
-           versioned_->take(call, request, terms, {site.group, site.bucket, replicas_});
+           versioned_->take(call, request, terms, {site.group, site.bucket, replicas_, this});
   }
   void send_home(call::Call& call, const redis::Request& request);
   /// Fills replicas_ for `site`. Returns true if only the first replica is needed and it is

@@ -11,6 +11,7 @@
 #include <span>
 
 #include "call/call.h"
+#include "call/target.h"
 #include "protocol/redis_commands/request.h"
 #include "ring/replication/quorum.h"
 #include "ring/topology/bucket_types.h"
@@ -32,6 +33,7 @@ class VersionedPath {
     std::uint32_t group = 0;
     const BucketType* bucket = nullptr;
     std::span<const Replica> replicas{};  // Nearest first.
+    call::Target* ring = nullptr;         // Sending to it invalidates `replicas`.
   };
 
   /// Predicts what take() would now do with the request's keys of `bucket`, which may be null.

@@ -198,6 +198,7 @@ base::Result<void> Succession::commit(const std::vector<ListenerPlan>& listeners
     log().write(base::LogLevel::Error, "takeover",
                 "the predecessor has not ended, and this process serves nothing until it has; "
                 "kill it if it hangs");
+    log().flush();
   }
   if (late_hints_ != nullptr) {
     late_hints_->open(log());

@@ -267,7 +267,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
   }
 
   void answer() {
-    BatchResult result;
+    BatchResult result{.stopped_at = stopped_at_};
     for (const auto& [outcome, reply] : results_) {
       Encoder(result.replies).put(reply);
       result.outcomes.push_back(outcome == Outcome::NotExecuted && may_have_run_ ? Outcome::Unknown
@@ -302,18 +302,22 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     join->close();
   }
 
-  /// A request whose own keys are now in several ranges is not executed.
+  /// The batch stops at a request whose own keys are now in several ranges.
   void split() {
     std::map<const LogRange*, std::pair<RequestBatch, std::vector<std::size_t>>> parts;
     std::size_t index = 0;
     LogRequest request;
     for_each_in(batch_.requests, request, [&] {
-      auto& [part, indexes] = parts[range_of(request)];
+      const LogRange* const range = range_of(request);
+      if (range == nullptr || stopped_at_) {
+        stopped_at_ = index;
+        return;
+      }
+      auto& [part, indexes] = parts[range];
       part.level = batch_.level;
       add_request(part, request);
       indexes.push_back(index++);
     });
-    parts.erase(nullptr);
     const auto join = start_parts();
     for (auto& [range, part] : parts) {
       start_errand(
@@ -338,6 +342,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
   Route* route_ = nullptr;  // Valid while it has the submission.
   Demand demand_;
   std::vector<OperationResult> results_;  // Only if the requests end separately.
+  std::optional<std::size_t> stopped_at_;
 
   bool may_have_run_ = false;
 };

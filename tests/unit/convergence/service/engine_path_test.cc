@@ -53,7 +53,7 @@ class EnginePathTest : public testing::Test, public call::ReplySink {
   call::CallPool calls_{budget_};
   Hub hub_{*log_, nullptr, 1};
   EnginePort port_{hub_, *loop_, true};
-  RequestBatcher batcher_{*loop_, port_, true};
+  RequestBatcher batcher_{*loop_, calls_, port_, true};
 };
 
 TEST_F(EnginePathTest, ReadsFromACompleteReplicaWithoutTheEngine) {

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -29,6 +30,26 @@ TEST(EnginePort, ChargesTheMemoryBudgetUntilARequestIsAnswered) {
   port.shut();
   EXPECT_TRUE(outcome.is_done);
   EXPECT_EQ(rig.budget.used_bytes(), before);
+}
+
+TEST(EnginePort, FailsBatchesAndDropsPostsWithoutAnEngine) {
+  using enum OperationResult::Outcome;
+  test::LoopRig rig(test::kEpoll);
+  const std::unique_ptr<base::Log> log = base::Log::open({}).value();
+  Hub hub(*log, nullptr, 1);
+  EnginePort port(hub, *rig.loop, true);
+  std::vector<OperationResult::Outcome> outcomes;
+  const auto keep = [&outcomes](const BatchResult& result) { outcomes = result.outcomes; };
+  const std::size_t before = rig.budget.used_bytes();
+
+  port.post("post");
+  port.submit({.updates = 2}, keep);
+  port.flush();
+  EXPECT_EQ(outcomes, (std::vector{NotExecuted, NotExecuted}));
+  EXPECT_EQ(rig.budget.used_bytes(), before);
+  port.submit({.updates = 1}, keep);
+  port.shut();
+  EXPECT_EQ(outcomes, std::vector{Unknown});
 }
 
 }  // namespace

@@ -83,7 +83,7 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
   kvferry::test::LoopRig rig_{kvferry::test::kEpoll};
   call::CallPool calls_{rig_.budget};
   FakeBatchTarget batches_;
-  RequestBatcher batcher_{*rig_.loop, batches_, true};
+  RequestBatcher batcher_{*rig_.loop, calls_, batches_, true};
   RequestOrder order_{calls_, *this, batcher_};
   std::deque<std::pair<std::string, call::Call*>> running_;
   Texts started_;
@@ -92,7 +92,7 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
 
 TEST_F(RequestOrderTest, HoldsEverythingUntilItIsOpened) {
   send("GET a");
-  send("SET b 1");
+  send("SET b 1", 2);
   EXPECT_EQ(running(), Texts{});
   order_.open();
   EXPECT_EQ(running(), (Texts{"GET a", "SET b 1"}));
