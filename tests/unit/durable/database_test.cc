@@ -9,6 +9,7 @@
 #include <random>
 #include <string>
 #include <sys/resource.h>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -241,6 +242,35 @@ TEST_F(DatabaseTest, TheJobsOfADestroyedClientRunButDoNotFinish) {
   client = std::make_unique<Client>(*rig.loop, database);
   submit([](Transaction& transaction) { EXPECT_EQ(transaction.find_record("k"), "v"); });
   EXPECT_EQ(wait().size(), 1U);
+}
+
+TEST_F(DatabaseTest, AReadRunsOnItsCallersThreadOnlyIfNeitherAJobNorTheDiskIsInItsWay) {
+  std::string seen;
+  const auto reads_here = [&] {
+    std::thread::id thread;
+    client->submit_read(std::make_unique<WorkJob>(
+        [&](Transaction& transaction) {
+          seen = transaction.find_record("k").value_or("");
+          thread = std::this_thread::get_id();
+        },
+        statuses));
+    EXPECT_TRUE(statuses.empty());
+    EXPECT_EQ(wait().back(), JobStatus::Done);
+    EXPECT_EQ(seen, "value");
+    return thread == std::this_thread::get_id();
+  };
+  submit([](Transaction& transaction) { transaction.put_record("k", "value"); });
+  EXPECT_FALSE(reads_here());
+  const auto deadline = std::chrono::steady_clock::now() + test::kStepTimeMax;
+  while (!reads_here()) {
+    ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    rig.run_for(base::Millis(1));
+  }
+  // The opening reads the block of the state, so another record must lie between.
+  run([](Transaction& transaction) { transaction.put_record("l", std::string(20'000, 'x')); });
+  reopen();
+  rig.run_for(base::Millis(20));
+  EXPECT_FALSE(reads_here());
 }
 
 TEST_F(DatabaseTest, AReadThatSawAFailedCommitRunsAgain) {

@@ -65,6 +65,7 @@ void plan_redis_change(std::span<const std::string_view> words, CommandPlan& pla
     case Id::Setbit:
     case Id::Setrange:
       plan.value = words.back();
+      plan.appends = id == Id::Append;
       plan.change = id == Id::Setrange && plan.value.empty() ? None : Edits;
       break;
     case Id::Expire:

@@ -30,7 +30,8 @@ struct CommandPlan {
   std::string_view error{};  // If it is set, this is the reply, and the command must not run.
   Change change = Change::None;
   Proof proof = Proof::Any;
-  bool prepends = false;
+  bool appends = false;   // The command is Redis's APPEND.
+  bool prepends = false;  // It is memcached's prepend.
   CommandNotes notes{};
   std::uint32_t flags = 0;
   std::string_view value{};

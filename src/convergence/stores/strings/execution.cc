@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "protocol/resp/reply_cursor.h"
+
 namespace kvferry::convergence {
 
 StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms)
@@ -106,7 +108,7 @@ bool StringExecution::describe_change(const CommandPlan& plan, const Probed& aft
     dialect.append_set(text_, key.name,
                        {.expiry = after.expiry, .flags = plan.flags, .bytes = plan.value});
   } else if (plan.change == Edits) {
-    describe_edit(plan, after);
+    describe_edit(plan, after, reply);
   } else if (has_won) {
     effect_.kind = Effect::Kind::Update;
     append_memcached_lease(text_, key.name, key.expiry == kAbsent, after.expiry);
@@ -118,10 +120,16 @@ bool StringExecution::describe_change(const CommandPlan& plan, const Probed& aft
   return true;
 }
 
-void StringExecution::describe_edit(const CommandPlan& plan, const Probed& after) {
+void StringExecution::describe_edit(const CommandPlan& plan, const Probed& after,
+                                    std::string_view reply) {
   EffectKey& key = effect_.keys.front();
   // An edit keeps the expiry, so another one shows that the old item ended just before it.
   if (key.expiry != after.expiry && (planner_.is_redis() || plan.notes.may_create_item)) {
+    key.expiry = kAbsent;
+  }
+  // So does the length of the result, if making room for it has evicted the old item.
+  if (plan.appends && after.expiry == kPersistent &&
+      resp::integer_of(reply) == std::ssize(plan.value)) {
     key.expiry = kAbsent;
   }
   if (planner_.is_redis()) {

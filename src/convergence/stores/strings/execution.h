@@ -53,7 +53,7 @@ class StringExecution {
   /// These fill in `effect_`, whose key has its expiry from before. The first returns false if
   /// nothing has changed.
   bool describe_change(const CommandPlan& plan, const Probed& after, std::string_view reply);
-  void describe_edit(const CommandPlan& plan, const Probed& after);
+  void describe_edit(const CommandPlan& plan, const Probed& after, std::string_view reply);
   void record_change(const Cursor& at, const TableEntry& entry, Items& items);
 
   const LogWork work_;

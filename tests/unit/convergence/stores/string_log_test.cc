@@ -2,9 +2,10 @@
 #include <fmt/format.h>
 #include <random>
 #include <sstream>
+#include <sys/resource.h>
 
 #include "convergence/model/batch.h"
-#include "convergence/stores/durable/record_format.h"
+#include "convergence/stores/version_table.h"
 #include "tests/unit/convergence/stores/store_rig.h"
 
 namespace kvferry::convergence::string_log_test {
@@ -215,7 +216,7 @@ TEST_P(StringLog, EffectsMakeFollowersOfEveryKindEqualToTheLeader) {
   Node embedded(is_redis ? rig::kEmbeddedRedis : rig::kEmbeddedMemcached);
   Node piped(embedded.kind, false);
   Node disk(is_redis ? rig::kDurableRedis : rig::kDurableMemcached);
-  Node server(is_redis ? rig::kEmbeddedRedis : rig::kMemcached);
+  Node server(is_redis ? rig::kRedis : rig::kMemcached);
   Lines forms = is_redis ? redis_forms() : memcached_forms();
   if (is_redis) {
     forms.insert(forms.end(), {"SETEX {0} {2}00 1", "SET {0} 1 NX EX {2}00", "EXPIRE {0} {2}00"});
@@ -357,6 +358,34 @@ TEST_P(CasLog, ALeaseThatTheLeaderGrantedIsTakenOnTheFollower) {
   EXPECT_THAT(follower.lead({"mg k1 N999", "mg k2 R9999"}), ElementsAre("HD Z\r\n", "HD Z\r\n"));
 }
 
+TEST(TableLog, LostWorkLeavesTheOldMarksAndVersionsAndAFlushLeavesNone) {
+  if (!rig::is_installed("memcached")) {
+    GTEST_SKIP() << "memcached is not installed";
+  }
+  Node node(rig::kMemcached);
+  const Lines replies = node.lead({"set k 0 0 1 = 1", "gets k"});
+  const Version first = node.step.version;
+  const std::string cas = "cas k 0 0 1 " + split(replies.at(1)).at(4) + " = 2";
+  node.servers[0]->freeze();
+  node.pool.timeout = base::Millis(50);
+  node.store->relocate(node.place());
+  node.marks = "lost";
+  Awaited<LogExecuted> executed;
+  node.store->execute(node.work_of(requests_of({cas, cas})), executed.callback());
+  EXPECT_EQ(node.load("k").outcome, StoreOutcome::Failed);
+  EXPECT_EQ(node.await(executed).outcome, StoreOutcome::Failed);
+  node.pool.timeout = test::kStepTimeMax;
+  node.store->relocate(node.place());
+  node.servers[0]->thaw();
+  node.await_reopening();
+  EXPECT_THAT(node.opening.marks, ElementsAre(testing::FieldsAre(kSlot, "marks")));
+  EXPECT_EQ(node.state_of("k").version, first);
+  EXPECT_FALSE(node.state_of("k").is_present());
+  node.servers[0]->ask("flush_all\r\n");
+  node.await_reopening();
+  EXPECT_THAT(node.opening.marks, IsEmpty());
+}
+
 TEST(TableLog, AFullTableRejectsWorkUnlessItIsForced) {
   for (const bool is_direct : {true, false}) {
     Node node(rig::kEmbeddedRedis, is_direct, VersionTable::cost_of("k1"));
@@ -377,7 +406,6 @@ TEST(TableLog, AFullTableRejectsWorkUnlessItIsForced) {
 }
 
 TEST(DiskLog, MarksOutlastARestartUntilTheyAreRemovedOrWiped) {
-  EXPECT_EQ(marks_record_key(0x0807'0605'0403'0201), "M\1\2\3\4\5\6\7\10");
   Node node(rig::kDurableRedis);
   const auto reopen = [&node] {
     node.open_database();
@@ -405,6 +433,30 @@ TEST(DiskLog, ABatchTakesOneFsyncAndReadsTakeNone) {
   node.open_database();
   node.start();
   EXPECT_THAT(node.lead({"GET k1"}), ElementsAre("$1\r\n2\r\n")) << "with empty caches";
+}
+
+TEST(DiskLog, AReadOnlyDatabaseRejectsWritesAndAnswersTheReadsOfForcedWork) {
+  Node node(rig::kDurableRedis);
+  node.lead({"SET k 1"});
+  const std::string effects = node.effects();
+  rlimit before{};
+  ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
+  const rlimit small{.rlim_cur = 4096, .rlim_max = before.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &small), 0);
+  node.lead({"SETRANGE k 9000 v"});
+  std::vector outcomes{node.last.outcome};
+  node.await_reopening();
+  node.lead({"INCR k"});
+  outcomes.push_back(node.last.outcome);
+  outcomes.push_back(node.follow(effects).outcome);
+  node.is_forced = true;
+  const Lines replies = node.lead({"INCR k", "DEL k", "GET k"});
+  outcomes.push_back(node.last.outcome);
+  ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &before), 0);
+  using enum StoreOutcome;
+  EXPECT_THAT(outcomes, ElementsAre(Failed, Rejected, Rejected, Rejected));
+  EXPECT_THAT(replies, ElementsAre(HasSubstr("refuses"), HasSubstr("refuses"), "$1\r\n1\r\n"));
+  EXPECT_TRUE(node.last.is_full);
 }
 
 TEST(DiskLog, ManyEditsOfALargeValueFitOneBatch) {
