@@ -1,5 +1,6 @@
 #include "durable/engine.h"
 
+#include <algorithm>
 #include <chrono>
 #include <fmt/format.h>
 #include <utility>
@@ -29,7 +30,14 @@ void disable_thread_counters(const RocksApi& api) {
   api.set_perf_level(rocksdb_disable);
 }
 
+/// A write buffer is divided into skip lists that fit the CPU cache, which makes an insertion much
+/// cheaper. They are flushed together into one table. A read must ask the filter of each.
+constexpr std::size_t kSkipListBytesMin = std::size_t{4} << 20;
+constexpr std::size_t kSkipListsPerBufferMax = 4;
+
 std::string options_text(const Engine::Options& options) {
+  const std::size_t parts = std::clamp<std::size_t>(options.write_buffer_bytes / kSkipListBytesMin,
+                                                    1, kSkipListsPerBufferMax);
   // Indexes and filters are partitioned and cached, so that memory does not grow with the data.
   // Insertion hints must stay off, because RocksDB 7 loses keys when it combines them with range
   // deletions. Preallocation is off, because it takes space that a SpaceAccount does not see.
@@ -40,6 +48,7 @@ std::string options_text(const Engine::Options& options) {
       "max_background_jobs=2;max_bgerror_resume_count=0;bytes_per_sync=1048576;"
       "stats_dump_period_sec=0;stats_persist_period_sec=0;max_manifest_file_size=67108864;"
       "allow_concurrent_memtable_write=false;write_buffer_size={};max_write_buffer_number={};"
+      "min_write_buffer_number_to_merge={};"
       "memtable_whole_key_filtering=true;memtable_prefix_bloom_size_ratio=0.02;"
       "level_compaction_dynamic_level_bytes=true;target_file_size_multiplier=2;"
       "compression=kNoCompression;bottommost_compression=kLZ4Compression;"
@@ -49,8 +58,8 @@ std::string options_text(const Engine::Options& options) {
       "pin_l0_filter_and_index_blocks_in_cache=true}}",
       options.mode == Engine::Mode::Create,
       options.mode == Engine::Mode::Strict ? "kAbsoluteConsistency" : "kPointInTimeRecovery",
-      !options.compacts_by_itself, options.open_files_max, options.write_buffer_bytes,
-      Engine::kWriteBuffers, options.block_cache_bytes);
+      !options.compacts_by_itself, options.open_files_max, options.write_buffer_bytes / parts,
+      Engine::kWriteBuffers * parts, parts, options.block_cache_bytes);
 }
 
 }  // namespace

@@ -77,7 +77,7 @@ class Engine {
     std::size_t open_files_max = kOpenFilesMax;
     bool compacts_by_itself = true;
   };
-  static constexpr std::size_t kWriteBuffers = 3;
+  static constexpr std::size_t kWriteBuffers = 2;
 
   static base::Result<std::unique_ptr<Engine>> open(const Options& options);
   ~Engine();

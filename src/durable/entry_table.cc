@@ -12,6 +12,12 @@ constexpr std::size_t kSlotsMin = 1024;
 /// The index has between two and four slots for each key.
 constexpr std::size_t kSlotsPerKey = 3;
 
+/// g++ removes the calls of a function that only prefetches, unless it also has a side effect.
+void prefetch_line(const void* address) noexcept {
+  __builtin_prefetch(address);
+  asm volatile("");
+}
+
 }  // namespace
 
 std::size_t EntryTable::place_of(std::string_view key, std::uint64_t hash) const noexcept {
@@ -30,7 +36,7 @@ Entry* EntryTable::find(std::string_view key, std::uint64_t hash) const noexcept
 
 void EntryTable::prefetch_slot(std::uint64_t hash) const noexcept {
   if (count_ != 0) {
-    __builtin_prefetch(&slots_[hash & (slots_.size() - 1)]);
+    prefetch_line(&slots_[hash & (slots_.size() - 1)]);
   }
 }
 
@@ -41,9 +47,9 @@ void EntryTable::prefetch_entry(std::uint64_t hash) const noexcept {
        at = (at + 1) & mask) {
     if (slots_[at].hash == hash) {
       const char* const bytes = reinterpret_cast<const char*>(slots_[at].entry);
-      __builtin_prefetch(bytes);
-      __builtin_prefetch(bytes + kLineBytes);
-      __builtin_prefetch(bytes + (2 * kLineBytes));
+      prefetch_line(bytes);
+      prefetch_line(bytes + kLineBytes);
+      prefetch_line(bytes + (2 * kLineBytes));
       return;
     }
   }

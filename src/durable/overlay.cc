@@ -1,10 +1,14 @@
 #include "durable/overlay.h"
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cstring>
+#include <endian.h>
 #include <ranges>
 #include <utility>
 
+#include "durable/layout.h"
 #include "store/key.h"
 
 namespace kvferry::durable {
@@ -25,6 +29,14 @@ Overlay::Value value_of(const Entry& entry) {
 
 Entry::Kind kind_of(const Overlay::Value& value) {
   return value ? Entry::Kind::Present : Entry::Kind::Absent;
+}
+
+/// Returns a number that orders most keys of one epoch: the space and the bytes behind the epoch.
+std::uint64_t rough_rank_of(std::string_view key) {
+  std::array<char, sizeof(std::uint64_t)> bytes{};
+  key.copy(bytes.data(), 1);
+  key.copy(bytes.data() + 1, bytes.size() - 1, std::min(key.size(), kSpacePrefixBytes));
+  return be64toh(std::bit_cast<std::uint64_t>(bytes));
 }
 
 }  // namespace
@@ -206,10 +218,19 @@ void Overlay::roll_back() {
 }
 
 void Overlay::write_changes(Batch& batch) {
-  std::erase_if(dirty_, [](const Entry* entry) { return !entry->is_dirty; });
   // RocksDB inserts sorted keys faster.
-  std::ranges::sort(dirty_, {}, &Entry::key);
+  std::vector<std::pair<std::uint64_t, const Entry*>> changes;
+  changes.reserve(dirty_.size());
   for (const Entry* const entry : dirty_) {
+    if (entry->is_dirty) {
+      changes.emplace_back(rough_rank_of(entry->key()), entry);
+    }
+  }
+  std::ranges::sort(changes, [](const auto& one, const auto& other) {
+    return one.first != other.first ? one.first < other.first
+                                    : one.second->key() < other.second->key();
+  });
+  for (const auto& [rank, entry] : changes) {
     if (entry->kind == Entry::Kind::Present) {
       batch.put(entry->key(), entry->value());
     } else if (entry->kind == Entry::Kind::Absent) {

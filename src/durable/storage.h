@@ -22,7 +22,7 @@ namespace kvferry::durable {
 
 /// DatabaseOptions::memory_bytes is divided into this many shares. Each write buffer gets one.
 inline constexpr std::size_t kMemoryShares = 8;
-inline constexpr std::size_t kOverlayShares = 2;
+inline constexpr std::size_t kOverlayShares = 4;
 
 /// Marks the database as damaged, and logs that once. Any thread may call it.
 void note_damage(Shared& shared, std::string_view error_text);
