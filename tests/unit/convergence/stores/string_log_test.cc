@@ -94,7 +94,8 @@ struct Node : rig::StoreRig {
   std::string describe(const std::string& key) {
     const Item item = load(key).item;
     return fmt::format("{} version {} expiry {} flags {} cas {}", item.value.bytes,
-                       item.version.stamp.time, item.expiry, item.value.flags, item.value.cas);
+                       item.version.stamp.time, item.expiry, item.value.flags,
+                       kind.is_redis ? 0 : item.value.cas);
   }
 
   std::string marks = "marks";
@@ -302,7 +303,7 @@ TEST_P(StringLog, BadRequestsAndEffectsFailAlone) {
 TEST_P(StringLog, AnEarlierLoadSeesNeitherTheValueNorTheVersionOfLaterWork) {
   Node node(GetParam());
   Awaited<Loaded> loaded;
-  node.store->load("k", "", loaded.callback());
+  node.store->load("k", {}, loaded.callback());
   node.lead({node.set_line("k", "1")});
   EXPECT_EQ(loaded.result.outcome, StoreOutcome::Done);
   EXPECT_TRUE(loaded.result.item.version.is_zero());
