@@ -246,7 +246,7 @@ TEST_P(Contract, CallbacksRunInTheOrderOfExecution) {
         EXPECT_THAT(listing.records, Contains(Record{"k", version(confirmed)}));
         --reads;
       });
-      node.store->load("k", "", [&](const Loaded& loaded) {
+      node.store->load("k", {}, [&](const Loaded& loaded) {
         EXPECT_EQ(loaded.item.version, version(confirmed));
         EXPECT_EQ(loaded.item.value.bytes, std::to_string(confirmed));
         --reads;
@@ -275,7 +275,7 @@ TEST_P(Contract, DestroyingTheStoreDropsItsCallbacks) {
   StoreRig node(GetParam());
   node.start();
   Awaited<Loaded> loaded;
-  node.store->load("k", "", loaded.callback());
+  node.store->load("k", {}, loaded.callback());
   node.start();
   EXPECT_FALSE(loaded.is_done);
 }
@@ -400,7 +400,7 @@ TEST_P(Servers, APauseOfTheNodeIsNoTimeout) {
   Awaited<Listing> listing;
   node.store->list(0, listing.callback());
   Awaited<Loaded> loaded;
-  node.store->load("k", "", loaded.callback());
+  node.store->load("k", {}, loaded.callback());
   std::this_thread::sleep_for(base::Millis(1100));
   EXPECT_EQ(node.await(loaded).outcome, kDone);
   EXPECT_EQ(node.await(listing).outcome, kDone);
