@@ -37,7 +37,7 @@ void RedisApply::compose(bool merges_sets) {
   for (const LogStep& step : work_.steps) {
     for_each_in(step.bytes, effect_, [&] { add_effect(count++, step.version); });
   }
-  add_records();
+  add_records(false);
 }
 
 std::string& RedisApply::add_command(std::size_t effect, std::string_view reply) {

@@ -86,28 +86,31 @@ void RedisExecute::on_libraries(ReplyList replies) {
 }
 
 void RedisExecute::run_transaction() {
-  for (const Key& key : keys_) {
-    append_record_read(lookups_.add(), key.name, key.hash);
-  }
-  send(lookups_);
-  lookups_.clear();
   find_scripts();
   compose(Mode::Transaction);
-  add_records();
+  add_records(true);
   send_transaction();
   then<&RedisExecute::on_transaction>();
 }
 
-void RedisExecute::on_transaction(ReplyList replies) {
-  for (std::size_t i = 0; i < keys_.size(); ++i) {
-    keys_[i].current = link_.decode_reply(keys_[i].hash, replies[i]);
+bool RedisExecute::take_records(ReplyList replies) {
+  if (!accept_records(replies)) {
+    return false;
   }
+  for (Key& key : keys_) {
+    key.current = link_.decode_reply(key.hash, replies.front());
+    replies = replies.subspan(key.stored.is_zero() ? 1 : 2);
+  }
+  return link_.session.is_open();
+}
+
+void RedisExecute::on_transaction(ReplyList replies) {
   if (is_redis_error(replies.back())) {
-    on_aborted(replies.subspan(keys_.size()));
+    on_aborted(replies);
     return;
   }
   if (!take_results(replies.back(), 2 + commands_.count + records_.count) ||
-      !accept_records(ReplyList(results_).last(records_.count))) {
+      !take_records(ReplyList(results_).last(records_.count))) {
     finish(StoreOutcome::Failed);
     return;
   }
@@ -142,7 +145,7 @@ void RedisExecute::on_aborted(ReplyList replies) {
 void RedisExecute::on_records_forced(ReplyList replies) {
   if (note_write_ban(replies.front())) {
     reject();
-  } else if (take_results(replies.front(), records_.count) && accept_records(results_)) {
+  } else if (take_results(replies.front(), records_.count) && take_records(results_)) {
     run_plainly(Mode::OneByOne);
   } else {
     finish(StoreOutcome::Failed);

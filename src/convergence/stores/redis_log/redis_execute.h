@@ -1,8 +1,8 @@
 // RedisExecute: Store::execute() on one Redis server.
 //
-// Reads alone need no transaction and no record. With writes, the old records are read ahead of the
-// transaction, which gives the new version to every key that a request may write. That is normally
-// the only round trip. These cases add one:
+// Reads alone need no transaction and no record. With writes, one transaction reads the old
+// records, and gives the new version to every key that a request may write. That is normally the
+// only round trip. These cases add one:
 //
 // - FCALL needs the source of its library first.
 // - The server refuses the transaction, because it is full or forbids a command. A script then
@@ -82,6 +82,8 @@ class RedisExecute : public RedisWork {
   void begin();
   void on_libraries(ReplyList replies);
   void run_transaction();
+  /// Takes in the replies to `records_`, and returns false if that closes the store.
+  bool take_records(ReplyList replies);
   void on_transaction(ReplyList replies);
   void on_aborted(ReplyList replies);
   void on_records_forced(ReplyList replies);

@@ -68,7 +68,7 @@ void RedisExecute::find_scripts() {
 
 // One INFO can prove that no key has an expiry time, provided that no request sets one.
 bool RedisExecute::may_skip_counter_probes() const {
-  constexpr std::size_t kProbesPerInfo = 16;
+  constexpr std::size_t kProbesPerInfo = 32;
   std::size_t counters = 0;
   for (const Request& request : requests_) {
     if (request.command == nullptr) {

@@ -75,8 +75,11 @@ std::size_t RedisWork::key_index(std::string_view name) {
   return bucket - 1;
 }
 
-void RedisWork::add_records() {
+void RedisWork::add_records(bool reads_old) {
   for (const Key& key : keys_) {
+    if (reads_old) {
+      append_record_read(records_.add(), key.name, key.hash);
+    }
     if (!key.stored.is_zero()) {
       append_record_change(records_.add(), key.name, key.stored);
     }

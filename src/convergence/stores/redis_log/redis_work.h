@@ -65,8 +65,9 @@ class RedisWork {
   void end_work();
   /// Returns the index of `name` in `keys_`, to which it is added if it is new.
   std::size_t key_index(std::string_view name);
-  /// Fills `records_` with the commands that store the versions and the marks.
-  void add_records();
+  /// Fills `records_` with the commands that store the versions and the marks. With `reads_old`,
+  /// HGET comes just before each key's HSET, which then finds the record in the server's CPU cache.
+  void add_records(bool reads_old);
   /// Checks the replies to `records_`, and returns false if that closes the store.
   bool accept_records(ReplyList replies);
 

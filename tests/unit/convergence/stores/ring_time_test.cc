@@ -11,6 +11,10 @@ using rig::words;
 TEST(RingTime, ShiftsTheAbsoluteTimesOfRedisCommands) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {words({"SET", "k", "v", "PXAT", "5000"}), words({"SET", "k", "v", "PXAT", "15000"})},
+      {words({"RESTORE", "k", "5", "v", "ABSTTL"}),
+       words({"RESTORE", "k", "10005", "v", "ABSTTL"})},
+      {words({"HSETEX", "k", "EXAT", "5", "FIELDS", "1", "exat", "5"}),
+       words({"HSETEX", "k", "EXAT", "15", "FIELDS", "1", "exat", "5"})},
       {words({"set", "k", "v", "nx", "exat", "5"}), words({"set", "k", "v", "nx", "exat", "15"})},
       {words({"GETEX", "k", "EXAT", "5"}), words({"GETEX", "k", "EXAT", "15"})},
       {words({"EXPIREAT", "k", "5", "GT"}), words({"EXPIREAT", "k", "15", "GT"})},

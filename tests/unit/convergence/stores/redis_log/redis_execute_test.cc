@@ -118,7 +118,7 @@ TEST_P(RedisLog, MergedSetsActLikeSingleOnes) {
 TEST_P(RedisLog, CountersNeedNoProbesWhileNoKeyExpires) {
   LogNode leader;
   LogNode follower;
-  const std::vector<Line> counters(20, "INCR k");
+  const std::vector<Line> counters(40, "INCR k");
   leader.lead(counters);
   EXPECT_THAT(leader.ask("INFO commandstats"), testing::Not(HasSubstr("pexpiretime")));
   expect_to_follow(leader, follower);
