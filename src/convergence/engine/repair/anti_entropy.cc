@@ -124,6 +124,7 @@ void AntiEntropy::advance_synced() {
   const base::Millis least = node_.settings.options.repair_interval / 2;
   if (synced.unix_ms() - state.synced.unix_ms() >= least.count() && synced > state.synced) {
     node_.state.edit().synced = synced;
+    node_.puller.on_synced(synced);
   }
 }
 

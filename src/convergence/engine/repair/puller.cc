@@ -383,6 +383,10 @@ void Puller::note_unrepairable(const Record& record, bool is_too_large) {
   }
 }
 
+void Puller::on_synced(const Stamp& synced) {
+  std::erase_if(unrepairable_, [&](const auto& one) { return one.second.version.stamp < synced; });
+}
+
 void Puller::on_written(const std::string& key, const Version& version) {
   const auto known = unrepairable_.find(key);
   if (known != unrepairable_.end() && (version >= known->second.version || version.is_zero())) {

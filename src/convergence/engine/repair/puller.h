@@ -99,6 +99,8 @@ class Puller {
   void note_unrepairable(const Record& record, bool is_too_large);
   /// Forgets that `key` was unrepairable, if it is now erased or has at least the missing version.
   void on_written(const std::string& key, const Version& version);
+  /// The replica has all versions before `synced`, so a missing one was rolled back or lost.
+  void on_synced(const Stamp& synced);
 
  private:
   struct Unrepairable {
