@@ -21,9 +21,7 @@ using Barrier = Fabric::Barrier;
 /// fails the run.
 class Load {
  public:
-  Load(LogStage& stage, std::initializer_list<Seat> seats,
-       Consistency level = Consistency::DcQuorum)
-      : stage_(stage), level_(level) {
+  Load(LogStage& stage, std::initializer_list<Seat> seats) : stage_(stage) {
     for (const Seat seat : seats) {
       clients_[seat] = {};
     }
@@ -59,14 +57,16 @@ class Load {
         stage_.run.fail("request " + std::to_string(client.request->command.element) + " fails");
       } else if (sends) {
         const Kind kind = stage_.run.one_of({Kind::Get, Kind::Set, Kind::Append, Kind::Take});
-        client = {&stage_.send(seat, kind, "a", level_), stage_.run.now()};
+        // Protocol 1 can fail an update when two nodes write one key while its leader changes.
+        const bool shares_key = stage_.cluster.layout().settings.protocol == kLogProtocol;
+        const std::string_view key = std::string_view("abc").substr(shares_key ? 0 : seat, 1);
+        client = {&stage_.send(seat, kind, key), stage_.run.now()};
       }
     }
     return is_idle;
   }
 
   LogStage& stage_;
-  Consistency level_;
   std::map<Seat, Client> clients_;
   base::Nanos longest_{0};
 };
@@ -279,6 +279,28 @@ TEST_P(LogAvailability, AReplicaThatRestartsInARollbackStillCopies) {
   EXPECT_TRUE(stage.stored(0).is_present());
   EXPECT_EQ(stage.finish(), "");
   EXPECT_FALSE(stage.stored(0).is_present());
+}
+
+TEST_P(LogAvailability, KeysFromAReplacedLeaderAreNotInstalled) {
+  LogStage stage(GetParam(), real_layout());
+  const auto term = static_cast<log::Term>(stage.report(0).ranges.at(0).term);
+  // The term ends on seat 2 just after it has begun with an entry whose key it must fetch.
+  stage.drops = [&](const Sent& sent) {
+    if (sent.to == 2 && sent.is<log::Append>() && sent.from == 0) {
+      stage.run.world().after({}, [&, append = sent.message] {
+        stage.forge(0, 2, append);
+        stage.run.world().after({}, [&] { stage.forge(1, 2, log::Progress{.term = term + 1}); });
+      });
+    }
+    return sent.from == 0 || sent.to == 0;
+  };
+  stage.send(0, Kind::AppendOpaque);
+  stage.run_for(Millis(20));
+  ASSERT_GT(stage.report(2).counters.value_bytes, 0U);
+  stage.cluster.kill(stage.node(0));
+  stage.elect(1);
+  EXPECT_EQ(stage.finish(), "");
+  EXPECT_FALSE(stage.stored(2).is_present());
 }
 
 TEST_P(LogAvailability, AnInterruptedReturnDoesNotOutrankTheNextOne) {
