@@ -247,7 +247,7 @@ struct Fetch {
   std::string format{};          // The puller's StoreOpening::format.
   std::vector<Record> wanted{};  // Each key with the lowest version that is of use.
 
-  /// Set for a log. Unless the term is 0, the source answers only if it still leads that term.
+  /// Set for a log. The source must still lead that term, or with term 0 have the ballot's fence.
   std::optional<LeaderTerm> leader{};
 
   static auto fields(auto& self) { return std::tie(self.format, self.wanted, self.leader); }

@@ -251,7 +251,8 @@ void RangeReplica::continue_copy() {
   copy_ = std::make_shared<LogCopy>(
       LogCopy{.ballot = charter_.ballot,
               .is_exact = node_.settings.has(Safeguard::ReplaceHigherVersions),
-              .origin = origin_of(charter_.ballot, log_.marks().term)});
+              .origin = origin_of(charter_.ballot, log_.marks().term),
+              .term = log_.marks().term});
   const auto on_round = [this, self = shared_from_this(), round = copy_](bool is_done) {
     if (round->is_cancelled) {
       return;

@@ -61,6 +61,11 @@ class ReplayPlanner {
   void run() {
     for (EffectKey& key : effect_.keys) {
       key.version = local_version(key);
+      // A store that has lost its records may still have a value, which only a version makes it
+      // delete.
+      if (key.expiry == kAbsent && key.version.is_zero() && facts_.contains(key.name)) {
+        key.version = version_;
+      }
       if (key.is_written && facts_.contains(key.name)) {
         written_[key.name] = version_;
       }

@@ -26,7 +26,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
 
   void load_wave(std::size_t count) {
     if (!node_.state.is_current(generation_) ||
-        (request_.leader && request_.leader->term != 0 && !leads(*request_.leader))) {
+        (request_.leader && !is_source_for(*request_.leader))) {
       respond_(nullptr);
       return;
     }
@@ -53,7 +53,12 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
  private:
-  bool leads(const LeaderTerm& wanted) const {
+  /// A copy for a log also removes the keys that its source lacks, so a source that has lost its
+  /// data must not answer. Such a loss ends its term, and removes its fences.
+  bool is_source_for(const LeaderTerm& wanted) const {
+    if (wanted.term == 0) {
+      return std::ranges::count(node_.state.get().log.fences, wanted.ballot, &Fence::ballot) != 0;
+    }
     const RangeReplica* const replica = node_.logs.find(wanted.ballot);
     return replica != nullptr && replica->log().is_leader() &&
            replica->log().marks().term == wanted.term;

@@ -35,7 +35,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
     }
     Fetch request{.format = node_.state.opening().format};
     if (options_.log != nullptr) {
-      request.leader = {.ballot = options_.log->ballot};
+      request.leader = {.ballot = options_.log->ballot, .term = options_.log->term};
     }
     asked_.clear();
     for (; !remaining_.empty() && asked_.size() < kKeysPerFetch; remaining_.pop_front()) {

@@ -47,6 +47,7 @@ struct LogCopy {
   /// The entries of that term after this time have yet to be applied, and will fetch their own
   /// keys.
   std::uint64_t time_max = 0;
+  std::uint32_t term = 0;  // As in Fetch::leader.
   bool is_cancelled = false;
 
   bool is_of_term(const Version& version) const {
