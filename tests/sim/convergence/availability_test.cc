@@ -303,6 +303,44 @@ TEST_P(LogAvailability, KeysFromAReplacedLeaderAreNotInstalled) {
   EXPECT_FALSE(stage.stored(2).is_present());
 }
 
+TEST_P(LogAvailability, ACopyTakesNothingFromALeaderThatHasLostItsStore) {
+  Layout layout = real_layout();
+  layout.settings.log.tail_bytes_max = 1;
+  LogStage stage(GetParam(), layout);
+  stage.forge(0, 1, log::Handover{static_cast<log::Term>(stage.report(0).ranges.at(0).term)});
+  stage.run_for(Millis(50));
+  std::optional<log::Message> delayed;
+  stage.drops = [&](const Sent& sent) {
+    delayed = sent.is<log::Heartbeat>() && sent.to == 2 ? sent.message : delayed;
+    return sent.to == 2;
+  };
+  stage.ask(0, Kind::Append);
+  stage.run_for(Millis(150));
+  stage.hook = [&](Transmission& message) {
+    const bool recovers = message.type == MessageType::Fetch && !message.is_reply &&
+                          message.from == stage.node(1).address.machine;
+    message.delay += Millis(recovers ? 1'000 : 0);
+  };
+  stage.cluster.restart_store(stage.node(1), {});
+  stage.run_for(Millis(200));
+  stage.forge(1, 2, delayed.value_or(log::LeaderRequest{}));
+  stage.run_for(Millis(300));
+  EXPECT_GT(stage.report(2).counters.value_bytes, 0U);
+  EXPECT_TRUE(stage.stored(2, 'd').is_present());
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(LogAvailability, ANodeThatHasLeftStillServesItsClients) {
+  LogStage stage(GetParam(), real_layout());
+  Load load(stage, {1});
+  ASSERT_TRUE(stage.node(1).engine()->command({.kind = OperatorCommand::Kind::Leave}));
+  load.run_until("the departure", [&] { return stage.report(1).condition == Condition::Left; });
+  load.run_for(Millis(300));
+  EXPECT_LE(load.end(), 1'000);
+  stage.node(1).is_retired = true;
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(LogAvailability, AnInterruptedReturnDoesNotOutrankTheNextOne) {
   LogStage stage(GetParam(), real_layout(2));
   std::optional<log::Message> delayed;

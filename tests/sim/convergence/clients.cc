@@ -160,18 +160,20 @@ void Clients::finish_batch(const std::vector<Request*>& requests, const BatchRes
 }
 
 bool Clients::is_serial(const Machine& machine, const Command& command, Consistency level) {
-  const auto is_recovering = [](const Machine* member) {
-    return member->address.datacenter == 0 && !member->is_whole();
-  };
-  // A node that has served alone makes the others switch only once it has met them.
-  const bool joins_lone_node =
-      machine.process != nullptr && machine.process->routing().log_datacenter.empty() &&
-      cluster_.layout().datacenters == std::vector<std::vector<std::size_t>>(1, {1});
-  return !joins_lone_node && level != Consistency::DcOne &&
+  // A sole replica serves without its log until it is current.
+  std::set<std::string_view> steady_racks;
+  std::vector<const Machine*> voters;
+  for (const Machine* const member : cluster_.members()) {
+    if (member->address.datacenter == 0 && member != cluster_.changing_member) {
+      steady_racks.insert(member->node.rack);
+      voters.push_back(member);
+    }
+  }
+  return level != Consistency::DcOne &&
          needs_log(classify(command), level, machine.address.datacenter == 0) &&
          cluster_.has_switched_to_logs() &&
-         (cluster_.rack_count(0) > 1 || (cluster_.changing_member == nullptr &&
-                                         std::ranges::none_of(cluster_.members(), is_recovering)));
+         (steady_racks.size() > 1 ||
+          (cluster_.changing_member == nullptr && std::ranges::all_of(voters, &Machine::is_whole)));
 }
 
 void Clients::review_order(Request& request) {
@@ -213,7 +215,7 @@ void Clients::check_serial_order(bool are_replicas_equal) {
     }
   }
   for (const auto& [tag, baselines] : baselines_by_tag) {
-    if (unordered_tags_.contains(tag)) {
+    if (unordered_tags_.contains(tag) || cluster_.has_restarted_majority) {
       continue;
     }
     std::vector<SerialRequest> requests = serial_requests(tag);
@@ -234,6 +236,7 @@ void Clients::check_serial_order(bool are_replicas_equal) {
   }
   checked_requests_ = requests_.size();
   unordered_tags_.clear();
+  cluster_.has_restarted_majority = false;
 }
 
 void Clients::choose_scope(Request& request) {

@@ -58,6 +58,9 @@ class Cluster {
   bool may_lose_data(const Machine& machine);
   /// Set while a node joins, leaves or is removed.
   const Machine* changing_member = nullptr;
+  /// A node cannot tell that a restarted store has kept its data. If that concerns a majority, the
+  /// next log merges the replicas, which may revive part of a failed write.
+  bool has_restarted_majority = false;
 
  private:
   RingDescription describe_ring(const Machine& self, const Machine* omitted) const;

@@ -77,6 +77,7 @@ std::string run_command(const Command& command, std::span<Entry> entries);
 /// What one store found and left when it ran a client's command.
 struct Execution {
   std::int64_t unix_ms = 0;  // The true time.
+  std::uint64_t number = 0;  // Counts the executions of all stores.
   std::vector<Entry> before{};
   std::vector<Entry> after{};
   std::string reply{};

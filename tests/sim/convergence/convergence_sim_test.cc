@@ -19,6 +19,7 @@ namespace {
 /// Each of these happens many times in any few hundred seeds.
 constexpr std::array kRequiredEvents = {
     "batches",
+    "batches forwarded",
     "direct overwrites",
     "flushes done",
     "keys adopted",
@@ -116,9 +117,9 @@ struct Removal {
 constexpr auto kRemovals = std::to_array<Removal>({
     {"PullAfterPrepare", Safeguard::PullAfterPrepare},
     {"VoteBound", Safeguard::VoteBound},
-    {"Floor", Safeguard::Floor, 3979},
-    {"EqualViews", Safeguard::EqualViews, 232},
-    {"Horizon", Safeguard::Horizon, 587},
+    {"Floor", Safeguard::Floor},
+    {"EqualViews", Safeguard::EqualViews},
+    {"Horizon", Safeguard::Horizon},
     {"NoVoteInRecovery", Safeguard::NoVoteInRecovery},
     {"EraseInRecovery", Safeguard::EraseInRecovery},
     {"ReexecutionLimit", Safeguard::ReexecutionLimit},

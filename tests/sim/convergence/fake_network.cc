@@ -281,6 +281,9 @@ void FakeNetwork::serve(Connection& connection, std::uint64_t id, MessageType ty
     engine_->on_post(request);
     return;
   }
+  if (type == MessageType::Forward) {
+    run_.count("batches forwarded");
+  }
   const std::uint64_t ticket = next_id_++;
   unanswered_[ticket] = run_.now();
   const std::string bytes = request;

@@ -28,7 +28,8 @@ LogStage::LogStage(std::uint64_t seed, const Layout& layout)
   simulation.await_serving();
   run_for(2 * LogTuning().handover_delay);
   if (const Machine* const leader = cluster.leader()) {
-    std::iter_swap(seats_.begin(), std::ranges::find(seats_, leader));
+    std::rotate(seats_.begin(), std::ranges::find(seats_, leader),
+                seats_.begin() + std::ssize(layout.datacenters.front()));
   }
   for (Seat seat = 0; seat < seats_.size(); ++seat) {
     ask(seat, Command::Kind::Append, "d");

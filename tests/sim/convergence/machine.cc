@@ -32,7 +32,10 @@ bool Machine::is_whole() const {
   load_marks(state->log, marks);
   PlaceSet witnessed;
   for (const Tenure& tenure : state->log.tenures) {
-    if (parse_marks(tenure.marks).standing < log::Standing::Emptied) {
+    // One of two voters confirms reads while it copies, so it may lack what they have shown.
+    const auto worst =
+        tenure.charter.voters.size() > 2 ? log::Standing::Copying : log::Standing::Current;
+    if (parse_marks(tenure.marks).standing <= worst) {
       witnessed.add(tenure.places);
     }
   }
@@ -146,7 +149,7 @@ bool Process::votes_for(const std::string& key) const {
 }
 
 void Process::on_executed(const Command& command, const Execution& execution) {
-  ledger_.executions[command.element].push_back(execution);
+  ledger_.executions[command.element].emplace_back(execution).number = ++ledger_.execution_count;
 }
 
 void Process::on_change(const std::string& key, const Entry& before, const Entry& after) {

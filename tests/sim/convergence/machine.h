@@ -23,6 +23,7 @@ class Process;
 struct Ledger {
   std::map<std::pair<std::string, Version>, Content> contents{};  // Of each key and version.
   std::map<Element, std::vector<Execution>> executions{};         // Of each request.
+  std::uint64_t execution_count = 0;
 };
 
 struct Machine {

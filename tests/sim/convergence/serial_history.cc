@@ -1,6 +1,7 @@
 #include "tests/sim/convergence/serial_history.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -83,7 +84,8 @@ class SerialSearch {
       unexplained_ = due;
       last_values_ = values;
     }
-    std::vector<std::pair<std::size_t, Values>> choices;
+    // Nearly always, each request's last execution counts, in the order in which they happened.
+    std::multimap<std::pair<bool, std::uint64_t>, std::pair<std::size_t, Values>> choices;
     for (std::size_t i = 0; i < requests_.size() && requests_[i].began <= due->ended; ++i) {
       const SerialRequest& request = requests_[i];
       for (std::size_t n = 0; is_placed_[i] == '0' && n < request.executions.size(); ++n) {
@@ -93,12 +95,14 @@ class SerialSearch {
           return place(i, values);
         }
         if (!next.empty()) {
-          choices.emplace_back(i, std::move(next));
+          choices.insert({{n + 1 < request.executions.size(), request.executions[n]->number},
+                          {i, std::move(next)}});
         }
       }
     }
-    return std::ranges::any_of(
-        choices, [this](const auto& choice) { return place(choice.first, choice.second); });
+    return std::ranges::any_of(std::views::values(choices), [this](const auto& choice) {
+      return place(choice.first, choice.second);
+    });
   }
 
   bool place(std::size_t request, const Values& values) {

@@ -54,8 +54,9 @@ void Simulation::check_vote(const Transmission& message) {
   }
   const Report report = voter.engine()->report();
   const std::size_t racks = cluster_.rack_count(voter.address.datacenter);
-  if (report.condition == Condition::Recovering && cluster_.changing_member == nullptr &&
-      racks >= 3 && racks == cluster_.members().size() && racks == report.members.size()) {
+  if (report.condition == Condition::Recovering && report.recovery.is_running &&
+      cluster_.changing_member == nullptr && racks >= 3 && racks == cluster_.members().size() &&
+      racks == report.members.size()) {
     run_.fail(voter.node.name + " votes while it is recovering");
   }
 }

@@ -97,7 +97,7 @@ void Workload::send() {
     clients_.flush(cluster_.any_member());
     return;
   }
-  std::vector<Command> commands(run_.one_of<std::size_t>({1, 1, 1, 1, 2, 4}));
+  std::vector<Command> commands(run_.one_of<std::size_t>({1, 1, 1, 1, 1, 2, 3, 4}));
   for (Command& command : commands) {
     command = random_command();
     plan_renewal(command);

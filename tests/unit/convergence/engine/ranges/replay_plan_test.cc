@@ -60,6 +60,15 @@ TEST(ReplayPlan, AnEffectThatCannotBeRepeatedIsFetchedOnce) {
   EXPECT_EQ(decision(effect_on("a", Kind::Opaque), {{"a", {.covers = 5}}}), "skip");
 }
 
+TEST(ReplayPlan, TheStoreDeletesAValueWithoutARecordIfTheLeaderFoundNone) {
+  const log::Entry entry{
+      .position = {kRules.term, 5}, .time = kNow, .effects = effect_on("a", Kind::Update, kAbsent)};
+  const ReplayPlan plan = plan_replay({&entry, 1}, {{"a", KeyFacts{}}}, kRules, {});
+  Effect effect;
+  ASSERT_TRUE(decode(plan.effects.at(0), effect));
+  EXPECT_FALSE(effect.keys.at(0).version.is_zero());
+}
+
 TEST(ReplayDamage, SpreadsThroughLaterUpdatesAndEndsWithAnOverwrite) {
   const std::string effects =
       effect_on("a") + effect_on("ab") + effect_on("c") + effect_on("a", Kind::Overwrite);
