@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "convergence/engine/node_clock.h"
 #include "tests/sim/convergence/describe.h"
 
 namespace kvferry::convergence::sim {
@@ -11,6 +12,14 @@ namespace {
 
 std::shared_ptr<const ring::Ring> make_ring(std::vector<ring::RingNode> nodes) {
   return ring::Ring::make({.hash_tag = "{}"}, std::move(nodes)).value();
+}
+
+/// A simulated store keeps the true time. If the peers do not correct a node's slow clock, its keys
+/// therefore expire before it expects that, which is a loss of data.
+bool expires_keys_early(const Machine& machine) {
+  return machine.process != nullptr &&
+         machine.clock_offset_ms + machine.process->routing().clock_correction_ms <
+             -kClockSkewMax.count();
 }
 
 }  // namespace
@@ -212,7 +221,8 @@ bool Cluster::may_lose_data(const Machine& machine) {
   for (const Machine& other : machines_) {
     // Recovery does not copy keys without a version, so a loss lasts until adoption has ended.
     const bool is_affected = &other == changing_member || (other.has_lost_data && !has_adopted_) ||
-                             (!other.is_retired && !other.is_whole());
+                             (!other.is_retired && !other.is_whole()) ||
+                             (expires_keys_early(other) && expects_logs());
     if (other.address.datacenter == datacenter && is_affected) {
       affected_racks.insert(other.node.rack);
     }

@@ -117,9 +117,9 @@ struct Removal {
 constexpr auto kRemovals = std::to_array<Removal>({
     {"PullAfterPrepare", Safeguard::PullAfterPrepare},
     {"VoteBound", Safeguard::VoteBound},
-    {"Floor", Safeguard::Floor},
-    {"EqualViews", Safeguard::EqualViews},
-    {"Horizon", Safeguard::Horizon},
+    {"Floor", Safeguard::Floor, 7390},
+    {"EqualViews", Safeguard::EqualViews, 58},
+    {"Horizon", Safeguard::Horizon, 1689},
     {"NoVoteInRecovery", Safeguard::NoVoteInRecovery},
     {"EraseInRecovery", Safeguard::EraseInRecovery},
     {"ReexecutionLimit", Safeguard::ReexecutionLimit},
@@ -136,7 +136,7 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"ReadAfterCommit", Safeguard::ReadAfterCommit, 1, run_uncommitted_read},
     {"Rollback", Safeguard::Rollback},
     {"NoConfirmingWhileCopying", Safeguard::NoConfirmingWhileCopying, 1, run_write_only_on_a_copy},
-    {"ReplayToEnd", Safeguard::ReplayToEnd},
+    {"ReplayToEnd", Safeguard::ReplayToEnd, 116},
     {"LearnTermAfterLoss", Safeguard::LearnTermAfterLoss, 1, run_forgotten_term},
     {"Witnesses", Safeguard::Witnesses, 1, run_write_without_witness},
     {"CurrentVoters", Safeguard::CurrentVoters, 1, run_forgotten_vote},
@@ -147,10 +147,10 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"RepairMissed", Safeguard::RepairMissed, 1, run_missed_effect},
     {"ReplaceHigherVersions", Safeguard::ReplaceHigherVersions},
     {"LoggedOnlyFromLeader", Safeguard::LoggedOnlyFromLeader},
-    {"Fence", Safeguard::Fence},
+    {"Fence", Safeguard::Fence, 430},
     {"FoundingWitnesses", Safeguard::FoundingWitnesses, 1, run_write_without_witness},
     {"FoundFromBest", Safeguard::FoundFromBest},
-    {"UnorderedBarrier", Safeguard::UnorderedBarrier},
+    {"UnorderedBarrier", Safeguard::UnorderedBarrier, 1, run_unordered_overwrite},
 });
 static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::UnorderedBarrier));
 

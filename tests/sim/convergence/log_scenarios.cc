@@ -181,4 +181,15 @@ std::string run_missed_effect(std::uint64_t seed, Safeguard removed) {
   return stage.finish();
 }
 
+std::string run_unordered_overwrite(std::uint64_t seed, Safeguard removed) {
+  constexpr Seat kRemote = 3;
+  Layout layout = real_layout(3, 1);
+  layout.settings.removed_for_test = removed;
+  LogStage stage(seed, layout);
+  stage.hook = [](Transmission& message) { message.is_dropped = message.type == MessageType::Put; };
+  stage.ask(kRemote, Kind::Set);
+  stage.ask(kRemote, Kind::Append);
+  return stage.finish();
+}
+
 }  // namespace kvferry::convergence::sim

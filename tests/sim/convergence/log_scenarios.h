@@ -24,5 +24,7 @@ std::string run_forgotten_vote(std::uint64_t seed, Safeguard removed);
 std::string run_write_without_witness(std::uint64_t seed, Safeguard removed);
 /// A follower's store has lost a value, as it does when its clock jumps ahead.
 std::string run_missed_effect(std::uint64_t seed, Safeguard removed);
+/// A client in another datacenter updates a key whose overwrite has not reached the leader.
+std::string run_unordered_overwrite(std::uint64_t seed, Safeguard removed);
 
 }  // namespace kvferry::convergence::sim
