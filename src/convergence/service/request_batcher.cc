@@ -246,10 +246,9 @@ void RequestBatcher::finish(Lane* lanes, std::size_t size, const BatchResult& re
   KVF_CHECK(result.outcomes.empty() || result.outcomes.size() == size);
   if (LatestBatch& latest = latest_batch_like(*lanes); latest.first == lanes) {
     latest.first = nullptr;
-    for (auto i = size; i-- > 0;)
-      if (!ready_.empty()) {
-        loop_.defer(flush_task_);
-      }
+    if (!ready_.empty()) {
+      loop_.defer(flush_task_);
+    }
   }
   Decoder replies(result.replies);
   std::size_t position = 0;
