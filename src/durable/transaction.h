@@ -4,8 +4,7 @@
 // changes and those of all earlier jobs, whether or not they are committed yet.
 //
 // Errors:   only has_fault() reports a failure of the disk. A read that fails finds nothing, a
-// write
-//           that is refused does nothing, and the job then finishes as Refused, without any change.
+//           refused write does nothing, and the job then finishes as Refused, without any change.
 // Lifetime: a view that a function returns is valid until the next call of any function. Such a
 //           view may be an argument of that call.
 // Threads:  the database's, within Job::run().

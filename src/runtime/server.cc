@@ -128,7 +128,9 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .ring = ring_,
               .registry = registry_,
               .listener_sources = {.tls_monitor = control_.tls.get(),
-                                   .preloaded_tls = std::move(options_.preloaded_tls)}}),
+                                   .preloaded_tls = std::move(options_.preloaded_tls),
+                                   .has_ring_engine =
+                                       running_.node && running_.node->convergence.is_on}}),
       scripts_(make_scripts()),
       stats_({.control = control_,
               .settings = config(),

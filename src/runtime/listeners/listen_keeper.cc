@@ -384,6 +384,11 @@ base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t 
     if (auto opened = made.take_or_open(*wanted.options, plan, workers, before); !opened) {
       return std::move(opened).error();
     }
+    if (!wanted.kept_address.is_set() && sources.has_ring_engine &&
+        workers >= kWorkersToSpareEngineMin) {
+      plan.rotation = std::make_shared<ClientRotation>();
+      plan.rotation->spares_first_worker = true;
+    }
     made.entries_.back().owner = wanted.owner;
     made.shares_ports_ = made.shares_ports_ || wanted.options->reuse_port;
     plan.pool = std::move(wanted.pool);

@@ -19,11 +19,15 @@
 
 namespace kvferry::runtime {
 
+/// With this many workers, the one that runs a ring's engine gets no clients of its own.
+inline constexpr std::size_t kWorkersToSpareEngineMin = 4;
+
 /// What listeners need besides the model.
 struct ListenerSources {
   net::TlsMonitor* tls_monitor = nullptr;  // Outlives the plans.
   /// Listeners with the same TLS options use these contexts. All others read their certificates.
   std::vector<net::TlsContextPtr> preloaded_tls{};
+  bool has_ring_engine = false;  // The first worker orders the requests of a converging ring.
 };
 
 class ListenSet {

@@ -11,11 +11,15 @@ ClientSpreader::ClientSpreader(std::shared_ptr<ClientRotation> rotation, net::Lo
     : rotation_(std::move(rotation)), loop_(loop), service_(service) {}
 
 std::shared_ptr<ClientSpreader> ClientSpreader::join(std::shared_ptr<ClientRotation> rotation,
-                                                     net::Loop& loop, net::AcceptHandler& service) {
+                                                     net::Loop& loop, net::AcceptHandler& service,
+                                                     bool is_first_worker) {
   std::shared_ptr<ClientSpreader> spreader(new ClientSpreader(std::move(rotation), loop, service));
   const std::scoped_lock lock(spreader->rotation_->mutex_);
   spreader->rotation_->members_.push_back(
-      {.identity = spreader.get(), .spreader = spreader, .mailbox = loop.mailbox()});
+      {.identity = spreader.get(),
+       .spreader = spreader,
+       .mailbox = loop.mailbox(),
+       .is_spared = is_first_worker && spreader->rotation_->spares_first_worker});
   return spreader;
 }
 
@@ -27,8 +31,9 @@ ClientSpreader::~ClientSpreader() {
 
 bool ClientSpreader::diverts(int fd) {
   const std::scoped_lock lock(rotation_->mutex_);
-  const ClientRotation::Member& next =
-      rotation_->members_[rotation_->turns_++ % rotation_->members_.size()];
+  const std::vector<ClientRotation::Member>& members = rotation_->members_;
+  rotation_->turns_ += members[rotation_->turns_ % members.size()].is_spared ? 1U : 0U;
+  const ClientRotation::Member& next = members[rotation_->turns_++ % members.size()];
   if (next.identity == this) {
     return false;
   }

@@ -362,7 +362,8 @@ void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
   set_target(slot, slot.service->options());
   net::AcceptHandler* acceptor = slot.service.get();
   if (listener.rotation != nullptr) {
-    slot.spreader = ClientSpreader::join(listener.rotation, *loop_, *slot.service);
+    slot.spreader =
+        ClientSpreader::join(listener.rotation, *loop_, *slot.service, setup_.index == 0);
     acceptor = slot.spreader.get();
   }
   auto listening = loop_->listen(listener.address, listener.listen, *acceptor, socket);

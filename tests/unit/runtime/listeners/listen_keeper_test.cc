@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "runtime/worker/client_spreader.h"
 #include "tests/support/temp_folder.h"
 
 namespace kvferry::runtime::listen_keeper_test {
@@ -79,6 +80,17 @@ TEST(ListenSet, ClosesWhatWasNotHandedOut) {
   // Nobody listens any more, so the port can be had alone.
   auto again = ListenSet::open(model_of({on_port(port)}), 1, ListenSet());
   EXPECT_TRUE(again.has_value());
+}
+
+TEST(ListenSet, SparesTheWorkerOfARingsEngineIfThereAreEnoughOthers) {
+  for (const std::size_t workers : {kWorkersToSpareEngineMin - 1, kWorkersToSpareEngineMin}) {
+    const auto set =
+        ListenSet::open(model_of({on_port(0)}), workers, ListenSet(), {.has_ring_engine = true});
+    ASSERT_TRUE(set.has_value());
+    const auto& rotation = set->plans()[0].rotation;
+    EXPECT_EQ(rotation != nullptr && rotation->spares_first_worker,
+              workers == kWorkersToSpareEngineMin);
+  }
 }
 
 TEST(ListenSet, KeepsListenersThatAreThereAlready) {
