@@ -60,24 +60,31 @@ inline std::set<std::uint64_t> seeds_to_run() {
   return seeds;
 }
 
-/// Calls `run(seed)` for the seeds of `shard`, below kShards, until one fails: the others would
-/// mostly say the same again. Returns how many have passed.
+/// Calls `run(seed)` for the seeds of `shard`, below kShards, until a few have failed: the others
+/// would mostly say the same again. Returns how many have passed.
 template <typename Run>
 std::uint64_t run_seeds(std::uint64_t shard, Run run) {
   const std::string suite =
       ::testing::UnitTest::GetInstance()->current_test_info()->test_suite_name();
+  constexpr int kFailuresMax = 5;
+  const ::testing::TestResult& result =
+      *::testing::UnitTest::GetInstance()->current_test_info()->result();
   std::uint64_t passed = 0;
   for (const std::uint64_t seed : seeds_to_run()) {
     if (seed % kShards != shard) {
       continue;
     }
     const SeedReport report(seed, suite, failed_seeds_file());
+    const int failures = result.total_part_count();
     run(seed);
-    if (::testing::Test::HasFailure()) {
-      report.write();
+    if (result.total_part_count() == failures) {
+      ++passed;
+      continue;
+    }
+    report.write();
+    if (result.total_part_count() >= kFailuresMax) {
       break;
     }
-    ++passed;
   }
   return passed;
 }

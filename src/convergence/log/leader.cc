@@ -210,8 +210,12 @@ void Leader::step_pause() {
   if (pause_ && now >= pause_->end) {
     next_pause_at_ = now + (context_.tuning.pause_max * kWorkPerPause);
     pause_.reset();
-  } else if (pause_ && feeds_.of(pause_->successor).confirmed == assigned_ &&
-             !std::exchange(pause_->has_handed_over, true)) {
+    return;
+  }
+  // An answer from this leader does not depend on how far the successor's tail reaches back.
+  if (pause_ && feeds_.of(pause_->successor).confirmed == assigned_ &&
+      (waiters_.empty() || pause_->end - now <= context_.tuning.pause_max / 2) &&
+      !std::exchange(pause_->has_handed_over, true)) {
     ++context_.counters.leader_handovers;
     context_.send(pause_->successor, Handover{.term = context_.marks().term});
   }
@@ -250,6 +254,9 @@ bool Leader::step() {
     feeds_.step(last);
   }
   answer_safe();
+  if (pause_) {
+    step_pause();
+  }
   Tail& tail = context_.journal.tail();
   tail.release(feeds_.stable(), context_.now - context_.tuning.submission_timeout);
   tail.trim(context_.tuning.tail_bytes_max, last);

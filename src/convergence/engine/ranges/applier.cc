@@ -213,16 +213,18 @@ void Applier::store(bool is_exact, Next next) {
 void Applier::note_versions(const LogApplied& applied) {
   constexpr Version kSomeVersion{.stamp = {.origin = 1}};
   std::size_t index = 0;
-  for (const LogStep& step : steps_) {
-    for_each_in(step.bytes, effect_, [&] {
-      for (const EffectKey& key : effect_.keys) {
-        if (key.is_written) {
-          const bool had_record = index < applied.had_record.size() && applied.had_record[index++];
-          node_.replica.note_logged(
-              key.name, had_record ? std::max(key.version, kSomeVersion) : Version{}, step.version);
-        }
+  const auto note = [&](const Version& version) {
+    for (const EffectKey& key : effect_.keys) {
+      if (key.is_written) {
+        const bool had_record = index < applied.had_record.size() && applied.had_record[index];
+        ++index;
+        node_.replica.note_logged(
+            key.name, had_record ? std::max(key.version, kSomeVersion) : Version{}, version);
       }
-    });
+    }
+  };
+  for (const LogStep& step : steps_) {
+    for_each_in(step.bytes, effect_, [&] { note(step.version); });
   }
 }
 

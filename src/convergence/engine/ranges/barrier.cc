@@ -34,7 +34,7 @@ struct Barrier {
   Tally tally;
   Stamp horizon;
   bool is_dc_one;
-  base::Callback<void(std::optional<std::vector<Record>>)> done;
+  base::Callback<void(std::optional<std::vector<Record>>&&)> done;
   std::vector<Record> highest{};
 };
 
@@ -42,7 +42,7 @@ struct Barrier {
 
 void find_unordered_writes(Node& node, std::vector<std::string> keys, ring::Consistency level,
                            DatacenterSet datacenters,
-                           base::Callback<void(std::optional<std::vector<Record>>)> done) {
+                           base::Callback<void(std::optional<std::vector<Record>>&&)> done) {
   const Range& range = node.layout().range_of(keys.front());
   const Demand demand{.datacenters = datacenters};
   const auto barrier =

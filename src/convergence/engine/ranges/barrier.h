@@ -20,6 +20,6 @@ struct Node;
 /// before this returns.
 void find_unordered_writes(Node& node, std::vector<std::string> keys, ring::Consistency level,
                            DatacenterSet datacenters,
-                           base::Callback<void(std::optional<std::vector<Record>>)> done);
+                           base::Callback<void(std::optional<std::vector<Record>>&&)> done);
 
 }  // namespace kvferry::convergence

@@ -246,7 +246,8 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     }
     std::size_t count = 0;
     std::string_view reply;
-    if (!for_each_in(outcome.replies, reply, [&] { ++count; }) || count != batch_.size()) {
+    const bool is_sound = for_each_in(outcome.replies, reply, [&] { ++count; });
+    if (!is_sound || count != batch_.size()) {
       node_.messenger.report_malformed(MessageType::Log);
       fail(Outcome::Unknown);
       return;

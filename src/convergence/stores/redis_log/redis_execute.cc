@@ -303,16 +303,17 @@ void RedisExecute::on_settled(ReplyList replies) {
   if (take_results(replies.back(), settlement_.count) && !link_.accept({.all = results_})) {
     spoil_keys();
   }
+  const auto complete = [&](EffectKey& use) {
+    const std::size_t index = key_index(use.name);
+    if (index >= declared_count_ && use.version == kUnreadVersion) {
+      use.version = link_.decode_reply(keys_[index].hash, replies[index - declared_count_]);
+    }
+  };
   Effect effect;
   for (std::size_t step = 0; !undeclared_.empty() && step < executed_.steps.size(); ++step) {
     std::string& out = executed_.steps[step].effects;
     for_each_in(std::exchange(out, {}), effect, [&] {
-      for (EffectKey& use : effect.keys) {
-        const std::size_t index = key_index(use.name);
-        if (index >= declared_count_ && use.version == kUnreadVersion) {
-          use.version = link_.decode_reply(keys_[index].hash, replies[index - declared_count_]);
-        }
-      }
+      std::ranges::for_each(effect.keys, complete);
       Encoder(out).put(effect);
     });
   }

@@ -56,6 +56,7 @@ bool StringApplication::rehearse(Items& items) {
 
 LogApplied StringApplication::run(Items& items) {
   LogApplied applied{.outcome = StoreOutcome::Done};
+  const auto is_missed = [this](const EffectKey& key) { return missed_keys_.contains(key.name); };
   StepCursor<Effect> ahead(steps_);
   for (StepCursor<Effect> at(steps_); at.next();) {
     if (at.number() % kLookaheadKeys == 0) {
@@ -63,11 +64,9 @@ LogApplied StringApplication::run(Items& items) {
     }
     const Effect& effect = at.element();
     Expiry expiry = kAbsent;
-    bool is_same = run_commands(effect, items, expiry);
     const bool replaces = effect.kind == Effect::Kind::Overwrite && !effect.command.empty();
-    for (const EffectKey& key : effect.keys) {
-      is_same = is_same && (replaces || !missed_keys_.contains(key.name));
-    }
+    const bool is_same = run_commands(effect, items, expiry) &&
+                         (replaces || std::ranges::none_of(effect.keys, is_missed));
     if (!is_same) {
       applied.missed.push_back(at.number());
     }
