@@ -85,6 +85,15 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
   context_.now = now;
   const std::optional<Seat> seat = context_.group.find(from);
   const bool is_lost = marks().standing == Standing::Lost;
+  const auto take = [this](Seat member, auto& body) {
+    if constexpr (requires { body.incarnations; }) {
+      if (body.incarnations.size() != context_.group.members.size()) {
+        return;
+      }
+      registrar_.learn(body.incarnations);
+    }
+    this->handle(member, body);
+  };
   if (auto* const submission = std::get_if<Submission>(&message)) {
     if (leader_ && submission->term == marks().term) {
       leader_->on_submission(std::move(*submission));
@@ -95,16 +104,7 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
     context_.outbox.send(from, news());
   } else if (seat && *seat != context_.self &&
              (!is_lost || std::holds_alternative<TermReply>(message))) {
-    const auto take = [this, member = *seat](auto& body) {
-      if constexpr (requires { body.incarnations; }) {
-        if (body.incarnations.size() != context_.group.members.size()) {
-          return;
-        }
-        registrar_.learn(body.incarnations);
-      }
-      this->handle(member, body);
-    };
-    std::visit(take, message);
+    std::visit([&take, member = *seat](auto& body) { take(member, body); }, message);
   }
 }
 

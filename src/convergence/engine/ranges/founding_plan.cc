@@ -52,8 +52,12 @@ class PiecePlanner {
       return claim != claims_.end() && claim->second.rank == best &&
              claim->second.standing == log::Standing::Current;
     };
+    // A voter is the quickest source, because it shares digests with the founder.
+    const auto voter = std::ranges::find_if(census_.voters, is_exact);
     const auto source =
-        std::ranges::find_if(claims_, [&](const auto& one) { return is_exact(one.first); });
+        voter != census_.voters.end()
+            ? claims_.find(*voter)
+            : std::ranges::find_if(claims_, [&](const auto& one) { return is_exact(one.first); });
     std::erase_if(plan.heirs,
                   [&](NodeId node) { return node != census_.founder && !is_exact(node); });
     if (source == claims_.end()) {

@@ -9,6 +9,21 @@
 
 namespace kvferry::convergence {
 
+namespace {
+
+/// Passing the other side first lets the last operation of an abandoned replica end.
+void remove_slot(Node& node, std::uint64_t slot) {
+  node.turnstile.enter(Turnstile::Side::Keys, [&node, slot] {
+    node.turnstile.enter(Turnstile::Side::Logs, [&node, slot] {
+      node.store.apply({.slot = slot},
+                       [&node](LogApplied&& /*applied*/) { node.turnstile.leave(); });
+    });
+    node.turnstile.leave();
+  });
+}
+
+}  // namespace
+
 const LogState& RangeLogs::state() const {
   return node_.state.get().log;
 }
@@ -224,14 +239,7 @@ void RangeLogs::save() {
     const bool is_unused = saved_edits_ == edits_ && edits_ != 0 &&
                            std::ranges::count(state().tenures, slot, &Tenure::slot) == 0;
     if (is_unused) {
-      // Passing the other side first lets the last operation of an abandoned replica end.
-      node_.turnstile.enter(Turnstile::Side::Keys, [this, slot] {
-        node_.turnstile.enter(Turnstile::Side::Logs, [this, slot] {
-          node_.store.apply({.slot = slot},
-                            [this](LogApplied&& /*applied*/) { node_.turnstile.leave(); });
-        });
-        node_.turnstile.leave();
-      });
+      remove_slot(node_, slot);
     }
     return is_unused;
   });

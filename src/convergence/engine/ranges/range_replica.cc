@@ -177,17 +177,18 @@ void RangeReplica::execute(log::Work& work) {
 void RangeReplica::on_executed(log::Work& work, LogExecuted executed) {
   const bool is_done = executed.outcome == StoreOutcome::Done;
   KVF_CHECK(!is_done || executed.steps.size() == work.jobs.size());
+  const auto note = [this](const Version& version) {
+    for (const EffectKey& key : effect_.keys) {
+      if (key.is_written) {
+        node_.replica.note_logged(key.name, key.version, version);
+      }
+    }
+  };
   for (std::size_t i = 0; i < executed.steps.size(); ++i) {
     log::Entry& entry = work.jobs[i].entry;
     entry.replies = std::move(executed.steps[i].replies);
     entry.effects = std::move(executed.steps[i].effects);
-    for_each_in(entry.effects, effect_, [&] {
-      for (const EffectKey& key : effect_.keys) {
-        if (key.is_written) {
-          node_.replica.note_logged(key.name, key.version, steps_[i].version);
-        }
-      }
-    });
+    for_each_in(entry.effects, effect_, [&] { note(steps_[i].version); });
   }
   if (executed.is_full) {
     node_.replica.note_full();

@@ -92,6 +92,14 @@ class ReplayPlanner {
   Effect effect_;
 };
 
+void add_written_keys(Damage& damage, const Effect& effect, const Version& version) {
+  for (const EffectKey& key : effect.keys) {
+    if (key.is_written) {
+      damage.keys[std::string(key.name)] = version;
+    }
+  }
+}
+
 bool expires_before(const EffectKey& key, Expiry time) {
   return key.expiry >= 0 && key.expiry < time;
 }
@@ -137,11 +145,7 @@ Damage assess_damage(std::span<const LogStep> steps, std::span<const std::size_t
           keeps_expiry || (store.is_volatile && effect.keys.front().expiry < 0);
       damage.is_eviction =
           damage.is_eviction && store.evicts && is_evictable && effect.keys.size() == 1;
-      for (const EffectKey& key : effect.keys) {
-        if (key.is_written) {
-          damage.keys[std::string(key.name)] = version;
-        }
-      }
+      add_written_keys(damage, effect, version);
     }
   };
   for (const LogStep& step : steps) {

@@ -10,6 +10,10 @@ namespace kvferry::convergence {
 
 namespace {
 
+bool are_earlier_marks(const log::Marks& left, const log::Marks& right) {
+  return std::tie(left.position, left.term) < std::tie(right.position, right.term);
+}
+
 template <typename Holder>
 void take_places(std::vector<Holder>& holders, const PlaceSet& places) {
   for (Holder& holder : holders) {
@@ -39,9 +43,7 @@ void load_marks(LogState& state, std::span<const StoredMarks> stored) {
         const log::Standing least =
             marks.position == found->position ? log::Standing::Current : log::Standing::Copying;
         const log::Standing standing = std::max({least, marks.standing, found->standing});
-        marks = std::min(marks, *found, [](const log::Marks& left, const log::Marks& right) {
-          return std::tie(left.position, left.term) < std::tie(right.position, right.term);
-        });
+        marks = std::min(marks, *found, are_earlier_marks);
         marks.standing = standing;
       }
       found = std::move(marks);

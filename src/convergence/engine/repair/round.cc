@@ -235,9 +235,12 @@ void run_round(Node& node, NodeId peer, RoundOptions options, StepDone done) {
 
 void run_log_copy(Node& node, NodeId peer, const PlaceSet& places,
                   std::shared_ptr<const LogCopy> copy, StepDone done) {
-  const Status* const source = node.peers.in_step(peer);
+  // The round fails unless the peer has this layout, whereas its last status may be older.
+  const auto is_shared = [&](const Range& range) {
+    return range.find(peer) != nullptr && range.places.contains(places);
+  };
   RoundOptions options{.places = places,
-                       .uses_digests = source == nullptr || source->state.owned.contains(places)};
+                       .uses_digests = std::ranges::any_of(node.layout().ranges(), is_shared)};
   options.pull = {
       .cause = RepairCause::Recovery, .trusts_wanted = copy->is_exact, .log = std::move(copy)};
   run_round(node, peer, std::move(options), std::move(done));

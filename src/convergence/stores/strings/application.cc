@@ -1,5 +1,7 @@
 #include "convergence/stores/strings/application.h"
 
+#include <algorithm>
+
 namespace kvferry::convergence {
 
 void StringApplication::run_text(Items& items) {
