@@ -40,8 +40,12 @@ class SerialSearch {
     if (extend(values)) {
       return {};
     }
-    return visited_.size() >= kSerialStatesMax ? "the search for a serial order is undecided"
-                                               : report();
+    if (visited_.size() < kSerialStatesMax) {
+      return report();
+    }
+    is_narrow_ = true;
+    visited_.clear();
+    return extend(values) ? "" : "the search for a serial order is undecided";
   }
 
  private:
@@ -94,7 +98,7 @@ class SerialSearch {
         if (next == values && std::ranges::none_of(request.executions, &Execution::has_changed)) {
           return place(i, values);
         }
-        if (!next.empty()) {
+        if (!next.empty() && !(is_narrow_ && overtakes(*request.executions[n]))) {
           choices.insert({{n + 1 < request.executions.size(), request.executions[n]->number},
                           {i, std::move(next)}});
         }
@@ -103,6 +107,19 @@ class SerialSearch {
     return std::ranges::any_of(std::views::values(choices), [this](const auto& choice) {
       return place(choice.first, choice.second);
     });
+  }
+
+  /// Whether an answered write that has no place yet was last executed before `execution`.
+  bool overtakes(const Execution& execution) const {
+    for (std::size_t i = 0; i < requests_.size(); ++i) {
+      const SerialRequest& other = requests_[i];
+      if (is_placed_[i] == '0' && other.ended != History::kNever && !other.executions.empty() &&
+          other.executions.back()->has_changed() &&
+          other.executions.back()->number < execution.number) {
+        return true;
+      }
+    }
+    return false;
   }
 
   bool place(std::size_t request, const Values& values) {
@@ -134,6 +151,8 @@ class SerialSearch {
   std::set<std::pair<std::string, Values>> visited_;
   const SerialRequest* unexplained_ = nullptr;
   Values last_values_;
+  /// Expired keys permit too many orders, so a second search keeps the writes in the stores' order.
+  bool is_narrow_ = false;
 };
 
 }  // namespace
