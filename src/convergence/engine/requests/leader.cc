@@ -3,10 +3,34 @@
 #include <utility>
 
 #include "convergence/engine/node.h"
+#include "convergence/engine/ranges/batch_errand.h"
 #include "convergence/engine/requests/batch.h"
 
 namespace kvferry::convergence {
 namespace {
+
+/// Whether the update has left the log only because its coordinator reaches too few voters, whereas
+/// this node reaches enough. Beside a working log it could replace an acknowledged write.
+bool belongs_in_log(const Node& node, const Submit& request, const Range& range) {
+  if (!node.logs.is_on() || request.level != ring::Consistency::DcOne || request.is_overwrite ||
+      request.commands.size() != 1 || request.home == node.self()) {
+    return false;
+  }
+  const ring::BucketType* const bucket = node.buckets.find(request.keys.front());
+  const std::vector<NodeId>& voters = node.logs.layout()->ranges[range.index].voters;
+  return (bucket == nullptr || !node.dispatcher.is_unlogged(*bucket)) && voters.size() > 1 &&
+         node.dispatcher.has_majority(voters);
+}
+
+void pass_to_log(Node& node, const Submit& request, Respond<SubmitReply> respond) {
+  const LogRequest update{.kind = LogRequest::Kind::Update,
+                          .keys = {request.keys.begin(), request.keys.end()},
+                          .command = request.commands.front()};
+  serve_forward(node, {.level = request.level, .requests = encode(update)},
+                [respond = std::move(respond)](ForwardReply* reply) mutable {
+                  respond(reply == nullptr ? nullptr : &reply->results.front());
+                });
+}
 
 /// Whether every half of the racks has all the data that the promises cover.
 bool is_half_safe(const Node& node) {
@@ -25,6 +49,10 @@ void Leader::submit(Submit request, Respond<SubmitReply> respond) {
   const Owner* const home = range == nullptr ? nullptr : range->find(request.home);
   if (home == nullptr || !range->is_own || !node_.state.is_ready()) {
     respond(nullptr);
+    return;
+  }
+  if (belongs_in_log(node_, request, *range)) {
+    pass_to_log(node_, request, std::move(respond));
     return;
   }
   Demand demand =
