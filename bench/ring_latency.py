@@ -78,7 +78,8 @@ def busiest_share(node: Node, command: str, count: int) -> float:
 def print_row(label: str, values: list[float], limit: float) -> bool:
     """Returns whether the median is within the limit."""
     median = statistics.median(values)
-    print(f"{label}{median:7.2f} ({min(values):.2f}-{max(values):.2f})  limit {limit}{'  OVER' if median > limit else ''}", flush=True)
+    print(f"{label}{median:7.2f} ({min(values):.2f}-{max(values):.2f})  limit {limit}{'  OVER' if median > limit else ''}",
+          flush=True)
     return median <= limit
 
 
@@ -88,7 +89,8 @@ def compare_latency(field: Field, options: argparse.Namespace) -> bool:
     is_within = True
     for role, place in places_by_role(rings[0]).items():
         for command, limit in LATENCY_RATIO_MAX.items():
-            pairs = [[median_microseconds(ring.nodes[place], command, options.samples) for ring in rings] for _ in range(options.reps)]
+            pairs = [[median_microseconds(ring.nodes[place], command, options.samples) for ring in rings]
+                     for _ in range(options.reps)]
             new, old = (statistics.median(times) for times in zip(*pairs))
             is_within &= print_row(f"{role:10}{command:6}{new:7.0f}{old:7.0f}", [own / other for own, other in pairs], limit)
     for ring in rings:

@@ -263,7 +263,8 @@ class ConvergingRing(Ring):
         nodes = nodes or self.running()
         wanted = {name_of(node): "serving" for node in nodes}
         self.wait(lambda: all(wanted.items() <= self.states_seen_by(node).items() for node in nodes), "all nodes are serving")
-        self.wait(lambda: not any(SWITCHING.search(self.report(node)["blocked_by"]) for node in nodes) or len(nodes) < len(self.nodes),
+        self.wait(lambda: not any(SWITCHING.search(self.report(node)["blocked_by"]) for node in nodes)
+                  or len(nodes) < len(self.nodes),
                   "the ring has switched to its logs")
         return self
 

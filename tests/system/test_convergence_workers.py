@@ -87,7 +87,8 @@ def test_a_stopping_leader_answers_its_clients_through_the_next_one(tmp_path, io
     if variant == "tls-lua":
         authority = Authority(tmp_path / "authority")
         own = authority.issue("node")
-        keys = {"peer_tls_cert": own.cert, "peer_tls_key": own.key, "peer_tls_ca": authority.cert, "script": tmp_path / "empty.lua"}
+        keys = {"peer_tls_cert": own.cert, "peer_tls_key": own.key, "peer_tls_ca": authority.cert,
+                "script": tmp_path / "empty.lua"}
         keys["script"].write_text(SCRIPT)
     with LoggedRing(tmp_path, io, **keys) as ring, contextlib.ExitStack() as ends:
         leader = ring.leader()

@@ -148,7 +148,7 @@ def test_the_memory_of_one_request_is_limited(client, text):
     assert client.value("SET", "big", BIG) == b"OK"
     assert b"name fewer keys" in text.ask_line(b"get" + b" big" * 400 + b"\r\n")
     assert "name fewer keys" in str(pipeline(client, [("MULTI",), ("SETRANGE", "big", 0, "x"),
-                                                     *[("COPY", "big", "copy%d" % n) for n in range(400)], ("EXEC",)])[-1])
+                                                      *[("COPY", "big", "copy%d" % n) for n in range(400)], ("EXEC",)])[-1])
     assert client.value("GET", "big") == BIG
 
 
