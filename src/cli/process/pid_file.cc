@@ -23,14 +23,15 @@ void reserve_pid_file(const std::string& path, uid_t owner) {
   const net::Fd folder(open(whole.has_parent_path() ? whole.parent_path().c_str() : ".",
                             O_PATH | O_DIRECTORY | O_CLOEXEC));
   struct stat status{};
-  if (path.empty() || fstat(folder.get(), &status) != 0 || status.st_uid != 0) {
+  if (path.empty() || folder.get() < 0 || fstat(folder.get(), &status) != 0 || status.st_uid != 0) {
     return;
   }
   // A link must not make root give away another file.
   const net::Fd file(openat(folder.get(), whole.filename().c_str(),
                             O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC,
                             kPidFileMode));
-  if (fstat(file.get(), &status) == 0 && S_ISREG(status.st_mode) && status.st_nlink == 1) {
+  if (file.get() >= 0 && fstat(file.get(), &status) == 0 && S_ISREG(status.st_mode) &&
+      status.st_nlink == 1) {
     [[maybe_unused]] const int changed = fchown(file.get(), owner, status.st_gid);
   }
 }

@@ -63,7 +63,8 @@ class PeerPostTest : public testing::TestWithParam<Engine>,
   }
   std::string ask(std::string_view payload) {
     const kvferry::test::Outcome& outcome = sink_.make();
-    EXPECT_FALSE(link_->send(*outcome.call, dnode::FrameType{78}, payload, base::Millis(60'000)));
+    EXPECT_FALSE(
+        link_->send(*outcome.call, dnode::FrameType::FirstMessage, payload, base::Millis(60'000)));
     rig_.run_until([&] { return outcome.is_done; });
     return outcome.bytes;
   }
