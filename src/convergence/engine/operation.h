@@ -58,6 +58,8 @@ struct RequestBatch {
   std::uint32_t reads = 0;
   std::uint32_t overwrites = 0;
   std::uint32_t updates = 0;
+  /// Some are compound (model/compound.h). A Watch counts as a read, and the others as updates.
+  bool is_compound = false;
 
   std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }
   bool is_read() const noexcept { return reads == size(); }

@@ -16,19 +16,32 @@
 
 namespace kvferry::convergence {
 
-/// One client request. Its reply is encoded as a string.
+/// One client request. Its reply is encoded as a string. The reply of a script may begin with one
+/// RESP3 push of three bulk strings for each PUBLISH or SPUBLISH that it has called: the command,
+/// the channel and the message. The coordinator removes those, and publishes them.
 struct LogRequest {
   enum class Kind : std::uint8_t {
     Read,
     Overwrite,  // Has one key, does not depend on its old value, and cannot fail for its arguments.
     Update,     // Any other write.
+    // No store sees the following kinds, which compound.h describes.
+    Transaction,
+    Watch,
+    Attempt,
   };
 
   Kind kind = Kind::Read;
-  std::vector<std::string_view> keys{};  // At least one, all different.
-  std::string_view command{};            // The whole request, in the store's protocol.
+  /// Names as in key_name.h: at least one, all different. A command without keys has a stand-in,
+  /// which only selects the range, the server and the database.
+  std::vector<std::string_view> keys{};
+  std::string_view command{};  // The whole request, in the store's protocol.
+  /// It continues the transaction of the request before it. A store that refuses a part of a
+  /// transaction in advance runs none, and answers each part with an error that begins -EXECABORT.
+  bool is_joined = false;
 
-  static auto fields(auto& self) { return std::tie(self.kind, self.keys, self.command); }
+  static auto fields(auto& self) {
+    return std::tie(self.kind, self.keys, self.command, self.is_joined);
+  }
 };
 
 /// A key as the leader found it just before an effect.
