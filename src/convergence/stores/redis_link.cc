@@ -142,6 +142,10 @@ RedisLink::RedisLink(const StoreContext& store_context, backend::SessionHost& ho
   append_command(select_versions, {"SELECT", version_db_text});
 }
 
+void RedisLink::append_select(std::string& out, std::uint32_t database) const {
+  append_command(out, {"SELECT", Decimal(server_database(database)).text()});
+}
+
 void RedisLink::close_for(std::string_view reply) {
   session.close("the server answered " + quote_reply(reply) + "; " +
                 std::string(advice_for_own_command(reply)));

@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "convergence/model/key_name.h"
 #include "convergence/stores/redis_session.h"
 #include "convergence/stores/server_store.h"
 
@@ -60,6 +61,13 @@ struct RedisLink {
   RedisLink(const StoreContext& store_context, backend::SessionHost& host,
             const pool::PoolSnapshot& pool, std::size_t index);
 
+  /// Returns the server's number for the clients' database `database`.
+  std::uint32_t server_database(std::uint32_t database) const noexcept {
+    return data_db + database;
+  }
+  /// Appends SELECT for the clients' database `database`.
+  void append_select(std::string& out, std::uint32_t database) const;
+
   /// Closes the store because of an unexpected reply to one of the node's own commands.
   void close_for(std::string_view reply);
   /// Returns whether `replies` arrived and has no error. An error closes the store.
@@ -80,6 +88,8 @@ struct RedisLink {
   const std::string version_db_text;
   std::string select_data;  // Whole commands.
   std::string select_versions;
+  /// The clients' databases that belong to the ring: 0, and those that it has written to.
+  std::set<std::uint32_t> databases{0};
 
   /// The calls of wipe() so far. A write that began before one takes no further step after it.
   std::uint64_t wipes = 0;
