@@ -1,0 +1,45 @@
+"""RQ, whose worker forks for each job."""
+
+import os
+import sys
+import time
+
+from redis import Redis
+from rq import Queue, Retry, Worker
+from rq.command import send_stop_job_command
+
+import job_steps
+
+connection = Redis.from_url(os.environ["REDIS_URL"])
+queue = Queue(connection=connection)
+
+
+def wait_status(job, status):
+    while job.get_status() != status:
+        time.sleep(0.02)
+
+
+def check():
+    first = queue.enqueue(pow, 3, 2)
+    second = queue.enqueue(pow, 4, 2, depends_on=first)
+    failing = queue.enqueue(divmod, 1, 0, retry=Retry(max=1))
+    wait_status(second, "finished")
+    assert (first.return_value(), second.return_value()) == (9, 16)
+    wait_status(failing, "failed")
+    assert failing in queue.failed_job_registry and "ZeroDivisionError" in failing.latest_result().exc_string
+    endless = queue.enqueue(time.sleep, 100)
+    wait_status(endless, "started")
+    send_stop_job_command(connection, endless.id)
+    wait_status(endless, "stopped")
+    assert [worker.successful_job_count for worker in Worker.all(connection)] == [2]
+    unserved = Queue("unserved", connection=connection)
+    job = unserved.enqueue(pow, 5, 2)
+    assert unserved.empty() == 1 and not connection.exists(job.key)
+
+
+def enqueue():
+    job_steps.enqueue_input(lambda number: queue.enqueue(job_steps.record, number))
+
+
+if __name__ == "__main__":
+    {"work": lambda: Worker([queue], connection=connection).work(), "enqueue": enqueue, "check": check}[sys.argv[1]]()

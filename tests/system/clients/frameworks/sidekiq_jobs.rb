@@ -1,0 +1,51 @@
+# Sidekiq, which reads REDIS_URL by itself. Its worker loads this file again to find the job classes.
+exec('sidekiq', '-r', File.expand_path(__FILE__)) if ARGV == ['work']
+
+require 'sidekiq'
+require 'sidekiq/api'
+
+# Debian's redis-rb warns about each pipeline of Debian's Sidekiq.
+Redis.silence_deprecations = true
+
+class Record
+  include Sidekiq::Worker
+
+  def perform(number)
+    File.write(ENV.fetch('JOB_LOG'), "#{Integer(number)}\n", mode: 'a')
+  end
+end
+
+def enqueue
+  $stdout.sync = true
+  $stdin.each_line do |line|
+    Record.perform_async(line.to_i)
+    puts "acknowledged #{line.to_i}"
+  rescue Redis::BaseError => e
+    puts "failed #{line.to_i} #{e.inspect}"
+  end
+end
+
+def wait_until
+  sleep 0.02 until yield
+end
+
+def check
+  require 'sidekiq/scheduled'
+  Sidekiq::Client.push_bulk('class' => Record, 'args' => [[1], [2], ['no number']])
+  Record.perform_in(0.1, 3)
+  later = Record.perform_in(3600, 4)
+  wait_until do
+    # The worker's own scheduler starts only after ten seconds.
+    Sidekiq::Scheduled::Enq.new.enqueue_jobs(['schedule'])
+    File.read(ENV.fetch('JOB_LOG')).split.sort == %w[1 2 3]
+  end
+  wait_until { Sidekiq::RetrySet.new.map { |job| job['error_class'] } == ['ArgumentError'] }
+  wait_until { Sidekiq::ProcessSet.new.size == 1 }
+  Sidekiq::RetrySet.new.kill_all
+  raise 'the scheduled job is missing' unless Sidekiq::ScheduledSet.new.find_job(later).args == [4]
+
+  stats = Sidekiq::Stats.new
+  raise stats.inspect unless [stats.enqueued, stats.scheduled_size, stats.dead_size] == [0, 1, 1]
+end
+
+send(ARGV.fetch(0)) unless Sidekiq.server?
