@@ -102,6 +102,9 @@ struct Write {
   std::span<const Expiry> set_expiry{};
 };
 
+/// Store::replay_form() of a command that no other command repeats, so that its keys are copied.
+inline constexpr std::string_view kUnrepeatable = "?";
+
 struct Written {
   StoreOutcome outcome = StoreOutcome::Failed;
   /// One for each command. With Rejected, only the error for the command `rejected_command`.
@@ -172,6 +175,7 @@ struct LogWork {
   /// Without this, a full store rejects the work as a whole. With it, execute() refuses only the
   /// requests that need memory, and apply() exceeds the store's limit if it can.
   bool is_forced = false;
+  bool has_other_ranges = false;  // The ring has keys that a script of this range must not touch.
 };
 
 struct LogExecuted {

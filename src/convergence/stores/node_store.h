@@ -25,6 +25,8 @@ class RedisStoreTarget;
 
 namespace kvferry::convergence {
 
+class ScriptCatalog;
+
 struct EmbeddedFigures {
   StoreFigures figures{};
   std::uint64_t flush_mark = 0;  // Changes with every flush.
@@ -45,6 +47,8 @@ struct NodeStoreOptions {
   std::uint32_t version_db = 15;
   std::uint64_t table_bytes_max = 0;  // `version_memory_limit`; 0 means the store's own limit.
   std::uint64_t value_bytes_max = 0;  // `repair_value_max`.
+  std::string hash_tag{};             // The ring's.
+  ScriptCatalog* scripts = nullptr;   // It outlives the store. Null gives the store its own.
 };
 
 class NodeStore : public Store {

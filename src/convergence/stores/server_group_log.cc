@@ -47,7 +47,11 @@ struct DividedWork {
     for (std::size_t i = 0; i < work.steps.size(); ++i) {
       share.steps.push_back({share.batches[i], work.steps[i].version});
     }
-    return {.slot = work.slot, .marks = work.marks, .steps = share.steps, .is_forced = true};
+    return {.slot = work.slot,
+            .marks = work.marks,
+            .steps = share.steps,
+            .is_forced = true,
+            .has_other_ranges = work.has_other_ranges};
   }
 
   const KeyLayout& layout;

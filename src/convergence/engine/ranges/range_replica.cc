@@ -167,11 +167,14 @@ void RangeReplica::execute(log::Work& work) {
     Encoder(marks_bytes_).put(marks_);
   }
   const bool is_forced = is_forced_ || steps_.back().bytes.empty();
-  node_.store.execute(
-      {.slot = slot_, .marks = marks_bytes_, .steps = steps_, .is_forced = is_forced},
-      [self = shared_from_this(), &work](LogExecuted&& executed) {
-        self->on_executed(work, std::move(executed));
-      });
+  node_.store.execute({.slot = slot_,
+                       .marks = marks_bytes_,
+                       .steps = steps_,
+                       .is_forced = is_forced,
+                       .has_other_ranges = node_.layout().ranges().size() > 1},
+                      [self = shared_from_this(), &work](LogExecuted&& executed) {
+                        self->on_executed(work, std::move(executed));
+                      });
 }
 
 void RangeReplica::on_executed(log::Work& work, LogExecuted executed) {

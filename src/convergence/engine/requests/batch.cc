@@ -217,7 +217,10 @@ Accept Batch::compose_accept(Executed& executed, bool runs_commands) {
   for (std::size_t i = 0; runs_commands && i < commands_.size(); ++i) {
     std::string& reply = executed.written.replies[i];
     std::optional<std::string> replay = node_.store.replay_form(commands_[i], reply);
-    if (!replay || !replay->empty()) {
+    if (replay == kUnrepeatable) {
+      // No follower can replay from this state, so each pulls the keys.
+      request.before.front().version = request.version;
+    } else if (!replay || !replay->empty()) {
       request.reply_hashes.push_back(replay ? 0 : reply_hash(reply));
       request.commands.push_back(replay ? std::move(*replay) : commands_[i]);
     }
