@@ -21,6 +21,8 @@ struct Context {
   base::SteadyTime now{};
   bool may_lead = true;
   bool is_closed = false;  // The range has changed, so the leader takes no new requests.
+  /// An unordered update on some voter may have discarded the effects of entries up to this one.
+  Sequence discarded = 0;
 
   const Marks& marks() const noexcept { return journal.marks(); }
   NodeId id() const noexcept { return group.members[self].id; }

@@ -21,6 +21,10 @@ void Feeds::on_progress(Seat from, const Progress& progress) {
     feed.fit_since = now;
   }
   feed.heard_at = now;
+  if (context_.group.is_voter(from)) {
+    context_.discarded =
+        std::max(context_.discarded, std::min(progress.discarded, progress.stored));
+  }
   if (progress.confirms) {
     feed.confirmed = std::max(feed.confirmed, progress.stored);
     feed.skipped = progress.skipped;

@@ -65,8 +65,11 @@ void Follower::on_message(const PositionReply& reply) {
   }
 }
 
-void Follower::on_copied() {
+void Follower::on_copied(std::uint64_t unordered_time) {
   if (stage_ == Stage::Copying) {
+    if (unordered_time > context_.marks().time) {
+      context_.discarded = std::max(context_.discarded, skipped_);
+    }
     stage_ = Stage::Locating;
     request_id_ = (std::uint64_t{context_.draw()} << 32U) | context_.draw();
     repeat_at_ = {};
@@ -104,6 +107,7 @@ void Follower::join(const Heartbeat& heartbeat) {
     stage_ = Stage::Marking;
     time_ = heartbeat.time;
     skipped_ = heartbeat.last.sequence;
+    context_.discarded = std::min(context_.discarded, skipped_);
   }
   received_ = journal.tail().last();
   joined_ = journal.save();
@@ -167,6 +171,7 @@ void Follower::answer_own_clients(const Work& work) {
   for (const Entry& done : work.entries) {
     const Entry& entry = context_.journal.tail().at(done.position.sequence);
     if (entry.position.term == context_.marks().term &&
+        entry.position.sequence > context_.discarded &&
         entry.submission.coordinator == context_.id() && !entry.needs_other_datacenters) {
       context_.outbox.send(
           context_.id(),
@@ -215,7 +220,8 @@ void Follower::report() {
                           .wants_entries = has_joined,
                           .has_gap = std::exchange(has_gap_, false),
                           .confirms = has_joined && counts && context_.journal.is_stored(joined_),
-                          .may_lead = is_in_step() && context_.may_lead};
+                          .may_lead = is_in_step() && context_.may_lead,
+                          .discarded = context_.discarded};
   const auto news_of = [](const Progress& one) {
     return std::tie(one.round, one.stored, one.skipped, one.wants_entries, one.confirms,
                     one.may_lead);

@@ -30,7 +30,7 @@ class Follower {
   void on_message(Append&& append);
   void on_message(const PositionReply& reply);
   void on_stored(Work& work);
-  void on_copied();
+  void on_copied(std::uint64_t unordered_time);
   /// The store may now be able to apply the entries that it has put off.
   void on_fetched() noexcept { apply_at_ = {}; }
   void step();

@@ -32,6 +32,7 @@ void Journal::begin(base::SteadyTime now) {
       std::ranges::any_of(work_.jobs, [](const Job& job) { return !job.submission.is_read; });
   work_.outcome = Work::Outcome::Done;
   work_.ahead_time = 0;
+  work_.discarded = 0;
   storage_.begin(work_);
 }
 

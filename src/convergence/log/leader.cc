@@ -173,7 +173,10 @@ void Leader::answer_safe() {
                              age < context_.tuning.home_grace;
     const bool is_safe =
         waiter.sequence <= last && waiter.round <= round && !awaits_home && is_stored(waiter);
-    if (is_safe && !(is_at_home && waiter.home_answers)) {
+    const bool is_write = waiter.datacenters != 0;
+    if (is_safe && is_write && waiter.sequence <= context_.discarded) {
+      answer(waiter.id, Answer::Kind::Unknown);
+    } else if (is_safe && !(is_at_home && waiter.home_answers)) {
       answer(waiter.id, Answer::Kind::Done, std::move(waiter.replies));
     }
     return (is_safe || age >= context_.tuning.submission_timeout) && open_.erase(waiter.id) != 0;

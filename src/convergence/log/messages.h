@@ -61,10 +61,11 @@ struct Progress {
   bool has_gap = false;        // Some entries that the leader has sent have not arrived.
   bool confirms = false;       // `round` and `stored` count for a majority.
   bool may_lead = false;
+  Sequence discarded = 0;  // As in Context.
 
   static auto fields(auto& self) {
     return std::tie(self.term, self.round, self.received, self.stored, self.skipped,
-                    self.wants_entries, self.has_gap, self.confirms, self.may_lead);
+                    self.wants_entries, self.has_gap, self.confirms, self.may_lead, self.discarded);
   }
 };
 
@@ -172,6 +173,7 @@ struct Answer {
     Refused,  // The receiver does not lead that term, or is overloaded. This attempt has had no
               // effect.
     TooOld,   // The same, because the leader's tail does not reach back to Submission::after.
+    Unknown,  // The entry is committed, but an unordered update may have discarded its effects.
   };
 
   std::uint64_t number = 0;  // Of the SubmissionId.

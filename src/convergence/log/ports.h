@@ -48,6 +48,7 @@ struct Work {
 
   Outcome outcome = Outcome::Done;
   std::uint64_t ahead_time = 0;  // No key that was fetched for the entries contains a later one.
+  Sequence discarded = 0;  // The last entry with an effect that an unordered update has replaced.
 
   /// Moves `to` past the work's entries. A copying replica keeps its old position.
   void advance(Marks& to) const {

@@ -162,6 +162,9 @@ void Replica::handle(Seat from, Vote& vote) {
 void Replica::on_stored(base::SteadyTime now) {
   context_.now = now;
   Work& work = context_.journal.end(now);
+  if (work.outcome == Work::Outcome::Done) {
+    context_.discarded = std::max(context_.discarded, work.discarded);
+  }
   if (leader_) {
     leader_->on_stored(work);
   } else if (follower_) {
@@ -171,9 +174,9 @@ void Replica::on_stored(base::SteadyTime now) {
   work.entries.clear();
 }
 
-void Replica::on_copied() {
+void Replica::on_copied(std::uint64_t unordered_time) {
   if (follower_) {
-    follower_->on_copied();
+    follower_->on_copied(unordered_time);
   }
 }
 

@@ -36,7 +36,8 @@ class Replica {
   /// `message` has passed parse_message(). Answer and LeaderNews are for the Submitter instead.
   void on_message(NodeId from, Message message, base::SteadyTime now);
   void on_stored(base::SteadyTime now);
-  void on_copied();
+  /// The copy has kept no unordered write that is later than `unordered_time`.
+  void on_copied(std::uint64_t unordered_time);
   /// The store has fetched the keys for which it put entries off.
   void on_fetched() {
     if (follower_) {

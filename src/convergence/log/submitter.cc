@@ -42,7 +42,8 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
     return;
   }
   --open.attempts;
-  if (answer.kind == Answer::Kind::TooOld && open.attempts != 0) {
+  if (answer.kind == Answer::Kind::Unknown ||
+      (answer.kind == Answer::Kind::TooOld && open.attempts != 0)) {
     finish(found, {.kind = Outcome::Kind::Unknown});
   } else if (answer.kind == Answer::Kind::TooOld) {
     open.resend_at = {};

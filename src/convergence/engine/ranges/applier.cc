@@ -114,6 +114,7 @@ void Applier::on_inspected(const Inspection& found) {
       Item& item = fetched_[record.key].item;
       installs_.emplace_back(std::move(record), std::move(item));
     }
+    work_->discarded = plan_.discarded;
     forget_fetched();
     steps_.clear();
     installs_.empty() ? apply_effects() : store(false, &Applier::install);

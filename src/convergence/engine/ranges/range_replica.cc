@@ -265,7 +265,8 @@ void RangeReplica::continue_copy() {
     if (is_done) {
       copy_source_ = 0;
       copy_retry_.reset();
-      log_.on_copied();
+      const std::uint64_t unordered = node_.records.latest_unordered();
+      log_.on_copied(unordered > node_.state.get().horizon.time ? unordered : 0);
       touch();
     } else {
       copy_retry_.on_failure(node_.environment.now());

@@ -6,6 +6,11 @@ namespace kvferry::convergence {
 
 namespace {
 
+/// Unlike an overwrite, such a write may have built on a value that lacks an earlier entry.
+bool is_unordered_update(const Version& version) {
+  return !version.is_logged() && version.count != 0;
+}
+
 class ReplayPlanner {
  public:
   ReplayPlanner(const FactsByKey& facts, const ReplayRules& rules, const Settings& settings)
@@ -77,6 +82,8 @@ class ReplayPlanner {
     for (const EffectKey& key : effect_.keys) {
       if (key.is_written && !contains(key)) {
         plan_.missing.emplace(key.name);
+      } else if (key.is_written && is_unordered_update(local_version(key))) {
+        plan_.discarded = sequence_;
       }
     }
   }

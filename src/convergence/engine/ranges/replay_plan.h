@@ -53,6 +53,7 @@ struct ReplayPlan {
   /// For each entry, the effects that must run, with the follower's own previous versions.
   std::vector<std::string> effects{};
   std::set<std::string> missing{};  // If there are any, nothing may run until they are fetched.
+  log::Sequence discarded = 0;      // As in log::Work.
 };
 
 /// A key that is not in `facts` counts as equal to the leader's. The entries are well-formed.
