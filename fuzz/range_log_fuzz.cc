@@ -37,7 +37,7 @@ class FuzzedReplica final : private Storage, private Outbox {
       complete(*std::exchange(work_, nullptr), event >> 5U);
     }
     if ((event & 16U) != 0 && std::exchange(is_copying_, false)) {
-      replica_.on_copied();
+      replica_.on_copied(1);
     }
     replica_.step(now_);
   }
