@@ -11,6 +11,8 @@ namespace {
 /// In a datacenter this small, the other replicas form no majority, so one that is copying must
 /// confirm entries too. It cannot lead, and with two voters no third one can.
 constexpr std::size_t kConfirmWhileCopyingRacksMax = 2;
+/// A voter that still follows after this many handover delays is too slow to get the range.
+constexpr int kHandoverDelaysMax = 2;
 
 }  // namespace
 
@@ -21,6 +23,11 @@ LeaderNews Follower::news() const {
 
 bool Follower::is_up_to_date() const {
   return is_in_step() && hears_leader() && applied() >= due_;
+}
+
+bool Follower::expects_handover() const {
+  return context_.self < leader_ && reported_.may_lead &&
+         context_.now - willing_since_ < context_.tuning.handover_delay * kHandoverDelaysMax;
 }
 
 void Follower::on_message(Heartbeat&& heartbeat) {
@@ -228,6 +235,7 @@ void Follower::report() {
   };
   if (std::exchange(owes_reply_, false) || progress.has_gap ||
       news_of(progress) != news_of(reported_)) {
+    willing_since_ = reported_.may_lead ? willing_since_ : context_.now;
     reported_ = progress;
     context_.send(leader_, progress);
   }

@@ -40,6 +40,8 @@ class Follower {
   /// Whether the replica is current, and its position is in the leader's log.
   bool is_in_step() const noexcept { return stage_ == Stage::InStep; }
   bool is_up_to_date() const;
+  /// Whether the leader is about to hand the range over, because this voter is more preferred.
+  bool expects_handover() const;
 
  private:
   enum class Stage : std::uint8_t { Joining, Marking, Copying, Locating, Replaying, InStep };
@@ -77,6 +79,7 @@ class Follower {
   base::SteadyTime repeat_at_{};
 
   Progress reported_;
+  base::SteadyTime willing_since_{};  // When it began to report that it may lead.
   bool has_gap_ = false;
   bool owes_reply_ = false;
 };

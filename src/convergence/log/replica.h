@@ -69,6 +69,7 @@ class Replica {
   bool is_busy() const { return leader_ && leader_->is_busy(); }
   /// Whether it leads, or has all that its leader had at one of the last two heartbeats.
   bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
+  bool expects_handover() const { return follower_ && follower_->expects_handover(); }
   bool is_leader() const noexcept { return leader_.has_value(); }
   /// Whether it needs a step() after Tuning::spare_interval.
   bool is_holding_back() const { return leader_ && leader_->feeds().is_holding_back(); }

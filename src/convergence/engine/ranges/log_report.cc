@@ -55,6 +55,19 @@ RangeReport report_range(const Node& node, const LogRange& range) {
   return report;
 }
 
+std::string pending_handover(const Node& node) {
+  for (const LogRange& range : node.logs.layout()->ranges) {
+    const RangeStatus* const status = node.logs.status_of(node.self(), range);
+    const RangeReplica* const own =
+        status == nullptr ? nullptr : node.logs.find(status->charter.ballot);
+    if (own != nullptr && own->log().expects_handover()) {
+      return "the range " + name_of(range.range->places) +
+             " is about to return to its preferred leader; wait a few seconds";
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 std::vector<RangeReport> report_ranges(const Node& node) {
@@ -96,7 +109,7 @@ std::string log_obstacle(const Node& node) {
       }
     }
   }
-  return {};
+  return pending_handover(node);
 }
 
 }  // namespace kvferry::convergence

@@ -16,7 +16,7 @@ struct Node;
 std::vector<RangeReport> report_ranges(const Node& node);
 /// Whether the member, or this node, is copying one of its ranges from a leader.
 bool is_copying(const Node& node, NodeId id);
-/// Explains why the logs could not lose a further member, or is empty.
+/// Explains why the logs could not lose a further member or have not settled, or is empty.
 std::string log_obstacle(const Node& node);
 
 }  // namespace kvferry::convergence
