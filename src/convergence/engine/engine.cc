@@ -166,6 +166,10 @@ void Engine::submit(RequestBatch batch, BatchHandler done) {
                          });
 }
 
+void Engine::end_wait(std::uint64_t ticket) {
+  node_->dispatcher.waits().end(ticket);
+}
+
 void Engine::on_post(std::string_view payload) {
   node_->courier.on_post(payload);
 }

@@ -103,6 +103,8 @@ class Engine {
   /// The same for the requests that the logs serve (see Routing), at a much lower cost. Either
   /// function is correct for every request with keys, so a stale routing does no harm.
   void submit(RequestBatch batch, BatchHandler done);
+  /// Makes a submitted Attempt stop waiting. Its result is a miss, unless it is just succeeding.
+  void end_wait(std::uint64_t ticket);
   /// Handles what a peer has sent with Network::post().
   void on_post(std::string_view payload);
 

@@ -58,7 +58,7 @@ struct RequestBatch {
   std::uint32_t reads = 0;
   std::uint32_t overwrites = 0;
   std::uint32_t updates = 0;
-  /// Some are compound (model/compound.h). A Watch counts as a read, and the others as updates.
+  /// Some are compound (model/compound.h). Each of those counts as a read or as an update.
   bool is_compound = false;
 
   std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }

@@ -101,6 +101,7 @@ void Replica::mark_suspect(std::span<const std::string> keys) {
 void Replica::note_change(const std::string& key, const Version& before, const Version& after) {
   node_.records.note(key, before, after);
   node_.puller.on_written(key, after);
+  node_.logs.on_unordered_write(key);
   if (after.count != 0) {
     const auto promise = promises_.find(key);
     if (promise != promises_.end() && promise->second.ballot <= after.stamp) {

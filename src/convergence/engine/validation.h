@@ -12,7 +12,7 @@
 #include <string_view>
 #include <type_traits>
 
-#include "convergence/model/batch.h"
+#include "convergence/model/compound.h"
 #include "convergence/model/messages.h"
 
 namespace kvferry::convergence {
@@ -86,20 +86,9 @@ inline bool is_valid(const Inspect& request, unsigned /*segment_bits*/) {
   return !request.keys.empty() && request.keys.size() <= kRepairBatchMax;
 }
 
-inline bool are_valid_requests(std::string_view requests, bool are_reads) {
-  LogRequest request;
-  bool is_sound = !requests.empty();
-  const auto check = [&] {
-    is_sound = is_sound && !request.keys.empty() && !request.command.empty() &&
-               request.kind <= (are_reads ? LogRequest::Kind::Read : LogRequest::Kind::Update) &&
-               (request.kind != LogRequest::Kind::Overwrite || request.keys.size() == 1);
-  };
-  return for_each_in(requests, request, check) && is_sound;
-}
-
 inline bool is_valid(const Forward& request, unsigned /*segment_bits*/) {
   return request.level <= ring::Consistency::DcEachSafeQuorum &&
-         are_valid_requests(request.requests, false);
+         examine(request.requests).has_value();
 }
 
 inline bool is_valid(const Survey& request, unsigned /*segment_bits*/) {

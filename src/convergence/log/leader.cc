@@ -82,6 +82,9 @@ void Leader::execute_queued() {
   for (std::size_t bytes = 0; !queued_.empty() && bytes < tuning.work_bytes_max;
        queued_.pop_front()) {
     Submission& submission = queued_.front();
+    if (submission.has_watched_keys && assigned_ != context_.marks().position.sequence) {
+      break;
+    }
     bytes += submission.requests.size();
     if (!submission.is_read) {
       ++assigned_;

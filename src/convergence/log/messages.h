@@ -146,11 +146,14 @@ struct Submission {
   /// clock. The leader's node refuses them afterwards, because they would undo later writes.
   std::int64_t deadline_unix_ms = 0;
   std::string requests{};
+  bool is_compound = false;
+  /// The leader's node inspects those before the work, so no write precedes it in its work.
+  bool has_watched_keys = false;
 
   static auto fields(auto& self) {
     return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read, self.is_bulk,
-                    self.confirms_term, self.home, self.needs, self.deadline_unix_ms,
-                    self.requests);
+                    self.confirms_term, self.home, self.needs, self.deadline_unix_ms, self.requests,
+                    self.is_compound, self.has_watched_keys);
   }
 };
 
@@ -186,10 +189,24 @@ struct Answer {
   }
 };
 
+/// From the leader's node: a blocked request of the receiver should make another attempt.
+struct Turn {
+  std::uint64_t ticket = 0;
+
+  static auto fields(auto& self) { return std::tie(self.ticket); }
+};
+
+/// To the leader's node: that request no longer waits.
+struct Withdrawal {
+  std::uint64_t ticket = 0;
+
+  static auto fields(auto& self) { return std::tie(self.ticket); }
+};
+
 /// The index of an alternative is the first byte of its encoding.
-using Message =
-    std::variant<Heartbeat, Append, Progress, Handover, PositionRequest, PositionReply, VoteRequest,
-                 Vote, TermRequest, TermReply, Submission, LeaderRequest, LeaderNews, Answer>;
+using Message = std::variant<Heartbeat, Append, Progress, Handover, PositionRequest, PositionReply,
+                             VoteRequest, Vote, TermRequest, TermReply, Submission, LeaderRequest,
+                             LeaderNews, Answer, Turn, Withdrawal>;
 
 void append_message(std::string& out, const Message& message);
 /// Returns nothing for a malformed message. It does not look into requests, replies or effects.

@@ -14,6 +14,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <tuple>
 
@@ -26,9 +27,10 @@ struct WatchedKey {
   Version version{};
   bool is_present = false;
   std::uint64_t time = 0;  // Of the WATCH, as in Stamp.
+  Stamp epoch{};
 
   static auto fields(auto& self) {
-    return std::tie(self.name, self.version, self.is_present, self.time);
+    return std::tie(self.name, self.version, self.is_present, self.time, self.epoch);
   }
 };
 
@@ -63,5 +65,21 @@ struct Attempt {
                     self.command, self.since, self.is_repeated);
   }
 };
+
+inline constexpr std::uint64_t kWaitSinceMax = std::uint64_t{1} << 62;
+
+struct RequestTraits {
+  bool is_read = true;
+  bool is_compound = false;
+  bool has_watched_keys = false;
+  bool is_alone = false;  // It must not share a batch.
+};
+
+/// These return nothing for a request or a batch that is malformed.
+std::optional<RequestTraits> examine(const LogRequest& request);
+std::optional<RequestTraits> examine(std::string_view requests);
+
+/// Returns whether `requests` is one Attempt.
+bool decode_attempt(std::string_view requests, LogRequest& request, Attempt& attempt);
 
 }  // namespace kvferry::convergence

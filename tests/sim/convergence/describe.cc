@@ -99,7 +99,7 @@ std::string printed_frame(std::string_view payload) {
   constexpr std::array kNames = {"Heartbeat",       "Append",        "Progress",    "Handover",
                                  "PositionRequest", "PositionReply", "VoteRequest", "Vote",
                                  "TermRequest",     "TermReply",     "Submission",  "LeaderRequest",
-                                 "LeaderNews",      "Answer"};
+                                 "LeaderNews",      "Answer",        "Turn",        "Withdrawal"};
   static_assert(kNames.size() == std::variant_size_v<log::Message>);
   const std::optional<LogFrame> frame = parse_log_frame(payload);
   if (!frame) {

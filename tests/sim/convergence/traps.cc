@@ -22,7 +22,7 @@ Trap random_trap(Run& run, Fault fault, bool has_logs) {
     trap.type = Log;
     trap.is_reply = false;
     trap.log_message = run.chance(0.4) ? log::Message(log::Append{}).index()
-                                       : run.below(std::variant_size_v<log::Message>);
+                                       : run.below(log::Message(log::Turn{}).index());
   } else if (has_logs) {
     trap.type = run.one_of({Put, Fetch, Fetch, List, Survey, Survey});
   }

@@ -8,6 +8,7 @@
 
 #include "convergence/engine/node.h"
 #include "convergence/engine/ranges/barrier.h"
+#include "convergence/model/compound.h"
 
 namespace kvferry::convergence {
 
@@ -42,6 +43,10 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
 
   void run() {
     layout_ = node_.logs.layout();
+    if (batch_.is_compound && !node_.logs.is_on()) {
+      await_logs();
+      return;
+    }
     if (!node_.logs.is_on() || !has_logged_request()) {
       run_unordered();
       return;
@@ -82,7 +87,26 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
   bool has_logged_request() const {
     using Kind = Operation::Kind;
     const Kind write = batch_.updates != 0 ? Kind::Update : Kind::Overwrite;
-    return needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local);
+    return batch_.is_compound ||
+           needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local);
+  }
+
+  /// A new ring needs a moment to switch to its logs.
+  void await_logs() {
+    if (layout_->ranges.empty()) {
+      fail(Outcome::NotExecuted,
+           "transactions and blocking commands need the same `ordering_datacenter` on all nodes");
+    } else if (age() >= node_.settings.log.election_timeout * kTimeoutsWithoutLeaderMax) {
+      fail(Outcome::NotExecuted,
+           "the ring has no logs yet; `kvferry ring status` shows what it is waiting for");
+    } else {
+      run_later();
+    }
+  }
+
+  void run_later() {
+    node_.environment.after(node_.settings.log.repeat_interval,
+                            [self = shared_from_this()] { self->run(); });
   }
 
   /// Returns null if the keys are in several ranges.
@@ -110,6 +134,9 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
 
   /// Whether protocol 1 can serve the requests, and the log cannot.
   bool does_without_log(const Route& route) const {
+    if (batch_.is_compound) {
+      return false;
+    }
     const std::vector<NodeId>& voters = range_->voters;
     if (voters.size() == 1) {
       // A sole replica that is recovering fetches each key before it uses it.
@@ -196,7 +223,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
           if (needs && layout_ == node_.logs.layout()) {
             submit(std::move(*needs));
           } else {
-            node_.environment.after(node_.settings.log.repeat_interval, [self] { self->run(); });
+            run_later();
           }
         });
   }
@@ -206,7 +233,11 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
                                .is_bulk = batch_.size() >= kBulkRequestsMin && !is_dc_one(),
                                .home = range_->range->owners.front().id,
                                .needs = std::move(needs),
-                               .requests = std::move(batch_.requests)};
+                               .requests = std::move(batch_.requests),
+                               .is_compound = batch_.is_compound};
+    submission.has_watched_keys =
+        batch_.is_compound &&
+        examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;
     if (may_repeat()) {
       submission.deadline_unix_ms =
           node_.environment.unix_ms() +
@@ -223,7 +254,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
   }
 
   /// At DC_ONE an overwrite may run twice, as it may without a log.
-  bool may_repeat() const { return is_dc_one() && batch_.updates == 0; }
+  bool may_repeat() const { return is_dc_one() && batch_.updates == 0 && !batch_.is_compound; }
 
   bool gives_up(bool is_sent) override {
     const bool may_have_run = is_sent && !batch_.is_read();
@@ -256,10 +287,9 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     done_({.replies = std::move(outcome.replies)});
   }
 
-  void fail(Outcome outcome) {
+  void fail(Outcome outcome, std::string cause = {}) {
     node_.counters.leader_overwrites += batch_.overwrites;
-    std::string cause;
-    if (lacks_writable_stores()) {
+    if (cause.empty() && lacks_writable_stores()) {
       const std::string& own = node_.state.figures().write_refusal;
       cause = "too many stores refuse writes" + (own.empty() ? "" : ": " + own);
     }
@@ -352,9 +382,11 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
 
 void add_request(RequestBatch& batch, const LogRequest& request) {
   Encoder(batch.requests).put(request);
-  batch.reads += request.kind == LogRequest::Kind::Read ? 1 : 0;
-  batch.overwrites += request.kind == LogRequest::Kind::Overwrite ? 1 : 0;
-  batch.updates += request.kind == LogRequest::Kind::Update ? 1 : 0;
+  const RequestTraits traits = examine(request).value_or(RequestTraits{});
+  std::uint32_t& writes =
+      request.kind == LogRequest::Kind::Overwrite ? batch.overwrites : batch.updates;
+  ++(traits.is_read ? batch.reads : writes);
+  batch.is_compound = batch.is_compound || traits.is_compound;
 }
 
 std::vector<OperationResult> unpack_results(const BatchResult& result) {

@@ -14,7 +14,10 @@ namespace {
 constexpr std::size_t kFrameBytesKept = std::size_t{1} << 20;
 
 bool has_sound_content(const log::Submission& submission) {
-  return are_valid_requests(submission.requests, submission.is_read);
+  const std::optional<RequestTraits> traits = examine(submission.requests);
+  return traits && (traits->is_read || !submission.is_read) &&
+         traits->is_compound == submission.is_compound &&
+         traits->has_watched_keys == submission.has_watched_keys;
 }
 
 bool has_sound_content(const log::Append& append) {
@@ -138,6 +141,10 @@ void Courier::deliver(LogFrame frame) {
   if (std::holds_alternative<log::Answer>(frame.message) ||
       std::holds_alternative<log::LeaderNews>(frame.message)) {
     node_.dispatcher.on_message(ballot, std::move(frame.message));
+  } else if (const auto* const turn = std::get_if<log::Turn>(&frame.message)) {
+    if (!node_.dispatcher.waits().call(turn->ticket)) {
+      send(ballot, frame.header.sender, log::Withdrawal{turn->ticket});
+    }
   } else if (RangeReplica* const replica = node_.logs.find(ballot)) {
     replica->on_message(frame.header.sender, std::move(frame.message));
   } else if (const auto* const submission = std::get_if<log::Submission>(&frame.message)) {

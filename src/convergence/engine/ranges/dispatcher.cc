@@ -7,7 +7,7 @@
 #include "convergence/engine/ranges/batch_errand.h"
 #include "convergence/engine/requests/overwrite_path.h"
 #include "convergence/engine/requests/read_path.h"
-#include "convergence/model/batch.h"
+#include "convergence/model/compound.h"
 
 namespace kvferry::convergence {
 
@@ -78,7 +78,13 @@ void Dispatcher::execute(Operation operation, OperationHandler done) {
 }
 
 void Dispatcher::submit(RequestBatch batch, BatchHandler done) {
-  start_errand(node_, std::move(batch), std::move(done));
+  LogRequest request;
+  Attempt attempt;
+  if (batch.is_compound && decode_attempt(batch.requests, request, attempt)) {
+    waits_.start(attempt.ticket, std::move(batch), std::move(done));
+  } else {
+    start_errand(node_, std::move(batch), std::move(done));
+  }
 }
 
 void Dispatcher::execute_unordered(const std::string& scope, Operation operation,
@@ -185,6 +191,7 @@ void Dispatcher::step() {
   for (const auto& [ballot, route] : by_ballot_) {
     review(*route);
   }
+  waits_.step();
 }
 
 void Dispatcher::tick() {
@@ -193,6 +200,7 @@ void Dispatcher::tick() {
   };
   std::erase_if(by_ballot_, [&](const auto& one) { return is_over(*one.second); });
   std::erase_if(retired_, [&](const auto& route) { return is_over(*route); });
+  waits_.step();
   bool is_late = false;
   for (const auto& [ballot, route] : by_ballot_) {
     review(*route);

@@ -14,6 +14,7 @@
 #include "convergence/engine/key_locks.h"
 #include "convergence/engine/operation.h"
 #include "convergence/engine/ranges/log_layout.h"
+#include "convergence/engine/ranges/waits.h"
 #include "convergence/log/submitter.h"
 #include "ring/topology/bucket_types.h"
 
@@ -40,13 +41,15 @@ class Route final : private log::Outbox {
 
 class Dispatcher {
  public:
-  explicit Dispatcher(Node& node) : node_(node) {}
+  explicit Dispatcher(Node& node) : node_(node), waits_(node) {}
 
   /// Both are as in Engine, but count nothing.
   void execute(Operation operation, OperationHandler done);
   void submit(RequestBatch batch, BatchHandler done);
   /// Runs a request with protocol 1, after the earlier ones of its keys that have the same `scope`.
   void execute_unordered(const std::string& scope, Operation operation, OperationHandler done);
+
+  Waits& waits() noexcept { return waits_; }
 
   /// `range` belongs to the present layout. The route lives as long as it has submissions.
   Route& route_of(const LogRange& range);
@@ -79,6 +82,7 @@ class Dispatcher {
   Stamp epoch_;
   base::SteadyTime probe_at_{};
   KeyLocks turns_;
+  Waits waits_;
 };
 
 }  // namespace kvferry::convergence

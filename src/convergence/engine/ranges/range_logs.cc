@@ -161,6 +161,12 @@ void RangeLogs::on_node_down(NodeId id) {
   }
 }
 
+void RangeLogs::on_unordered_write(std::string_view key) {
+  for (const auto& [ballot, replica] : replicas_) {
+    replica->on_unordered_write(key);
+  }
+}
+
 bool RangeLogs::end_replicas(const PlaceSet& places, const Stamp& ballot) {
   bool have_ended = true;
   for (std::size_t i = 0; i < state().tenures.size(); ++i) {

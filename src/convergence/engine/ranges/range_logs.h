@@ -34,6 +34,8 @@ class RangeLogs {
   void pump();
   void on_store_opened(std::span<const StoredMarks> marks);
   void on_node_down(NodeId id);
+  /// Lets the requests that are blocked on `key` try again, because it has changed outside a log.
+  void on_unordered_write(std::string_view key);
   void serve(Survey request, Respond<SurveyReply> respond);
   void found(const LogRange& range, const Charter& charter);
   /// See Founder::force().

@@ -36,13 +36,24 @@ RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& ran
             .marks = parse_marks(tenure.marks),
             .seed = node.environment.random()},
            *this, *this, node.counters, node.environment.now()),
-      applier_(std::make_shared<Applier>(
-          node, charter_.ballot, slot_, [&node, ballot = charter_.ballot] {
-            if (RangeReplica* const replica = node.logs.find(ballot)) {
-              replica->log().on_fetched();
-              replica->touch();
-            }
-          })) {}
+      applier_(std::make_shared<Applier>(node, charter_.ballot, slot_,
+                                         [&node, ballot = charter_.ballot] {
+                                           if (RangeReplica* const replica =
+                                                   node.logs.find(ballot)) {
+                                             replica->log().on_fetched();
+                                             replica->touch();
+                                           }
+                                         })),
+      waitlist_(
+          [this](NodeId coordinator, std::uint64_t ticket) {
+            send(coordinator, log::Turn{ticket});
+            return coordinator == node_.self() || node_.peers.is_responsive(coordinator);
+          },
+          [this](log::Submission&& submission) {
+            const NodeId from = submission.id.coordinator;
+            log_.on_message(from, std::move(submission), node_.environment.now());
+          }),
+      executor_(node, charter_.ballot, slot_, waitlist_) {}
 
 bool RangeReplica::is_running() const {
   return !is_stopped_ && node_.state.is_current(generation_);
@@ -70,16 +81,25 @@ void RangeReplica::on_message(NodeId from, log::Message message) {
   if (submission != nullptr && is_past_deadline(node_, *submission)) {
     submission->term = 0;  // No leader accepts term 0.
   }
-  if (submission == nullptr || submission->needs.empty() || !log_.is_leader()) {
+  if (const auto* const withdrawal = std::get_if<log::Withdrawal>(&message)) {
+    waitlist_.withdraw(from, withdrawal->ticket);
+  } else if (submission == nullptr || !log_.is_leader()) {
     log_.on_message(from, std::move(message), node_.environment.now());
-    touch();
+  } else if (submission->needs.empty()) {
+    waitlist_.on_submission(std::move(*submission), node_.environment.now());
+  } else {
+    fetch_needs(from, std::move(*submission));
     return;
   }
-  std::vector<Record> needs = std::exchange(submission->needs, {});
-  const NodeId home = submission->home;
+  touch();
+}
+
+void RangeReplica::fetch_needs(NodeId from, log::Submission submission) {
+  std::vector<Record> needs = std::exchange(submission.needs, {});
+  const NodeId home = submission.home;
   node_.puller.catch_up(
       std::move(needs), home, RepairCause::Write,
-      [self = shared_from_this(), from, held = std::move(*submission)](bool has_all) mutable {
+      [self = shared_from_this(), from, held = std::move(submission)](bool has_all) mutable {
         held.term = has_all ? held.term : 0;
         self->on_message(from, std::move(held));
       });
@@ -89,6 +109,7 @@ void RangeReplica::step() {
   if (!std::exchange(is_touched_, false) || !is_running()) {
     return;
   }
+  waitlist_.step(node_.environment.now());
   log_.step(node_.environment.now());
   if (log_.is_holding_back() && !std::exchange(has_timer_, true)) {
     node_.environment.after(node_.settings.log.spare_interval, [self = shared_from_this()] {
@@ -151,53 +172,7 @@ void RangeReplica::begin(log::Work& work) {
 }
 
 void RangeReplica::execute(log::Work& work) {
-  node_.clock.observe({.time = node_.records.latest_unordered()});
-  std::uint64_t time = work.marks.time;
-  steps_.clear();
-  for (auto& [submission, entry] : work.jobs) {
-    entry.time = time = submission.is_read ? time : std::max(time + 1, node_.clock.next().time);
-    steps_.push_back(
-        {submission.requests, submission.is_read ? Version{} : version_of(charter_.ballot, entry)});
-  }
-  node_.clock.observe({.time = time});
-  marks_bytes_.clear();
-  if (work.saves_marks) {
-    marks_ = work.marks;
-    work.advance(marks_);
-    Encoder(marks_bytes_).put(marks_);
-  }
-  const bool is_forced = is_forced_ || steps_.back().bytes.empty();
-  node_.store.execute({.slot = slot_,
-                       .marks = marks_bytes_,
-                       .steps = steps_,
-                       .is_forced = is_forced,
-                       .has_other_ranges = node_.layout().ranges().size() > 1},
-                      [self = shared_from_this(), &work](LogExecuted&& executed) {
-                        self->on_executed(work, std::move(executed));
-                      });
-}
-
-void RangeReplica::on_executed(log::Work& work, LogExecuted executed) {
-  const bool is_done = executed.outcome == StoreOutcome::Done;
-  KVF_CHECK(!is_done || executed.steps.size() == work.jobs.size());
-  const auto note = [this](const Version& version) {
-    for (const EffectKey& key : effect_.keys) {
-      if (key.is_written) {
-        node_.replica.note_logged(key.name, key.version, version);
-      }
-    }
-  };
-  for (std::size_t i = 0; i < executed.steps.size(); ++i) {
-    log::Entry& entry = work.jobs[i].entry;
-    entry.replies = std::move(executed.steps[i].replies);
-    entry.effects = std::move(executed.steps[i].effects);
-    for_each_in(entry.effects, effect_, [&] { note(steps_[i].version); });
-  }
-  if (executed.is_full) {
-    node_.replica.note_full();
-  }
-  work.outcome = is_done ? log::Work::Outcome::Done : log::Work::Outcome::Rejected;
-  end(work);
+  executor_.run(work, is_forced_, [self = shared_from_this(), &work] { self->end(work); });
 }
 
 /// A full store would wait forever for the deletes that follow a rejected entry. A copy gets them.
@@ -288,6 +263,9 @@ void RangeReplica::forget_leader() {
   copy_source_ = 0;
   is_checked_ = false;
   applier_->forget_fetched();
+  for (const log::SubmissionId& id : waitlist_.clear()) {
+    send(id.coordinator, log::Answer{.number = id.number, .kind = log::Answer::Kind::Refused});
+  }
 }
 
 bool RangeReplica::takes_logged_versions() const {

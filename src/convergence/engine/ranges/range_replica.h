@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "convergence/engine/ranges/applier.h"
+#include "convergence/engine/ranges/executor.h"
 #include "convergence/engine/ranges/log_layout.h"
 #include "convergence/engine/repair/puller.h"
 #include "convergence/log/replica.h"
@@ -30,6 +31,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   const log::Replica& log() const noexcept { return log_; }
 
   void on_message(NodeId from, log::Message message);
+  void on_unordered_write(std::string_view key) { waitlist_.on_written(key); }
   /// Decides whether the replica should lead, and starts a copy that has had to wait.
   void review();
   /// Makes the next step() do something.
@@ -53,8 +55,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   /// that it refuses further growth, and the others must take what it accepts.
   bool needs_full_stores() const;
   bool may_miss_unordered_writes() const;
+  void fetch_needs(NodeId from, log::Submission submission);
   void execute(log::Work& work);
-  void on_executed(log::Work& work, LogExecuted executed);
   void on_applied(log::Work& work);
   void end(const log::Work& work);
   void continue_copy();
@@ -66,11 +68,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   std::uint64_t generation_;
   log::Replica log_;
   std::shared_ptr<Applier> applier_;
-
-  std::vector<LogStep> steps_;
-  log::Marks marks_;
-  std::string marks_bytes_;
-  Effect effect_;
+  Waitlist waitlist_;
+  Executor executor_;
 
   NodeId copy_source_ = 0;          // Set while a copy is wanted.
   std::uint64_t applied_time_ = 0;  // That of the last entry.
