@@ -79,6 +79,7 @@ struct RingDescription {
 };
 
 struct Node;
+struct ReplicaCount;
 
 class Engine {
  public:
@@ -105,6 +106,8 @@ class Engine {
   void submit(RequestBatch batch, BatchHandler done);
   /// Makes a submitted Attempt stop waiting. Its result is a miss, unless it is just succeeding.
   void end_wait(std::uint64_t ticket);
+  /// Serves WAIT; see ranges/replica_count.h.
+  void count_replicas(std::shared_ptr<ReplicaCount> count);
   /// Handles what a peer has sent with Network::post().
   void on_post(std::string_view payload);
 

@@ -5,11 +5,13 @@
 #include <chrono>
 #include <utility>
 
+#include "convergence/model/key_name.h"
 #include "convergence/service/memcache_operation.h"
 #include "convergence/service/redis_operation.h"
 #include "fanout/redis_parts.h"
 #include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/effect.h"
 #include "protocol/resp/request_writer.h"
 #include "ring/replication/failure.h"
 #include "ring/replication/memcache_plan.h"
@@ -38,6 +40,12 @@ LogRequest::Kind logged_kind(Operation::Kind kind) {
 
 }  // namespace
 
+std::string_view key_refusal_of(std::span<const std::string_view> keys) {
+  return std::ranges::any_of(keys, has_database)
+             ? "ERR kvferry: a ring reserves the first bytes of this key; choose another name"
+             : std::string_view();
+}
+
 /// Takes the single-key parts of MGET, MSET, DEL and similar commands while they are sent.
 class EnginePath::EachKey final : public call::Target {
  public:
@@ -55,9 +63,14 @@ class EnginePath::EachKey final : public call::Target {
   const Owners& owners_;
 };
 
-EnginePath::EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher, call::CallPool& calls,
-                       const Routing& routing, const ring::Ring& ring)
-    : hub_(hub), port_(port), batcher_(batcher), calls_(calls), routing_(routing) {
+EnginePath::EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher,
+                       ScriptMessages& messages, const Routing& routing, const ring::Ring& ring)
+    : hub_(hub),
+      port_(port),
+      batcher_(batcher),
+      calls_(messages.calls()),
+      messages_(messages),
+      routing_(routing) {
   for (const ring::RingNode& node : ring.nodes()) {
     members_sum_ += ids_.emplace_back(id_of(node));
   }
@@ -84,9 +97,12 @@ bool EnginePath::needs_engine(const ring::Quorum::Terms& terms,
 }
 
 bool EnginePath::has_log(const ring::Quorum::Terms& terms, const ring::BucketType* bucket) const {
-  return !routing_.log_datacenter.empty() && is_versioned() && !terms.is_cursor &&
-         (bucket == nullptr || (bucket->copies_max == 0 &&
-                                std::ranges::count(routing_.unlogged_buckets, bucket->name) == 0));
+  return !routing_.log_datacenter.empty() && is_versioned() && !terms.is_cursor && may_log(bucket);
+}
+
+bool EnginePath::may_log(const ring::BucketType* bucket) const {
+  return bucket == nullptr || (bucket->copies_max == 0 &&
+                               std::ranges::count(routing_.unlogged_buckets, bucket->name) == 0);
 }
 
 ring::LogUse EnginePath::log_use(Operation::Kind kind, const ring::Quorum::Terms& terms,
@@ -127,12 +143,15 @@ std::int64_t EnginePath::unix_ms() const {
 bool EnginePath::take(call::Call& call, const redis::Request& request,
                       const ring::Quorum::Terms& terms, const Owners& owners) {
   const bool is_logged = is_batched(call, log_use(request, terms, owners.bucket));
-  if (!is_logged && !needs_engine(terms, owners.replicas)) {
+  // A plain request to another node cannot name a database.
+  const bool names_database = request.database != 0 && !terms.is_cursor;
+  if (!is_logged && !names_database && !needs_engine(terms, owners.replicas)) {
     return false;
   }
-  const bool may_diverge = terms.is_nondeterministic && owners.replicas.size() > 1;
-  const std::string_view refusal =
-      may_diverge ? ring::divergence_refusal(request) : refusal_of(request);
+  const bool may_diverge = terms.is_nondeterministic && owners.replicas.size() > 1 && !is_logged;
+  find_distinct_keys(request, places_, request_.keys);
+  std::string_view refusal = may_diverge ? ring::divergence_refusal(request) : refusal_of(request);
+  refusal = refusal.empty() ? key_refusal_of(request_.keys) : refusal;
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
     return true;
@@ -140,7 +159,9 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
   if (note_scripts(request, hub_.scripts()) && is_logged) [[unlikely]] {
     spread_script(call.origin, request.args[1], *owners.ring);
   }
-  find_distinct_keys(request, places_, request_.keys);
+  if (request_.keys.empty()) {
+    request_.keys.emplace_back();  // The stand-in of a script without keys.
+  }
   const std::size_t key_count = request_.keys.size();
   const auto stride = static_cast<std::size_t>(request.command.key_step);
   // A key that is named twice needs its parts in order, so such a command stays whole.
@@ -183,11 +204,39 @@ call::Flow EnginePath::on_reply(call::Call& call, const call::ReplyPart& part) {
 void EnginePath::send_whole(call::Call& call, const redis::Request& request,
                             const ring::Quorum::Terms& terms, const Owners& owners) {
   const Operation::Kind kind = kind_of(request, terms);
+  compose(request, kind);
+  const bool is_script = request.command.key_rule == redis::KeyRule::Script;
+  send(is_script ? messages_.intercept(call) : call, kind, terms, owners);
+}
+
+const LogRequest& EnginePath::describe(const call::Origin& origin, const redis::Request& request,
+                                       call::Target& ring) {
+  if (note_scripts(request, hub_.scripts()) && request.command.id != redis::Id::ScriptLoad) {
+    spread_script(origin, request.args[1], ring);
+  }
+  find_distinct_keys(request, places_, request_.keys);
+  const Operation::Kind kind = kind_of(request, {.is_write = redis::changes_data(request)});
+  compose(request, kind);
+  request_.kind = logged_kind(kind);
+  return request_;
+}
+
+void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
+  if (request.database != 0) {
+    names_.clear();
+    for (const std::string_view key : request_.keys) {
+      append_key_name(names_, request.database, key);
+    }
+    std::string_view rest = names_;
+    for (std::string_view& key : request_.keys) {
+      key = rest.substr(0, kDatabasePrefixBytes + key.size());
+      rest.remove_prefix(key.size());
+    }
+  }
   request_.command =
       kind == Operation::Kind::Overwrite
           ? overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0, command_)
           : self_contained_command(request, hub_.scripts(), command_);
-  send(call, kind, terms, owners);
 }
 
 void EnginePath::send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,

@@ -13,15 +13,19 @@
 
 #include "convergence/service/engine_port.h"
 #include "convergence/service/request_batcher.h"
+#include "convergence/service/sessions/script_messages.h"
 #include "protocol/redis_commands/key_places.h"
 #include "ring/replication/versioned_path.h"
 
 namespace kvferry::convergence {
 
+/// Returns the error for keys of which one could be mistaken for a key of another database.
+std::string_view key_refusal_of(std::span<const std::string_view> keys);
+
 class EnginePath final : public ring::VersionedPath, private call::ReplySink {
  public:
   /// `routing` is the worker's present one. All references outlive the path, except `ring`.
-  EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher, call::CallPool& calls,
+  EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher, ScriptMessages& messages,
              const Routing& routing, const ring::Ring& ring);
 
   ring::LogUse log_use(const redis::Request& request, const ring::Quorum::Terms& terms,
@@ -36,6 +40,12 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   bool take_flush(call::Call& call, const redis::Request& request) override;
   bool take_flush(call::Call& call, const memcache::Request& request) override;
 
+  /// Whether a log can serve the keys of `bucket`, which may be null.
+  bool may_log(const ring::BucketType* bucket) const;
+  /// Returns a part of a transaction, without a stand-in. It is valid until the next call.
+  const LogRequest& describe(const call::Origin& origin, const redis::Request& request,
+                             call::Target& ring);
+
  private:
   class EachKey;
 
@@ -48,7 +58,9 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   ring::LogUse log_use(Operation::Kind kind, const ring::Quorum::Terms& terms,
                        const ring::BucketType* bucket) const;
   bool is_batched(const call::Call& call, ring::LogUse use) const;
-  /// Sends a request whose keys are in request_.
+  /// Completes request_, which has the plain keys of `request`.
+  void compose(const redis::Request& request, Operation::Kind kind);
+  /// Sends a request whose plain keys are in request_.
   void send_whole(call::Call& call, const redis::Request& request, const ring::Quorum::Terms& terms,
                   const Owners& owners);
   /// Sends the keys and the command in request_.
@@ -63,6 +75,7 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   EnginePort& port_;
   RequestBatcher& batcher_;
   call::CallPool& calls_;
+  ScriptMessages& messages_;
   const Routing& routing_;
   std::vector<NodeId> ids_;  // By number in the ring.
   std::uint64_t members_sum_ = 0;
@@ -70,6 +83,7 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   redis::KeyPlaces places_;
   LogRequest request_;
   std::string command_;
+  std::string names_;
 };
 
 }  // namespace kvferry::convergence

@@ -73,6 +73,9 @@ class EnginePort::Return : public std::enable_shared_from_this<Return> {
   static void start(EngineRunner& runner, std::uint32_t /*slot*/, const PeerPost& post) {
     runner.engine().on_post(post.payload);
   }
+  static void start(EngineRunner& runner, std::uint32_t /*slot*/, const WaitEnd& end) {
+    runner.engine().end_wait(end.ticket);
+  }
 
   void send_back() {
     mailbox_->post([self = shared_from_this(), results = std::exchange(results_, {})]() mutable {
@@ -99,6 +102,9 @@ EnginePort::EnginePort(Hub& hub, net::Loop& loop, bool is_redis)
       loop_(loop),
       return_(std::make_shared<Return>(*this, loop.mailbox())),
       charge_(loop.blocks().budget()),
+      last_ticket_(hash_bytes(encode(loop.now().time_since_epoch().count()),
+                              reinterpret_cast<std::uintptr_t>(this)) /
+                   2),
       is_redis_(is_redis) {}
 
 EnginePort::~EnginePort() {
@@ -174,6 +180,14 @@ void EnginePort::submit(RequestBatch batch, BatchHandler done) {
   });
 }
 
+void EnginePort::end_wait(std::uint64_t ticket) {
+  if (runner_ == nullptr) {
+    enqueue({.work = WaitEnd{ticket}});
+  } else {
+    runner_->engine().end_wait(ticket);
+  }
+}
+
 void EnginePort::enqueue(Job job) {
   if (is_shut_) {
     refuse(job);
@@ -211,7 +225,8 @@ void EnginePort::flush() {
 void EnginePort::refuse(const Job& job) {
   if (std::holds_alternative<RequestBatch>(job.work)) {
     fail_batch(job.slot, Outcome::NotExecuted);
-  } else if (!std::holds_alternative<PeerPost>(job.work)) {
+  } else if (std::holds_alternative<Operation>(job.work) ||
+             std::holds_alternative<PeerRequest>(job.work)) {
     finish(job.slot, Outcome::NotExecuted, {});
   }
 }

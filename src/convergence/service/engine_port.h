@@ -47,6 +47,10 @@ class EnginePort final : public ring::MessageTarget, public BatchTarget {
   bool move_connection(int fd, std::string_view input) override;
   void submit(RequestBatch batch, BatchHandler done) override;
   void flush() override;
+  /// Returns a ticket for an Attempt, which no other worker or process is likely to use.
+  std::uint64_t next_ticket() noexcept { return ++last_ticket_; }
+  /// As Engine::end_wait().
+  void end_wait(std::uint64_t ticket);
 
   /// Fails the outstanding calls, and all later ones.
   void shut();
@@ -69,9 +73,12 @@ class EnginePort final : public ring::MessageTarget, public BatchTarget {
   struct PeerPost {
     std::string payload;
   };
+  struct WaitEnd {
+    std::uint64_t ticket = 0;
+  };
   struct Job {
-    std::uint32_t slot = 0;  // In batches_ or waiting_. A post has none.
-    std::variant<Operation, RequestBatch, PeerRequest, PeerPost> work{};
+    std::uint32_t slot = 0;  // In batches_ or waiting_. The last two kinds have none.
+    std::variant<Operation, RequestBatch, PeerRequest, PeerPost, WaitEnd> work{};
   };
   class Return;
 
@@ -94,6 +101,7 @@ class EnginePort final : public ring::MessageTarget, public BatchTarget {
   net::Task flush_task_{net::Task::Callback::to<&EnginePort::flush>(this)};
   SteppedCharge charge_;          // The sum of Waiting::bytes.
   std::size_t posted_bytes_ = 0;  // The size of the posts in outbox_.
+  std::uint64_t last_ticket_;
   bool is_redis_;
   bool is_shut_ = false;
 };

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "call/tracer.h"
+#include "convergence/model/key_name.h"
 #include "convergence/service/redis_operation.h"
 #include "fanout/redis_parts.h"
 #include "protocol/redis_commands/command_table.h"
@@ -30,8 +31,9 @@ class RequestBatcher::PartAppender final : public call::Target {
       : batcher_(batcher), lane_(lane), whole_(whole) {}
 
   void send(call::Call& call, const redis::Request& part) override {
+    const std::string name = key_name(part.database, part.args[1]);
     const LogRequest request{.kind = is_overwrite(part) ? LogRequest::Kind::Overwrite : whole_.kind,
-                             .keys = {part.args[1]},
+                             .keys = {name},
                              .command = part.bytes};
     batcher_.append(lane_, call, request, {.level = whole_.level, .needs_log = whole_.needs_log});
   }
@@ -43,13 +45,13 @@ class RequestBatcher::PartAppender final : public call::Target {
 };
 
 bool RequestBatcher::Run::is_full() const noexcept {
-  return size >= kBatchRequestsMax || bytes >= kBatchRequestBytesMax ||
+  return is_alone || size >= kBatchRequestsMax || bytes >= kBatchRequestBytesMax ||
          reply_bytes >= kBatchReplyBytesExpectedMax;
 }
 
 /// A write keeps its level, because a higher one could leave its outcome unknown.
 bool RequestBatcher::Run::takes(const Item& item, bool has_large_reads) const noexcept {
-  if (is_full() || (has_large_reads && item.is_read() == has_writes())) {
+  if (is_full() || item.is_alone || (has_large_reads && item.is_read() == has_writes())) {
     return false;
   }
   return item.level == level || (item.level < level ? item.is_read() : !has_writes());
@@ -63,6 +65,8 @@ void RequestBatcher::Run::add(const Run& other) noexcept {
   updates += other.updates;
   bytes += other.bytes;
   reply_bytes += other.reply_bytes;
+  is_compound = is_compound || other.is_compound;
+  is_alone = is_alone || other.is_alone;
 }
 
 RequestBatcher::RequestBatcher(net::Loop& loop, call::CallPool& calls, BatchTarget& target,
@@ -104,12 +108,16 @@ void RequestBatcher::append(Lane& lane, call::Call& call, const LogRequest& requ
   const std::size_t before = lane.requests.size();
   Encoder(lane.requests).put(request);
   const std::size_t bytes = lane.requests.size() - before;
+  const RequestTraits& traits = terms.traits;
+  const auto compound_kind = traits.is_read ? LogRequest::Kind::Read : LogRequest::Kind::Update;
   lane.items.push_back({.call = &call,
                         .bytes = bytes,
-                        .kind = request.kind,
+                        .kind = traits.is_compound ? compound_kind : request.kind,
                         .level = terms.level,
                         .needs_log = terms.needs_log,
-                        .has_several_keys = request.keys.size() > 1});
+                        .has_several_keys = request.keys.size() > 1 && !traits.is_compound,
+                        .is_compound = traits.is_compound,
+                        .is_alone = traits.is_alone});
   lane.client->logged += terms.needs_log ? 1 : 0;
   charge_.add(kCopiesPerRequest * bytes);
 }
@@ -153,7 +161,9 @@ RequestBatcher::Run RequestBatcher::next_run(const Lane& lane) {
              .reads = item.is_read() ? 1U : 0U,
              .updates = item.kind == LogRequest::Kind::Update ? 1U : 0U,
              .bytes = item.bytes,
-             .reply_bytes = item.is_read() ? read_bytes : 0});
+             .reply_bytes = item.is_read() ? read_bytes : 0,
+             .is_compound = item.is_compound,
+             .is_alone = item.is_alone});
   }
   return run;
 }
@@ -223,7 +233,8 @@ std::size_t RequestBatcher::submit_first(std::span<Lane* const> lanes) {
   RequestBatch batch{.level = sum.level,
                      .reads = sum.reads,
                      .overwrites = sum.size - sum.reads - sum.updates,
-                     .updates = sum.updates};
+                     .updates = sum.updates,
+                     .is_compound = sum.is_compound};
   // A batch with only one key is never repeated, so a large one need not be copied.
   if (sum.size == 1 && !first.items.front().has_several_keys && sum.bytes > kLaneBytesKept &&
       sum.bytes == first.requests.size()) {
@@ -320,7 +331,8 @@ bool RequestBatcher::divide(Lane& lane, const Item& item, std::string_view encod
   const redis::Request request{.command = *redis::resolve(parser.args()).command,
                                .args = parser.args(),
                                .arg_count = static_cast<std::uint32_t>(parser.args().size()),
-                               .bytes = whole.command};
+                               .bytes = whole.command,
+                               .database = database_of(whole.keys.front())};
   PartAppender appender(*this, lane, item);
   return fanout::RedisParts::start_each_key(calls_, *item.call, request, appender, true);
 }
@@ -336,6 +348,10 @@ void RequestBatcher::answer(Client& client, Item item, Outcome outcome, std::str
         std::max(reply.size(), client.read_bytes - (client.read_bytes / kReadBytesDecay));
   }
   forget(client, item);
+  if (item.is_compound && outcome == Outcome::Done) [[unlikely]] {
+    call::answer(*item.call, reply, memcache::ReplyCode::Value);
+    return;
+  }
   answer_client(*item.call, item.is_read() ? Operation::Kind::Read : Operation::Kind::Update,
                 outcome, reply, is_redis_);
 }

@@ -34,7 +34,7 @@
 #include "base/object_pool.h"
 #include "call/call.h"
 #include "convergence/engine/operation.h"
-#include "convergence/model/batch.h"
+#include "convergence/model/compound.h"
 #include "convergence/service/client_table.h"
 #include "convergence/service/engine_call.h"
 #include "net/loop.h"
@@ -66,7 +66,8 @@ class RequestBatcher {
   struct Terms {
     std::uint32_t range = 0;  // The number of the keys' owner group in the worker's ring.
     ring::Consistency level = ring::Consistency::DcQuorum;
-    bool needs_log = true;  // Otherwise the request only follows its client's earlier ones.
+    bool needs_log = true;   // Otherwise the request only follows its client's earlier ones.
+    RequestTraits traits{};  // Only for a compound request, whose call gets the encoded reply.
   };
   /// Describes a client's unanswered requests.
   enum class Backlog : std::uint8_t {
@@ -105,6 +106,8 @@ class RequestBatcher {
     ring::Consistency level = ring::Consistency::DcOne;
     bool needs_log = false;
     bool has_several_keys = false;
+    bool is_compound = false;  // Its `kind` is then Read or Update.
+    bool is_alone = false;
     bool is_repeated = false;  // It shares a run only with requests that have the same terms.
 
     bool is_read() const noexcept { return kind == LogRequest::Kind::Read; }
@@ -118,6 +121,8 @@ class RequestBatcher {
     std::uint32_t updates = 0;
     std::size_t bytes = 0;
     std::size_t reply_bytes = 0;  // An estimate for the reads.
+    bool is_compound = false;
+    bool is_alone = false;
 
     bool has_writes() const noexcept { return reads != size; }
     bool is_full() const noexcept;

@@ -117,10 +117,25 @@ void RequestOrder::send_or_hold(call::Call& call, const Request& request,
     take_step(step, call, request, wanted);
     return;
   }
+  hold(std::make_unique<Held>(call, request, wanted));
+}
+
+void RequestOrder::run_logged(call::Call& call, std::size_t bytes, base::Callback<void()> add) {
+  const call::ClientId id = call.origin.client;
+  if (client_of(id).is_holding() || next_step(id, ring::LogUse::Always) == Step::Hold) {
+    hold(std::make_unique<Held>(call, bytes, std::move(add)));
+  } else {
+    add();
+  }
+}
+
+void RequestOrder::hold(std::unique_ptr<Held> held) {
+  const call::ClientId id = held->call.origin.client;
+  Client& client = client_of(id);
   if (!is_open_ && client.held.empty()) {
     behind_gate_.push_back(id);
   }
-  client.held.push_back(std::make_unique<Held>(call, request, wanted));
+  client.held.push_back(std::move(held));
   ++held_count_;
 }
 
@@ -159,6 +174,9 @@ void RequestOrder::release_held(call::ClientId id) {
   Step step = Step::Hold;
   client_of(id).held.release(
       [&](const Held& held) {
+        if (held.add) {
+          return next_step(id, ring::LogUse::Always) != Step::Hold;
+        }
         visit_held(held.request, [&](const auto& request) {
           step = next_step(id, target_.log_use(request, held.wanted));
         });
@@ -166,6 +184,10 @@ void RequestOrder::release_held(call::ClientId id) {
       },
       [&](std::unique_ptr<Held> held) {
         --held_count_;
+        if (held->add) {
+          held->add();
+          return;
+        }
         visit_held(held->request, [&](const auto& request) {
           take_step(step, held->call, request, held->wanted);
         });

@@ -68,6 +68,9 @@ class RequestOrder final : private call::ReplySink {
   /// `request` must be complete.
   void send(call::Call& call, const redis::Request& request, const ring::LevelOverride& wanted);
   void send(call::Call& call, const memcache::Request& request, const ring::LevelOverride& wanted);
+  /// Runs `add`, which passes `call` to the batcher, when a request for a log would have its turn.
+  /// Until then `bytes` are charged to `memory_limit`.
+  void run_logged(call::Call& call, std::size_t bytes, base::Callback<void()> add);
   bool is_idle() const noexcept {
     return queues_.empty() && held_count_ == 0 && batcher_.is_idle();
   }
@@ -83,11 +86,16 @@ class RequestOrder final : private call::ReplySink {
     template <typename Request>
     Held(call::Call& call_in, const Request& request_in, const ring::LevelOverride& wanted_in)
         : call(call_in), request(request_in), wanted(wanted_in) {}
-    std::size_t memory_bytes() const { return sizeof(*this) + request.copied_bytes(); }
+    Held(call::Call& call_in, std::size_t bytes_in, base::Callback<void()> add_in)
+        : call(call_in), bytes(bytes_in), add(std::move(add_in)) {}
+    std::size_t memory_bytes() const { return sizeof(*this) + bytes + request.copied_bytes(); }
 
     call::Call& call;
     request::HeldRequest request;
     ring::LevelOverride wanted;
+    // Those of run_logged(), which take the place of the request.
+    std::size_t bytes = 0;
+    base::Callback<void()> add;
   };
   struct Unsent {
     template <typename Request>
@@ -119,6 +127,7 @@ class RequestOrder final : private call::ReplySink {
   Client& client_of(call::ClientId id) { return clients_.of(id, calls_.budget()); }
   template <typename Request>
   void send_or_hold(call::Call& call, const Request& request, const ring::LevelOverride& wanted);
+  void hold(std::unique_ptr<Held> held);
   Step next_step(call::ClientId id, ring::LogUse use);
   template <typename Request>
   void take_step(Step step, call::Call& call, const Request& request,

@@ -12,6 +12,8 @@ WorkerService::WorkerService(std::shared_ptr<Hub> hub, const pool::PoolContext& 
       port_(*hub_, context.loop, is_redis),
       batcher_(context.loop, context.calls, port_, is_redis),
       order_(context.calls, targets.clients, batcher_),
+      messages_(context.calls, targets.clients),
+      sessions_({targets.host, context.loop, context.calls, order_, batcher_, port_, messages_}),
       store_gate_(*hub_, routing_, buckets_, targets.store),
       datacenter_gate_(*hub_, routing_, buckets_, targets.datacenter),
       handle_(std::make_shared<WorkerService*>(this)) {
@@ -44,7 +46,7 @@ void WorkerService::on_routing(Routing routing) {
 
 std::unique_ptr<EnginePath> WorkerService::make_path(const ring::Ring& ring) {
   batcher_.change_ring();
-  return std::make_unique<EnginePath>(*hub_, port_, batcher_, context_.calls, routing_, ring);
+  return std::make_unique<EnginePath>(*hub_, port_, batcher_, messages_, routing_, ring);
 }
 
 bool WorkerService::hand_over_ranges() {

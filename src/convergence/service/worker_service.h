@@ -13,6 +13,7 @@
 #include "convergence/service/hub.h"
 #include "convergence/service/peer_gate.h"
 #include "convergence/service/request_order.h"
+#include "convergence/service/sessions/client_sessions.h"
 #include "pool/pool_context.h"
 
 namespace kvferry::convergence {
@@ -24,6 +25,7 @@ class WorkerService {
     OrderedTarget& clients;
     call::Target& store;
     call::Target& datacenter;
+    SessionHost& host;
   };
 
   /// The objects that `context` refers to must outlive the service.
@@ -49,6 +51,7 @@ class WorkerService {
   }
   /// Returns the path for a Coordinator of `ring`. It must not outlive the service.
   std::unique_ptr<EnginePath> make_path(const ring::Ring& ring);
+  ClientSessions& sessions() noexcept { return sessions_; }
   ring::PeerTargets peer_targets() { return {&store_gate_, &datacenter_gate_, &port_}; }
 
   /// Makes the engine hand its ranges over, and returns whether it has finished. It acts only on
@@ -77,6 +80,8 @@ class WorkerService {
   EnginePort port_;
   RequestBatcher batcher_;
   RequestOrder order_;
+  ScriptMessages messages_;
+  ClientSessions sessions_;
   PeerGate store_gate_;
   PeerGate datacenter_gate_;
   std::unique_ptr<EngineRunner> runner_;

@@ -107,6 +107,12 @@ bool LocalNode::refuse_if_not_member(call::Call& call) const {
   return true;
 }
 
+convergence::ClientSessions* LocalNode::sessions() const {
+  return convergence_ != nullptr && is_redis(epochs_.back()->plan->config)
+             ? &convergence_->sessions()
+             : nullptr;
+}
+
 bool LocalNode::take_level(call::Call& call, const redis::Request& request) {
   if (!is_level_command(request.args.front())) [[likely]] {
     return false;
@@ -197,7 +203,7 @@ std::unique_ptr<convergence::WorkerService> LocalNode::make_convergence(const No
   if (plan.convergence == nullptr) {
     return nullptr;
   }
-  const convergence::WorkerService::Targets targets{*this, store_, datacenter_target_};
+  const convergence::WorkerService::Targets targets{*this, store_, datacenter_target_, *this};
   return std::make_unique<convergence::WorkerService>(plan.convergence, context_,
                                                       is_redis(plan.config), targets);
 }

@@ -57,7 +57,8 @@ class LocalNodeHost {
 
 class LocalNode final : private PeerNodeHost,
                         private PeerServiceHost,
-                        private convergence::OrderedTarget {
+                        private convergence::OrderedTarget,
+                        private convergence::SessionHost {
  public:
   /// `store` is the local store. The host, the context's objects and the store must outlive the
   /// node.
@@ -82,10 +83,14 @@ class LocalNode final : private PeerNodeHost,
 
   /// Accepts a client's request, like call::Target::send(). `wanted` overrides its consistency
   /// levels.
-  void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
+  void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted) override;
   void send(call::Call& call, const memcache::Request& request, const LevelOverride& wanted);
   /// Returns null with `convergence: off`.
   convergence::WorkerService* convergence_service() const { return convergence_.get(); }
+  /// Returns null unless the ring serves transactions and blocking commands.
+  convergence::ClientSessions* sessions() const;
+  /// Fails `call` and returns true unless NodePlan::is_member().
+  bool refuse_if_not_member(call::Call& call) const;
   /// Returns the handler for incoming peer connections.
   PeerService& peer_port() { return service_; }
 
@@ -181,8 +186,6 @@ class LocalNode final : private PeerNodeHost,
 
   /// Answers `request` and returns true if it is ClientLevels::kCommand.
   bool take_level(call::Call& call, const redis::Request& request);
-  /// Fails `call` and returns true unless NodePlan::is_member().
-  bool refuse_if_not_member(call::Call& call) const;
   template <typename Request>
   void send_in_order(call::Call& call, const Request& request, const LevelOverride& wanted);
   std::unique_ptr<convergence::WorkerService> make_convergence(const NodePlan& plan);
@@ -209,6 +212,9 @@ class LocalNode final : private PeerNodeHost,
   LogUse log_use(const memcache::Request& request, const LevelOverride& wanted) override {
     return epochs_.back()->whole.coordinator.log_use(request, wanted);
   }
+  // convergence::SessionHost
+  Coordinator& coordinator() override { return epochs_.back()->whole.coordinator; }
+  convergence::EnginePath& engine_path() override { return *epochs_.back()->versioned; }
   // PeerNodeHost
   void on_peer_changed(PeerNode& node, std::string_view reason) override;
   // PeerServiceHost

@@ -144,11 +144,17 @@ Levels Coordinator::levels_at(const Site& site) const {
 
 RequestPlan Coordinator::plan(const Request& request, const Site& site,
                               const LevelOverride& wanted) const {
-  Levels levels = levels_at(site);
-  if (client_levels_ != nullptr) {
-    levels = client_levels_->of(request.client_id, levels);
-  }
-  return plan_request(request, levels.with(wanted));
+  return plan_request(request, levels_of(request.client_id, site).with(wanted));
+}
+
+Levels Coordinator::levels_of(std::uint64_t client, const Site& site) const {
+  return client_levels_ == nullptr ? levels_at(site) : client_levels_->of(client, levels_at(site));
+}
+
+Coordinator::Destination Coordinator::destination_of(std::string_view key, std::uint64_t client,
+                                                     const LevelOverride& wanted) const {
+  const Site site{.group = view_.ring().group_of(key), .bucket = buckets_.find(key)};
+  return {site.group, site.bucket, levels_of(client, site).with(wanted)};
 }
 
 LogUse Coordinator::log_use(const Request& request, const LevelOverride& wanted) {
@@ -166,7 +172,11 @@ LogUse Coordinator::log_use(const Request& request, const LevelOverride& wanted)
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
-    return LogUse::Never;
+    // A script without declared keys may still write, so the empty key stands in for them.
+    const bool is_script =
+        outcome == redis::KeyOutcome::Found && request.command.key_rule == redis::KeyRule::Script;
+    return is_script ? versioned_->log_use(request, plan(request, {}, wanted).terms, nullptr)
+                     : LogUse::Never;
   }
   const LogUse use = use_at(keys_.all().front().index);
   const auto differs = [&](const redis::KeyPlace& place) { return use_at(place.index) != use; };
@@ -211,7 +221,12 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOv
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
-    send_home(call, request);  // Without keys, or wrong in a way that any server tells.
+    if (log_use(request, wanted) == LogUse::Never) {
+      send_home(call, request);  // Without keys, or wrong in a way that any server tells.
+    } else {
+      send_to_site({.group = view_.ring().group_of("")}, call, request,
+                   plan(request, {}, wanted).terms);
+    }
     return;
   }
   sites_.clear();

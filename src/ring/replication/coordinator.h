@@ -106,6 +106,16 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   LogUse log_use(const redis::Request& request, const LevelOverride& wanted);
   LogUse log_use(const memcache::Request& request, const LevelOverride& wanted) const;
 
+  /// Where a key belongs, and the levels that a client has for it.
+  struct Destination {
+    std::uint32_t group = 0;
+    const BucketType* bucket = nullptr;
+    Levels levels{};
+  };
+  Destination destination_of(std::string_view key, std::uint64_t client,
+                             const LevelOverride& wanted) const;
+  std::uint32_t group_count() const noexcept { return view_.ring().group_count(); }
+
   /// Sets the levels and replica counts by key prefix. Call it before the first request.
   void set_bucket_types(BucketTypes types) noexcept { buckets_ = std::move(types); }
   /// Sets a ring with another distribution, to count the keys that it would move. It may be null.
@@ -142,6 +152,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   /// Call it exactly once per key of a request, because it counts shadow disagreements.
   Site locate(std::string_view key);
   Levels levels_at(const Site& site) const;
+  Levels levels_of(std::uint64_t client, const Site& site) const;
   RequestPlan plan(const redis::Request& request, const Site& site,
                    const LevelOverride& wanted) const;
   void send_by_keys(call::Call& call, const redis::Request& request, const LevelOverride& wanted);

@@ -71,6 +71,31 @@ void WorkerNode::RingTarget::send(call::Call& call, const redis::Request& reques
   }
 }
 
+std::string_view WorkerNode::RingTarget::join(const redis::Request& request,
+                                              call::BlockPlace& place) {
+  convergence::ClientSessions* const sessions = owner_.node_->sessions();
+  return sessions == nullptr ? std::string_view() : sessions->join(request, place);
+}
+
+void WorkerNode::RingTarget::execute(call::Call& call, const redis::Block& block) {
+  convergence::ClientSessions* const sessions = owner_.node_->sessions();
+  if (sessions == nullptr) {
+    Target::execute(call, block);
+  } else if (!owner_.node_->refuse_if_not_member(call)) {
+    sessions->execute(call, block, levels_);
+  }
+}
+
+call::RedisPinPtr WorkerNode::RingTarget::pin(call::Call& call, const redis::Request& request,
+                                              call::PinUse use) {
+  convergence::ClientSessions* const sessions = owner_.node_->sessions();
+  if (sessions == nullptr) {
+    return Target::pin(call, request, use);
+  }
+  return owner_.node_->refuse_if_not_member(call) ? nullptr
+                                                  : sessions->pin(call, request, use, levels_);
+}
+
 void WorkerNode::keep_house() {
   if (node_ == nullptr) {
     return;

@@ -86,6 +86,10 @@ class WorkerNode final : private ring::LocalNodeHost {
         : owner_(owner), levels_(levels) {}
     void send(call::Call& call, const memcache::Request& request) override;
     void send(call::Call& call, const redis::Request& request) override;
+    std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
+    void execute(call::Call& call, const redis::Block& block) override;
+    call::RedisPinPtr pin(call::Call& call, const redis::Request& request,
+                          call::PinUse use) override;
 
    private:
     WorkerNode& owner_;

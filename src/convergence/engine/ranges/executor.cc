@@ -147,12 +147,15 @@ void Executor::execute(base::Callback<void()> done) {
     work.advance(marks_);
     Encoder(marks_bytes_).put(marks_);
   }
-  node_.store.execute(
-      {.slot = slot_, .marks = marks_bytes_, .steps = steps_, .is_forced = is_forced_},
-      [this, done = std::move(done)](LogExecuted&& executed) mutable {
-        on_executed(std::move(executed));
-        done();
-      });
+  node_.store.execute({.slot = slot_,
+                       .marks = marks_bytes_,
+                       .steps = steps_,
+                       .is_forced = is_forced_,
+                       .has_other_ranges = node_.layout().ranges().size() > 1},
+                      [this, done = std::move(done)](LogExecuted&& executed) mutable {
+                        on_executed(std::move(executed));
+                        done();
+                      });
 }
 
 void Executor::on_executed(LogExecuted executed) {
