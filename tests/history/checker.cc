@@ -110,14 +110,6 @@ class Search {
     return true;
   }
 
-  static std::string apply(Keyspace& keyspace, const Operation& operation) {
-    std::string replies;
-    for (const Command& command : operation.commands) {
-      replies += execute(keyspace, command);
-    }
-    return replies;
-  }
-
   /// Returns whether the order so far, of `placed` answered operations, can be completed.
   bool extend(const Keyspace& keyspace, std::size_t placed) {
     if (placed == answered_.size()) {
@@ -139,7 +131,7 @@ class Search {
         continue;
       }
       Keyspace after = keyspace;
-      if (apply(after, *answered_[i]) != answered_[i]->replies) {
+      if (execute(after, answered_[i]->commands) != answered_[i]->replies) {
         continue;
       }
       is_placed_[i] = '1';
@@ -157,7 +149,7 @@ class Search {
     for (std::size_t i = 0; i < unanswered_.size(); ++i) {
       if (!is_used_[i] && may_be_next(*unanswered_[i], next)) {
         Keyspace after = keyspace;
-        apply(after, *unanswered_[i]);
+        execute(after, unanswered_[i]->commands);
         is_used_[i] = true;
         const bool is_complete = extend(after, placed);
         is_used_[i] = false;

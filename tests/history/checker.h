@@ -15,7 +15,7 @@
 
 namespace kvferry::history {
 
-/// A command, or a transaction. One that certainly had no effect is left out of the history.
+/// A command, transaction or script. One that certainly had no effect is left out of the history.
 struct Operation {
   std::string client{};  // Only for the report.
   std::vector<Command> commands{};

@@ -76,6 +76,41 @@ TEST(HistoryChecker, SeveralKeysChangeAtOneInstant) {
                 step(2, 8, "MGET a b", "*2 $1 1 $-1"), step(2, 8, "MGET a b", "*2 $-1 $1 1")}));
 }
 
+TEST(HistoryChecker, ATransactionIsNeitherTornNorInterrupted) {
+  const Operation failed = step(1, kUnknown, "INCR a ; INCR b");
+  EXPECT_TRUE(is_valid({failed, step(2, 3, "MGET a b", "*2 $1 1 $1 1")}));
+  EXPECT_FALSE(is_valid({failed, step(2, 3, "MGET a b", "*2 $1 1 $-1")}));
+  EXPECT_FALSE(is_valid({step(1, 4, "INCR a ; INCR a", ":1 :3"), step(2, 3, "INCR a", ":2")}));
+}
+
+TEST(HistoryChecker, ATransactionAbortsExactlyIfItsWatchedKeyWasWritten) {
+  const auto outcomes = [](const Operation& other) {
+    std::string valid;
+    for (const char* const reply : {":1", "*-1"}) {
+      const Operation transaction = step(7, 8, "WATCHED k w ; INCR n", reply);
+      valid += is_valid({step(3, 4, "WATCH k w", "+OK"), other, transaction}) ? reply : "";
+    }
+    return valid;
+  };
+  EXPECT_EQ(outcomes(step(1, 2, "SET k a", "+OK")), ":1");
+  EXPECT_EQ(outcomes(step(5, 6, "DEL k", ":0")), ":1");
+  EXPECT_EQ(outcomes(step(5, 6, "SET k a", "+OK")), "*-1");
+  EXPECT_EQ(outcomes(step(5, 6, "SET k a ; DEL k", "+OK :1")), "*-1");
+  EXPECT_EQ(outcomes(step(5, 9, "SET k a", "+OK")), ":1*-1");
+}
+
+TEST(HistoryChecker, ABlockingPopDeliversAnElementExactlyOnce) {
+  const auto replies_are_valid = [](const std::string& popped, const std::string& moved) {
+    return is_valid({step(1, 5, "BLPOP l 1", popped), step(1, 5, "BLMOVE l m LEFT RIGHT 1", moved),
+                     step(2, 3, "RPUSH l x", ":1"), step(6, 7, "LRANGE l 0 -1", "*0")});
+  };
+  EXPECT_TRUE(replies_are_valid("*2 $1 l $1 x", "*-1"));
+  EXPECT_TRUE(replies_are_valid("*-1", "$1 x"));
+  EXPECT_FALSE(replies_are_valid("*2 $1 l $1 x", "$1 x"));
+  EXPECT_FALSE(replies_are_valid("*-1", "*-1"));
+  EXPECT_FALSE(is_valid({step(1, 2, "RPUSH l x", ":1"), step(3, 4, "BLPOP l 1", "*-1")}));
+}
+
 TEST(HistoryChecker, TheReportNamesTheOperationAndASearchThatRunsOutFails) {
   const std::vector<Operation> history = {step(1, 2, "INCR n", ":1"), step(3, 4, "INCR n", ":3")};
   EXPECT_TRUE(find_anomaly(history).starts_with("no order explains\n  3 to 4, : INCR n; -> :3"));
@@ -93,7 +128,7 @@ bool has_valid_order(const std::vector<Operation>& history) {
     const auto fits = [&](std::size_t index) {
       const Operation& operation = history[index];
       time = std::max(time, operation.began);
-      const std::string reply = execute(keyspace, operation.commands.front());
+      const std::string reply = execute(keyspace, operation.commands);
       return !operation.ended || (time <= *operation.ended && reply == operation.replies);
     };
     if (std::ranges::all_of(order, fits)) {
@@ -118,7 +153,7 @@ TEST(HistoryChecker, AgreesWithTryingEveryOrder) {
       Operation& operation =
           history.emplace_back(step(began, began + static_cast<std::int64_t>(world.below(5)),
                                     commands[world.below(commands.size())]));
-      operation.replies = execute(keyspace, operation.commands.front());
+      operation.replies = execute(keyspace, operation.commands);
       operation.ended = world.chance(0.25) ? kUnknown : operation.ended;
     }
     ASSERT_EQ(is_valid(history), has_valid_order(history)) << "seed " << seed;

@@ -1,6 +1,8 @@
-"""Clients that send overwrites, updates, reads and multi-key commands for the same few keys, and the check that one server could
+"""Clients that send commands, transactions, scripts and blocking pops for the same few keys, and the check that one server could
 have given their replies. tests/history/README.md describes the check."""
 
+import collections
+import contextlib
 import itertools
 import random
 import subprocess
@@ -16,6 +18,19 @@ STRINGS = ["GET s0", "GET s1", "MGET s0 s1 n", "EXISTS s0 s1", "SET s0 V", "SET 
            "DEL s0 s1", "GETDEL s1", "APPEND s0 V", "INCR n", "COPY n s1 REPLACE"]
 LISTS = ["RPUSH l0 V", "RPUSH l1 V", "LPOP l0", "LMOVE l0 l1 LEFT RIGHT", "LMOVE l1 l0 LEFT RIGHT", "LRANGE l1 0 -1", "DEL l1"]
 UPDATES = ["SET s0 V NX", "GETDEL s1", "APPEND s0 V", "INCR n", "RPUSH l0 V", "LPOP l0", "LMOVE l0 l1 LEFT RIGHT"]
+BLOCKING_POPS = ["BLPOP l0 0.01", "BLPOP l1 0.2", "BLMOVE l0 l1 LEFT RIGHT 0.05"]
+# The forms of an operation, besides "command".
+TRANSACTIONS = ["transaction", "watched transaction"]
+ALL_FORMS = [*TRANSACTIONS, "script", "blocking pop"]
+# Each argument is one command. Only one of their keys is declared.
+SCRIPT = """local replies = {}
+for i, command in ipairs(ARGV) do
+    local words = {}
+    for word in command:gmatch('%S+') do words[#words + 1] = word end
+    replies[i] = redis.call(unpack(words))
+end
+return replies"""
+NULL_ARRAY = "*-1\r\n"
 FINAL_READS = ["MGET s0 s1 n", "LRANGE l0 0 -1", "LRANGE l1 0 -1"]
 KEYS = {"s0", "s1", "n", "l0", "l1"}
 # The clients move on to new keys after this many operations. One with an unknown outcome counts as many.
@@ -41,11 +56,13 @@ class SerialClient:
 class SerialWorkload:
     """Runs each SerialClient in a thread. The keys start with `prefix`, and a client pauses for `pause_seconds` on average."""
 
-    def __init__(self, clients, transactions=False, seed=1, prefix="", pause_seconds=0.0):
+    def __init__(self, clients, forms=(), seed=1, prefix="", pause_seconds=0.0):
         self.clients = clients
         self.lines = []  # The input of check_history.
         self._unknown_outcomes = 0
-        self._transactions, self._prefix, self._pause_seconds = transactions, prefix, pause_seconds
+        self.outcomes = collections.Counter()  # By form, with "null" before it for aborts and timeouts.
+        self._forms, self._prefix, self._pause_seconds = forms, prefix, pause_seconds
+        self._calm_since = 0.0
         self._numbers = itertools.count(1)
         self._stopping = threading.Event()
         self._threads = [threading.Thread(target=self._run, args=(client, "%d/%d" % (seed, number)), daemon=True)
@@ -69,6 +86,18 @@ class SerialWorkload:
             except AssertionError as failure:
                 raise AssertionError("%s; its last errors: %s" % (failure, client.errors[-3:])) from None
 
+    @contextlib.contextmanager
+    def disturbed(self):
+        """A transaction whose watch overlaps this block may abort although no key has changed."""
+        self._calm_since = float("inf")
+        yield
+        self._calm_since = time.monotonic()
+
+    def wait_all_outcomes(self):
+        """Waits until each form has succeeded, and has also aborted or timed out if it can."""
+        wanted = {*self._forms, *("null " + form for form in self._forms if form in ("watched transaction", "blocking pop"))}
+        wait_for(lambda: all(self.outcomes[each] for each in wanted), PATIENCE_SECONDS, "each of %s occurs" % wanted)
+
     def errors(self) -> list:
         return [error for client in self.clients for error in client.errors]
 
@@ -89,33 +118,48 @@ class SerialWorkload:
         return ["%s{%d}%s" % (self._prefix, generation, word) if word in KEYS else
                 str(next(self._numbers)) if word == "V" else word for word in command.split()]
 
-    def _draw(self, client, chance) -> list:
+    def _operate(self, client, wire, chance) -> bool:
         generation = self._generation()
-        count = chance.choice([1, 1, 1, 2, 3]) if self._transactions else 1
-        return [self._words(chance.choice(client.commands), generation) for _ in range(count)]
+        form = chance.choice(self._forms) if self._forms and chance.random() < 0.5 else "command"
+        choices = BLOCKING_POPS if form == "blocking pop" else client.commands
+        count = 1 if form in ("command", "blocking pop") else chance.randint(1, 3)
+        commands = [self._words(chance.choice(choices), generation) for _ in range(count)]
+        began = time.monotonic()
+        for key in chance.sample(sorted(KEYS), chance.randint(1, 2)) if form == "watched transaction" else []:
+            watch = self._words(key + " V", generation)
+            if not self._ask(client, wire, [["WATCH", *watch]], "watch"):
+                return False
+            commands.insert(0, ["WATCHED", *watch])
+        return self._ask(client, wire, commands, form, began)
 
     @staticmethod
-    def _exchange(client, commands) -> bytes:
-        if len(commands) == 1:
-            return client.command(*commands[0])
-        client.send(b"".join(request(*words) for words in [["MULTI"], *commands, ["EXEC"]]))
-        reply = [client.receive_reply() for _ in range(len(commands) + 2)][-1]
+    def _exchange(wire, commands, form: str) -> bytes:
+        commands = [words for words in commands if words[0] != "WATCHED"]
+        if form == "script":
+            reply = wire.command("EVAL", SCRIPT, "1", commands[0][1], *map(" ".join, commands))
+        elif form in TRANSACTIONS:
+            wire.send(b"".join(request(*words) for words in [["MULTI"], *commands, ["EXEC"]]))
+            reply = [wire.receive_reply() for _ in range(len(commands) + 2)][-1]
+        else:
+            return wire.command(*commands[0][:2 if form == "watch" else None])
         return reply.removeprefix(b"*%d\r\n" % len(commands))
 
-    def _ask(self, client, wire, commands) -> bool:
+    def _ask(self, client, wire, commands, form="command", watched_since=0.0) -> bool:
         """Returns whether the operation has succeeded."""
         began = time.monotonic_ns()
         try:
-            reply = self._exchange(wire, commands).decode()
+            reply = self._exchange(wire, commands, form).decode()
         except (OSError, AssertionError):
             reply = "-no reply"
         ended = time.monotonic_ns()
         is_known = not reply.startswith("-")
         end = [str(ended), reply.replace("\r\n", " ")] if is_known else ["?", ""]
-        self.lines.append("\t".join([client.name, str(began), *end, *map(" ".join, commands)]))
+        if not (form == "watched transaction" and reply == NULL_ARRAY and watched_since < self._calm_since):
+            self.lines.append("\t".join([client.name, str(began), *end, *map(" ".join, commands)]))
         client.longest_wait_seconds = max(client.longest_wait_seconds, (ended - began) / 1e9)
         if is_known:
             client.successes += 1
+            self.outcomes["null " + form if reply == NULL_ARRAY else form] += 1
         else:
             self._unknown_outcomes += 1
             client.errors.append(reply[1:].strip())
@@ -126,7 +170,7 @@ class SerialWorkload:
         while not self._stopping.is_set():
             try:
                 with client.connect() as wire:
-                    while not self._stopping.is_set() and self._ask(client, wire, self._draw(client, chance)):
+                    while not self._stopping.is_set() and self._operate(client, wire, chance):
                         time.sleep(chance.uniform(0, 2 * self._pause_seconds))
             except (OSError, AssertionError):
                 pass

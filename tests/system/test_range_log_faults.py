@@ -14,7 +14,7 @@ from support import namespaces
 from support.converging_ring import name_of
 from support.faulty_ring import PARTITIONS, FaultyRing, frozen, killed, store_emptied, store_frozen
 from support.ring import engine_in_turn
-from support.serial_history import UPDATES, SerialWorkload
+from support.serial_history import ALL_FORMS, UPDATES, SerialWorkload
 
 SECONDS = float(os.environ.get("KVFERRY_FAULT_SECONDS", "20"))
 SEED = int(os.environ.get("KVFERRY_HISTORY_SEED", "1"))
@@ -51,8 +51,9 @@ class Events:
         events += [self._strike_two, self._join_or_leave, self._set_node_clock, self._set_store_clock]
         pending = self._chance.sample([*events, self._join_or_leave], len(events) + 1)
         while pending or time.monotonic() < end:
-            (pending.pop() if pending else self._chance.choice(events))()
-            self._ring.wait_healthy()
+            with self._workload.disturbed():
+                (pending.pop() if pending else self._chance.choice(events))()
+                self._ring.wait_healthy()
             self._workload.wait_successes(5)
 
     def _note(self, kind: str, node, detail: str = ""):
@@ -104,8 +105,8 @@ class Events:
 
 def print_summary(title: str, workload):
     print("%s: %d operations, of which %d failed" % (title, len(workload.lines), len(workload.errors())))
-    for error, count in collections.Counter(workload.errors()).most_common():
-        print("%8d %s" % (count, error))
+    for outcome, count in (workload.outcomes + collections.Counter(workload.errors())).most_common():
+        print("%8d %s" % (count, outcome))
 
 
 def test_faults_cause_no_anomaly_and_the_stores_end_equal(tmp_path):
@@ -119,10 +120,11 @@ def test_faults_cause_no_anomaly_and_the_stores_end_equal(tmp_path):
                    client(west[1], "DC_EACH_SAFE_QUORUM")]
         # Some writes of these clients bypass the leader, so their keys are only promised to converge.
         unordered = [client(east[0], "DC_ONE"), client(east[2]), client(west[1]), client(west[2], "DC_ONE")]
-        with SerialWorkload(ordered, seed=SEED, pause_seconds=0.015) as checked:
+        with SerialWorkload(ordered, ALL_FORMS, seed=SEED, pause_seconds=0.015) as checked:
             with SerialWorkload(unordered, seed=SEED, prefix="unordered", pause_seconds=0.04) as converging:
                 events = Events(ring, checked)
                 events.run()
+            checked.wait_all_outcomes()
         print("events: %s" % dict(events.counts))
         print_summary("checked keys", checked)
         print_summary("unordered keys", converging)
