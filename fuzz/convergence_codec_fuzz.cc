@@ -61,9 +61,6 @@ constexpr std::array kChecks = {
 }  // namespace kvferry::convergence
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  if (size != 0) {
-    const auto& checks = kvferry::convergence::kChecks;
-    checks.at(data[0] % checks.size())({reinterpret_cast<const char*>(data) + 1, size - 1});
-  }
+  kvferry::fuzz::run_chosen_check(kvferry::convergence::kChecks, data, size);
   return 0;
 }

@@ -16,6 +16,13 @@ inline void require(bool condition) {
   }
 }
 
+/// Byte 0 of an input chooses one of `checks`, which receives the rest.
+void run_chosen_check(const auto& checks, const std::uint8_t* data, std::size_t size) {
+  if (size != 0) {
+    checks.at(data[0] % checks.size())({reinterpret_cast<const char*>(data) + 1, size - 1});
+  }
+}
+
 inline bool is_inside(std::string_view view, std::string_view bytes) {
   return view.empty() ||
          (view.data() >= bytes.data() && view.data() + view.size() <= bytes.data() + bytes.size());

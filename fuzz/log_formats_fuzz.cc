@@ -5,12 +5,14 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "convergence/engine/ranges/courier.h"
 #include "convergence/engine/ranges/founding_plan.h"
 #include "convergence/engine/ranges/replay_plan.h"
 #include "convergence/engine/ranges/tenures.h"
+#include "convergence/engine/ranges/waitlist.h"
 #include "fuzz/fuzz_support.h"
 
 namespace kvferry::convergence {
@@ -36,12 +38,73 @@ void check_effects(const log::Append& append) {
   require(damage.keys.empty() || !damage.is_eviction);
 }
 
-void check_requests(const log::Submission& submission) {
-  LogRequest request;
-  require(for_each_in(submission.requests, request, [&] {
-    require(!request.keys.empty() &&
-            (!submission.is_read || request.kind == LogRequest::Kind::Read));
+void check_plain_request(const LogRequest& request, bool is_read) {
+  require(!request.keys.empty() && !request.command.empty() &&
+          request.kind <= (is_read ? LogRequest::Kind::Read : LogRequest::Kind::Update));
+}
+
+void check_transaction(std::string_view command, const log::Submission& submission) {
+  Transaction transaction;
+  WatchedKey key;
+  LogRequest part;
+  bool has_parts = false;
+  require(decode(command, transaction));
+  require(for_each_in(transaction.watched, key, [&] { require(submission.has_watched_keys); }));
+  require(for_each_in(transaction.parts, part, [&] {
+    check_plain_request(part, submission.is_read);
+    require(part.is_joined == std::exchange(has_parts, true));
   }));
+  require(has_parts);
+}
+
+/// A lone waiter is admitted at once, and after a miss it is called once when its key changes.
+void check_attempt(log::Submission submission) {
+  LogRequest request;
+  Attempt attempt;
+  require(decode_attempt(submission.requests, request, attempt));
+  require(attempt.queue.empty() || !submission.is_read);
+  submission.id.number |= 1U;
+  std::string events;
+  const auto call = [&](NodeId /*coordinator*/, std::uint64_t ticket) {
+    events += ticket == attempt.ticket ? "called" : "mistaken";
+    return true;
+  };
+  Waitlist waitlist(call, [&](log::Submission&& /*admitted*/) { events += "admitted, "; });
+  waitlist.on_submission(submission, {});
+  waitlist.step({});
+  waitlist.on_executed(submission, encode(std::string("*-1\r\n")));
+  waitlist.on_written(request.keys.front());
+  waitlist.step({});
+  waitlist.withdraw(submission.id.coordinator, attempt.ticket);
+  require(events == "admitted, called" && waitlist.clear().empty());
+}
+
+void check_requests(const log::Submission& submission) {
+  using Kind = LogRequest::Kind;
+  LogRequest request;
+  require(!submission.has_watched_keys || decode(submission.requests, request));
+  require(for_each_in(submission.requests, request, [&] {
+    require(!request.keys.empty() && !request.is_joined &&
+            (submission.is_compound || request.kind <= Kind::Update));
+    if (request.kind == Kind::Transaction) {
+      check_transaction(request.command, submission);
+    } else if (request.kind == Kind::Attempt) {
+      check_attempt(submission);
+    } else if (request.kind == Kind::Watch) {
+      require(submission.has_watched_keys);
+    } else {
+      check_plain_request(request, submission.is_read);
+    }
+  }));
+}
+
+void check_batch(std::string_view bytes) {
+  if (const std::optional<RequestTraits> traits = examine(bytes)) {
+    check_requests({.is_read = traits->is_read,
+                    .requests = std::string(bytes),
+                    .is_compound = traits->is_compound,
+                    .has_watched_keys = traits->has_watched_keys});
+  }
 }
 
 void check_frame(std::string_view bytes) {
@@ -95,15 +158,12 @@ void check_state(std::string_view bytes) {
 }
 
 // The corpus depends on this order, so new formats go to the end.
-constexpr std::array kChecks = {check_frame, check_marks, check_survey, check_state};
+constexpr std::array kChecks = {check_frame, check_marks, check_survey, check_state, check_batch};
 
 }  // namespace
 }  // namespace kvferry::convergence
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  if (size != 0) {
-    const auto& checks = kvferry::convergence::kChecks;
-    checks.at(data[0] % checks.size())({reinterpret_cast<const char*>(data) + 1, size - 1});
-  }
+  kvferry::fuzz::run_chosen_check(kvferry::convergence::kChecks, data, size);
   return 0;
 }
