@@ -43,10 +43,12 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
   }
   --open.attempts;
   if (answer.kind == Answer::Kind::Unknown ||
-      (answer.kind == Answer::Kind::TooOld && open.attempts != 0)) {
+      (answer.kind == Answer::Kind::TooOld && open.attempts != 0 && open.was_too_old)) {
     finish(found, {.kind = Outcome::Kind::Unknown});
   } else if (answer.kind == Answer::Kind::TooOld) {
-    open.resend_at = {};
+    // The answers to earlier attempts may still be on their way, and would settle the outcome.
+    open.was_too_old = open.attempts != 0;
+    open.resend_at = open.was_too_old ? now + tuning_.heartbeat_interval : now;
   } else if (answer.news.leader == 0 && answer.news.position.term >= news_.position.term) {
     news_.leader = 0;
   }

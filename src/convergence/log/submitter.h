@@ -74,6 +74,7 @@ class Submitter {
     base::SteadyTime began{};
     base::SteadyTime resend_at{};
     unsigned attempts = 0;  // Those that have not been refused, and so may have an effect.
+    bool was_too_old = false;
   };
   using OpenMap = std::map<std::uint64_t, Open>;  // By the number of the submission.
 
