@@ -2,6 +2,7 @@
 //
 //   KVFERRY_SIM_SEED=7      this seed alone
 //   KVFERRY_SIM_SEEDS=N     the seeds 1 to N instead of 1 to kSeeds
+//   KVFERRY_SIM_FIRST=M     the seeds from M instead of from 1
 //
 // A seed that fails is printed with the command that runs it again, and is added to
 // failed_seeds.txt beside the program. The seeds of that file and of tests/sim/kept_seeds.txt are
@@ -52,7 +53,8 @@ inline std::set<std::uint64_t> seeds_to_run() {
     return {only};
   }
   std::set<std::uint64_t> seeds;
-  for (auto seed = number_from_environment("KVFERRY_SIM_SEEDS", kSeeds); seed > 0; --seed) {
+  const std::uint64_t last = number_from_environment("KVFERRY_SIM_SEEDS", kSeeds);
+  for (auto seed = number_from_environment("KVFERRY_SIM_FIRST", 1); seed <= last; ++seed) {
     seeds.insert(seed);
   }
   read_seeds(std::filesystem::path(test::tests_folder()) / "sim/kept_seeds.txt", seeds);

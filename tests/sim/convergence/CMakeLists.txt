@@ -1,6 +1,7 @@
 # The deterministic simulation of `convergence: on`; see docs/testing.md.
 add_executable(convergence_sim_test
   clients.cc
+  clients_compound.cc
   cluster.cc
   commands.cc
   describe.cc
@@ -21,7 +22,9 @@ add_executable(convergence_sim_test
   stage.cc
   traps.cc
   workload.cc
+  workload_compound.cc
   availability_test.cc
+  compound_test.cc
   convergence_sim_test.cc
   history_test.cc
   scripted_faults_test.cc

@@ -396,6 +396,31 @@ TEST_P(LogAvailability, AFollowerThatLagsIsSentOnlyAWindowAndIsNotMadeLeader) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(LogAvailability, ANodeReportsThatItsRangeHasYetToReturn) {
+  LogStage stage(GetParam(), real_layout());
+  inject(stage, Fault::Freeze, 0);
+  stage.run_for(kFaultTime + Millis(1'000));
+  EXPECT_NE(stage.report(0).blocked_by.find("preferred leader"), std::string::npos);
+  stage.await("a settled report", [&] { return stage.report(0).blocked_by.empty(); });
+  EXPECT_EQ(stage.cluster.leader(), &stage.node(0));
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(LogAvailability, AWaitingWriteThatLosesToTheOtherHalfIsNotAcknowledged) {
+  LogStage stage(GetParam(), real_layout(2));
+  stage.isolate(1);
+  const Clients::Request& waiting = stage.send(0, Kind::Append);
+  stage.run_for(Millis(10));
+  // The frozen leader cannot give the write up for lack of a majority.
+  inject(stage, Fault::Freeze, 0);
+  stage.run_for(kFaultTime - Millis(500));
+  const Clients::Request& winner = stage.ask(1, Kind::Append, "a", Consistency::DcOne);
+  EXPECT_EQ(stage.finish(), "");
+  EXPECT_EQ(stage.stored(0).content.elements, Elements{winner.command.element});
+  EXPECT_EQ(waiting.outcome, OperationResult::Outcome::Unknown);
+  EXPECT_EQ(stage.report(0).counters.stored_replies, 1U);
+}
+
 TEST_P(LogAvailability, AFollowerOfThreeAnswersItsClientsAfterOneRoundTrip) {
   LogStage stage(GetParam(), real_layout());
   stage.drops = [](const Sent& sent) { return sent.is<log::Progress>(); };

@@ -5,6 +5,7 @@
 #include <ranges>
 #include <utility>
 
+#include "convergence/engine/ranges/batch_errand.h"
 #include "convergence/model/codec.h"
 #include "tests/sim/convergence/describe.h"
 
@@ -24,32 +25,6 @@ constexpr std::array<std::array<std::string_view, 3>, 4> kOutcomeNames = {{
     {"flushes done", "flushes not executed", "flushes unknown"},
 }};
 
-Operation::Kind classify(const Command& command) {
-  if (command.kind == Command::Kind::Get) {
-    return Operation::Kind::Read;
-  }
-  return command.is_overwrite() ? Operation::Kind::Overwrite : Operation::Kind::Update;
-}
-
-void add_to(RequestBatch& batch, const Command& command) {
-  const std::string bytes = encode(command);
-  LogRequest request{.keys = {command.keys.begin(), command.keys.end()}, .command = bytes};
-  if (command.kind == Command::Kind::Get) {
-    ++batch.reads;
-  } else if (command.is_overwrite()) {
-    request.kind = LogRequest::Kind::Overwrite;
-    ++batch.overwrites;
-  } else {
-    request.kind = LogRequest::Kind::Update;
-    ++batch.updates;
-  }
-  Encoder(batch.requests).put(request);
-}
-
-bool takes_requests(const Machine& machine) {
-  return machine.engine() != nullptr && machine.process->routing().phase >= Phase::Switched;
-}
-
 std::string label_of(const Clients::Request& request) {
   return "request <" + describe(request.command) + "> at " + request.machine->node.name;
 }
@@ -58,6 +33,17 @@ std::string label_of(const Clients::Request& request) {
 
 Clients::Clients(Run& run, Cluster& cluster, History& history, std::vector<std::string> keys)
     : run_(run), cluster_(cluster), history_(history), keys_(std::move(keys)) {}
+
+Operation::Kind Clients::classify(const Command& command) {
+  if (command.is_read()) {
+    return Operation::Kind::Read;
+  }
+  return command.is_overwrite() ? Operation::Kind::Overwrite : Operation::Kind::Update;
+}
+
+bool Clients::takes_requests(const Machine& machine) {
+  return machine.engine() != nullptr && machine.process->routing().phase >= Phase::Switched;
+}
 
 const Clients::Request* Clients::send(Machine& machine, Command command, Consistency level) {
   if (!takes_requests(machine)) {
@@ -89,7 +75,10 @@ std::vector<const Clients::Request*> Clients::send_batch(Machine& machine,
       batched.push_back(&request);
       request.pipeline = kBatchPipelines + batched.front()->command.element;
       record(request);
-      add_to(batch, request.command);
+      const std::vector<std::string>& keys = request.command.keys;
+      add_request(batch, {static_cast<LogRequest::Kind>(kind),
+                          {keys.begin(), keys.end()},
+                          encode(request.command)});
     } else {
       execute(request);
     }
@@ -190,13 +179,18 @@ std::vector<SerialRequest> Clients::serial_requests(std::string_view tag) {
   std::vector<SerialRequest> serial;
   for (const Request& request : requests_ | std::views::drop(checked_requests_)) {
     if (!request.is_serial || tag_of(request.command.keys.front()) != tag || request.is_rejected ||
+        request.command.kind == Command::Kind::Watch ||
         request.outcome == OperationResult::Outcome::NotExecuted) {
       continue;
     }
     serial.push_back({.command = request.command,
                       .began = request.began,
                       .ended = request.has_succeeded() ? request.ended : History::kNever});
-    for (const Execution& execution : cluster_.ledger().executions[request.command.element]) {
+    std::vector<Execution>& executions = cluster_.ledger().executions[request.command.element];
+    if (!request.parts.empty()) {
+      executions = join_executions(request.parts);
+    }
+    for (const Execution& execution : executions) {
       if (request.has_succeeded() ? execution.reply == request.reply : execution.has_changed()) {
         serial.back().executions.push_back(&execution);
       }
@@ -232,6 +226,11 @@ void Clients::check_serial_order(bool are_replicas_equal) {
     }
     if (const std::string anomaly = find_serial_anomaly(requests, baselines); !anomaly.empty()) {
       run_.fail(anomaly);
+    }
+    for (const Request& request : requests_ | std::views::drop(checked_requests_)) {
+      if (request.watch != nullptr && request.has_succeeded()) {
+        check_watch(request, requests);
+      }
     }
   }
   checked_requests_ = requests_.size();
@@ -286,7 +285,7 @@ void Clients::record(const Request& request) {
   }
 }
 
-void Clients::finish(Request& request, const OperationResult& result) {
+void Clients::note_result(Request& request, const OperationResult& result) {
   if (request.outcome) {
     run_.fail(label_of(request) + " is answered twice");
   }
@@ -294,6 +293,10 @@ void Clients::finish(Request& request, const OperationResult& result) {
   request.reply = result.reply;
   request.ended = history_.tick();
   review_order(request);
+}
+
+void Clients::finish(Request& request, const OperationResult& result) {
+  note_result(request, result);
   request.is_rejected = result.reply == kErrorReply;
   const std::string_view outcome = kOutcomeNames.at(static_cast<std::size_t>(request.kind))
                                        .at(static_cast<std::size_t>(result.outcome));
@@ -363,7 +366,7 @@ void Clients::check_single_execution(const Request& update, const std::string& k
 
 const Clients::Request* Clients::find_unanswered() const {
   for (const Request& request : requests_) {
-    if (!request.outcome && request.machine->process == request.process) {
+    if (request.is_open()) {
       return &request;
     }
   }

@@ -32,8 +32,13 @@ class Clients {
     std::size_t pipeline = 0;  // As in History::Change.
     std::string reply{};
     std::optional<OperationResult::Outcome> outcome{};
-    bool is_rejected = false;  // The reply is an error of the store.
+    bool is_rejected = false;  // The reply is an error of the store, or a watched key has changed.
+    // Of a transaction.
+    std::vector<Command> parts{};
+    const Request* watch = nullptr;
 
+    /// Whether its node still runs, and has not answered it.
+    bool is_open() const { return !outcome && machine->process == process; }
     bool has_succeeded() const { return outcome == OperationResult::Outcome::Done && !is_rejected; }
   };
 
@@ -46,7 +51,14 @@ class Clients {
   std::vector<const Request*> send_batch(Machine& machine, std::vector<Command> commands,
                                          ring::Consistency level);
   const Request* flush(Machine& machine);
-  /// Returns a request whose node still runs and has not answered it, or null.
+  const Request* watch(Machine& machine, std::vector<std::string> keys, ring::Consistency level);
+  /// The parts have one tag. Some declare only their first key, as a script may.
+  const Request* transact(Machine& machine, std::vector<Command> parts, ring::Consistency level,
+                          const Request* watch = nullptr);
+  /// Sends a Pop or a Peek with sorted keys, which waits for an element or for end_wait().
+  const Request* block(Machine& machine, Command command, ring::Consistency level);
+  static void end_wait(const Request& request);
+  /// Returns an open request, or null.
   const Request* find_unanswered() const;
   /// Whether strict serializability is promised for such a request now.
   bool is_serial(const Machine& machine, const Command& command, ring::Consistency level);
@@ -55,6 +67,8 @@ class Clients {
   void check_serial_order(bool are_replicas_equal);
 
  private:
+  static Operation::Kind classify(const Command& command);
+  static bool takes_requests(const Machine& machine);
   Request& begin(Machine& machine, Operation::Kind kind, ring::Consistency level, Command command);
   void execute(Request& request);
   void finish_batch(const std::vector<Request*>& requests, const BatchResult& result);
@@ -62,8 +76,14 @@ class Clients {
   void review_order(Request& request);
   void choose_scope(Request& request);
   void record(const Request& request);
+  void note_result(Request& request, const OperationResult& result);
   void finish(Request& request, const OperationResult& result);
   void check_single_execution(const Request& update, const std::string& key, const Elements& reply);
+
+  void submit_compound(Request& request, LogRequest::Kind kind, std::string_view command);
+  void finish_compound(Request& request, const OperationResult& result);
+  std::vector<Execution> join_executions(const std::vector<Command>& parts);
+  void check_watch(const Request& transaction, std::span<const SerialRequest> requests);
 
   Run& run_;
   Cluster& cluster_;

@@ -49,9 +49,27 @@ std::string encoded_contents(std::span<const Entry> entries) {
   return encode(contents);
 }
 
+std::string attempt_pop(const Command& command, std::span<Entry> entries) {
+  const auto list = std::ranges::find_if(
+      entries, [](const Entry& entry) { return !entry.content.elements.empty(); });
+  if (list == entries.end()) {
+    return std::string(kMissReply);
+  }
+  std::string reply = encoded_contents(entries);
+  Elements& elements = list->content.elements;
+  elements.erase(elements.begin(), elements.begin() + (command.is_read() ? 0 : 1));
+  if (elements.empty()) {
+    remove_value(*list);
+  }
+  return reply;
+}
+
 }  // namespace
 
 std::string run_command(const Command& command, std::span<Entry> entries) {
+  if (command.is_blocking()) {
+    return attempt_pop(command, entries);
+  }
   const std::string taken = command.kind == Command::Kind::Take ? encoded_contents(entries) : "";
   change(command, entries);
   if (command.is_overwrite()) {

@@ -49,6 +49,12 @@ struct Command {
     Renew,   // Sets the expiry time of a key that is present.
     Move,    // Moves the first element of one key to the end of another.
     Copy,    // Does the same, but only reads the first key.
+    // These two reply with kMissReply if all keys are absent, and otherwise as Take does.
+    Pop,   // Removes the first element of the first key that has one.
+    Peek,  // Only reads, like XREAD.
+    // These two only describe a client's request, and no store sees them.
+    Watch,
+    Transaction,  // It has the keys of each of its parts in turn.
   };
   static constexpr Expiry kKeepExpiry = 0;
 
@@ -58,12 +64,15 @@ struct Command {
   Expiry expiry = kKeepExpiry;
   std::uint32_t salt = 0;  // Replaces the value's salt unless it is 0.
 
+  bool is_read() const noexcept { return kind == Kind::Get || kind == Kind::Peek; }
+  bool is_blocking() const noexcept { return kind == Kind::Pop || kind == Kind::Peek; }
   bool is_overwrite() const noexcept { return kind == Kind::Set || kind == Kind::Delete; }
   bool is_append() const noexcept { return kind >= Kind::Append && kind <= Kind::AppendOpaque; }
   bool is_conditional() const noexcept { return kind >= Kind::Create; }
   bool writes(std::size_t key) const noexcept { return kind != Kind::Copy || key > 0; }
   bool needs_memory() const noexcept {
-    return kind != Kind::Get && kind != Kind::Delete && kind != Kind::Take && kind != Kind::Renew;
+    return kind != Kind::Get && kind != Kind::Delete && kind != Kind::Take && kind != Kind::Renew &&
+           !is_blocking();
   }
 
   static auto fields(auto& self) {
@@ -89,6 +98,7 @@ struct Execution {
 inline constexpr base::Millis kStoreClockErrorMax{60};
 
 inline constexpr std::string_view kOkReply = "+OK\r\n";
+inline constexpr std::string_view kMissReply = "*-1\r\n";
 inline constexpr std::string_view kErrorReply = "-ERR rejected\r\n";
 
 /// Only keys that contain this character get an expiry time that a run reaches.

@@ -52,16 +52,23 @@ constexpr std::array kRequiredEvents = {
     "rings upgraded",
     "rings with an incapable member",
     "rollbacks",
+    "scripts with undeclared keys",
     "snapshots older than a purge",
     "store writes with a lost reply",
     "stores restarted empty",
     "stores restarted from a snapshot",
     "tombstones purged",
+    "transactions done",
     "traps sprung",
     "updates done",
     "updates not executed",
     "updates unknown",
     "updates without an effect",
+    "waits served",
+    "waits that outlasted the faults",
+    "waits timed out",
+    "watched transactions aborted",
+    "watched transactions done",
 };
 constexpr std::uint64_t kSeedsForAllEvents = 400;
 

@@ -121,9 +121,9 @@ std::string describe(const Elements& elements) {
 }
 
 std::string describe(const Command& command) {
-  constexpr std::array kNames = {"get",           "set",           "delete", "append",
-                                 "append-random", "append-opaque", "create", "take",
-                                 "renew",         "move",          "copy"};
+  constexpr std::array kNames = {"get",           "set",    "delete", "append", "append-random",
+                                 "append-opaque", "create", "take",   "renew",  "move",
+                                 "copy",          "pop",    "peek",   "watch",  "transaction"};
   std::string text = kNames.at(static_cast<std::size_t>(command.kind) % kNames.size());
   for (const std::string& key : command.keys) {
     text += " " + key;

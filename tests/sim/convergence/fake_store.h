@@ -131,7 +131,8 @@ class FakeStore final : public Store {
 
   static bool changes_keys(const LogWork& work);
   LogExecuted execute_now(const LogWork& work);
-  void execute_request(const LogRequest& request, const Version& version, LogExecuted& executed);
+  void execute_request(const LogRequest& request, const Version& version, bool is_refused,
+                       LogExecuted& executed);
   LogApplied apply_now(const LogWork& work);
   /// Returns false if the effect has missed.
   bool apply_effect(const Effect& effect);

@@ -1,5 +1,6 @@
 // How FakeStore runs the batches of a range's log.
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/check.h"
@@ -34,6 +35,23 @@ void append_effect(std::string& effects, Command command, const Execution& execu
   Encoder(effects).put(effect);
 }
 
+/// A request that is no part of a transaction forms one by itself.
+std::vector<std::vector<LogRequest>> transactions_in(std::string_view requests) {
+  std::vector<std::vector<LogRequest>> transactions;
+  LogRequest request;
+  KVF_CHECK(for_each_in(requests, request, [&] {
+    KVF_CHECK(request.kind <= LogRequest::Kind::Update &&
+              !(request.is_joined && transactions.empty()));
+    (request.is_joined ? transactions.back() : transactions.emplace_back()).push_back(request);
+  }));
+  return transactions;
+}
+
+bool needs_memory(const LogRequest& request) {
+  Command command;
+  return decode(request.command, command) && command.needs_memory();
+}
+
 }  // namespace
 
 bool FakeStore::changes_keys(const LogWork& work) {
@@ -47,14 +65,16 @@ LogExecuted FakeStore::execute_now(const LogWork& work) {
     return {.outcome = StoreOutcome::Rejected, .is_full = true};
   }
   LogExecuted executed{.outcome = StoreOutcome::Done};
-  LogRequest request;
   for (const LogStep& step : work.steps) {
     executed.steps.emplace_back();
-    KVF_CHECK(for_each_in(step.bytes, request, [&] {
-      KVF_CHECK(request.kind == LogRequest::Kind::Read ||
-                (!step.version.is_zero() && !work.marks.empty()));
-      execute_request(request, step.version, executed);
-    }));
+    for (const std::vector<LogRequest>& parts : transactions_in(step.bytes)) {
+      const bool is_refused = server_.is_full && std::ranges::any_of(parts, needs_memory);
+      for (const LogRequest& request : parts) {
+        KVF_CHECK(request.kind == LogRequest::Kind::Read ||
+                  (!step.version.is_zero() && !work.marks.empty()));
+        execute_request(request, step.version, is_refused, executed);
+      }
+    }
     store_staged();
   }
   if (!work.marks.empty()) {
@@ -63,13 +83,13 @@ LogExecuted FakeStore::execute_now(const LogWork& work) {
   return executed;
 }
 
-void FakeStore::execute_request(const LogRequest& request, const Version& version,
+void FakeStore::execute_request(const LogRequest& request, const Version& version, bool is_refused,
                                 LogExecuted& executed) {
   LogExecuted::Step& step = executed.steps.back();
   Command command;
-  if (!decode(request.command, command) || !std::ranges::equal(command.keys, request.keys) ||
-      (command.kind == Command::Kind::Get) != (request.kind == LogRequest::Kind::Read) ||
-      (server_.is_full && command.needs_memory())) {
+  if (!decode(request.command, command) ||
+      !std::ranges::equal(command.keys | std::views::take(request.keys.size()), request.keys) ||
+      command.is_read() != (request.kind == LogRequest::Kind::Read) || is_refused) {
     executed.is_full = server_.is_full;
     Encoder(step.replies).put(kErrorReply);
     return;
@@ -77,7 +97,7 @@ void FakeStore::execute_request(const LogRequest& request, const Version& versio
   const Execution execution = run_for_client(command);
   Encoder(step.replies).put(execution.reply);
   if (!execution.has_changed() && !command.is_overwrite()) {
-    run_.count(command.kind == Command::Kind::Get ? "logged reads" : "updates without an effect");
+    run_.count(command.is_read() ? "logged reads" : "updates without an effect");
     return;
   }
   append_effect(step.effects, command, execution);

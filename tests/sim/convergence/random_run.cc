@@ -91,6 +91,9 @@ class RandomRun {
         simulation_.await_purge();
       }
     }
+    if (cluster_.expects_logs() && !run_.has_failed() && run_.chance(0.25)) {
+      stage_compound_requests();
+    }
     simulation_.probe();
     simulation_.stop_all();
   }
@@ -172,6 +175,15 @@ class RandomRun {
       return;
     }
     run_.world().after(Millis(50) + run_.up_to(Millis(250)), [this] { upgrade_next(); });
+  }
+
+  void stage_compound_requests() {
+    choose_mixture();
+    workload_.begin_compound();
+    run_.chance(0.6) ? stage_turmoil() : disturb(Millis(700), 12);
+    workload_.end_compound();
+    simulation_.settle();
+    workload_.probe_watch();
   }
 
   /// Makes leaders change in dense traffic, so that replicas roll back and copy amid other faults.

@@ -97,6 +97,10 @@ void Workload::send() {
     clients_.flush(cluster_.any_member());
     return;
   }
+  if (run_.chance(compound_chance_)) {
+    send_compound();
+    return;
+  }
   std::vector<Command> commands(run_.one_of<std::size_t>({1, 1, 1, 1, 1, 2, 3, 4}));
   for (Command& command : commands) {
     command = random_command();

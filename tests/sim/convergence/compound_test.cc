@@ -1,0 +1,134 @@
+// Transactions, WATCH and blocking commands in chosen situations. All times are simulated.
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "tests/sim/convergence/log_stage.h"
+
+namespace kvferry::convergence::sim::compound_test {
+namespace {
+
+using base::Millis;
+using Kind = Command::Kind;
+using Request = Clients::Request;
+
+constexpr ring::Consistency kLevel = ring::Consistency::DcQuorum;
+
+class CompoundRequests : public ::testing::TestWithParam<std::uint64_t> {
+ protected:
+  static Layout layout() {
+    Layout layout = real_layout();
+    layout.settings.options.sweep_interval = Millis(1'000);
+    layout.settings.horizon_lag = Millis(2'000);
+    layout.settings.purge_delay = Millis(2'000);
+    return layout;
+  }
+
+  void TearDown() override { EXPECT_EQ(stage.finish(), ""); }
+
+  const Request& answered(const Request* request) {
+    stage.await("an answer", [request] { return request->outcome.has_value(); });
+    return *request;
+  }
+  const Request& watch(char key = 'a') {
+    return answered(clients.watch(stage.node(2), {LogStage::key(key)}, kLevel));
+  }
+  bool commits(const Request& watched) {
+    const Command part{.kind = Kind::Append, .keys = {LogStage::key('b')}};
+    const Request& transaction =
+        answered(clients.transact(stage.node(2), {part}, kLevel, &watched));
+    EXPECT_EQ(transaction.outcome, OperationResult::Outcome::Done);
+    return transaction.has_succeeded();
+  }
+  const Request* block(Seat seat, Kind kind = Kind::Pop) {
+    const Request* const waiter =
+        clients.block(stage.node(seat), {.kind = kind, .keys = {LogStage::key('a')}}, kLevel);
+    stage.run_for(Millis(50));
+    return waiter;
+  }
+  void replace_leader() {
+    stage.cluster.kill(stage.node(0));
+    stage.run_for(Millis(1'000));
+  }
+
+  LogStage stage{GetParam(), layout()};
+  Clients& clients = stage.simulation.clients();
+};
+
+TEST_P(CompoundRequests, AWatchOutlastsItsLeader) {
+  const Request& changed = watch('a');
+  const Request& unchanged = watch('d');
+  stage.ask(1, Kind::Append);
+  replace_leader();
+  EXPECT_FALSE(commits(changed));
+  EXPECT_TRUE(commits(unchanged));
+}
+
+TEST_P(CompoundRequests, AWatchNoticesAKeyThatWasCreatedDeletedAndPurged) {
+  const Request& watched = watch();
+  stage.ask(1, Kind::Set);
+  stage.ask(1, Kind::Delete);
+  EXPECT_FALSE(commits(watched));
+  stage.simulation.await_purge();
+  EXPECT_FALSE(commits(watched));
+  EXPECT_TRUE(commits(watch()));
+}
+
+TEST_P(CompoundRequests, AWatchNoticesAKeyThatWasCreatedAndFlushed) {
+  const Request& watched = watch();
+  stage.ask(1, Kind::Set);
+  answered(clients.flush(stage.node(1)));
+  stage.simulation.await_serving();
+  EXPECT_FALSE(commits(watched));
+}
+
+TEST_P(CompoundRequests, AWatchNoticesAnExpiry) {
+  answered(clients.send(stage.node(1),
+                        {.kind = Kind::Set,
+                         .keys = {LogStage::key(kVolatileMark)},
+                         .expiry = stage.run.unix_ms() + kTimeToLiveMax.count()},
+                        kLevel));
+  const Request& watched = watch(kVolatileMark);
+  EXPECT_TRUE(commits(watched));
+  stage.run_for(kTimeToLiveMax);
+  EXPECT_FALSE(commits(watched));
+}
+
+TEST_P(CompoundRequests, WaitersKeepTheirOrderThroughAChangeOfLeader) {
+  const std::vector<const Request*> waiters = {block(2), block(1), block(2), block(1)};
+  for (const Request* const waiter : waiters) {
+    EXPECT_TRUE(waiter->is_open());
+    stage.ask(1, Kind::Append);
+    EXPECT_TRUE(answered(waiter).has_succeeded());
+    if (waiter == waiters.front()) {
+      replace_leader();
+    }
+  }
+}
+
+TEST_P(CompoundRequests, WaitersThatHaveGoneTakeNoElement) {
+  const Request* const ended = block(1);
+  block(2);
+  const Request* const last = block(1);
+  Clients::end_wait(*ended);
+  EXPECT_EQ(answered(ended).reply, kMissReply);
+  stage.cluster.kill(stage.node(2), false);
+  stage.ask(0, Kind::Append);
+  EXPECT_TRUE(answered(last).has_succeeded());
+}
+
+TEST_P(CompoundRequests, WaitingCostsNothingAndOneElementServesAllReaders) {
+  const std::vector<const Request*> readers = {block(0, Kind::Peek), block(1, Kind::Peek)};
+  const std::uint64_t executions = stage.cluster.ledger().execution_count;
+  stage.run_for(Millis(5'000));
+  EXPECT_EQ(stage.cluster.ledger().execution_count, executions);
+  const Request& push = stage.ask(2, Kind::Append);
+  for (const Request* const reader : readers) {
+    EXPECT_EQ(answered(reader).reply, push.reply);
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, CompoundRequests, ::testing::Values(1U, 2U, 3U));
+
+}  // namespace
+}  // namespace kvferry::convergence::sim::compound_test
