@@ -41,6 +41,18 @@ bool is_divisible(const Request& request) {
          (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
 }
 
+/// Without convergence, the errors stay exactly those that Dynomite's clients know.
+void refuse_apart(Call& call, const Request& request, bool gives_advice) {
+  const std::string_view whole = gives_advice ? kApartRangesText : request::kApartError;
+  if (request.command.key_rule == redis::KeyRule::Script) {
+    const std::string_view advice = whole.substr(request::kApartError.size());
+    call::fail(call, redis_error(std::string(kApartScriptText).append(advice)),
+               call::not_sent(call::FailureKind::Rejected));
+  } else {
+    request::answer_redis_error(call, whole);
+  }
+}
+
 bool lacks_quorum(Quorum::Rule rule) {
   return rule == Quorum::Rule::FirstReply || rule == Quorum::Rule::FirstError ||
          rule == Quorum::Rule::NotAgreed;
@@ -248,10 +260,8 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOv
     send_apart(call, request, wanted);
   } else if (std::ranges::all_of(sites_, has_same_copies)) {
     send_together(call, request, wanted);
-  } else if (request.command.key_rule == redis::KeyRule::Script) {
-    call::fail(call, redis_error(kApartScriptText), call::not_sent(call::FailureKind::Rejected));
   } else {
-    request::answer_redis_error(call, request::kApartError);
+    refuse_apart(call, request, versioned_ != nullptr);
   }
 }
 

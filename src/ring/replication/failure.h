@@ -39,6 +39,9 @@ std::string_view name_of(Failure failure) noexcept;
 inline constexpr std::string_view kNoQuorumText = "Dynomite: Failed to achieve Quorum";
 inline constexpr std::string_view kApartScriptText =
     "Dynomite: Keys in the script cannot span multiple nodes";
+inline constexpr std::string_view kApartRangesText =
+    "CROSSSLOT Keys in request don't hash to the same slot; give them the same hash tag, as in "
+    "{user1}:a and {user1}:b, on a ring with `hash_tag: \"{}\"`";
 
 /// These return the complete error reply for `text`, in each protocol.
 std::string redis_error(std::string_view text);

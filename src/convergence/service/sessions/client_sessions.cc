@@ -35,7 +35,7 @@ std::string_view ClientSessions::join(const redis::Request& request, call::Block
     return error;
   }
   if (place.is_known && place.slot != terms.range) {
-    return kApartRangesText;
+    return ring::kApartRangesText;
   }
   place.is_known = true;
   place.slot = terms.range;

@@ -16,7 +16,7 @@ std::string_view SessionContext::place(std::span<const std::string_view> names,
     const auto [group, bucket, levels] = host.coordinator().destination_of(
         plain_key_of(name), requester.client_id, requester.wanted);
     if (&name != names.data() && group != terms.range) {
-      return kApartRangesText;
+      return ring::kApartRangesText;
     }
     if (!host.engine_path().may_log(bucket)) {
       return "ERR kvferry: transactions and blocking commands cannot use a key whose bucket type "

@@ -15,10 +15,6 @@
 
 namespace kvferry::convergence {
 
-inline constexpr std::string_view kApartRangesText =
-    "CROSSSLOT kvferry: these keys belong to different nodes of the ring; give them the same hash "
-    "tag, as in {user1}:a and {user1}:b, and set `hash_tag: \"{}\"`";
-
 /// The ring node. Its coordinator and its path change with its members.
 class SessionHost {
  public:
