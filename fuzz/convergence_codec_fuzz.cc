@@ -55,7 +55,8 @@ constexpr std::array kChecks = {
     check_message<DigestsReply>, check_message<List>,          check_message<ListReply>,
     check_message<Inspect>,      check_message<InspectReply>,  check_message<Flush>,
     check_message<FlushReply>,   check_message<Survey>,        check_message<SurveyReply>,
-    check_message<Forward>,      check_message<ForwardReply>};
+    check_message<Forward>,      check_message<ForwardReply>,  check_message<Browse>,
+    check_message<BrowseReply>};
 
 }  // namespace
 }  // namespace kvferry::convergence

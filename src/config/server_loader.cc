@@ -103,7 +103,25 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   return pool;
 }
 
+constexpr std::uint32_t kRingDatabasesMax = 1024;
 constexpr std::uint64_t kLargeWriteRoomBytes = std::uint64_t{512} << 20;
+
+/// Returns how many databases the node's clients may select.
+std::uint32_t ring_databases(const NodeConfig& node, const Model& model) {
+  const PoolConfig* const store = model.find_pool(node.store_name());
+  if (!node.convergence.is_on || store == nullptr || !store->is_redis() ||
+      store->options.servers.empty()) {
+    return 1;
+  }
+  const backend::RedisOptions& redis = store->options.redis;
+  const std::uint32_t version_db = node.convergence.version_db;
+  const std::uint32_t count =
+      store->is_ring()
+          ? std::clamp(version_db, backend::RedisOptions().databases, kRingDatabasesMax)
+          : redis.databases;
+  // Most servers end with version_db. If the pool allows more, the ring itself refuses that number.
+  return count > 1 && redis.db_base + count - 1 == version_db ? count - 1 : count;
+}
 
 /// What a node decides of the rest of its file.
 void adjust_to_node(const RingNodeFile& file, Model& model) {
@@ -114,6 +132,9 @@ void adjust_to_node(const RingNodeFile& file, Model& model) {
     model.process.log.format = base::LogFormat::Json;
   }
   for (PoolConfig& pool : model.pools) {
+    if (pool.is_ring()) {
+      pool.options.redis.databases = ring_databases(file.node, model);
+    }
     if (pool.name == file.node.store_name()) {
       pool.options.sends_large_apart = false;
       // What follows a large write must find room behind it. The memory limit still holds.

@@ -254,9 +254,10 @@ std::uint64_t Keyspace::scan_items(std::uint64_t cursor, std::size_t count,
       fail(Fault::Unreadable, "an item is malformed");
       return false;
     }
-    // Keys with the same hash stay on one page, because a cursor cannot separate them.
-    if (seen++ >= std::max<std::size_t>(count, 1) && parts->position != cursor) {
-      next = parts->position;
+    // Keys with close hashes stay on one page, because a cursor cannot separate them.
+    if (seen++ >= std::max<std::size_t>(count, 1) &&
+        parts->position / kCursorStep != cursor / kCursorStep) {
+      next = parts->position / kCursorStep * kCursorStep;
       return false;
     }
     cursor = parts->position;

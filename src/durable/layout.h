@@ -32,6 +32,8 @@ inline constexpr std::string_view kStateKey = "s";
 inline constexpr std::size_t kSpacePrefixBytes = 5;
 /// All cursors are below this, so that JavaScript clients can hold them as numbers.
 inline constexpr std::uint64_t kCursorEnd = std::uint64_t{1} << 48;
+/// A scan returns multiples of this, so that a ring can drop the low bits to make room for its own.
+inline constexpr std::uint64_t kCursorStep = std::uint64_t{1} << 16;
 
 /// What every commit stores besides its changes.
 struct State {

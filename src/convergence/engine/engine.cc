@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "convergence/engine/keyspace/ring_walk.h"
 #include "convergence/engine/node.h"
 #include "convergence/engine/reporting.h"
 #include "convergence/engine/requests/flush_path.h"
@@ -130,8 +131,8 @@ void Engine::on_request(MessageType type, std::string_view payload, Responder re
 
 void Engine::execute(Operation operation, OperationHandler done) {
   Node& node = *node_;
-  KVF_CHECK(operation.keys.empty() == (operation.kind == Operation::Kind::Flush));
   const bool is_read = operation.kind == Operation::Kind::Read;
+  KVF_CHECK(is_read || operation.keys.empty() == (operation.kind == Operation::Kind::Flush));
   OperationHandler counted = [&node, is_read,
                               done = std::move(done)](OperationResult&& result) mutable {
     count_outcome(node.counters, is_read, result.outcome);
@@ -144,7 +145,9 @@ void Engine::execute(Operation operation, OperationHandler done) {
   node.counters.reads += is_read ? 1 : 0;
   node.counters.updates += operation.kind == Operation::Kind::Update ? 1 : 0;
   if (operation.kind == Operation::Kind::Flush) {
-    coordinate_flush(node, operation.is_flushall, std::move(counted));
+    coordinate_flush(node, std::move(operation), std::move(counted));
+  } else if (operation.keys.empty()) {
+    walk_ring(node, operation, std::move(counted));
   } else {
     node.dispatcher.execute(std::move(operation), std::move(counted));
   }

@@ -48,6 +48,7 @@ struct Routing {
   std::string log_datacenter{};
   bool is_in_log_datacenter = false;
   std::vector<std::string> unlogged_buckets{};  // Another datacenter orders their keys.
+  DatabaseLimits databases{};                   // What all members can hold. It needs protocol 2.
 
   friend bool operator==(const Routing&, const Routing&) = default;
 };

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "convergence/model/key_name.h"
 #include "convergence/model/node_state.h"
 #include "convergence/model/place_set.h"
 #include "ring/topology/ring.h"
@@ -67,8 +68,12 @@ class Layout {
                                                           std::span<const RosterEntry> members,
                                                           const RosterEntry& self);
 
-  std::uint64_t place_of(std::string_view key) const noexcept { return ring_->place_of(key); }
-  const Range& range_of(std::string_view key) const { return ranges_[ring_->group_of(key)]; }
+  std::uint64_t place_of(std::string_view key) const noexcept {
+    return ring_->place_of(plain_key_of(key));
+  }
+  const Range& range_of(std::string_view key) const {
+    return ranges_[ring_->group_of(plain_key_of(key))];
+  }
   /// Returns null unless there are keys and all of them are in one range.
   const Range* common_range(std::span<const std::string> keys) const;
   std::span<const Range> ranges() const noexcept { return ranges_; }

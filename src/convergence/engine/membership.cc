@@ -243,6 +243,9 @@ void Membership::absorb(NodeId sender, Status status) {
   }
   status.state.roster.clear();
   peer.last_synced = status.state.synced;
+  if (status.log && status.log->databases.count != 0) {
+    peer.databases = status.log->databases;
+  }
   peer.status = std::move(status);
   check_own_incarnation();
   node_.state.review(*peer.status);

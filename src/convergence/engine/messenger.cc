@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "convergence/engine/keyspace/browse_service.h"
 #include "convergence/engine/node.h"
 #include "convergence/engine/ranges/batch_errand.h"
 #include "convergence/engine/repair/fetch_service.h"
@@ -133,7 +134,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
   Decoder decoder(payload);
   Envelope envelope;
   const bool is_known =
-      type >= MessageType::Status && type <= MessageType::Forward && type != MessageType::Log;
+      type >= MessageType::Status && type <= MessageType::Browse && type != MessageType::Log;
   if (!is_known || !decoder.get(envelope)) {
     report_malformed(type);
     respond({});
@@ -144,7 +145,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
     return;
   }
   using Dispatch = void (Messenger::*)(NodeId, std::string_view, Engine::Responder);
-  static constexpr std::array<Dispatch, 16> kByType = {
+  static constexpr std::array<Dispatch, 17> kByType = {
       &Messenger::dispatch<Status>,  &Messenger::dispatch<Put>,
       &Messenger::dispatch<Read>,    &Messenger::dispatch<Submit>,
       &Messenger::dispatch<Prepare>, &Messenger::dispatch<Accept>,
@@ -152,7 +153,8 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
       &Messenger::dispatch<Purge>,   &Messenger::dispatch<Digests>,
       &Messenger::dispatch<List>,    &Messenger::dispatch<Inspect>,
       &Messenger::dispatch<Flush>,   nullptr,
-      &Messenger::dispatch<Survey>,  &Messenger::dispatch<Forward>};
+      &Messenger::dispatch<Survey>,  &Messenger::dispatch<Forward>,
+      &Messenger::dispatch<Browse>};
   const Dispatch handler =
       kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
   (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));
@@ -225,6 +227,10 @@ void Messenger::serve(NodeId /*sender*/, Survey request, Respond<SurveyReply> re
 
 void Messenger::serve(NodeId /*sender*/, const Forward& request, Respond<ForwardReply> respond) {
   serve_forward(node_, request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Browse request, Respond<BrowseReply> respond) {
+  serve_browse(node_, std::move(request), std::move(respond));
 }
 
 }  // namespace kvferry::convergence

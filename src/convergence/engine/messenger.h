@@ -116,6 +116,7 @@ class Messenger {
   void serve(NodeId sender, const Flush& request, Respond<FlushReply> respond);
   void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
   void serve(NodeId sender, const Forward& request, Respond<ForwardReply> respond);
+  void serve(NodeId sender, Browse request, Respond<BrowseReply> respond);
 
   Node& node_;
   NodeId self_;

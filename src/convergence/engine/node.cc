@@ -33,7 +33,7 @@ Node::Node(const Surroundings& surroundings, Settings settings_in, const RingDes
       messenger(*this, self()) {}
 
 bool Node::is_versioned(std::string_view key) const {
-  const ring::BucketType* const bucket = buckets.find(key);
+  const ring::BucketType* const bucket = buckets.find(plain_key_of(key));
   return bucket == nullptr || bucket->copies_max == 0;
 }
 

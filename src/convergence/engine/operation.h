@@ -16,10 +16,10 @@ namespace kvferry::convergence {
 
 struct Operation {
   enum class Kind : std::uint8_t {
-    Read,
+    Read,       // Without keys, its command is an encoded KeyQuery.
     Overwrite,  // Has one key, does not depend on its old value, and cannot fail for its arguments.
     Update,     // Any other write.
-    Flush,      // Has neither keys nor a command. Its result has a reply only if a store refuses.
+    Flush,      // Has no keys, and a KeyQuery for FLUSHDB. It has a reply only if a store refuses.
   };
 
   Kind kind = Kind::Read;

@@ -28,6 +28,7 @@ struct Peer {
   std::optional<std::int64_t> clock_base_ms{};  // See NodeClock::base_of().
   std::optional<base::SteadyTime> asked_at{};   // Set while a Status is outstanding.
   Stamp last_synced{};                          // From its last status, kept while it is down.
+  DatabaseLimits databases{};                   // The same.
   bool must_ask_again = false;
   bool has_connected = false;  // It has sent this process a Status of its own accord.
   bool knows_of_drain = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "convergence/engine/keyspace/ring_walk.h"
 #include "convergence/engine/node.h"
 #include "convergence/engine/ranges/log_report.h"
 
@@ -218,6 +219,7 @@ Routing routing_of(const Node& node) {
       routing.members_sum += id;
     }
   }
+  routing.databases = common_databases(node);
   if (node.logs.is_on()) {
     const std::uint32_t datacenter = node.logs.layout()->datacenter;
     routing.log_datacenter = node.layout().datacenters()[datacenter].name;

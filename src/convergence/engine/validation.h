@@ -95,6 +95,12 @@ inline bool is_valid(const Survey& request, unsigned /*segment_bits*/) {
   return !request.places.empty() && request.places.is_well_formed();
 }
 
+inline bool is_valid(const Browse& request, unsigned /*segment_bits*/) {
+  const KeyQuery& query = request.query;
+  return request.places.is_well_formed() && query.kind <= KeyQuery::Kind::Flush &&
+         query.words.size() >= query.cursor_at();
+}
+
 inline bool is_valid(const Flush& /*request*/, unsigned /*segment_bits*/) {
   return true;
 }

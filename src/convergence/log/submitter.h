@@ -63,6 +63,8 @@ class Submitter {
 
   /// Whether no leader has been named since forget_leader().
   bool is_leaderless() const noexcept { return is_leaderless_; }
+  /// The highest position that a leader has reported.
+  const Position& position() const noexcept { return news_.position; }
   bool is_idle() const noexcept { return open_.empty(); }
   /// Whether a submission has been waiting for longer than a heartbeat.
   bool is_late(base::SteadyTime now) const;

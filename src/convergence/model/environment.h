@@ -50,6 +50,7 @@ enum class MessageType : std::uint8_t {
   Log = 77,  // It has no reply.
   Survey = 78,
   Forward = 79,
+  Browse = 80,
 };
 
 /// Each peer has one connection per channel, so that large copies do not delay requests.

@@ -9,6 +9,7 @@
 #include <tuple>
 #include <vector>
 
+#include "convergence/model/key_query.h"
 #include "convergence/model/place_set.h"
 #include "convergence/model/version.h"
 
@@ -89,9 +90,11 @@ struct LogStatus {
   std::uint64_t latest_unordered = 0;  // The time of its highest version that no log has given.
   std::vector<NodeId> unreached{};     // It cannot relay messages to these members.
   std::vector<RangeStatus> ranges{};
+  DatabaseLimits databases{};
 
   static auto fields(auto& self) {
-    return std::tie(self.can_switch, self.latest_unordered, self.unreached, self.ranges);
+    return std::tie(self.can_switch, self.latest_unordered, self.unreached, self.ranges,
+                    self.databases);
   }
 };
 

@@ -421,4 +421,26 @@ struct Survey {
   static auto fields(auto& self) { return std::tie(self.ring_hash, self.places, self.ballot); }
 };
 
+struct BrowseReply {
+  Stamp incarnation{};
+  KeyPage page{};
+
+  static auto fields(auto& self) { return std::tie(self.incarnation, self.page); }
+};
+
+/// Asks for one page of the receiver's keys. A receiver that may lack some of them refuses.
+struct Browse {
+  using Reply = BrowseReply;
+  static constexpr MessageType kType = MessageType::Browse;
+
+  SourceIdentity source{};   // The incarnation matters only with a cursor.
+  PlaceSet places{};         // Whole ranges.
+  bool awaits_logs = false;  // The receiver first catches up with the leaders of those ranges.
+  KeyQuery query{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.source, self.places, self.awaits_logs, self.query);
+  }
+};
+
 }  // namespace kvferry::convergence

@@ -33,6 +33,7 @@
 #include <vector>
 
 #include "base/callback.h"
+#include "convergence/model/key_query.h"
 #include "convergence/model/store_figures.h"
 #include "convergence/model/version.h"
 
@@ -144,6 +145,11 @@ struct ScanPage {
   std::string cursor{};  // Empty after the last page.
 };
 
+struct Browsed {
+  StoreOutcome outcome = StoreOutcome::Failed;
+  KeyPage page{};
+};
+
 /// The error replies with which a store would refuse a client's flush; empty where it allows one.
 struct FlushRefusals {
   StoreOutcome outcome = StoreOutcome::Failed;
@@ -223,6 +229,7 @@ struct StoreOpening {
   /// The last marks of each slot. If the servers of a pool disagree, a slot appears once for each
   /// different value, which is empty for a server that lacks it. wipe() removes all slots.
   std::vector<StoredMarks> marks{};
+  DatabaseLimits databases{};
 };
 
 class StoreListener {
@@ -280,6 +287,9 @@ class Store {
   /// Pages may repeat keys and may be empty. The engine runs one walk at a time, and may abandon
   /// it.
   virtual void scan(const std::string& cursor, Done<ScanPage> done) = 0;
+  /// Answers a Redis client's query. A cursor is valid while the store is intact, and normally has
+  /// at most 32 bits. Random may find no key although there are some.
+  virtual void browse(const KeyQuery& query, Done<Browsed> done) = 0;
 
   /// Stores the node's state together with the store's present identity. It works in a full store.
   virtual void save(std::string_view state, Done<StoreOutcome> done) = 0;

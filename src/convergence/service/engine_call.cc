@@ -28,8 +28,10 @@ void answer_client(call::Call& call, Operation::Kind kind, OperationResult::Outc
         is_redis ? call::redis_reply_code(reply[0], reply[1]) : memcache::find_reply_code(reply));
   } else if (outcome == Outcome::NotExecuted || kind == Operation::Kind::Read) {
     const std::string cause = reply.empty() ? "" : "; " + base::printable(reply);
-    ring::fail_call(call, std::string(is_flush ? kFlushRefusedText : ring::kNoQuorumText) + cause,
-                    call::not_sent(call::FailureKind::Down), is_redis);
+    ring::fail_call(
+        call,
+        std::string(is_flush && reply.empty() ? kFlushRefusedText : ring::kNoQuorumText) + cause,
+        call::not_sent(call::FailureKind::Down), is_redis);
   } else {
     ring::fail_call(call, kUnknownOutcomeText, call::outcome_unknown(call::FailureKind::Timeout),
                     is_redis);

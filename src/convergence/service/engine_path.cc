@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "convergence/model/key_name.h"
+#include "convergence/service/keyspace_requests.h"
 #include "convergence/service/memcache_operation.h"
 #include "convergence/service/redis_operation.h"
 #include "fanout/redis_parts.h"
@@ -142,10 +143,13 @@ std::int64_t EnginePath::unix_ms() const {
 
 bool EnginePath::take(call::Call& call, const redis::Request& request,
                       const ring::Quorum::Terms& terms, const Owners& owners) {
+  if (terms.is_cursor && routing_.databases.count != 0) [[unlikely]] {
+    send_query(call, request, terms.level);
+    return true;
+  }
   const bool is_logged = is_batched(call, log_use(request, terms, owners.bucket));
   // A plain request to another node cannot name a database.
-  const bool names_database = request.database != 0 && !terms.is_cursor;
-  if (!is_logged && !names_database && !needs_engine(terms, owners.replicas)) {
+  if (!is_logged && request.database == 0 && !needs_engine(terms, owners.replicas)) {
     return false;
   }
   const bool may_diverge = terms.is_nondeterministic && owners.replicas.size() > 1 && !is_logged;
@@ -286,6 +290,34 @@ bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
     ring::reject_redis(call, refusal);
   }
   return !refusal.empty();
+}
+
+bool EnginePath::take_keyspace(call::Call& call, const redis::Request& request,
+                               ring::Consistency level) {
+  const std::string_view refusal = database_refusal(routing_.databases, request.database);
+  if (!refusal.empty() && (request.command.flags & redis::kPubSub) == 0) {
+    ring::reject_redis(call, refusal);
+    return true;
+  }
+  const bool is_query = is_versioned() && request.command.has(redis::Trait::AllKeys) &&
+                        (request.command.id == redis::Id::Scan || key_query_of(request));
+  if (is_query) {
+    send_query(call, request, level);
+  }
+  return is_query;
+}
+
+void EnginePath::send_query(call::Call& call, const redis::Request& request,
+                            ring::Consistency level) {
+  const std::optional<KeyQuery> query = key_query_of(request);
+  if (!query) {
+    ring::reject_redis(call, "ERR invalid cursor");
+    return;
+  }
+  const bool is_read = query->kind != KeyQuery::Kind::Flush;
+  port_.execute(call, {.kind = is_read ? Operation::Kind::Read : Operation::Kind::Flush,
+                       .level = level,
+                       .command = encode(*query)});
 }
 
 bool EnginePath::take_flush(call::Call& call, const redis::Request& request) {

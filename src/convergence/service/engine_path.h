@@ -37,9 +37,12 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   bool take(call::Call& call, const memcache::Request& request, const ring::Quorum::Terms& terms,
             const Owners& owners) override;
   bool take_refused(call::Call& call, const redis::Request& request) override;
+  bool take_keyspace(call::Call& call, const redis::Request& request,
+                     ring::Consistency level) override;
   bool take_flush(call::Call& call, const redis::Request& request) override;
   bool take_flush(call::Call& call, const memcache::Request& request) override;
 
+  const DatabaseLimits& databases() const noexcept { return routing_.databases; }
   /// Whether a log can serve the keys of `bucket`, which may be null.
   bool may_log(const ring::BucketType* bucket) const;
   /// Returns a part of a transaction, without a stand-in. It is valid until the next call.
@@ -66,6 +69,7 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   /// Sends the keys and the command in request_.
   void send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
             const Owners& owners, bool runs_alone = false);
+  void send_query(call::Call& call, const redis::Request& request, ring::Consistency level);
   void spread_script(const call::Origin& origin, std::string_view body, call::Target& ring);
   /// Discards the reply to spread_script().
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

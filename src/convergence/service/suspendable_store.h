@@ -60,6 +60,9 @@ class SuspendableStore final : public Store, private StoreListener {
   void scan(const std::string& cursor, Done<ScanPage> done) override {
     is_suspended() ? fail(std::move(done)) : store_.scan(cursor, std::move(done));
   }
+  void browse(const KeyQuery& query, Done<Browsed> done) override {
+    is_suspended() ? fail(std::move(done)) : store_.browse(query, std::move(done));
+  }
   void save(std::string_view state, Done<StoreOutcome> done) override {
     is_suspended() ? fail(std::move(done), StoreOutcome::Failed)
                    : store_.save(state, noting(state, false, std::move(done)));

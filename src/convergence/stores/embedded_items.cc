@@ -47,6 +47,14 @@ Probed EmbeddedItems::probe(std::string_view key, bool with_value, Expiry /*expe
           .bytes = with_value ? value_ : std::string_view()};
 }
 
+void EmbeddedItems::set_isolated(bool is_isolated) {
+  if (!is_isolated) {
+    hold_.reset();
+  } else if (!hold_) {
+    hold_.emplace(target_.store());
+  }
+}
+
 void EmbeddedItems::prefetch(std::span<const std::string_view> keys, bool with_records) {
   if (with_records) {
     table_.prefetch(keys);

@@ -8,6 +8,7 @@
 
 #include "convergence/stores/strings/items.h"
 #include "local/redis_store_target.h"
+#include "store/store_hold.h"
 
 namespace kvferry::convergence {
 
@@ -30,11 +31,13 @@ class EmbeddedItems final : public Items {
     return table_.put(key, entry);
   }
   void prefetch(std::span<const std::string_view> keys, bool with_records) override;
+  void set_isolated(bool is_isolated) override;
 
  private:
   local::RedisStoreTarget& target_;
   VersionTable& table_;
   std::int64_t now_ms_ = 0;
+  std::optional<store::StoreHold> hold_;
   std::string reply_;
   std::string value_;
 };

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "convergence/model/key_name.h"
 #include "convergence/stores/dialect.h"
 #include "convergence/stores/resp_text.h"
 #include "protocol/memcache/request.h"
@@ -10,7 +11,7 @@ namespace {
 class EmbeddedRedisDialect final : public Dialect {
  public:
   bool can_store(std::string_view key) const override {
-    return !key.empty() && key.size() <= memcache::kKeyBytesMax;
+    return !key.empty() && key.size() <= memcache::kKeyBytesMax && !has_database(key);
   }
   bool is_error(std::string_view reply) const override { return is_redis_error(reply); }
   std::string_view error_of(Refusal refusal) const override {

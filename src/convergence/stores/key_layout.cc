@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "convergence/model/codec.h"
+#include "convergence/model/key_name.h"
 #include "convergence/stores/dialect.h"
 
 namespace kvferry::convergence {
@@ -81,7 +82,7 @@ std::size_t KeyLayout::server_of(std::string_view key) const {
   std::uint64_t unused_random_state = 1;
   const std::size_t index = !is_redis_ && needs_base64(key)
                                 ? placement_->select(base64_of(key), unused_random_state)
-                                : placement_->select(key, unused_random_state);
+                                : placement_->select(plain_key_of(key), unused_random_state);
   return index < server_count_ ? index : 0;
 }
 

@@ -136,6 +136,14 @@ class PoolStore final : public NodeStore {
       group_->scan(cursor, std::move(done));
     }
   }
+  void browse(const KeyQuery& query, Done<Browsed> done) override {
+    if (!is_open_ || !context_.options.is_redis) {
+      answer_later(Browsed{is_open_ ? StoreOutcome::Rejected : StoreOutcome::Failed},
+                   std::move(done));
+    } else {
+      group_->browse(query, std::move(done));
+    }
+  }
 
   void save(std::string_view state, Done<StoreOutcome> done) override {
     store(state, false, std::move(done));
@@ -321,6 +329,7 @@ class PoolStore final : public NodeStore {
       merged.has_records = merged.has_records || opening.has_records;
       merged.has_data = merged.has_data || opening.has_data;
       merged.evicts = merged.evicts || opening.evicts;
+      merged.databases.intersect(opening.databases);
       merged.is_volatile = opening.is_volatile;
       if (opening.format != merged.format) {
         merged.format = "mixed";  // It equals the format of no server.
@@ -329,6 +338,7 @@ class PoolStore final : public NodeStore {
         states.push_back(std::move(*state));
       }
     }
+    merged.databases.count = std::max(merged.databases.count, 1U);
     // If a wipe has missed a server, the state from before it makes the engine repeat the wipe.
     const PoolState* chosen = nullptr;
     for (const PoolState& state : states) {

@@ -37,11 +37,9 @@ class ValueReading {
 
   static void run(std::unique_ptr<ValueReading> reading) {
     ValueReading& self = *reading;
-    std::string commands;
-    std::size_t count = 0;
     base::Millis extra_time{0};
     for (std::size_t i = 0; i < self.keys_.size(); ++i) {
-      count += self.append_step(commands, self.keys_[i], self.entries_[i]);
+      self.add_step(self.keys_[i], self.entries_[i]);
       extra_time += backend::time_for_bytes(self.entries_[i].memory_bytes);
     }
     // A value may be far larger than its estimate.
@@ -50,7 +48,7 @@ class ValueReading {
           extra_time, backend::time_for_bytes(self.link_.context.value_limit(self.is_for_log)));
     }
     self.reads_.query(
-        self.keys_, commands, count, extra_time,
+        self.keys_, extra_time,
         [owned = std::move(reading)](std::span<const Version> versions, Replies replies) mutable {
           if (!owned->take_round(versions, replies)) {
             run(std::move(owned));
@@ -79,11 +77,13 @@ class ValueReading {
     return purpose_ == Purpose::Dump ? Encoding::Dump : encoding_of_type(entry.type);
   }
 
-  std::size_t append_step(std::string& out, std::string_view key, const Entry& entry) const {
+  void add_step(std::string_view name, const Entry& entry) {
+    std::string& out = reads_.commands_in(database_of(name), entry.step == Step::String ? 2 : 3);
+    const std::string_view key = plain_key_of(name);
     append_command(out, {"PEXPIRETIME", key});
     if (entry.step == Step::String) {
       append_value_read(out, key, Encoding::String);
-      return 2;
+      return;
     }
     append_command(out, {"TYPE", key});
     if (entry.step == Step::Size) {
@@ -95,7 +95,6 @@ class ValueReading {
     } else {
       append_value_read(out, key, encoding_of(entry));
     }
-    return 3;
   }
 
   /// Returns whether the reading has ended.
@@ -260,15 +259,17 @@ std::string commit_command(const RedisLink& link, std::string_view staging, std:
                            const Item& item) {
   const std::array<char, kVersionBytes> record = pack_version(item.version);
   const Decimal expiry(item.expiry);
+  const Decimal database(link.server_database(database_of(key)));
   std::string out;
-  append_array_header(out, 10);
+  append_array_header(out, 11);
   for (const std::string_view word : std::initializer_list<std::string_view>{
-           "EVAL", kCommitScript, "0", link.data_db_text, link.version_db_text, staging, key,
-           item.expiry == kPersistent ? std::string_view() : expiry.text()}) {
+           "EVAL", kCommitScript, "0", database.text(), link.version_db_text, staging,
+           plain_key_of(key), item.expiry == kPersistent ? std::string_view() : expiry.text()}) {
     append_bulk(out, word);
   }
   append_segment_name(out, segment_of(key));
   append_bulk(out, {record.data(), item.version.is_zero() ? 0 : record.size()});
+  append_bulk(out, key);
   return out;
 }
 
@@ -278,8 +279,9 @@ std::size_t append_staging(std::string& out, const RedisLink& link, std::string_
                            std::string_view key, const Value& value) {
   const auto encoding = static_cast<Encoding>(value.encoding);
   if (encoding == Encoding::String || (encoding == Encoding::Dump && link.is_full)) {
-    append_command(out, {"EVAL", kStageSmallerScript, "0", link.data_db_text, link.version_db_text,
-                         name, kStagingLifetimeMs, key,
+    append_command(out, {"EVAL", kStageSmallerScript, "0",
+                         Decimal(link.server_database(database_of(key))).text(),
+                         link.version_db_text, name, kStagingLifetimeMs, plain_key_of(key),
                          encoding == Encoding::String ? "SET" : "RESTORE", value.bytes});
     return 1;
   }

@@ -16,7 +16,6 @@ namespace {
 
 constexpr std::string_view kStateKey = "kvf:state";
 constexpr std::uint64_t kRedisMajorMin = 7;
-constexpr std::uint64_t kFlushesPerWipe = 2;
 /// The extra time for a script that removes all records.
 constexpr base::Seconds kRemoveAllTime{10};
 
@@ -66,6 +65,29 @@ std::uint64_t info_number(std::string_view info, std::string_view name) {
 
 std::uint64_t keys_in(std::string_view info, const std::string& database) {
   return base::leading_number(field_of(resp::info_field(info, "db" + database), "keys=", ','));
+}
+
+std::uint64_t client_keys_in(std::string_view info, const RedisLink& link) {
+  std::uint64_t keys = 0;
+  for (const std::uint32_t database : link.databases) {
+    keys += keys_in(info, std::to_string(link.server_database(database)));
+  }
+  return keys;
+}
+
+bool shows_records(std::string_view info, const RedisLink& link, bool has_state) {
+  const unsigned own_keys = (has_state ? 1U : 0U) + (link.slots.empty() ? 0U : 1U) +
+                            (link.databases.size() > 1 ? 1U : 0U);
+  return keys_in(info, link.version_db_text) > own_keys;
+}
+
+DatabaseLimits database_limits_of(const RedisLink& link) {
+  DatabaseLimits limits{.count = link.database_count};
+  const std::uint32_t version_db = link.context.options.version_db;
+  if (version_db > link.data_db) {
+    limits.reserved.push_back(version_db - link.data_db);
+  }
+  return limits;
 }
 
 void append_identity_reads(std::string& out) {
@@ -131,11 +153,14 @@ void RedisIdentity::on_greeted(Replies replies) {
   append_command(commands, {"GET", kUnsettledKey});
   append_command(commands, {"HGETALL", kMarksKey});
   append_command(commands, {"HGETALL", kPendingKey});
+  append_command(commands, {"EVAL", kDatabaseCountScript, "0", link_.data_db_text,
+                            Decimal(link_.databases_max).text()});
+  append_command(commands, {"HGETALL", kDatabasesKey});
   append_write_probe(commands);
   asked_at_ = std::chrono::steady_clock::now();
   link_.session.send(commands);
-  link_.session.expect(kills + 7, {}, [this, kills](Replies identity) {
-    if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 6)})) {
+  link_.session.expect(kills + 9, {}, [this, kills](Replies identity) {
+    if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 8)})) {
       on_identified({.all = identity.all.subspan(kills)});
     }
   });
@@ -166,6 +191,7 @@ void RedisIdentity::on_identified(Replies replies) {
   if (!read_log_keys(replies)) {
     return;
   }
+  read_databases(replies);
   link_.has_seen_loss = link_.has_seen_loss || may_hide_flush(info);
   if (!measure(info, replies.next())) {
     return;
@@ -183,8 +209,7 @@ void RedisIdentity::on_identified(Replies replies) {
   found.is_intact = saved.is_intact && saved.run_id == found.run_id && !is_flushed &&
                     !link_.has_seen_loss && link_.spoiled_keys.empty();
 
-  const std::uint64_t own_keys = (value.empty() ? 0U : 1U) + (link_.slots.empty() ? 0U : 1U);
-  const bool has_records = keys_in(info, link_.version_db_text) > own_keys;
+  const bool has_records = shows_records(info, link_, !value.empty());
   // Records whose data was flushed would pass for tombstones.
   const bool drops_records = (has_records || !link_.slots.empty()) && is_flushed;
   if (drops_records) {
@@ -197,7 +222,8 @@ void RedisIdentity::on_identified(Replies replies) {
               .has_records = has_records && !is_flushed,
               .has_data = keys_ != 0,
               .format = format_in(info),
-              .marks = std::move(opening_.marks)};
+              .marks = std::move(opening_.marks),
+              .databases = database_limits_of(link_)};
   note_eviction(info);
   if (link_.write_ban.empty()) {
     settle(std::move(found), drops_records);
@@ -229,6 +255,20 @@ bool RedisIdentity::read_log_keys(Replies& replies) {
                         " has an unknown format; upgrade kvferry, or empty that database");
   }
   return is_sound;
+}
+
+void RedisIdentity::read_databases(Replies& replies) {
+  link_.database_count = static_cast<std::uint32_t>(resp::integer_of(replies.next()).value_or(1));
+  link_.databases = {0};
+  std::vector<std::string_view> words;
+  resp::split_words(replies.next(), words);
+  for (std::size_t i = 0; i + 1 < words.size(); i += 2) {
+    std::uint32_t database = 0;
+    if (base::read_number(words[i], database) && words[i + 1] == link_.data_db_text &&
+        link_.can_hold(database)) {
+      link_.databases.insert(database);
+    }
+  }
 }
 
 void RedisIdentity::settle(RedisState found, bool drops_records) {
@@ -270,8 +310,8 @@ void RedisIdentity::finish_opening(const RedisState& found, std::string value, b
 bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
   link_.is_full = is_out_of_memory(probe);
   link_.write_ban = is_write_ban(probe) ? probe : "";
-  keys_ = keys_in(info, link_.data_db_text);
-  link_.note_keys(keys_);
+  keys_ = client_keys_in(info, link_);
+  link_.note_keys(keys_in(info, link_.data_db_text));
   link_.note_expiring_keys(info);
   link_.evicts_persistent_keys =
       evicts_by(info) && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
@@ -297,9 +337,9 @@ bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
 }
 
 bool RedisIdentity::may_hide_flush(std::string_view info) const {
-  const bool has_records = keys_in(info, link_.version_db_text) > (link_.slots.empty() ? 1U : 2U);
-  return has_records && !resp::info_field(info, "cmdstat_config|resetstat").empty() &&
-         keys_in(info, link_.data_db_text) <= keys_ / 2;
+  return shows_records(info, link_, true) &&
+         !resp::info_field(info, "cmdstat_config|resetstat").empty() &&
+         client_keys_in(info, link_) <= keys_ / 2;
 }
 
 bool RedisIdentity::accept_role(std::string_view info) {
@@ -423,9 +463,10 @@ void RedisIdentity::check_wipe(Store::Done<FlushRefusals> done) {
 
 void RedisIdentity::wipe(std::string_view state, Store::Done<StoreOutcome> done) {
   ++link_.wipes;
-  flushes_ += kFlushesPerWipe;
+  flushes_ += link_.databases.size() + 1;
   keys_ = 0;
   store("wipe", state, std::move(done));
+  link_.databases = {0};
 }
 
 void RedisIdentity::store(std::string_view mode, std::string_view state,
@@ -468,9 +509,18 @@ void RedisIdentity::store(std::string_view mode, std::string_view state,
 }
 
 void RedisIdentity::send_state(std::string_view mode, std::string_view value) {
+  const std::initializer_list<std::string_view> words = {
+      "EVAL", kStateScript, "0", mode, link_.data_db_text, link_.version_db_text, value};
   std::string command;
-  append_command(
-      command, {"EVAL", kStateScript, "0", mode, link_.data_db_text, link_.version_db_text, value});
+  append_array_header(command, words.size() + link_.databases.size() - 1);
+  for (const std::string_view word : words) {
+    append_bulk(command, word);
+  }
+  for (const std::uint32_t database : link_.databases) {
+    if (database != 0) {
+      append_bulk(command, Decimal(link_.server_database(database)).text());
+    }
+  }
   link_.session.send(command);
 }
 

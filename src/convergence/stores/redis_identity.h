@@ -58,6 +58,7 @@ class RedisIdentity {
   void on_identified(Replies replies);
   /// Takes in the marks and the pending keys. Returns false if it closes the store.
   bool read_log_keys(Replies& replies);
+  void read_databases(Replies& replies);
   void close_for_loss();
   void on_checked(Replies replies);
   /// Closes the store and returns false if the server is a replica.

@@ -4,6 +4,7 @@
 #include <array>
 #include <cstring>
 
+#include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/resp_text.h"
 
 namespace kvferry::convergence {
@@ -137,13 +138,31 @@ RedisLink::RedisLink(const StoreContext& store_context, backend::SessionHost& ho
       session(store_context.loop, host, session_setup(pool, index)),
       data_db(pool.options.redis.db_base),
       data_db_text(std::to_string(data_db)),
-      version_db_text(std::to_string(store_context.options.version_db)) {
+      version_db_text(std::to_string(store_context.options.version_db)),
+      databases_max(std::max(pool.options.redis.databases, 1U)) {
   append_command(select_data, {"SELECT", data_db_text});
   append_command(select_versions, {"SELECT", version_db_text});
 }
 
 void RedisLink::append_select(std::string& out, std::uint32_t database) const {
   append_command(out, {"SELECT", Decimal(server_database(database)).text()});
+}
+
+void RedisLink::claim(std::uint32_t database) {
+  if (!databases.insert(database).second) {
+    return;
+  }
+  std::string command;
+  append_command(command, {"EVAL", kClaimScript, "0", version_db_text, Decimal(database).text(),
+                           data_db_text});
+  session.send(command);
+  session.expect(1, {}, [this, database](Replies replies) {
+    if (!replies.is_lost && is_write_ban(replies.all.front())) {
+      databases.erase(database);  // The server refuses the write too.
+    } else {
+      accept(replies);
+    }
+  });
 }
 
 void RedisLink::close_for(std::string_view reply) {
@@ -161,9 +180,12 @@ bool RedisLink::accept(const Replies& replies) {
 }
 
 void RedisLink::note_expiring_keys(std::string_view info) {
-  const std::string_view line = resp::info_field(info, "db" + data_db_text);
-  has_expiring_keys = has_expiring_keys || is_redis_error(info) ||
-                      (!line.empty() && line.find(",expires=0,") == std::string_view::npos);
+  for (const std::uint32_t database : databases) {
+    const std::string_view line =
+        resp::info_field(info, "db" + std::to_string(server_database(database)));
+    has_expiring_keys = has_expiring_keys || is_redis_error(info) ||
+                        (!line.empty() && line.find(",expires=0,") == std::string_view::npos);
+  }
 }
 
 Version RedisLink::decode_reply(std::uint64_t key_hash, std::string_view reply) {

@@ -67,6 +67,12 @@ struct RedisLink {
   }
   /// Appends SELECT for the clients' database `database`.
   void append_select(std::string& out, std::uint32_t database) const;
+  /// Whether the server has that database for clients.
+  bool can_hold(std::uint32_t database) const noexcept {
+    return database < database_count && server_database(database) != context.options.version_db;
+  }
+  /// Adds a database to `databases`, and on the server too before any later command.
+  void claim(std::uint32_t database);
 
   /// Closes the store because of an unexpected reply to one of the node's own commands.
   void close_for(std::string_view reply);
@@ -90,6 +96,8 @@ struct RedisLink {
   std::string select_versions;
   /// The clients' databases that belong to the ring: 0, and those that it has written to.
   std::set<std::uint32_t> databases{0};
+  std::uint32_t databases_max;       // The pool's `databases`.
+  std::uint32_t database_count = 1;  // The same, as far as the server has them.
 
   /// The calls of wipe() so far. A write that began before one takes no further step after it.
   std::uint64_t wipes = 0;

@@ -15,14 +15,14 @@ constexpr std::size_t kReadsPerBatchMax = 64;
 void RedisReads::inspect(std::span<const std::string> keys, bool with_expiry,
                          Store::Done<Inspection> done) {
   if (!with_expiry) {
-    add(Kind::Versions, keys, 0).on_inspected = std::move(done);
+    add(Kind::Versions, keys).on_inspected = std::move(done);
     return;
   }
   for (const std::string& key : keys) {
-    value_commands_ += "*2\r\n$11\r\nPEXPIRETIME\r\n";
-    append_bulk(value_commands_, key);
+    commands_in(database_of(key)) += "*2\r\n$11\r\nPEXPIRETIME\r\n";
+    append_bulk(value_commands_, plain_key_of(key));
   }
-  add(Kind::Expiries, keys, keys.size()).on_inspected = std::move(done);
+  add(Kind::Expiries, keys).on_inspected = std::move(done);
 }
 
 void RedisReads::read(std::span<const std::string> keys, std::string_view command,
@@ -30,38 +30,44 @@ void RedisReads::read(std::span<const std::string> keys, std::string_view comman
   if (batch_->reads.size() >= kReadsPerBatchMax) {
     flush();
   }
-  value_commands_ += command;
+  commands_in(keys.empty() ? 0 : database_of(keys.front())) += command;
   if (keys.size() == 1 && has_command_name(command, "get")) {
-    add(Kind::Get, keys, 1).on_inspected = std::move(done);
+    add(Kind::Get, keys).on_inspected = std::move(done);
     return;
   }
   for (const std::string& key : keys) {
-    value_commands_ += "*2\r\n$6\r\nEXISTS\r\n";
-    append_bulk(value_commands_, key);
+    commands_in(database_of(key)) += "*2\r\n$6\r\nEXISTS\r\n";
+    append_bulk(value_commands_, plain_key_of(key));
   }
-  add(Kind::Command, keys, 1 + keys.size()).on_inspected = std::move(done);
+  add(Kind::Command, keys).on_inspected = std::move(done);
 }
 
-void RedisReads::query(std::span<const std::string> keys, std::string_view commands,
-                       std::size_t count, base::Millis extra_time, OnValues done) {
-  value_commands_ += commands;
+std::string& RedisReads::commands_in(std::uint32_t database, std::size_t count) {
+  if (std::exchange(database_, database) != database || value_command_count_ == 0) {
+    link_.append_select(value_commands_, database);
+    batch_->selects.push_back(value_command_count_++);
+  }
+  value_command_count_ += count;
+  unassigned_count_ += count;
+  return value_commands_;
+}
+
+void RedisReads::query(std::span<const std::string> keys, base::Millis extra_time, OnValues done) {
   extra_time_ += extra_time;
-  add(Kind::Query, keys, count).on_values = std::move(done);
+  add(Kind::Query, keys).on_values = std::move(done);
 }
 
-RedisReads::Read& RedisReads::add(Kind kind, std::span<const std::string> keys,
-                                  std::size_t command_count) {
+RedisReads::Read& RedisReads::add(Kind kind, std::span<const std::string> keys) {
   for (const std::string& key : keys) {
     const std::uint64_t hash = hash_bytes(key);
     batch_->key_hashes.push_back(hash);
     append_record_read(record_commands_, key, hash);
   }
-  value_command_count_ += command_count;
   link_.context.loop.defer(flush_);
   Read& read = batch_->reads.emplace_back();
   read.kind = kind;
   read.key_count = keys.size();
-  read.command_count = command_count;
+  read.command_count = std::exchange(unassigned_count_, 0);
   return read;
 }
 
@@ -73,10 +79,10 @@ void RedisReads::flush() {
   std::size_t count = batch_->key_hashes.size();
   session.send(record_commands_);
   if (value_command_count_ != 0) {
-    session.send(link_.select_data);
+    batch_->selects.push_back(value_command_count_);
     session.send(value_commands_);
     session.send(link_.select_versions);
-    count += 2 + std::exchange(value_command_count_, 0);
+    count += 1 + std::exchange(value_command_count_, 0);
   }
   recycle(record_commands_);
   recycle(value_commands_);
@@ -86,6 +92,7 @@ void RedisReads::flush() {
                    on_replies(*batch, replies);
                    batch->reads.clear();
                    batch->key_hashes.clear();
+                   batch->selects.clear();
                    spare_ = std::move(batch);
                  });
 }
@@ -95,11 +102,17 @@ void RedisReads::take_records(const Batch& batch, Replies& replies) {
   for (const std::uint64_t hash : batch.key_hashes) {
     versions_.push_back(link_.decode_reply(hash, replies.next()));
   }
-  if (!replies.all.empty()) {
-    link_.accept({.all = replies.all.first(1)});
-    link_.accept({.all = replies.all.last(1)});
-    replies.next();
+  values_.clear();
+  auto select = batch.selects.begin();
+  for (std::size_t i = 0; i < replies.all.size(); ++i) {
+    if (i == *select) {
+      link_.accept({.all = replies.all.subspan(i, 1)});
+      ++select;
+    } else {
+      values_.push_back(replies.all[i]);
+    }
   }
+  replies.all = values_;
 }
 
 void RedisReads::on_replies(Batch& batch, Replies replies) {

@@ -1,6 +1,6 @@
 // RedisReads: collects the reads of one event-loop iteration and sends them as one group:
 //
-//   HGET of every record, SELECT data, every value command, SELECT versions
+//   HGET of every record, every value command behind a SELECT of its database, SELECT versions
 //
 // The group needs no transaction, which a full server would refuse, because all versioned writes
 // use the same connection and so cannot come in between.
@@ -37,9 +37,10 @@ class RedisReads {
   /// Runs one read-only command, and reports its reply with the versions of `keys`.
   void read(std::span<const std::string> keys, std::string_view command,
             Store::Done<Inspection> done);
-  /// Reads the records of `keys`, and runs `count` commands in the data database.
-  void query(std::span<const std::string> keys, std::string_view commands, std::size_t count,
-             base::Millis extra_time, OnValues done);
+  /// Returns the buffer to which the caller appends `count` commands for the next query().
+  std::string& commands_in(std::uint32_t database, std::size_t count = 1);
+  /// Reads the records of `keys`, and runs those commands.
+  void query(std::span<const std::string> keys, base::Millis extra_time, OnValues done);
 
   /// Sends the collected reads, if there are any.
   void flush();
@@ -56,9 +57,10 @@ class RedisReads {
   struct Batch {
     std::vector<Read> reads;
     std::vector<std::uint64_t> key_hashes;
+    std::vector<std::size_t> selects;  // The positions of SELECT among the value commands.
   };
 
-  Read& add(Kind kind, std::span<const std::string> keys, std::size_t command_count);
+  Read& add(Kind kind, std::span<const std::string> keys);
   void on_replies(Batch& batch, Replies replies);
   /// Sets versions_, and leaves the replies to the value commands in `replies`.
   void take_records(const Batch& batch, Replies& replies);
@@ -71,6 +73,9 @@ class RedisReads {
   std::string record_commands_;
   std::string value_commands_;
   std::size_t value_command_count_ = 0;
+  std::size_t unassigned_count_ = 0;  // The value commands of the read that is being added.
+  std::uint32_t database_ = 0;        // Of the last value command.
+  std::vector<std::string_view> values_;
   base::Millis extra_time_{0};
   std::vector<Version> versions_;
 };

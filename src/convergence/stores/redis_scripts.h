@@ -15,23 +15,21 @@ namespace kvferry::convergence {
 
 static_assert(kSegmentBits == 16, "kStateScript names the last segment");
 
-/// Changes records, and may remove their keys. The arguments are the data database or "", the
-/// version database, and for each record its key, hash and content.
+/// Changes records, and may remove their keys. The arguments are the number of records, the
+/// version database, each record's name, hash and content, and each removal's database and key.
 inline constexpr std::string_view kForcedChangeScript = R"(redis.call('SELECT', ARGV[2])
 redis.call('DEL', 'kvf:staging')
-local replies = {0}
-for i = 3, #ARGV, 3 do
+local replies, removals = {0}, 3 + 3 * ARGV[1]
+for i = 3, removals - 1, 3 do
   if ARGV[i + 2] == '' then
     replies[#replies + 1] = redis.call('HDEL', ARGV[i + 1], ARGV[i])
   else
     replies[#replies + 1] = redis.call('HSET', ARGV[i + 1], ARGV[i], ARGV[i + 2])
   end
 end
-if ARGV[1] ~= '' then
-  redis.call('SELECT', ARGV[1])
-  for i = 3, #ARGV, 3 do
-    replies[1] = replies[1] + redis.call('UNLINK', ARGV[i])
-  end
+for i = removals, #ARGV, 2 do
+  redis.call('SELECT', ARGV[i])
+  replies[1] = replies[1] + redis.call('UNLINK', ARGV[i + 1])
 end
 return replies)";
 
@@ -91,8 +89,8 @@ end
 return {})";
 
 /// Moves a staged value into place with its record. The arguments are both databases, the temporary
-/// key, the key, the expiry or "", the record's hash and its content or "". A transaction would
-/// replace the key even if the temporary key had been evicted.
+/// key, the key, the expiry or "", the record's hash, its content or "", and its name. A
+/// transaction would replace the key even if the temporary key had been evicted.
 inline constexpr std::string_view kCommitScript = R"(redis.call('SELECT', ARGV[2])
 redis.call('DEL', 'kvf:staging')
 if redis.call('MOVE', ARGV[3], ARGV[1]) == 0 then
@@ -108,18 +106,22 @@ else
 end
 redis.call('SELECT', ARGV[2])
 if ARGV[7] == '' then
-  redis.call('HDEL', ARGV[6], ARGV[4])
+  redis.call('HDEL', ARGV[6], ARGV[8])
 else
-  redis.call('HSET', ARGV[6], ARGV[4], ARGV[7])
+  redis.call('HSET', ARGV[6], ARGV[8], ARGV[7])
 end
 return 1)";
 
-/// Writes the state key. The arguments are the mode, both databases and the new value. Mode "save"
-/// returns 0 if the key has vanished. Mode "drop" removes the records without FLUSHDB, which would
-/// look like a flush to any other node that uses this server.
+/// Writes the state key. The arguments are the mode, both databases, the new value, and any further
+/// databases to wipe. Mode "save" returns 0 if the key has vanished. Mode "drop" removes the
+/// records without FLUSHDB, which would look like a flush to any other node that uses this server.
 inline constexpr std::string_view kStateScript = R"(if ARGV[1] == 'wipe' then
   redis.call('SELECT', ARGV[2])
   redis.call('FLUSHDB', 'ASYNC')
+  for i = 5, #ARGV do
+    redis.call('SELECT', ARGV[i])
+    redis.call('FLUSHDB', 'ASYNC')
+  end
   redis.call('SELECT', ARGV[3])
   redis.call('FLUSHDB', 'ASYNC')
 end
@@ -134,6 +136,21 @@ if ARGV[1] == 'drop' then
   end
 end
 redis.call('SET', 'kvf:state', ARGV[4])
+return 1)";
+
+/// A hash from each further database that clients have written to, to the `db_base` of that time.
+inline constexpr std::string_view kDatabasesKey = "kvf:databases";
+/// Adds to that hash. The arguments are the version database, the field and the value.
+inline constexpr std::string_view kClaimScript = R"(redis.call('SELECT', ARGV[1])
+redis.call('DEL', 'kvf:staging')
+return redis.call('HSET', 'kvf:databases', ARGV[2], ARGV[3]))";
+
+/// Returns how many of ARGV[2] databases from number ARGV[1] on exist. CONFIG may be forbidden.
+inline constexpr std::string_view kDatabaseCountScript = R"(for count = tonumber(ARGV[2]), 2, -1 do
+  if not redis.pcall('SELECT', ARGV[1] + count - 1).err then
+    return count
+  end
+end
 return 1)";
 
 /// Returns the commands that the user may not run. A script that met one would stop halfway.

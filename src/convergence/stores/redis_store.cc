@@ -1,9 +1,12 @@
 // The store of one Redis or Valkey server, which keeps the records in a database of their own.
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <utility>
 #include <vector>
 
+#include "base/number_text.h"
+#include "convergence/model/batch.h"
 #include "convergence/stores/redis_copy.h"
 #include "convergence/stores/redis_identity.h"
 #include "convergence/stores/redis_log/redis_apply.h"
@@ -35,11 +38,18 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   void close(std::string_view reason) override { link_.session.close(reason); }
   void update(const StorePlace& place, std::size_t index) override {
     link_.session.update(session_setup(*place.pool, index));
+    const std::uint32_t databases = std::max(place.pool->options.redis.databases, 1U);
+    if (std::exchange(link_.databases_max, databases) != databases) {
+      close("the pool's number of databases has changed");
+    }
   }
   std::string_view write_ban() const noexcept override { return link_.write_ban; }
   bool is_full() const noexcept override { return link_.is_full; }
 
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
+    if (!admit(keys, false, done)) {
+      return;
+    }
     if (detail == Detail::WithDigest) {
       digest_redis_keys(link_, reads_, keys, std::move(done));
     } else {
@@ -48,9 +58,14 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   }
   void read(std::span<const std::string> keys, std::string_view command,
             Done<Inspection> done) override {
-    reads_.read(keys, command, std::move(done));
+    if (admit(keys, false, done)) {
+      reads_.read(keys, command, std::move(done));
+    }
   }
   void write(const Write& write, Done<Written> done) override {
+    if (!admit(write.keys, true, done)) {
+      return;
+    }
     if (link_.write_ban.empty()) {
       link_.note_keys(1);
       writes_.write(write, std::move(done));
@@ -66,19 +81,31 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   }
 
   void execute(const LogWork& work, Done<LogExecuted> done) override {
+    if (!admit_work(work, request_, done)) {
+      return;
+    }
     flush();
     idle_of(executions_, identity_, recorder_, clock_shift()).start(work, std::move(done));
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {
+    if (!admit_work(work, effect_, done)) {
+      return;
+    }
     flush();
     idle_of(applications_).start(work, std::move(done));
   }
 
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
+    if (!admit(std::span(&key, 1), false, done)) {
+      return;
+    }
     load_redis_item(link_, reads_, key, terms.format == identity_.format(), terms.is_for_log,
                     std::move(done));
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
+    if (!admit(std::span(&key, 1), item.is_present(), done)) {
+      return;
+    }
     link_.note_keys(1);
     const bool is_string = static_cast<Encoding>(item.value.encoding) == Encoding::String;
     if (!link_.write_ban.empty()) {
@@ -99,13 +126,16 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
       finish(replies.is_lost ? Listing{} : listing_of(replies.next()));
     });
   }
+  /// A cursor is a database, a slash, and the server's cursor.
   void scan(const std::string& cursor, Done<ScanPage> done) override {
-    std::string command;
-    append_command(command, {"SCAN", cursor.empty() ? "0" : std::string_view(cursor), "COUNT",
-                             Decimal(kScanPageKeys).text()});
-    reads_.query({}, command, 1, {},
-                 [finish = std::move(done)](std::span<const Version>, Replies replies) mutable {
-                   finish(replies.is_lost ? ScanPage{} : read_scan_reply(replies.next()));
+    const auto database = static_cast<std::uint32_t>(base::leading_number(cursor));
+    append_command(reads_.commands_in(database),
+                   {"SCAN", cursor.empty() ? "0" : cursor.substr(cursor.find('/') + 1), "COUNT",
+                    Decimal(kScanPageKeys).text()});
+    reads_.query({}, {},
+                 [this, database, finish = std::move(done)](std::span<const Version>,
+                                                            Replies replies) mutable {
+                   finish(replies.is_lost ? ScanPage{} : page_of(database, replies.next()));
                  });
   }
 
@@ -135,6 +165,59 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
       note_clock(link_.context, unix_ms, error);
     }
     listener_->on_store_measured(figures);
+  }
+
+  /// Claims the databases of keys that are written. If the server lacks one, this closes the store
+  /// and fails the operation, because a transaction would carry on after its SELECT has failed.
+  template <typename Keys, typename Result, typename Name = std::identity>
+  bool admit(const Keys& keys, bool is_write, Done<Result>& done, Name name = {}) {
+    for (const auto& key : keys) {
+      const std::uint32_t database = database_of(std::invoke(name, key));
+      if (!link_.can_hold(database)) {
+        link_.session.expect(0, {}, [this, database, finish = std::move(done)](Replies) mutable {
+          close("the ring uses database " + std::to_string(database) +
+                ", which this store lacks; give all nodes the same `databases` and version_db");
+          finish(Result{StoreOutcome::Failed});
+        });
+        return false;
+      }
+      if (is_write && database != 0) {
+        link_.claim(database);
+      }
+    }
+    return true;
+  }
+  bool admit(const LogRequest& request, Done<LogExecuted>& done) {
+    return admit(request.keys, request.kind != LogRequest::Kind::Read, done);
+  }
+  bool admit(const Effect& effect, Done<LogApplied>& done) {
+    return admit(effect.keys, true, done, &EffectKey::name);
+  }
+  template <typename Element, typename Result>
+  bool admit_work(const LogWork& work, Element& element, Done<Result>& done) {
+    bool is_admitted = true;
+    for (const LogStep& step : work.steps) {
+      if (step.bytes.find(kDatabaseMark) != std::string_view::npos) {
+        for_each_in(step.bytes, element,
+                    [&] { is_admitted = is_admitted && admit(element, done); });
+      }
+    }
+    return is_admitted;
+  }
+
+  ScanPage page_of(std::uint32_t database, std::string_view reply) const {
+    ScanPage page = read_scan_reply(reply);
+    std::erase_if(page.keys, has_database);
+    for (std::string& key : page.keys) {
+      key = key_name(database, key);
+    }
+    const auto next = link_.databases.upper_bound(database);
+    if (!page.cursor.empty()) {
+      page.cursor = std::to_string(database) + "/" + page.cursor;
+    } else if (next != link_.databases.end()) {
+      page.cursor = std::to_string(*next) + "/0";
+    }
+    return page;
   }
 
   template <typename Result>
@@ -187,6 +270,8 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   std::deque<RedisExecute> executions_;
   std::deque<RedisApply> applications_;
   std::vector<std::string_view> words_;
+  LogRequest request_;
+  Effect effect_;
 };
 
 }  // namespace

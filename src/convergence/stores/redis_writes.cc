@@ -30,17 +30,21 @@ Written rejected_write(std::string_view error, std::size_t command) {
 
 void append_forced_change(std::string& out, const RedisLink& link, std::span<const Record> records,
                           bool removes_data) {
-  append_array_header(out, 5 + 3 * records.size());
+  append_array_header(out, 5 + ((removes_data ? 5 : 3) * records.size()));
   append_bulk(out, "EVAL");
   append_bulk(out, kForcedChangeScript);
   append_bulk(out, "0");
-  append_bulk(out, removes_data ? std::string_view(link.data_db_text) : std::string_view());
+  append_bulk(out, Decimal(records.size()).text());
   append_bulk(out, link.version_db_text);
   for (const Record& record : records) {
     const std::array<char, kVersionBytes> packed = pack_version(record.version);
     append_bulk(out, record.key);
     append_segment_name(out, segment_of(record.key));
     append_bulk(out, {packed.data(), record.version.is_zero() ? 0 : packed.size()});
+  }
+  for (const Record& record : records.first(removes_data ? records.size() : 0)) {
+    append_bulk(out, Decimal(link.server_database(database_of(record.key))).text());
+    append_bulk(out, plain_key_of(record.key));
   }
 }
 
@@ -71,6 +75,7 @@ std::unique_ptr<RedisWrites::Batch> RedisWrites::Batch::extract(Change& change) 
   for (const ChangedKey& key : keys_of(change)) {
     single->add_key(name_of(key), key.before, key.is_probed);
   }
+  single->database = database;
   single->commands = commands.substr(change.commands.begin, change.commands.size);
   Change& moved = single->changes.emplace_back(std::move(change));
   moved.keys.begin = 0;
@@ -79,24 +84,26 @@ std::unique_ptr<RedisWrites::Batch> RedisWrites::Batch::extract(Change& change) 
 }
 
 RedisWrites::Change& RedisWrites::begin_change(Kind kind, const Version& version,
-                                               std::size_t key_count) {
-  if (batch_->commands.size() >= kTransactionBytesMax ||
+                                               std::span<const std::string> keys) {
+  const std::uint32_t database = database_of(keys.front());
+  if (batch_->database != database || batch_->commands.size() >= kTransactionBytesMax ||
       batch_->changes.size() >= kTransactionChangesMax) {
     flush();
   }
+  batch_->database = database;
   link_.context.loop.defer(flush_);
   Change& change = batch_->changes.emplace_back();
   change.kind = kind;
   change.version = version;
   change.wipes = link_.wipes;
-  change.keys = {batch_->keys.size(), key_count};
+  change.keys = {batch_->keys.size(), keys.size()};
   change.commands.begin = batch_->commands.size();
   return change;
 }
 
 void RedisWrites::write(const Write& write, Store::Done<Written> done) {
-  Change& change = begin_change(write.is_overwrite ? Kind::Overwrite : Kind::Update, write.version,
-                                write.keys.size());
+  Change& change =
+      begin_change(write.is_overwrite ? Kind::Overwrite : Kind::Update, write.version, write.keys);
   std::string& out = batch_->commands;
   for (std::size_t i = 0; i < write.keys.size(); ++i) {
     const bool is_known = i < write.before.size();
@@ -104,7 +111,7 @@ void RedisWrites::write(const Write& write, Store::Done<Written> done) {
     batch_->add_key(write.keys[i], is_known ? write.before[i] : KeyState{}, is_probed);
     batch_->keys.back().awaits_record = write.is_overwrite && !is_known;
     if (is_probed) {
-      append_command(out, {"EXISTS", write.keys[i]});
+      append_command(out, {"EXISTS", plain_key_of(write.keys[i])});
       ++change.probe_count;
     }
   }
@@ -119,10 +126,10 @@ void RedisWrites::write(const Write& write, Store::Done<Written> done) {
   for (std::size_t i = 0; i < write.keys.size(); ++i) {
     if (change.reports_expiry) {
       out += "*2\r\n$11\r\nPEXPIRETIME\r\n";
-      append_bulk(out, write.keys[i]);
+      append_bulk(out, plain_key_of(write.keys[i]));
       ++change.expiry_count;
     } else if (i < write.set_expiry.size() && write.set_expiry[i] != kAbsent) {
-      append_expiry_change(out, write.keys[i], write.set_expiry[i]);
+      append_expiry_change(out, plain_key_of(write.keys[i]), write.set_expiry[i]);
       ++change.expiry_count;
     }
   }
@@ -132,12 +139,12 @@ void RedisWrites::write(const Write& write, Store::Done<Written> done) {
 
 void RedisWrites::install(const std::string& key, const Item& item,
                           Store::Done<StoreOutcome> done) {
-  Change& change = begin_change(Kind::Install, item.version, 1);
+  Change& change = begin_change(Kind::Install, item.version, std::span(&key, 1));
   batch_->add_key(key, {}, false);
   if (item.is_present()) {
-    append_string_set(batch_->commands, key, item);
+    append_string_set(batch_->commands, plain_key_of(key), item);
   } else {
-    append_command(batch_->commands, {"UNLINK", key});
+    append_command(batch_->commands, {"UNLINK", plain_key_of(key)});
   }
   change.is_removal = !item.is_present();
   change.command_count = 1;
@@ -174,6 +181,10 @@ void RedisWrites::take_records(Batch& batch, Replies& replies) {
 
 void RedisWrites::send(std::unique_ptr<Batch> batch) {
   std::size_t count = ask_for_records(*batch) + 4 + batch->keys.size();
+  RedisSession& session = link_.session;
+  scratch_ = "*1\r\n$5\r\nMULTI\r\n";
+  link_.append_select(scratch_, batch->database);
+  session.send(scratch_);
   scratch_ = link_.select_versions;
   for (const Change& change : batch->changes) {
     count += change.reply_count();
@@ -182,9 +193,6 @@ void RedisWrites::send(std::unique_ptr<Batch> batch) {
     }
   }
   scratch_ += "*1\r\n$4\r\nEXEC\r\n";
-  RedisSession& session = link_.session;
-  session.send("*1\r\n$5\r\nMULTI\r\n");
-  session.send(link_.select_data);
   session.send(batch->commands);
   session.send(scratch_);
   recycle(scratch_);
@@ -398,7 +406,8 @@ void RedisWrites::send_without_transaction(std::unique_ptr<Batch> batch) {
   const std::vector<Record> records = batch->new_records();
   std::string commands;
   append_command(commands, {"EVAL", kUnsettledScript, "0", link_.version_db_text, encode(records)});
-  commands += link_.select_data + batch->commands + link_.select_versions;
+  link_.append_select(commands, batch->database);
+  commands += batch->commands + link_.select_versions;
   append_forced_change(commands, link_, records, false);
   append_command(commands, {"DEL", kUnsettledKey});
   link_.session.send(commands);

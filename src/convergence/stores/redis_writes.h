@@ -89,6 +89,7 @@ class RedisWrites {
     std::vector<ChangedKey> keys;
     std::string names;
     std::string commands;
+    std::uint32_t database = 0;  // Of all its keys.
 
     std::span<const ChangedKey> keys_of(const Change& change) const noexcept {
       return std::span(keys).subspan(change.keys.begin, change.keys.size);
@@ -103,7 +104,7 @@ class RedisWrites {
     std::unique_ptr<Batch> extract(Change& change) const;
   };
 
-  Change& begin_change(Kind kind, const Version& version, std::size_t key_count);
+  Change& begin_change(Kind kind, const Version& version, std::span<const std::string> keys);
   void send(std::unique_ptr<Batch> batch);
   /// Sends the HGET commands that precede the transaction, and returns their number.
   std::size_t ask_for_records(const Batch& batch);

@@ -83,6 +83,7 @@ class ServerGroup {
   void apply(const LogWork& work, Done<LogApplied> done);
   void list(std::uint32_t segment, Done<Listing> done);
   void scan(const std::string& cursor, Done<ScanPage> done);
+  void browse(const KeyQuery& query, Done<Browsed> done);
   void check_wipe(Done<FlushRefusals> done);
   /// Calls save() or wipe() on each server with its element of `states`.
   /// `states` must have one element for each server.

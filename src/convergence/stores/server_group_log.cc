@@ -6,9 +6,11 @@
 #include <utility>
 
 #include "convergence/model/batch.h"
+#include "convergence/model/key_name.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/ring_time.h"
 #include "convergence/stores/server_group.h"
+#include "convergence/stores/strings/refusals.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/request_writer.h"
 
@@ -23,6 +25,7 @@ struct DividedWork {
     std::vector<LogStep> steps;
     bool has_writes = false;
     bool is_empty = true;
+    bool shares_transaction = false;  // Another server has further parts of one.
     Result result{StoreOutcome::Done};
   };
 
@@ -41,7 +44,8 @@ struct DividedWork {
     share.has_writes = share.has_writes || is_write;
   }
 
-  /// The share is forced, so that a server that has just become full does not reject it alone.
+  /// The share is forced, so that a server that has just become full does not reject it alone. But
+  /// that is better than if it refused only its own parts of a transaction.
   LogWork work_of(std::size_t server) {
     Share& share = shares[server];
     for (std::size_t i = 0; i < work.steps.size(); ++i) {
@@ -50,7 +54,7 @@ struct DividedWork {
     return {.slot = work.slot,
             .marks = work.marks,
             .steps = share.steps,
-            .is_forced = true,
+            .is_forced = work.is_forced || !(share.shares_transaction && share.has_writes),
             .has_other_ranges = work.has_other_ranges};
   }
 
@@ -64,11 +68,28 @@ struct DividedWork {
 class DividedRequests : public DividedWork<LogExecuted> {
  public:
   /// If `ban` is not empty, it is the reply to every write.
-  DividedRequests(const KeyLayout& key_layout, const LogWork& whole, std::string_view ban)
-      : DividedWork(key_layout, whole), ban_(ban) {
+  DividedRequests(ServerGroup& group, const LogWork& whole, std::string_view ban)
+      : DividedWork(group.layout(), whole) {
+    std::vector<bool> in_transaction;
+    for (StepCursor<LogRequest> at(work.steps); at.next();) {
+      if (at.element().is_joined && !in_transaction.empty()) {
+        in_transaction.back() = true;
+      }
+      in_transaction.push_back(at.element().is_joined);
+    }
+    refusals_ = find_refusals(work.steps, [&](const StepCursor<LogRequest>& at) {
+      if (at.element().kind != LogRequest::Kind::Read && !ban.empty()) {
+        return ban;
+      }
+      return in_transaction[at.number()] ? refusal_of_part(group, at.element())
+                                         : std::string_view();
+    });
     LogRequest request;
     for (std::size_t step = 0; step < work.steps.size(); ++step) {
-      for_each_in(work.steps[step].bytes, request, [&] { divide(step, request); });
+      for_each_in(work.steps[step].bytes, request, [&] {
+        is_in_transaction_ = in_transaction[routes_.size()];
+        divide(step, request);
+      });
     }
   }
 
@@ -110,7 +131,38 @@ class DividedRequests : public DividedWork<LogExecuted> {
     std::string_view error{};
   };
 
-  void add_part(std::size_t server, const LogRequest& request) {
+  /// Sets words_, which is empty for a command of memcached.
+  const redis::Command& resolve(const LogRequest& request) {
+    if (!resp::split_words(request.command, words_)) {
+      words_.clear();
+    }
+    return words_.empty() ? redis::unknown_command() : *redis::resolve(words_).command;
+  }
+
+  std::string_view refusal_of_part(ServerGroup& group, const LogRequest& request) {
+    const redis::Command& command = resolve(request);
+    if (command.routing != redis::Routing::SplitKeys && !server_of_all(layout, request.keys)) {
+      return keys_apart_error(true);
+    }
+    const bool may_grow =
+        (command.flags & redis::kDenyOom) != 0 || command.key_rule == redis::KeyRule::Script;
+    const auto is_full = [&](std::string_view key) {
+      return group.server(layout.server_of(key)).is_full();
+    };
+    return work.is_forced && may_grow && std::ranges::any_of(request.keys, is_full)
+               ? "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
+               : "";
+  }
+
+  void add_part(std::size_t server, LogRequest& request) {
+    request.is_joined = std::ranges::count(transaction_servers_, server) != 0;
+    if (is_in_transaction_ && !request.is_joined) {
+      transaction_servers_.push_back(server);
+    }
+    if (transaction_servers_.size() > 1) {
+      shares[transaction_servers_.front()].shares_transaction = true;
+      shares[server].shares_transaction = true;
+    }
     add(server, routes_.back().step, request, request.kind != LogRequest::Kind::Read);
     servers_.push_back(server);
     ++routes_.back().count;
@@ -118,29 +170,40 @@ class DividedRequests : public DividedWork<LogExecuted> {
 
   void divide(std::size_t step, LogRequest& request) {
     Route& route = routes_.emplace_back(Route{.step = step, .begin = servers_.size()});
-    if (request.kind != LogRequest::Kind::Read && !ban_.empty()) {
-      route.error = ban_;
+    if (const auto refusal = refusals_.find(routes_.size() - 1); refusal != refusals_.end()) {
+      route.error = refusal->second;
+      return;
+    }
+    if (!request.is_joined) {
+      transaction_servers_.clear();
+    }
+    if (has_command_name(request.command, "dbsize")) {
+      route.merge = redis::Merge::Sum;
+      for (std::size_t server = 0; server < shares.size(); ++server) {
+        add_part(server, request);
+      }
       return;
     }
     if (const std::optional<std::size_t> server = server_of_all(layout, request.keys)) {
       add_part(*server, request);
       return;
     }
-    const bool is_redis = resp::split_words(request.command, words_) && !words_.empty();
-    const redis::Command& command =
-        is_redis ? *redis::resolve(words_).command : redis::unknown_command();
+    const redis::Command& command = resolve(request);
     const auto stride = static_cast<std::size_t>(command.key_step);
     if (command.routing != redis::Routing::SplitKeys || words_.size() < 2 ||
         (words_.size() - 1) % stride != 0) {
-      route.error = keys_apart_error(is_redis);
+      route.error = keys_apart_error(!words_.empty());
       return;
     }
     route.merge = command.merge;
+    const std::uint32_t database = database_of(request.keys.front());
     for (std::size_t at = 1; at < words_.size(); at += stride) {
       words_[at - 1] = words_[0];
       text_.clear();
       resp::append_request(std::span(words_).subspan(at - 1, stride + 1), text_);
-      request.keys = {words_[at]};
+      name_.clear();
+      append_key_name(name_, database, words_[at]);
+      request.keys = {name_};
       request.command = text_;
       add_part(layout.server_of(words_[at]), request);
     }
@@ -170,7 +233,10 @@ class DividedRequests : public DividedWork<LogExecuted> {
     return route.merge == redis::Merge::KeyedArray ? text_ : part;
   }
 
-  const std::string ban_;
+  Refusals refusals_;
+  bool is_in_transaction_ = false;
+  std::vector<std::size_t> transaction_servers_;  // Those that have a part of it so far.
+  std::string name_;
   std::vector<Route> routes_;
   std::vector<std::size_t> servers_;
   std::vector<std::string_view> words_;
@@ -291,7 +357,7 @@ void ServerGroup::execute(const LogWork& work, Done<LogExecuted> done) {
     execute_in_ring_time(*servers_.front(), work, std::move(done));
     return;
   }
-  const auto divided = std::make_shared<DividedRequests>(layout_, work, write_ban());
+  const auto divided = std::make_shared<DividedRequests>(*this, work, write_ban());
   if (!work.marks.empty() && !write_ban().empty()) {
     divided->outcome = StoreOutcome::Rejected;
     divided->work.marks = {};

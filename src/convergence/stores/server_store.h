@@ -70,6 +70,8 @@ class ServerStore : public Store {
   void erase(const std::string& key, Done<StoreOutcome> done) final {
     install(key, Item{}, std::move(done));
   }
+  /// Runs the query's command with read().
+  void browse(const KeyQuery& query, Done<Browsed> done) override;
   /// Fails the outstanding operations, and opens again later.
   virtual void close(std::string_view reason) = 0;
   /// Applies new settings that move no key. This part is server number `index` of `place`.

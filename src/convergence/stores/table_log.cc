@@ -49,15 +49,19 @@ class TableRoom {
     }
     return bytes <= bytes_;
   }
-  /// Takes the room for a request, or refuses it.
-  void admit(const LogRequest& request, const Dialect& dialect, CommandPlan& plan) {
-    const std::uint64_t bytes =
-        is_ample_ || !plan.error.empty() ? 0 : new_record_bytes(table_, request);
-    if (bytes > bytes_) {
-      plan.error = dialect.error_of(Refusal::TableFull);
-    } else {
-      bytes_ -= bytes;
+  /// Takes the room for each request in turn, and refuses those for which none is left.
+  Refusals admit(const LogWork& work, const Dialect& dialect) {
+    if (is_ample_ || !work.is_forced) {
+      return {};
     }
+    return find_refusals(work.steps, [&](const StepCursor<LogRequest>& at) {
+      const std::uint64_t bytes = new_record_bytes(table_, at.element());
+      if (bytes > bytes_) {
+        return dialect.error_of(Refusal::TableFull);
+      }
+      bytes_ -= bytes;
+      return std::string_view();
+    });
   }
 
  private:
@@ -142,13 +146,12 @@ class TableStore::Pipeline final : public Items {
 /// on an earlier reply.
 class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
  public:
-  Rounds(TableStore& store, const LogWork& work, Done<LogExecuted> done)
+  Rounds(TableStore& store, const LogWork& work, Refusals refusals, Done<LogExecuted> done)
       : store_(store),
         work_(work),
         done_(std::move(done)),
-        room_(store.table_, store.table_room_bytes(), work),
         pipeline_(store),
-        execution_(work, store.context_.options.is_redis, store.unix_ms()),
+        execution_(work, store.context_.options.is_redis, store.unix_ms(), std::move(refusals)),
         unsent_(work.steps),
         answered_(work.steps),
         has_unsent_(unsent_.next()) {}
@@ -178,7 +181,7 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
     changing_.clear();
     for (; has_unsent_; has_unsent_ = unsent_.next()) {
       const LogRequest& request = unsent_.element();
-      CommandPlan plan = execution_.plan(request, pipeline_);
+      const CommandPlan plan = execution_.plan(unsent_, pipeline_);
       if (plan.notes.may_change_item || plan.notes.may_create_item) {
         // A condition that fails now fails later too, because no client knows the new CAS values.
         const std::uint64_t hash = hash_bytes(request.keys.front());
@@ -187,7 +190,6 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
         }
         changing_.push_back(hash);
       }
-      room_.admit(request, store_.dialect_, plan);
       sent_.push_back({plan, pipeline_.count()});
       execution_.rehearse(request, plan, pipeline_);
     }
@@ -216,7 +218,6 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
   TableStore& store_;
   const LogWork work_;
   Done<LogExecuted> done_;
-  TableRoom room_;
   Pipeline pipeline_;
   StringExecution execution_;
   StringExecution::Cursor unsent_;
@@ -250,14 +251,12 @@ void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
   }
   Items* const items = gate_.is_held() ? nullptr : direct_items(finished_groups_);
   if (items == nullptr) {
-    std::make_shared<Rounds>(*this, work, std::move(done))->send();
+    std::make_shared<Rounds>(*this, work, room.admit(work, dialect_), std::move(done))->send();
     return;
   }
-  StringExecution execution(work, context_.options.is_redis, unix_ms());
-  execution.run_all(*items, [&](const StringExecution::Cursor& at, CommandPlan& plan) {
-    room.admit(at.element(), dialect_, plan);
-    return true;
-  });
+  StringExecution execution(work, context_.options.is_redis, unix_ms(), room.admit(work, dialect_));
+  execution.run_all(*items, [](const StringExecution::Cursor& /*at*/) { return true; });
+  items->set_isolated(false);
   if (!work.marks.empty()) {
     set_marks(work);
   }
@@ -273,6 +272,7 @@ void TableStore::apply(const LogWork& work, Done<LogApplied> done) {
   if (Items* const items = gate_.is_held() ? nullptr : direct_items(finished_groups_)) {
     LogApplied applied = application.run(*items);
     application.discard_missed(*items);
+    items->set_isolated(false);
     set_marks(work);
     answer_later(std::move(applied), std::move(done));
     return;

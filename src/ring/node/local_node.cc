@@ -144,7 +144,7 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
     return;
   }
   // Clients of scripts may select others; nodes cannot tell each other of that.
-  if (request.database != 0) [[unlikely]] {
+  if (request.database != 0 && convergence_ == nullptr) [[unlikely]] {
     reject_redis(call, "ERR kvferry: a ring supports only database 0");
     return;
   }

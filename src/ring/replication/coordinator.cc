@@ -110,6 +110,16 @@ void Coordinator::send(Call& call, const Request& request, const LevelOverride& 
 }
 
 void Coordinator::dispatch(Call& call, const Request& request, const LevelOverride& wanted) {
+  if (versioned_ != nullptr &&
+      (request.database != 0 || request.command.has(redis::Trait::AllKeys))) {
+    // A scan must find what the level of the writes has promised to keep.
+    const Levels levels =
+        (client_levels_ == nullptr ? levels_ : client_levels_->of(request.client_id, levels_))
+            .with(wanted);
+    if (versioned_->take_keyspace(call, request, std::max(levels.read, levels.write))) {
+      return;
+    }
+  }
   const std::size_t sole_key = request.command.sole_key;
   if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
     const Site site = locate(request.args[sole_key]);
@@ -308,7 +318,10 @@ void Coordinator::send_to_site(Site site, Call& call, const Request& request,
   if (is_taken(site, call, request, terms)) {
     return;
   }
-  if (terms.is_cursor && request.args.size() > kCursorWord) [[unlikely]] {
+  if (request.database != 0) [[unlikely]] {
+    reject_redis(call,
+                 "ERR kvferry: a key whose bucket type has an n_val can be only in database 0");
+  } else if (terms.is_cursor && request.args.size() > kCursorWord) [[unlikely]] {
     send_scan(call, request, terms);
   } else if (is_alone) {
     nodes_.target(replicas_.front().node, false).send(call, request);

@@ -48,6 +48,9 @@ class VersionedPath {
                     const Owners& owners) = 0;
   /// Takes a request that is refused wherever it would run, and answers it with the error.
   virtual bool take_refused(call::Call& call, const redis::Request& request) = 0;
+  /// Takes a request that concerns all keys of a database, or whose database the ring lacks.
+  virtual bool take_keyspace(call::Call& call, const redis::Request& request,
+                             Consistency level) = 0;
   /// `request` has no key. It is taken if it empties the stores.
   virtual bool take_flush(call::Call& call, const redis::Request& request) = 0;
   virtual bool take_flush(call::Call& call, const memcache::Request& request) = 0;

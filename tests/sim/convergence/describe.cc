@@ -167,6 +167,8 @@ std::string describe_message(MessageType type, bool is_reply, std::string_view p
       return printed_frame(payload);
     case MessageType::Forward:
       return printed_message<Forward>("Forward", is_reply, body);
+    case MessageType::Browse:
+      return printed_message<Browse>("Browse", is_reply, body);
     case MessageType::Survey:
       return printed_message<Survey>("Survey", is_reply, body);
   }

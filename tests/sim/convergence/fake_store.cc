@@ -451,6 +451,10 @@ void FakeStore::list(std::uint32_t segment, Done<Listing> done) {
   });
 }
 
+void FakeStore::browse(const KeyQuery& /*query*/, Done<Browsed> done) {
+  submit(0, {}, std::move(done), [] { return Browsed{.outcome = StoreOutcome::Rejected}; });
+}
+
 void FakeStore::scan(const std::string& cursor, Done<ScanPage> done) {
   submit(0, {}, std::move(done), [this, cursor] {
     ScanPage page{.outcome = StoreOutcome::Done};

@@ -76,6 +76,8 @@ class FakeStore final : public Store {
   void erase(const std::string& key, Done<StoreOutcome> done) override;
   void list(std::uint32_t segment, Done<Listing> done) override;
   void scan(const std::string& cursor, Done<ScanPage> done) override;
+  /// The simulated protocol has no such queries, so this rejects them.
+  void browse(const KeyQuery& query, Done<Browsed> done) override;
   void save(std::string_view state, Done<StoreOutcome> done) override;
   void check_wipe(Done<FlushRefusals> done) override;
   void wipe(std::string_view state, Done<StoreOutcome> done) override;

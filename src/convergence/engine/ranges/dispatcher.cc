@@ -54,7 +54,7 @@ bool Dispatcher::is_unlogged(const ring::BucketType& bucket) const {
 
 void Dispatcher::execute(Operation operation, OperationHandler done) {
   const auto is_elsewhere = [this](const std::string& key) {
-    const ring::BucketType* const bucket = node_.buckets.find(key);
+    const ring::BucketType* const bucket = node_.buckets.find(plain_key_of(key));
     return bucket != nullptr && is_unlogged(*bucket);
   };
 

@@ -41,7 +41,8 @@ void ProtocolSwitch::extend(NodeId receiver, Status& status) const {
     status.log = {.can_switch = could_switch_,
                   .latest_unordered = node_.records.latest_unordered(),
                   .unreached = node_.courier.unreached(),
-                  .ranges = node_.logs.statuses()};
+                  .ranges = node_.logs.statuses(),
+                  .databases = node_.state.opening().databases};
   }
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "convergence/engine/join.h"
+#include "convergence/engine/keyspace/ring_walk.h"
 #include "convergence/engine/node.h"
 #include "convergence/engine/requests/client_request.h"
 
@@ -15,16 +16,17 @@ namespace {
 
 class RingFlush final : public ClientRequest {
  public:
-  RingFlush(Node& node, bool is_flushall, OperationHandler done)
+  RingFlush(Node& node, Operation operation, OperationHandler done)
       : ClientRequest(node, ring::Consistency::DcEachSafeQuorum, std::move(done)),
-        is_flushall_(is_flushall) {}
+        operation_(std::move(operation)) {}
 
  private:
   void attempt() override {
     members_.assign(node_.roster.others().begin(), node_.roster.others().end());
     members_.push_back(node_.self());
-    if (!std::ranges::all_of(members_,
-                             [this](NodeId id) { return node_.peers.is_responsive(id); })) {
+    const auto is_away = [this](NodeId id) { return !node_.peers.is_responsive(id); };
+    is_selective_ = !may_have_run_ && must_spare_databases();
+    if (std::erase_if(members_, is_away) != 0 && !is_selective_) {
       give_up();
     } else if (may_have_run_) {
       flush();
@@ -33,10 +35,18 @@ class RingFlush final : public ClientRequest {
     }
   }
 
+  bool must_spare_databases() const {
+    KeyQuery query;
+    return decode(operation_.command, query) &&
+           (query.database != 0 || common_databases(node_).count > 1);
+  }
+
   void check() {
     const auto join = Join::start([this, self = shared_from_this()](bool is_answered) {
       if (!refusal_.empty()) {
         answer(OperationResult::Outcome::Done, std::move(refusal_));
+      } else if (is_selective_ || must_spare_databases()) {
+        walk_ring(node_, operation_, std::move(done_));
       } else if (is_answered) {
         flush();
       } else if (!retry()) {
@@ -47,7 +57,8 @@ class RingFlush final : public ClientRequest {
       node_.messenger.call(member, Flush{}, [this, step = join->branch()](const FlushReply* reply) {
         if (reply != nullptr && reply->refusals && refusal_.empty()) {
           const FlushRefusals& refusals = *reply->refusals;
-          refusal_ = is_flushall_ && !refusals.flushall.empty() ? refusals.flushall : refusals.any;
+          refusal_ = operation_.is_flushall && !refusals.flushall.empty() ? refusals.flushall
+                                                                          : refusals.any;
         }
         step(reply != nullptr);
       });
@@ -79,16 +90,17 @@ class RingFlush final : public ClientRequest {
                          : OperationResult::Outcome::NotExecuted);
   }
 
-  const bool is_flushall_;
+  const Operation operation_;
   std::vector<NodeId> members_;
   std::string refusal_;
+  bool is_selective_ = false;
   bool may_have_run_ = false;
 };
 
 }  // namespace
 
-void coordinate_flush(Node& node, bool is_flushall, OperationHandler done) {
-  std::make_shared<RingFlush>(node, is_flushall, std::move(done))->run();
+void coordinate_flush(Node& node, Operation operation, OperationHandler done) {
+  std::make_shared<RingFlush>(node, std::move(operation), std::move(done))->run();
 }
 
 void serve_flush(Node& node, const Flush& request, Respond<FlushReply> respond) {

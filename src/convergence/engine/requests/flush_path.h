@@ -13,8 +13,9 @@
 
 namespace kvferry::convergence {
 
-/// Refuses unless every member is up.
-void coordinate_flush(Node& node, bool is_flushall, OperationHandler done);
+/// Refuses unless every member is up. In a ring with several databases, FLUSHDB instead asks the
+/// members that are up, and then deletes the keys (../keyspace/).
+void coordinate_flush(Node& node, Operation operation, OperationHandler done);
 void serve_flush(Node& node, const Flush& request, Respond<FlushReply> respond);
 
 }  // namespace kvferry::convergence

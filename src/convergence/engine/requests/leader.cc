@@ -16,7 +16,7 @@ bool belongs_in_log(const Node& node, const Submit& request, const Range& range)
       request.commands.size() != 1 || request.home == node.self()) {
     return false;
   }
-  const ring::BucketType* const bucket = node.buckets.find(request.keys.front());
+  const ring::BucketType* const bucket = node.buckets.find(plain_key_of(request.keys.front()));
   const std::vector<NodeId>& voters = node.logs.layout()->ranges[range.index].voters;
   return (bucket == nullptr || !node.dispatcher.is_unlogged(*bucket)) && voters.size() > 1 &&
          node.dispatcher.has_majority(voters);

@@ -192,7 +192,7 @@ void Submitter::note_leader_activity(const Range& range, const std::string& key)
 
 std::optional<std::uint32_t> Submitter::ordering_datacenter(const Range& range,
                                                             const std::string& key) const {
-  const ring::BucketType* const bucket = node_.buckets.find(key);
+  const ring::BucketType* const bucket = node_.buckets.find(plain_key_of(key));
   const std::string& name = bucket != nullptr && !bucket->ordering_datacenter.empty()
                                 ? bucket->ordering_datacenter
                                 : node_.settings.options.ordering_datacenter;

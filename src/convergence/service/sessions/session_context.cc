@@ -4,6 +4,7 @@
 
 #include "convergence/model/compound.h"
 #include "convergence/model/key_name.h"
+#include "convergence/service/keyspace_requests.h"
 #include "ring/replication/failure.h"
 
 namespace kvferry::convergence {
@@ -21,6 +22,10 @@ std::string_view SessionContext::place(std::span<const std::string_view> names,
     if (!host.engine_path().may_log(bucket)) {
       return "ERR kvferry: transactions and blocking commands cannot use a key whose bucket type "
              "has fewer replicas or its own `ordering_datacenter`";
+    }
+    if (const auto error = database_refusal(host.engine_path().databases(), database_of(name));
+        !error.empty()) {
+      return error;
     }
     terms.range = group;
     terms.level = std::max(terms.level, is_read ? levels.read : levels.write);

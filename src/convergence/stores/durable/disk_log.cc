@@ -81,23 +81,34 @@ DiskLogWork::DiskLogWork(const LogWork& work, bool is_redis)
   work_.steps = steps_;
 }
 
+Refusals DiskLogWork::refusals() const {
+  if (allowed_ == Allowed::All && unreadable_.empty()) {
+    return {};
+  }
+  CommandPlanner planner(is_redis_, 0);
+  return find_refusals(steps_, [&](const StringExecution::Cursor& at) -> std::string_view {
+    if (const auto found = unreadable_.find(at.number()); found != unreadable_.end()) {
+      return found->second;
+    }
+    const bool is_write = at.element().kind != LogRequest::Kind::Read;
+    const CommandPlan::Change change =
+        planner.plan(at.element().command, kInitialCas, is_write).change;
+    const bool is_allowed =
+        allowed_ == Allowed::All || change == CommandPlan::Change::None ||
+        (allowed_ == Allowed::ReadsAndDeletes && change == CommandPlan::Change::Deletes);
+    return is_allowed ? std::string_view() : error_;
+  });
+}
+
 LogExecuted DiskLogWork::execute(durable::Transaction& transaction) {
   DiskItems items(transaction);
-  StringExecution execution(work_, is_redis_, transaction.now_ms());
+  StringExecution execution(work_, is_redis_, transaction.now_ms(), refusals());
   culprit_.reset();
-  execution.run_all(items, [&](const StringExecution::Cursor& at, CommandPlan& plan) {
+  execution.run_all(items, [&](const StringExecution::Cursor& at) {
     if (transaction.has_fault()) {
       return false;
     }
     culprit_ = at.number();
-    const bool is_allowed =
-        allowed_ == Allowed::All || plan.change == CommandPlan::Change::None ||
-        (allowed_ == Allowed::ReadsAndDeletes && plan.change == CommandPlan::Change::Deletes);
-    if (const auto found = unreadable_.find(at.number()); found != unreadable_.end()) {
-      plan.error = found->second;
-    } else if (!is_allowed) {
-      plan.error = error_;
-    }
     return true;
   });
   const bool writes = !is_read_only() && allowed_ != Allowed::Reads;
@@ -146,8 +157,9 @@ LogExecuted DiskLogWork::rejection() const {
   LogExecuted executed{.outcome = is_read_only() ? StoreOutcome::Done : StoreOutcome::Rejected,
                        .is_full = !is_read_only() && unreadable_.empty()};
   executed.steps.resize(steps_.size());
+  Refusals all = find_refusals(steps_, [this](const auto&) { return std::string_view(error_); });
   for (StringExecution::Cursor at(steps_); at.next();) {
-    Encoder(executed.steps[at.step()].replies).put(std::string_view(error_));
+    Encoder(executed.steps[at.step()].replies).put(all[at.number()]);
   }
   return executed;
 }

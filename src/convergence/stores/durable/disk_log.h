@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "convergence/model/store.h"
+#include "convergence/stores/strings/refusals.h"
 #include "durable/transaction.h"
 
 namespace kvferry::convergence {
@@ -41,6 +42,8 @@ class DiskLogWork {
 
  private:
   enum class Allowed : std::uint8_t { All, ReadsAndDeletes, Reads };
+
+  Refusals refusals() const;
 
   const bool is_redis_;
   std::string bytes_;

@@ -15,6 +15,7 @@
 #include "convergence/stores/durable/replica_jobs.h"
 #include "convergence/stores/server_store.h"
 #include "durable/database.h"
+#include "durable/layout.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -117,6 +118,14 @@ class DurableStore final : public ServerStore {
   void scan(const std::string& cursor, Done<ScanPage> done) override {
     submit(OnRefusal::Reject, std::move(done),
            [from = cursor](DiskReplica& disk) { return disk.scan(from); });
+  }
+  void browse(const KeyQuery& query, Done<Browsed> done) override {
+    KeyQuery widened = query;
+    widened.cursor *= durable::kCursorStep;
+    ServerStore::browse(widened, [finish = std::move(done)](Browsed&& browsed) mutable {
+      browsed.page.cursor /= durable::kCursorStep;
+      finish(std::move(browsed));
+    });
   }
 
   void save(std::string_view state, Done<StoreOutcome> done) override {

@@ -2,21 +2,43 @@
 
 #include <algorithm>
 
+#include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/reply_cursor.h"
 
 namespace kvferry::convergence {
+namespace {
 
-StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms)
-    : work_(work), planner_(is_redis, now_ms) {
+/// Whether the request's key is only a stand-in. The store itself refuses a script.
+bool needs_no_key(std::string_view text) {
+  std::vector<std::string_view> words;
+  if (!resp::split_words(text, words) || words.empty()) {
+    return false;
+  }
+  const redis::Command& command = *redis::resolve(words).command;
+  return command.key_rule == redis::KeyRule::Script ||
+         (command.key_rule == redis::KeyRule::None && !command.is_write());
+}
+
+}  // namespace
+
+StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms,
+                                 Refusals refusals)
+    : work_(work), refusals_(std::move(refusals)), planner_(is_redis, now_ms) {
   result_.steps.resize(work.steps.size());
 }
 
-CommandPlan StringExecution::plan(const LogRequest& request, Items& items) {
+CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
+  if (const auto refusal = refusals_.find(at.number()); refusal != refusals_.end()) {
+    return {.error = refusal->second};
+  }
+  const LogRequest& request = at.element();
   const Dialect& dialect = planner_.dialect();
   const bool is_write = request.kind != LogRequest::Kind::Read;
   const auto is_storable = [&dialect](std::string_view key) { return dialect.can_store(key); };
   if (request.keys.empty() || !std::ranges::all_of(request.keys, is_storable)) {
-    return {.error = dialect.error_of(Refusal::BadKey)};
+    return planner_.is_redis() && needs_no_key(request.command)
+               ? planner_.plan(request.command, std::nullopt, false)
+               : CommandPlan{.error = dialect.error_of(Refusal::BadKey)};
   }
   std::optional<std::uint64_t> cas;
   if (request.kind == LogRequest::Kind::Update && !planner_.is_redis()) {
@@ -46,7 +68,8 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
   const LogRequest& request = at.element();
   Encoder replies(result_.steps[at.step()].replies);
   if (!plan.error.empty()) {
-    result_.is_full = result_.is_full || reports_full_store(plan.error);
+    result_.is_full = result_.is_full || reports_full_store(plan.error) ||
+                      plan.error.find(": OOM ") != std::string_view::npos;
     replies.put(plan.error);
     return;
   }
@@ -149,6 +172,8 @@ void StringExecution::record_change(const Cursor& at, const TableEntry& entry, I
   key.version = items.swap_record(key.name, entry).value_or(TableEntry{}).version;
   if (!planner_.is_redis()) {
     effect_.note = {reinterpret_cast<const char*>(&entry.cas), sizeof(entry.cas)};
+  } else {
+    effect_.note = at.element().is_joined || at.element().keys.size() > 1 ? kJoinedNote : "";
   }
   Encoder(result_.steps[at.step()].effects).put(effect_);
 }

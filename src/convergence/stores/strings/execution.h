@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "convergence/stores/strings/command_plan.h"
-#include "convergence/stores/strings/step_cursor.h"
+#include "convergence/stores/strings/refusals.h"
 
 namespace kvferry::convergence {
 
@@ -20,10 +20,10 @@ class StringExecution {
   using Cursor = StepCursor<LogRequest>;
 
   /// `now_ms` is the store's Unix time.
-  StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms);
+  StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms, Refusals refusals = {});
 
-  /// Runs all requests on a store that answers at once. `admit(cursor, plan)` may refuse a request
-  /// by setting the plan's error, and returns false to abandon the work.
+  /// Runs all requests on a store that answers at once. `admit(cursor)` returns false to abandon
+  /// the work.
   template <typename Admit>
   void run_all(Items& items, Admit admit) {
     Cursor ahead(work_.steps);
@@ -31,8 +31,8 @@ class StringExecution {
       if (at.number() % kLookaheadKeys == 0) {
         ahead.prefetch(items, !work_.marks.empty() || !planner_.is_redis());
       }
-      CommandPlan planned = plan(at.element(), items);
-      if (!admit(at, planned)) {
+      const CommandPlan planned = plan(at, items);
+      if (!admit(at)) {
         return;
       }
       run(at, planned, items);
@@ -40,7 +40,7 @@ class StringExecution {
   }
 
   /// Plans the next request. It uses only the records of `items`.
-  CommandPlan plan(const LogRequest& request, Items& items);
+  CommandPlan plan(const Cursor& at, Items& items);
   /// Makes all the calls of Items::run() and Items::probe() that run() may make for the request
   /// that was planned last, and ignores their results.
   void rehearse(const LogRequest& request, const CommandPlan& plan, Items& items) const;
@@ -57,6 +57,7 @@ class StringExecution {
   void record_change(const Cursor& at, const TableEntry& entry, Items& items);
 
   const LogWork work_;
+  const Refusals refusals_;
   CommandPlanner planner_;
   LogExecuted result_{.outcome = StoreOutcome::Done};
   Effect effect_;

@@ -18,6 +18,9 @@ namespace kvferry::convergence {
 /// Items::prefetch() receives at most this many keys.
 inline constexpr std::size_t kLookaheadKeys = 32;
 
+/// The note of an effect that must become visible together with its neighbours.
+inline constexpr std::string_view kJoinedNote = "+";
+
 /// A well-formed command, as a store receives it.
 struct StoreCommand {
   std::string_view text{};
@@ -37,6 +40,8 @@ class Items {
   virtual std::optional<TableEntry> swap_record(std::string_view key, const TableEntry& entry) = 0;
   /// Loads what the next calls need into the CPU cache.
   virtual void prefetch(std::span<const std::string_view> /*keys*/, bool /*with_records*/) {}
+  /// With true, other threads see no further change until the call with false.
+  virtual void set_isolated(bool /*is_isolated*/) {}
 
  protected:
   ~Items() = default;

@@ -20,6 +20,13 @@ inline std::string_view key_name(const EffectKey& key) noexcept {
   return key.name;
 }
 
+inline bool needs_isolation(const LogRequest& request) noexcept {
+  return request.is_joined;
+}
+inline bool needs_isolation(const Effect& effect) noexcept {
+  return effect.note == kJoinedNote;
+}
+
 template <typename Element>
 class StepCursor {
  public:
@@ -34,12 +41,19 @@ class StepCursor {
     ++elements_begun_;
     return decoder_.get(element_);
   }
-  /// Passes the next kLookaheadKeys elements, and prefetches the first key of each.
+  /// Passes the next kLookaheadKeys elements, and prefetches the first key of each. It stays one
+  /// further element ahead, so that it isolates the items before a transaction's first part.
   void prefetch(Items& items, bool with_records) {
     std::array<std::string_view, kLookaheadKeys> keys;
     std::size_t count = 0;
+    if (elements_begun_ == 0) {
+      next();
+    }
     while (count < keys.size() && next()) {
       keys[count++] = element_.keys.empty() ? "" : key_name(element_.keys.front());
+      if (needs_isolation(element_)) {
+        items.set_isolated(true);
+      }
     }
     if (count > 1) {
       items.prefetch({keys.data(), count}, with_records);

@@ -37,17 +37,19 @@ std::string command_of(std::string line) {
   return (at == std::string::npos ? line : line.replace(at, 3, "\r\n")) + "\r\n";
 }
 
-/// The keys of a line are its words that start with "k".
+/// The keys of a line are its words that start with "k". A leading "+" joins it to the last.
 std::string requests_of(const Lines& lines) {
   std::string bytes;
-  for (const std::string& line : lines) {
+  for (const std::string& marked : lines) {
+    const std::string line = marked.substr(marked.starts_with('+') ? 1 : 0);
     const Lines words = split(line);
     std::set<std::string_view> keys(words.begin(), words.end());
     std::erase_if(keys, [](std::string_view word) { return word.front() != 'k'; });
     const bool is_read = std::set<std::string>{"GET", "MGET", "get", "gets"}.contains(words[0]);
     bytes += encode(LogRequest{is_read ? LogRequest::Kind::Read : LogRequest::Kind::Update,
                                {keys.begin(), keys.end()},
-                               command_of(line)});
+                               command_of(line),
+                               line != marked});
   }
   return bytes;
 }
@@ -403,6 +405,30 @@ TEST(TableLog, AFullTableRejectsWorkUnlessItIsForced) {
     EXPECT_TRUE(node.last.is_full);
     EXPECT_EQ(node.follow(effect).outcome, StoreOutcome::Done);
     EXPECT_TRUE(node.state_of("k2").is_present());
+  }
+}
+
+TEST(TableLog, AFullTableRefusesATransactionAsAWhole) {
+  for (const bool is_direct : {true, false}) {
+    Node node(rig::kEmbeddedRedis, is_direct, VersionTable::cost_of("k1"));
+    node.lead({"SET k1 1"});
+    node.is_forced = true;
+    const auto aborted = StartsWith("-EXECABORT");
+    EXPECT_THAT(node.lead({"INCR k1", "+SET k2 1", "+GET k1", "INCR k1", "+INCR k1"}),
+                ElementsAre(aborted, aborted, aborted, ":2\r\n", ":3\r\n"));
+    EXPECT_TRUE(node.last.is_full);
+  }
+}
+
+TEST(StringLogStandIn, ServesOnlyCommandsThatNeedNoKeyAndChangeNothing) {
+  for (const rig::Kind& kind : {rig::kEmbeddedRedis, rig::kDurableRedis}) {
+    Node node(kind);
+    std::string bytes = requests_of({"SET k 1"});
+    for (const char* line : {"PING", "ECHO a", "FLUSHDB", "DBSIZE"}) {
+      bytes += encode(LogRequest{.keys = {""}, .command = command_of(line)});
+    }
+    EXPECT_THAT(node.lead_bytes(bytes),
+                ElementsAre("+OK\r\n", "+PONG\r\n", "$1\r\na\r\n", StartsWith("-ERR"), ":1\r\n"));
   }
 }
 
