@@ -10,6 +10,7 @@
 #include "convergence/service/redis_operation.h"
 #include "protocol/memcache/effect.h"
 #include "protocol/memcache/token_walker.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/redis_commands/effect.h"
 
 namespace kvferry::convergence {
@@ -233,6 +234,10 @@ void RequestOrder::order_by_key(call::Call& call, const redis::Request& request,
     return;
   }
   Entry& entry = begin_entry(call, wanted);
+  if (request.command.has(redis::Trait::Publishes)) {
+    admit(entry, Mode::Publish, request);
+    return;
+  }
   const std::size_t sole_key = request.command.sole_key;
   if (sole_key != 0 && sole_key < request.args.size()) {
     entry.queues.push_back(hash_bytes(request.args[sole_key], call.origin.client));
@@ -287,7 +292,8 @@ void RequestOrder::admit(Entry& entry, Mode mode, const Request& request) {
   }
   // The client's own queue has its number. All requests with keys share it.
   const std::uint64_t number = entry.parent->origin.client;
-  join(entry, number, queues.empty() ? Mode::Exclusive : Mode::Update);
+  const Mode keyless_mode = mode == Mode::Publish ? mode : Mode::Exclusive;
+  join(entry, number, queues.empty() ? keyless_mode : Mode::Update);
   queues.push_back(number);
 
   Client& client = client_of(number);

@@ -10,6 +10,8 @@
 // both are single-key updates. A request without a key waits for all of them. Reads of a client
 // that has no write in flight are only counted, which keeps reads at DC_ONE cheap.
 //
+// Consecutive PUBLISH and SPUBLISH requests run together, because their paths keep the order.
+//
 // A read also waits until all earlier requests have been sent. Otherwise its reply could pause the
 // store's connection before its turn, with an earlier read queued behind it.
 //
@@ -77,7 +79,7 @@ class RequestOrder final : private call::ReplySink {
 
  private:
   /// Requests of the same mode run together, except for Exclusive.
-  enum class Mode : std::uint8_t { Read, Update, Exclusive };
+  enum class Mode : std::uint8_t { Read, Update, Publish, Exclusive };
   /// What happens to a request that has no held one before it.
   enum class Step : std::uint8_t { Hold, Batch, OrderByKey, RunAlone };
   class Entry;

@@ -7,6 +7,7 @@
 #include "backend/backoff.h"
 #include "base/text.h"
 #include "pool/redis/resp3_upgrader.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/request.h"
 #include "ring/node/peer_options.h"
 #include "ring/replication/c_compat.h"
@@ -48,7 +49,27 @@ LocalNode::RingScope::RingScope(LocalNode& node, const RingPart& part, const Pee
       for_reads_(part.members.size(), Failure::None),
       for_writes_(part.members.size(), Failure::None),
       coordinator(node.context_.calls, RingView(part.ring, part.self), *this, levels) {
+  for (const std::uint32_t member : part.members) {
+    if (peers[member] != nullptr) {
+      audiences_.push_back(peers[member]->audience.get());
+    }
+  }
   renew();
+}
+
+/// Without convergence, subscribers connect to the stores, and the own store gives the reply.
+bool LocalNode::RingScope::take_pubsub(call::Call& call, const redis::Request& request) {
+  if (node_.convergence_ != nullptr) {
+    node_.channels_.publish(call, request, audiences_);
+    return true;
+  }
+  if (request.command.id == redis::Id::Publish && !store_.is_refused(false) &&
+      !node_.epochs_.back()->plan->config.has_c_nodes) {
+    for (Publisher::Audience* const audience : audiences_) {
+      audience->post(call.origin, request);
+    }
+  }
+  return false;
 }
 
 call::Target& LocalNode::RingScope::target(std::uint32_t node, bool is_forward) {
@@ -183,6 +204,7 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
     : host_(host),
       context_(context),
       store_(store),
+      channels_(context, store.embedded, store_),
       convergence_(make_convergence(*plan)),
       service_(*this, context.loop, context.calls, stats_,
                convergence_ != nullptr
@@ -203,7 +225,7 @@ std::unique_ptr<convergence::WorkerService> LocalNode::make_convergence(const No
   if (plan.convergence == nullptr) {
     return nullptr;
   }
-  const convergence::WorkerService::Targets targets{*this, store_, datacenter_target_, *this};
+  const convergence::WorkerService::Targets targets{*this, channels_, datacenter_target_, *this};
   return std::make_unique<convergence::WorkerService>(plan.convergence, context_,
                                                       is_redis(plan.config), targets);
 }
@@ -242,6 +264,8 @@ std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::u
   if (!is_same_dc && plan.remote_rate != nullptr) {
     peer->node->throttle(context_.loop, plan.remote_rate);
   }
+  peer->audience =
+      std::make_unique<Publisher::Audience>(channels_.publisher(), peer->node->target(false));
   peers_.push_back(peer);
   return peer;
 }
@@ -294,6 +318,11 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
   }
   Peers peers = find_peers(*plan);
   epochs_.push_back(std::make_unique<RingEpoch>(*this, std::move(plan), std::move(peers)));
+}
+
+call::SubscriptionHub* LocalNode::hub(std::string_view channel) {
+  const bool is_served = convergence_ != nullptr && is_redis(epochs_.back()->plan->config);
+  return is_served ? channels_.hub(channel) : nullptr;
 }
 
 void LocalNode::gossip(std::string_view host, std::string_view payload) {
@@ -357,7 +386,8 @@ void LocalNode::shut() {
 }
 
 bool LocalNode::is_over() const {
-  return service_.session_count() == 0 && (convergence_ == nullptr || convergence_->is_over()) &&
+  return service_.session_count() == 0 && channels_.is_idle() &&
+         (convergence_ == nullptr || convergence_->is_over()) &&
          std::ranges::all_of(
              epochs_, [](const std::unique_ptr<RingEpoch>& epoch) { return epoch->is_idle(); });
 }
@@ -392,6 +422,10 @@ void LocalNode::keep_house(RingFigures& figures) {
     }
     return false;
   });
+  channels_.keep_house();
+  for (const std::shared_ptr<Peer>& peer : peers_) {
+    peer->audience->keep_house();
+  }
   RingCounts counts = ended_;
   for (const std::unique_ptr<RingEpoch>& epoch : epochs_) {
     add_counts(*epoch, counts);

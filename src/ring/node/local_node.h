@@ -22,6 +22,7 @@
 #include "convergence/service/worker_service.h"
 #include "net/timer.h"
 #include "pool/pool_context.h"
+#include "ring/node/node_channels.h"
 #include "ring/node/node_plan.h"
 #include "ring/node/own_store.h"
 #include "ring/node/ring_figures.h"
@@ -91,6 +92,8 @@ class LocalNode final : private PeerNodeHost,
   convergence::ClientSessions* sessions() const;
   /// Fails `call` and returns true unless NodePlan::is_member().
   bool refuse_if_not_member(call::Call& call) const;
+  /// Works like call::Target::hub(). Returns null with `convergence: off`.
+  call::SubscriptionHub* hub(std::string_view channel);
   /// Returns the handler for incoming peer connections.
   PeerService& peer_port() { return service_; }
 
@@ -119,6 +122,7 @@ class LocalNode final : private PeerNodeHost,
   struct Peer {
     PeerPlace place;
     std::unique_ptr<PeerNode> node;
+    std::unique_ptr<Publisher::Audience> audience;
     std::uint32_t resets = 0;  // The number of PeerTuning::resets already carried out.
   };
   using Peers = std::vector<std::shared_ptr<Peer>>;
@@ -132,6 +136,7 @@ class LocalNode final : private PeerNodeHost,
       return is_write ? for_writes_ : for_reads_;
     }
     call::Target& target(std::uint32_t node, bool is_forward) override;
+    bool take_pubsub(call::Call& call, const redis::Request& request) override;
     bool wants_each_decision() const override { return node_.is_logging_decisions_; }
     void on_decided(const Decision& decision) override;
     /// Refreshes failures() after a link went up or down.
@@ -144,6 +149,7 @@ class LocalNode final : private PeerNodeHost,
     OwnStoreTarget& store_;
     const RingPart& part_;
     const Peers& peers_;
+    std::vector<Publisher::Audience*> audiences_;
     // Indexed by the node's number in part_.ring.
     std::vector<Failure> for_reads_;
     std::vector<Failure> for_writes_;
@@ -226,6 +232,7 @@ class LocalNode final : private PeerNodeHost,
   pool::PoolContext context_;
   PeerStats stats_;
   OwnStoreTarget store_;
+  NodeChannels channels_;
   ClientLevels client_levels_;
   Peers peers_;  // Current peers, and recent ones that are not freed yet.
   std::vector<std::unique_ptr<RingEpoch>> epochs_;  // The last one is current.

@@ -31,6 +31,7 @@ inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 struct OwnStore {
   call::Target& target;
   StoreProtocol protocol;
+  call::Target& embedded;  // The process's embedded store, which may be `target` too.
 };
 
 class OwnStoreTarget final : public call::Target, public call::ReplySink {
@@ -50,6 +51,7 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
 
   void send(call::Call& call, const redis::Request& request) override;
   void send(call::Call& call, const memcache::Request& request) override;
+  call::SubscriptionHub* hub(std::string_view channel) override { return store_->hub(channel); }
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override { call.outer_sink->on_blocked(call); }
 

@@ -110,6 +110,9 @@ void Coordinator::send(Call& call, const Request& request, const LevelOverride& 
 }
 
 void Coordinator::dispatch(Call& call, const Request& request, const LevelOverride& wanted) {
+  if ((request.command.flags & redis::kPubSub) != 0 && nodes_.take_pubsub(call, request)) {
+    return;
+  }
   if (versioned_ != nullptr &&
       (request.database != 0 || request.command.has(redis::Trait::AllKeys))) {
     // A scan must find what the level of the writes has promised to keep.
@@ -180,7 +183,7 @@ Coordinator::Destination Coordinator::destination_of(std::string_view key, std::
 }
 
 LogUse Coordinator::log_use(const Request& request, const LevelOverride& wanted) {
-  if (versioned_ == nullptr) {
+  if (versioned_ == nullptr || (request.command.flags & redis::kPubSub) != 0) {
     return LogUse::Never;
   }
   const auto use_at = [&](std::size_t index) {

@@ -26,6 +26,11 @@ class RingNodes {
   /// sets ReplyPart::failure when no store has replied (ring/replication/failure.h).
   virtual call::Target& target(std::uint32_t node, bool is_forward) = 0;
 
+  /// Offers PUBLISH, SPUBLISH or PUBSUB. Returns false if the coordinator must answer the call.
+  virtual bool take_pubsub(call::Call& /*call*/, const redis::Request& /*request*/) {
+    return false;
+  }
+
   /// Whether on_decided() should also be called for requests on which all replicas agree.
   virtual bool wants_each_decision() const { return false; }
   /// Reports that all replicas of a request have replied or failed.

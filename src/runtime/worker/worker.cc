@@ -323,7 +323,9 @@ void Worker::take_over_pools(const Plan& plan) {
                .measure_embedded = [items = setup_.store] { return measure_for_ring(*items); },
                .direct = room_->store.direct()};
     }
-    room_->node.apply(context, {.target = store, .protocol = node->protocol}, place);
+    room_->node.apply(
+        context, {.target = store, .protocol = node->protocol, .embedded = room_->store.target()},
+        place);
   }
 }
 

@@ -84,6 +84,9 @@ class WorkerNode final : private ring::LocalNodeHost {
    public:
     RingTarget(WorkerNode& owner, const ring::LevelOverride& levels)
         : owner_(owner), levels_(levels) {}
+    call::SubscriptionHub* hub(std::string_view channel) override {
+      return owner_.node_->hub(channel);
+    }
     void send(call::Call& call, const memcache::Request& request) override;
     void send(call::Call& call, const redis::Request& request) override;
     std::string_view join(const redis::Request& request, call::BlockPlace& place) override;

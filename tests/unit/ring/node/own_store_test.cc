@@ -32,7 +32,8 @@ class OwnStoreTest : public ::testing::Test {
   call::CallPool calls_{rig_.budget};
   test::RecordingSink client_{calls_, *rig_.loop};
   FakeReplica store_;
-  OwnStoreTarget target_{OwnStore{.target = store_, .protocol = StoreProtocol::Redis}};
+  OwnStoreTarget target_{
+      OwnStore{.target = store_, .protocol = StoreProtocol::Redis, .embedded = store_}};
 };
 
 TEST_F(OwnStoreTest, TellsFailuresInTheWordsOfTheRing) {
@@ -68,7 +69,8 @@ TEST_F(OwnStoreTest, OverloadKeepsItsTextInRedisAndIsAnOutageInMemcached) {
   test::Outcome& redis = send({"GET", "a"});
   store_.fail(kOverload, "-OVERLOAD full\r\n");
   EXPECT_EQ(redis.bytes, "-OVERLOAD full\r\n");
-  OwnStoreTarget target(OwnStore{.target = store_, .protocol = StoreProtocol::Memcache});
+  OwnStoreTarget target(
+      OwnStore{.target = store_, .protocol = StoreProtocol::Memcache, .embedded = store_});
   test::Outcome& memcache = client_.send(target, "get a\r\n");
   store_.fail(kOverload, "SERVER_ERROR full\r\n");
   EXPECT_EQ(memcache.bytes, "SERVER_ERROR Storage: Datastore refused connection\r\n");

@@ -1,0 +1,95 @@
+// Publisher sends PUBLISH, SPUBLISH and PUBSUB to every place that can have subscribers, and merges
+// the replies. Such a place is an audience: this node's clients, its store's clients, or a peer.
+//
+// Nothing is sent twice, and an audience that fails only lowers the counts. Its states are:
+//
+//   Prompt --no reply for kPublishWaitMax--> Late --a request times out or is lost--> Fenced
+//      ^------------ any reply ---------------/                                         |
+//      ^------------ kFenceProbes probes in a row are answered -------------------------/
+//
+// A late audience still receives messages, but publishers do not wait for it. A fenced one receives
+// none. It may still have older messages to read from a closed connection, which newer ones must
+// not overtake.
+//
+// Threads: one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/object_pool.h"
+#include "call/target.h"
+#include "net/loop.h"
+#include "net/timer.h"
+#include "protocol/redis_commands/request.h"
+#include "ring/peer/slot_queue.h"
+
+namespace kvferry::ring {
+
+inline constexpr base::Millis kPublishWaitMax{1'000};
+inline constexpr std::uint32_t kFenceProbes = 2;
+
+class Publisher {
+ public:
+  /// Lifetime: An audience must live until its target has answered every request.
+  class Audience final : private call::ReplySink {
+   public:
+    Audience(Publisher& publisher, call::Target& target) : publisher_(publisher), target_(target) {}
+
+    /// Sends `request`, and ignores its reply.
+    void post(const call::Origin& origin, const redis::Request& request);
+    /// Probes a fenced audience. Call it about once a second.
+    void keep_house();
+
+   private:
+    friend class Publisher;
+
+    bool is_fenced() const noexcept { return probes_left_ != 0; }
+    call::Call& make_call(const call::Origin& origin, const redis::Request& request);
+    void note_outcome(const call::Call& call, call::Failure failure);
+    call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+
+    Publisher& publisher_;
+    call::Target& target_;
+    const call::Call* probe_ = nullptr;
+    std::uint32_t probes_left_ = 0;
+    bool is_late_ = false;
+  };
+
+  /// The arguments must outlive the publisher.
+  Publisher(net::Loop& loop, call::CallPool& calls) : loop_(loop), calls_(calls) {}
+
+  /// `request` must be complete and ask for RESP2. If the first audience refuses it at once, that
+  /// error is the reply and no other audience receives it.
+  void send(call::Call& call, const redis::Request& request, std::span<Audience* const> audiences);
+  /// Whether all audiences have answered everything.
+  bool is_idle() const noexcept { return unanswered_ == 0; }
+
+ private:
+  /// One request, while its replies are collected.
+  struct Round {
+    call::Call* call = nullptr;
+    redis::Merge merge{};
+    base::SteadyTime deadline{};
+    std::vector<Audience*> awaited{};    // An element is null once its reply is complete.
+    std::vector<std::string> replies{};  // Parallel to `awaited`.
+    std::size_t missing = 0;             // One more while the request is being sent.
+  };
+
+  void collect(const Audience& audience, const call::Call& call, const call::ReplyPart& part);
+  void finish(std::uint64_t number);
+  void on_timer();
+
+  net::Loop& loop_;
+  call::CallPool& calls_;
+  base::ObjectPool<Round> pool_;
+  SlotQueue<Round*> rounds_{0};  // A finished round is null, and is never the first.
+  std::size_t unanswered_ = 0;
+  net::Timer timer_{net::Timer::Callback::to<&Publisher::on_timer>(this)};
+};
+
+}  // namespace kvferry::ring
