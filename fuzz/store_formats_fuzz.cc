@@ -1,5 +1,6 @@
 // What the stores of a converging ring parse: values from peers, replies, memcached commands, dump
-// lines and saved states. Whatever a store passes on to its server is a whole number of commands.
+// lines, scripts and saved states. Whatever a store passes on to its server is a whole number of
+// commands.
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -8,6 +9,7 @@
 
 #include "convergence/stores/dialect.h"
 #include "convergence/stores/memcached_dump.h"
+#include "convergence/stores/redis_log/redis_recorder.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/saved_state.h"
 #include "convergence/stores/values.h"
@@ -59,6 +61,20 @@ void check_memcached(std::string_view bytes) {
   require(key_of_dump_line(bytes).value_or("").size() <= bytes.size());
 }
 
+void check_scripts(std::string_view bytes) {
+  LibrarySet libraries;
+  if (ScriptNews news; decode(bytes, news)) {
+    libraries.merge(news.libraries);
+  }
+  libraries.merge_stored(bytes);
+  LibrarySet again;
+  require(again.merge_stored(libraries.stored_form()) && again.hash() == libraries.hash());
+  std::vector<Record> records;
+  require(!read_pending(bytes, records) || records.size() <= bytes.size());
+  ScriptReport report;
+  require(!report.read(bytes, {}) || !report.client_reply().empty());
+}
+
 template <typename Layer>
 void check_state(std::string_view bytes) {
   if (const std::optional<Layer> layer = unwrap_state<Layer>(bytes)) {
@@ -73,6 +89,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   namespace convergence = kvferry::convergence;
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   convergence::check_redis(bytes);
+  convergence::check_scripts(bytes);
   convergence::check_memcached(bytes);
   convergence::check_state<convergence::PoolState>(bytes);
   convergence::check_state<convergence::RedisState>(bytes);

@@ -237,6 +237,21 @@ void Engine::resume() {
   node_->membership.set_stopping(false);
 }
 
+std::vector<PeerView> Engine::peers() const {
+  std::vector<PeerView> views;
+  for (const NodeId id : node_->roster.others()) {
+    const Peer& peer = node_->peers.at(id);
+    const Status* const status = node_->peers.status(id);
+    views.push_back({.id = id,
+                     .process = status == nullptr ? 0 : status->clock.origin,
+                     .is_local = peer.is_local,
+                     .is_stopped = peer.link == LinkState::Refused,
+                     .is_usable = status != nullptr,
+                     .is_responsive = status != nullptr && node_->peers.is_responsive(id)});
+  }
+  return views;
+}
+
 bool Engine::is_drained() const {
   return node_->membership.has_announced_drain() && node_->leader.is_idle() &&
          !node_->logs.has_range_to_hand_over();

@@ -79,6 +79,16 @@ struct RingDescription {
   bool is_known = true;  // False until a seed provider has answered.
 };
 
+/// Another member of the ring, as this node sees it.
+struct PeerView {
+  NodeId id = 0;
+  std::uint32_t process = 0;   // It changes when a usable peer restarts.
+  bool is_local = false;       // It is in this node's datacenter.
+  bool is_stopped = false;     // Its machine refuses connections.
+  bool is_usable = false;      // It is connected, and has this node's settings and protocol.
+  bool is_responsive = false;  // It also has its store, and answers in time.
+};
+
 struct Node;
 struct ReplicaCount;
 
@@ -115,6 +125,7 @@ class Engine {
   /// The error explains to the operator why the command was refused.
   base::Result<void> command(const OperatorCommand& command);
   Report report() const;
+  std::vector<PeerView> peers() const;
 
   /// Hands over the ranges that this node leads, and asks the peers to send no more updates here,
   /// because the process is about to stop. It still serves its own clients.

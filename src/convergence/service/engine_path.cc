@@ -289,7 +289,24 @@ bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
   }
-  return !refusal.empty();
+  return !refusal.empty() || take_catalog_command(call, request);
+}
+
+bool EnginePath::take_catalog_command(call::Call& call, const redis::Request& request) {
+  ScriptCatalog& scripts = hub_.scripts();
+  if (!scripts.is_active || !scripts.has_servers) {
+    return false;
+  }
+  if (request.command.id == redis::Id::ScriptExists && request.args.size() > 2) {
+    answer_client(call, Operation::Kind::Read, OperationResult::Outcome::Done,
+                  script_exists_reply(request, scripts), true);
+    return true;
+  }
+  if (!changes_libraries(request) || scripts.forbids_listing) {
+    return false;
+  }
+  port_.execute(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});
+  return true;
 }
 
 bool EnginePath::take_keyspace(call::Call& call, const redis::Request& request,

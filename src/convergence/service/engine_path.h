@@ -70,6 +70,8 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   void send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
             const Owners& owners, bool runs_alone = false);
   void send_query(call::Call& call, const redis::Request& request, ring::Consistency level);
+  /// Takes SCRIPT EXISTS, and the commands that change function libraries.
+  bool take_catalog_command(call::Call& call, const redis::Request& request);
   void spread_script(const call::Origin& origin, std::string_view body, call::Target& ring);
   /// Discards the reply to spread_script().
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

@@ -59,16 +59,16 @@ class EnginePort::Return : public std::enable_shared_from_this<Return> {
     };
   }
   void start(EngineRunner& runner, std::uint32_t slot, Operation& operation) {
-    runner.engine().execute(std::move(operation), handler(runner, slot));
+    runner.execute(std::move(operation), handler(runner, slot));
   }
   void start(EngineRunner& runner, std::uint32_t slot, RequestBatch& batch) {
     runner.engine().submit(std::move(batch), handler(runner, slot));
   }
   void start(EngineRunner& runner, std::uint32_t slot, const PeerRequest& request) {
-    runner.engine().on_request(request.type, request.payload,
-                               [done = handler(runner, slot)](std::string_view reply) {
-                                 done(OperationResult{Outcome::Done, std::string(reply)});
-                               });
+    runner.on_request(request.type, request.payload,
+                      [done = handler(runner, slot)](std::string_view reply) {
+                        done(OperationResult{Outcome::Done, std::string(reply)});
+                      });
   }
   static void start(EngineRunner& runner, std::uint32_t /*slot*/, const PeerPost& post) {
     runner.engine().on_post(post.payload);
@@ -128,7 +128,7 @@ void EnginePort::execute(call::Call& call, Operation operation) {
     enqueue({.slot = slot, .work = std::move(operation)});
     return;
   }
-  runner_->engine().execute(std::move(operation), [this, slot](OperationResult&& result) {
+  runner_->execute(std::move(operation), [this, slot](OperationResult&& result) {
     finish(slot, result.outcome, result.reply);
   });
 }
@@ -140,9 +140,8 @@ void EnginePort::send(call::Call& call, dnode::FrameType type, std::string_view 
     enqueue({.slot = slot, .work = PeerRequest{message, std::string(payload)}});
     return;
   }
-  runner_->engine().on_request(message, payload, [this, slot](std::string_view reply) {
-    finish(slot, Outcome::Done, reply);
-  });
+  runner_->on_request(message, payload,
+                      [this, slot](std::string_view reply) { finish(slot, Outcome::Done, reply); });
 }
 
 void EnginePort::post(std::string_view payload) {

@@ -21,12 +21,14 @@ Settings within_memory(Settings settings, std::size_t limit_bytes) {
   return settings;
 }
 
-NodeStoreOptions store_options_of(const EngineSetup& setup) {
+NodeStoreOptions store_options_of(const EngineSetup& setup, const EnginePlan& plan, Hub& hub) {
   const ring::ConvergenceOptions& options = setup.settings.options;
   return {.is_redis = setup.is_redis,
           .version_db = options.version_db,
           .table_bytes_max = options.version_memory_limit_bytes,
-          .value_bytes_max = options.repair_value_bytes_max};
+          .value_bytes_max = options.repair_value_bytes_max,
+          .hash_tag = plan.ring.ring->options().hash_tag,
+          .scripts = &hub.scripts()};
 }
 
 }  // namespace
@@ -37,7 +39,8 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
       loop_(loop),
       peer_port_(*setup.peer_port),
       environment_(loop, hub.log()),
-      store_(make_node_store(loop, calls, hub.log(), store_options_of(setup), setup.store)),
+      store_(
+          make_node_store(loop, calls, hub.log(), store_options_of(setup, plan, hub), setup.store)),
       suspendable_(*store_, environment_),
       network_(loop, calls, stats,
                [this](NodeId peer, LinkState state) { engine_.on_link(peer, state); }),
@@ -54,6 +57,26 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
 EngineRunner::~EngineRunner() {
   hub_.set_runner(nullptr, nullptr);
   hub_.set_drained(true);
+}
+
+void EngineRunner::execute(Operation operation, OperationHandler done) {
+  if (operation.kind == Operation::Kind::Update && operation.keys.empty()) {
+    scripts_.change_libraries(std::move(operation.command), std::move(done));
+  } else {
+    engine_.execute(std::move(operation), std::move(done));
+  }
+}
+
+void EngineRunner::on_request(MessageType type, std::string_view payload,
+                              Engine::Responder respond) {
+  if (type == kScriptNewsType) {
+    scripts_.on_request(payload, std::move(respond));
+    return;
+  }
+  engine_.on_request(type, payload, std::move(respond));
+  if (type == MessageType::Status) {
+    scripts_.review();  // A node that has started needs the scripts before it leads a range.
+  }
 }
 
 void EngineRunner::follow(const EnginePlan& plan) {

@@ -15,6 +15,7 @@
 #include "convergence/service/hub.h"
 #include "convergence/service/loop_environment.h"
 #include "convergence/service/peer_network.h"
+#include "convergence/service/script_exchange.h"
 #include "convergence/service/suspendable_store.h"
 #include "convergence/stores/node_store.h"
 #include "ring/peer/peer_service.h"
@@ -47,6 +48,10 @@ class EngineRunner final : private EngineHost {
   Engine& engine() noexcept { return engine_; }
   LoopEnvironment& environment() noexcept { return environment_; }
   ring::PeerService& peer_port() noexcept { return peer_port_; }
+  /// These two act like the engine's, and also serve the ScriptExchange. An update without keys is
+  /// a command that changes function libraries.
+  void execute(Operation operation, OperationHandler done);
+  void on_request(MessageType type, std::string_view payload, Engine::Responder respond);
   /// Applies a new plan: its ring, its peers, and whether the store is suspended.
   void follow(const EnginePlan& plan);
   void relocate(const StorePlace& place) { store_->relocate(place); }
@@ -59,6 +64,7 @@ class EngineRunner final : private EngineHost {
  private:
   void on_routing(const Routing& routing) override {
     store_->set_clock_correction(routing.clock_correction_ms);
+    hub_.scripts().is_active = !routing.log_datacenter.empty();
     hub_.publish(routing);
   }
   void check_drained();
@@ -71,6 +77,7 @@ class EngineRunner final : private EngineHost {
   SuspendableStore suspendable_;
   PeerNetwork network_;
   Engine engine_;
+  ScriptExchange scripts_{hub_.scripts(), engine_, environment_, network_};
   net::Timer drain_timer_{net::Timer::Callback::to<&EngineRunner::check_drained>(this)};
   std::optional<base::SteadyTime> drain_deadline_;  // Set from drain() until resume().
   bool was_drained_ = false;                        // At the last check.

@@ -17,8 +17,8 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "convergence/engine/engine.h"
+#include "convergence/stores/scripts/script_catalog.h"
 #include "net/mailbox.h"
-#include "pool/redis/script_cache.h"
 
 namespace kvferry::convergence {
 
@@ -41,8 +41,7 @@ class Hub : public std::enable_shared_from_this<Hub> {
   base::Log& log() const noexcept { return log_; }
   /// Only for the first worker.
   HintQueues& hints() const noexcept { return *hints_; }
-  /// The bodies of scripts, with which EVALSHA reaches the replicas as EVAL.
-  pool::ScriptCache& scripts() noexcept { return scripts_; }
+  ScriptCatalog& scripts() noexcept { return scripts_; }
 
   /// The first worker calls it when its engine starts, and with null when that stops.
   void set_runner(EngineRunner* runner, std::shared_ptr<net::Mailbox> mailbox);
@@ -75,7 +74,7 @@ class Hub : public std::enable_shared_from_this<Hub> {
 
   base::Log& log_;
   std::unique_ptr<HintQueues> hints_;
-  pool::ScriptCache scripts_;
+  ScriptCatalog scripts_;
   std::atomic<std::size_t> busy_workers_;
   std::atomic<std::size_t> serving_workers_;
   std::atomic<bool> is_drained_{false};

@@ -79,6 +79,11 @@ bool calls_other_database(std::string_view text) {
   return !(resp::is_word(name, "select") && names_database_0);
 }
 
+bool is_flush_mode(std::span<const std::string_view> options) {
+  return options.empty() || (options.size() == 1 && (resp::is_word(options[0], "async") ||
+                                                     resp::is_word(options[0], "sync")));
+}
+
 }  // namespace
 
 std::string_view script_refusal_of(const redis::Request& request) {
@@ -132,7 +137,8 @@ std::string_view refusal_of(const redis::Request& request) {
   // Even DB 0 would name another database in a pool with a db_base.
   if (id == redis::Id::Move || (id == redis::Id::Copy && request.args.size() > 3 &&
                                 std::ranges::any_of(request.args.subspan(3), is_db))) {
-    return "ERR kvferry: a ring has database 0 alone; use RENAME, or COPY without DB";
+    return "ERR kvferry: a ring cannot move or copy a key between databases; use RENAME, or COPY "
+           "without DB";
   }
   if (request.command.key_rule == redis::KeyRule::Sort) {
     const redis::SortPatterns patterns = redis::find_sort_patterns(request.args);
@@ -145,10 +151,7 @@ std::string_view refusal_of(const redis::Request& request) {
 }
 
 bool is_flush(const redis::Request& request) {
-  const auto args = request.args;
-  return (request.command.has(redis::Trait::Flushes)) &&
-         (args.size() == 1 || (args.size() == 2 && (resp::is_word(args[1], "async") ||
-                                                    resp::is_word(args[1], "sync"))));
+  return request.command.has(redis::Trait::Flushes) && is_flush_mode(request.args.subspan(1));
 }
 
 void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
@@ -167,28 +170,39 @@ void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
   }
 }
 
-bool note_scripts(const redis::Request& request, pool::ScriptCache& scripts) {
+bool changes_libraries(const redis::Request& request) {
   const redis::CommandId id = request.command.id;
-  if (id == redis::Id::ScriptFlush) {
-    scripts.clear();
+  return id == redis::Id::FunctionLoad || id == redis::Id::FunctionDelete ||
+         id == redis::Id::FunctionFlush || id == redis::Id::FunctionRestore;
+}
+
+std::string script_exists_reply(const redis::Request& request, ScriptCatalog& scripts) {
+  std::string reply(resp::LengthLine('*', request.args.size() - 2).text());
+  for (const std::string_view word : request.args.subspan(2)) {
+    const std::optional<pool::ScriptDigest> digest = pool::ScriptDigest::parse(word);
+    reply += digest && scripts.find(*digest) != nullptr ? ":1\r\n" : ":0\r\n";
+  }
+  return reply;
+}
+
+bool note_scripts(const redis::Request& request, ScriptCatalog& scripts) {
+  const redis::CommandId id = request.command.id;
+  if (id == redis::Id::ScriptFlush && is_flush_mode(request.args.subspan(2))) {
+    scripts.flush();
   } else if ((id == redis::Id::Eval || id == redis::Id::EvalRo || id == redis::Id::ScriptLoad) &&
              request.args.size() > 2) {
-    const std::string_view body = request.args[id == redis::Id::ScriptLoad ? 2 : 1];
-    const pool::ScriptDigest digest = pool::ScriptDigest::of(body);
-    if (scripts.find(digest) == nullptr) {
-      scripts.put(digest, body);
-      return true;
-    }
+    return scripts.add(request.args[id == redis::Id::ScriptLoad ? 2 : 1]);
   }
   return false;
 }
 
-std::string_view self_contained_command(const redis::Request& request, pool::ScriptCache& scripts,
+std::string_view self_contained_command(const redis::Request& request, ScriptCatalog& scripts,
                                         std::string& scratch) {
   const redis::CommandId id = request.command.id;
-  const auto digest = id == redis::Id::Evalsha || id == redis::Id::EvalshaRo
-                          ? pool::ScriptDigest::parse(request.args[1])
-                          : std::nullopt;
+  const auto digest =
+      (id == redis::Id::Evalsha && !scripts.is_spread()) || id == redis::Id::EvalshaRo
+          ? pool::ScriptDigest::parse(request.args[1])
+          : std::nullopt;
   const auto body = digest ? scripts.find(*digest) : nullptr;
   if (body == nullptr) {
     return request.bytes;

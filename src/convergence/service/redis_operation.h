@@ -3,7 +3,7 @@
 // and an update is any other write.
 //
 // Lifetime: A returned command is a view of the request or of `scratch`.
-// Threads: pure functions, apart from the script cache.
+// Threads: pure functions, apart from the script catalog.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "convergence/engine/operation.h"
-#include "pool/redis/script_cache.h"
+#include "convergence/stores/scripts/script_catalog.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/request.h"
 
@@ -42,12 +42,16 @@ bool is_flush(const redis::Request& request);
 void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
                         std::vector<std::string_view>& keys);
 
+/// Whether the request is FUNCTION LOAD, DELETE, FLUSH or RESTORE.
+bool changes_libraries(const redis::Request& request);
+/// Returns the reply to SCRIPT EXISTS.
+std::string script_exists_reply(const redis::Request& request, ScriptCatalog& scripts);
 /// Keeps `scripts` up to date with EVAL, SCRIPT LOAD and SCRIPT FLUSH. Returns whether the request
 /// has brought a new script.
-bool note_scripts(const redis::Request& request, pool::ScriptCache& scripts);
-/// Returns the bytes of the request, with EVALSHA made EVAL if the script is known, because a
-/// replica's store may have lost it.
-std::string_view self_contained_command(const redis::Request& request, pool::ScriptCache& scripts,
+bool note_scripts(const redis::Request& request, ScriptCatalog& scripts);
+/// Returns the bytes of the request, with EVALSHA made EVAL if the script is known and another
+/// node may lack it.
+std::string_view self_contained_command(const redis::Request& request, ScriptCatalog& scripts,
                                         std::string& scratch);
 
 }  // namespace kvferry::convergence

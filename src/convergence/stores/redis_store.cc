@@ -14,6 +14,7 @@
 #include "convergence/stores/redis_reads.h"
 #include "convergence/stores/redis_writes.h"
 #include "convergence/stores/resp_text.h"
+#include "convergence/stores/scripts/script_installer.h"
 #include "convergence/stores/server_store.h"
 #include "convergence/stores/values.h"
 
@@ -29,7 +30,8 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
         writes_(link_, flush_),
         identity_(link_, RedisIdentity::OnOpened::to<&RedisStore::on_opened>(this),
                   RedisIdentity::OnMeasured::to<&RedisStore::on_measured>(this)),
-        recorder_(link_.version_db_text) {}
+        recorder_(context.options, pool.options),
+        installer_(link_, recorder_) {}
 
   void open(StoreListener& listener) override {
     listener_ = &listener;
@@ -68,7 +70,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     }
     if (link_.write_ban.empty()) {
       link_.note_keys(1);
-      writes_.write(write, std::move(done));
+      write_guarded(write, std::move(done));
     } else {
       reject(
           Written{.outcome = StoreOutcome::Rejected, .replies = {link_.write_ban}, .is_full = true},
@@ -77,6 +79,9 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   }
   std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view reply) const override {
+    if (recorder_.catalog().is_active && !recorder_.is_repeatable(command)) {
+      return std::string(kUnrepeatable);
+    }
     return redis_replay_form(command, reply);
   }
 
@@ -154,12 +159,18 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     clock_shift().on_reconnected();
     identity_.open();
   }
-  void on_check_due() override { identity_.check(); }
+  void on_check_due() override {
+    identity_.check();
+    installer_.review(true);
+  }
   void on_session_closed(std::string_view reason) override {
     flush();  // What has been collected fails with the connection.
     listener_->on_store_closed(reason);
   }
-  void on_opened(StoreOpening opening) { listener_->on_store_opened(std::move(opening)); }
+  void on_opened(StoreOpening opening) {
+    installer_.on_opened();
+    listener_->on_store_opened(std::move(opening));
+  }
   void on_measured(const StoreFigures& figures, std::int64_t unix_ms, base::Millis error) {
     if (unix_ms != 0) {
       note_clock(link_.context, unix_ms, error);
@@ -234,6 +245,18 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     return idle != all.end() ? *idle : all.emplace_back(link_, parts...);
   }
 
+  /// A ring with logs accepts scripts that protocol 1 could not replicate.
+  void write_guarded(Write write, Done<Written> done) {
+    std::vector<std::string> commands;
+    if (!write.is_overwrite && recorder_.catalog().is_active) {
+      for (const std::string& command : write.commands) {
+        commands.push_back(recorder_.unordered_form(command, database_of(write.keys.front())));
+      }
+      write.commands = commands;
+    }
+    writes_.write(write, std::move(done));
+  }
+
   void flush() {
     reads_.flush();
     writes_.flush();
@@ -265,7 +288,8 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   RedisReads reads_;
   RedisWrites writes_;
   RedisIdentity identity_;
-  RedisRecorder recorder_;
+  mutable RedisRecorder recorder_;  // replay_form() may fill its cache.
+  ScriptInstaller installer_;
   // Each has as many elements as there have been ranges at work at once.
   std::deque<RedisExecute> executions_;
   std::deque<RedisApply> applications_;

@@ -45,6 +45,9 @@ std::int64_t absolute_time_unit(std::span<const std::string_view> words, std::si
   if (is(0, "restore")) {
     return at == 2 && has(4, words.size(), "absttl") ? kMillisPerSecond : 0;
   }
+  if (is(0, "xclaim")) {
+    return at > 4 && is(at - 1, "time") ? kMillisPerSecond : 0;
+  }
   const bool is_option = (is(0, "set") && at > 3) || (is(0, "getex") && at > 2) ||
                          ((is(0, "hsetex") || is(0, "hgetex")) && at > 2 && !has(2, at, "fields"));
   if (is_option ? is(at - 1, "exat") : at == 2 && (is(0, "expireat") || is(0, "hexpireat"))) {

@@ -146,9 +146,13 @@ void Coordinator::dispatch(Call& call, const Request& request, const LevelOverri
       view_.list_nodes(nodes_.failures(true), replicas_);
       // The client's next request may reach any node by another path, and must find a write done.
       // SCRIPT commands are answered at once, as Dynomite does; clients recover from NOSCRIPT.
+      // With convergence another node runs the scripts, so SCRIPT FLUSH must have reached it.
       take_ring_call().start(
           call, request,
-          {.level = Consistency::DcOne, .is_write = true, .awaits_all = request.command.is_write()},
+          {.level = Consistency::DcOne,
+           .is_write = true,
+           .awaits_all = request.command.is_write() ||
+                         (versioned_ != nullptr && request.command.id == redis::Id::ScriptFlush)},
           replicas_);
       return;
   }

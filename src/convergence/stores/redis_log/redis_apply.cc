@@ -58,6 +58,7 @@ bool RedisApply::is_runnable() {
 
 void RedisApply::add_effect(std::size_t number, const Version& version) {
   for (const EffectKey& key : effect_.keys) {
+    use_database(database_of(key.name));
     if (key.is_written && !version.is_zero()) {
       keys_[key_index(key.name)].stored = version;
       first_uses_.resize(keys_.size(), applied_.had_record.size());
@@ -69,9 +70,9 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
       continue;
     }
     if (key.expiry == kAbsent && !key.version.is_zero()) {
-      append_command(add_command(number), {"UNLINK", key.name});
+      append_command(add_command(number), {"UNLINK", plain_key_of(key.name)});
     } else if (key.expiry >= 0 || (key.expiry == kPersistent && link_.evicts_persistent_keys)) {
-      append_command(add_command(number, ":1\r\n"), {"EXISTS", key.name});
+      append_command(add_command(number, ":1\r\n"), {"EXISTS", plain_key_of(key.name)});
     }
   }
   if (is_runnable()) {
@@ -83,7 +84,7 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
     checks_.push_back({number, commands_.count - 1, effect_.note});
     const EffectKey& key = effect_.keys.front();
     if (effect_.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0) {
-      append_expiry_change(add_command(number), key.name, key.expiry);
+      append_expiry_change(add_command(number), plain_key_of(key.name), key.expiry);
     }
   } else if (!effect_.command.empty() || effect_.kind == Effect::Kind::Opaque) {
     applied_.missed.push_back(number);

@@ -21,11 +21,6 @@ namespace {
 using redis::Id;
 using redis::Trait;
 
-/// No entry has been idle for this long, so XCLAIM only creates its consumer and drops the pending
-/// entries that have been deleted.
-constexpr std::string_view kEndlessIdleTime = "9223372036854775807";
-constexpr std::size_t kClaimIdsAt = 5;
-
 /// Returns the words from `begin` up to the first one that is not among `names`.
 RedisWords leading_options(RedisWords words, std::size_t begin,
                            std::initializer_list<std::string_view> names) noexcept {
@@ -65,7 +60,8 @@ RedisProbe probe_for(const redis::Command& command) noexcept {
   if (command.has(Trait::SetsExpiry) && command.sole_key == 1) {
     return RedisProbe::ExpiryTime;
   }
-  if (command.has(Trait::SetsFieldExpiry)) {
+  if (command.has(Trait::SetsFieldExpiry) || command.id == Id::Xreadgroup ||
+      command.id == Id::Xclaim || command.id == Id::Xautoclaim) {
     return RedisProbe::Clock;
   }
   return command.id == Id::Xadd || command.id == Id::Xtrim ? RedisProbe::FirstEntry
@@ -166,6 +162,8 @@ bool RedisEffects::has_changed_nothing() const {
       return is_null_or_empty(reply) ||
              (is_zero && (was_absent || has_among(options, 0, {"nx", "ch"})));
     }
+    case Id::Xreadgroup:
+      return is_null_or_empty(reply) && !write_->may_add_consumer;
     case Id::Ltrim:
       return was_absent;
     case Id::Setrange:
@@ -222,6 +220,13 @@ void RedisEffects::derive_by_name() {
     case Id::Xtrim:
       derive_trim();
       break;
+    case Id::Lmpop:
+    case Id::Zmpop:
+      derive_multi_pop();
+      break;
+    case Id::Xreadgroup:
+      derive_group_read();
+      break;
     case Id::Xclaim:
       derive_claim();
       break;
@@ -238,15 +243,9 @@ void RedisEffects::derive_other() {
   const RedisWords words = write_->words;
   bool is_opaque = command.id == Id::Increx || command.id == Id::Msetex || command.id == Id::Move ||
                    command.id == Id::Migrate || redis::facts(command).group == "module";
-  if (command.id == Id::Xreadgroup) {
-    is_opaque = index_among(words, 1, {"claim"}) < index_among(words, 4, {"streams"});
-  } else if (command.id == Id::Sort) {
+  if (command.id == Id::Sort) {
     const redis::SortPatterns patterns = redis::find_sort_patterns(words);
     is_opaque = patterns.has_by || patterns.has_get;
-  } else if (command.id == Id::Lmpop || command.id == Id::Zmpop) {
-    for (EffectKey& key : effect_.keys) {
-      key.is_written = key.name == first_text_in(write_->reply).value_or(key.name);
-    }
   }
   if (is_opaque) {
     report(Effect::Kind::Opaque);
@@ -339,11 +338,7 @@ void RedisEffects::derive_field_expiry() {
     report(Effect::Kind::Opaque);
     return;
   }
-  std::int64_t now_ms = write_->unix_ms;
-  if (resp::split_words(write_->probe, parts_) && parts_.size() == 2) {
-    now_ms = (base::leading_number<std::int64_t>(parts_[0]) * kThousand) +
-             (base::leading_number<std::int64_t>(parts_[1]) / kThousand);
-  }
+  const std::int64_t now_ms = probed_time().value_or(write_->unix_ms);
   const auto ttl = base::leading_number<std::int64_t>(words[time_at]);
   const Decimal time(ttl <= 0 ? 1 : now_ms + (ttl * (is_seconds ? kThousand : 1)));
   if (time_at != 0) {
@@ -351,6 +346,36 @@ void RedisEffects::derive_field_expiry() {
   }
   resp::append_request(words_, command_);
   report(Effect::Kind::KeepsExpiry, command_, write_->reply);
+}
+
+std::optional<std::int64_t> RedisEffects::probed_time() {
+  constexpr std::int64_t kThousand = 1'000;
+  if (!resp::split_words(write_->probe, parts_) || parts_.size() != 2) {
+    return std::nullopt;
+  }
+  return (base::leading_number<std::int64_t>(parts_[0]) * kThousand) +
+         (base::leading_number<std::int64_t>(parts_[1]) / kThousand);
+}
+
+bool RedisEffects::narrow_to(std::string_view key) {
+  const auto found = std::ranges::find(write_->keys, key, &EffectKey::name);
+  if (found != write_->keys.end()) {
+    effect_.keys.assign(1, *found);
+  }
+  return found != write_->keys.end();
+}
+
+void RedisEffects::derive_multi_pop() {
+  const RedisWords words = write_->words;
+  const std::optional<std::string_view> key = first_text_in(write_->reply);
+  const std::size_t options_at = 2 + base::leading_number(words[1]);
+  if (!key || options_at > words.size() || !narrow_to(*key)) {
+    report(Effect::Kind::Opaque);
+    return;
+  }
+  words_ = {words[0], "1", *key};
+  add_words(words.subspan(options_at));
+  report_words(Effect::Kind::KeepsExpiry);
 }
 
 void RedisEffects::derive_pop() {
@@ -361,97 +386,6 @@ void RedisEffects::derive_pop() {
     add_words(parts_);
   }
   words_.size() > 2 ? report_words(Effect::Kind::KeepsExpiry) : report(Effect::Kind::Opaque);
-}
-
-// How much `~` trims depends on how a server has packed the entries.
-void RedisEffects::derive_trim() {
-  const RedisWords words = write_->words;
-  words_ = {words[0], words[1]};
-  bool is_approximate = false;
-  std::size_t at = 2;
-  while (at < words.size()) {
-    const bool is_trim = at + 1 < words.size() && is_among(words[at], {"maxlen", "minid"});
-    if (is_trim && words[at + 1] == "~") {
-      const std::optional<std::string_view> first_id = first_text_in(write_->probe);
-      words_.insert(words_.end(), {first_id ? "MINID" : "MAXLEN", first_id.value_or("0")});
-      is_approximate = true;
-      at += 3;
-    } else if (is_trim) {
-      const std::size_t count = words[at + 1] == "=" && at + 2 < words.size() ? 3 : 2;
-      add_words(words.subspan(at, count));
-      at += count;
-    } else if (resp::is_word(words[at], "limit")) {
-      at += 2;
-    } else if (is_among(words[at], {"nomkstream", "keepref", "delref", "acked"})) {
-      words_.push_back(words[at++]);
-    } else {
-      break;
-    }
-  }
-  const std::optional<std::string_view> id = resp::bulk_of(write_->reply);
-  const bool has_id = id && at < words.size() && words[at].find_first_of("*0123456789") == 0;
-  if ((!has_id && at != words.size()) || (is_approximate && has_among(words_, 2, {"acked"}))) {
-    report(Effect::Kind::Opaque);
-    return;
-  }
-  if (has_id) {
-    words_.push_back(*id);
-    add_words(words.subspan(at + 1));
-  }
-  report_words(Effect::Kind::KeepsExpiry);
-}
-
-void RedisEffects::derive_claim() {
-  const RedisWords words = write_->words;
-  const std::size_t options_at =
-      index_among(words, kClaimIdsAt, {"idle", "time", "retrycount", "force", "justid", "lastid"});
-  words_ = {words[0], words[1], words[2], words[3], "0"};
-  if (!add_ids(write_->reply)) {
-    report(Effect::Kind::Opaque);
-    return;
-  }
-  const bool has_claimed_all = words_.size() == options_at;
-  if (words_.size() > kClaimIdsAt) {
-    add_words(words.subspan(options_at));
-    report_words(Effect::Kind::KeepsExpiry);
-  }
-  if (!has_claimed_all) {
-    words_.assign(words.begin(), words.end());
-    words_[kClaimIdsAt - 1] = kEndlessIdleTime;
-    report_words(Effect::Kind::KeepsExpiry);
-  }
-}
-
-// The reply has a cursor, the claimed entries, and the ids of deleted ones.
-void RedisEffects::derive_autoclaim() {
-  const RedisWords words = write_->words;
-  words_ = {"XCLAIM", words[1], words[2], words[3], "0"};
-  if (!resp::split_array(write_->reply, parts_) || parts_.size() != 3 || !add_ids(parts_[1]) ||
-      !add_ids(parts_[2])) {
-    report(Effect::Kind::Opaque);
-    return;
-  }
-  if (words_.size() == kClaimIdsAt) {
-    words_.emplace_back("0-0");  // No entry has this id, but the consumer may have been created.
-  }
-  if (has_among(words, kClaimIdsAt, {"justid"})) {
-    words_.emplace_back("JUSTID");
-  }
-  report_words(Effect::Kind::KeepsExpiry);
-}
-
-bool RedisEffects::add_ids(std::string_view reply) {
-  resp::ReplyCursor cursor(reply);
-  std::int64_t count = 0;
-  cursor.array(count);
-  for (std::string_view entry; count > 0 && cursor.value(entry); --count) {
-    const std::optional<std::string_view> id = first_text_in(entry);
-    if (!id) {
-      return false;
-    }
-    words_.push_back(*id);
-  }
-  return cursor.is_over();
 }
 
 void RedisEffects::report_string(std::string_view value, Expiry expiry) {

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -33,6 +34,8 @@ void append_probe(std::string& out, RedisProbe probe, std::string_view key);
 bool needs_old_expiry(const redis::Command& command) noexcept;
 /// Whether `command` returns the new value of its string, so that its effect is a SET.
 bool is_counter(const redis::Command& command) noexcept;
+/// Whether this is a stream command whose effect each server would choose for itself.
+bool depends_on_replica(const redis::Command& command, RedisWords words) noexcept;
 
 /// The expiry of a key whose probe has failed, or may have been out of date when the command ran.
 inline constexpr Expiry kUncertainExpiry = -3;
@@ -46,11 +49,13 @@ struct RedisWrite {
   std::string_view probe{};     // The reply to probe_for().
   std::int64_t unix_ms = 0;     // An estimate of the server's clock, in case it refuses that probe.
   bool is_from_script = false;  // Lua has rounded the large integers in the reply.
+  bool may_add_consumer = true;  // An XREADGROUP that has found nothing may still have done that.
 };
 
 class RedisEffects {
  public:
-  /// The receiver fills in the versions. The effect is valid only during the call.
+  /// The receiver fills in the versions, and adds the database to the names. The effect is valid
+  /// only during the call.
   using OnEffect = base::Delegate<void(Effect&)>;
 
   explicit RedisEffects(OnEffect on_effect) noexcept : on_effect_(on_effect) {}
@@ -74,11 +79,19 @@ class RedisEffects {
   void derive_key_expiry();
   void derive_field_expiry();
   void derive_pop();
+  void derive_multi_pop();
+  void derive_group_read();
   void derive_trim();
   void derive_claim();
   void derive_autoclaim();
 
-  /// Appends the ids of an array of stream entries, or of ids, to `words_`.
+  /// Returns the result of RedisProbe::Clock in Unix milliseconds. It overwrites `parts_`.
+  std::optional<std::int64_t> probed_time();
+  /// Makes `key` the only key of the next effect, or returns false if the write does not name it.
+  bool narrow_to(std::string_view key);
+  /// Reports the XCLAIM in `words_` with a delivery time.
+  void report_claim(std::int64_t delivered_at_ms);
+  /// Appends the ids of an array of stream entries that exist, or of ids, to `words_`.
   bool add_ids(std::string_view reply);
   void add_words(RedisWords words) { words_.insert(words_.end(), words.begin(), words.end()); }
   /// Reports that the only key now holds the string `value`, or nothing if `expiry` is kAbsent.

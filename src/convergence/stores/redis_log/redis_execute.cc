@@ -11,10 +11,13 @@
 namespace kvferry::convergence {
 namespace {
 
-constexpr std::string_view kUnframedCommandError =
-    "-ERR kvferry: the ring has received a malformed command\r\n";
 constexpr std::string_view kWriteAmongReadsError =
     "-ERR kvferry: the ring has received a write in a batch of reads\r\n";
+
+/// The first new attempt merges no commands, so it shows which requests the second must leave out.
+constexpr int kTransactionRetriesMax = 2;
+/// Beyond this size of an entry's effects, followers copy the keys of its further scripts.
+constexpr std::size_t kEntryEffectBytesMax = 4 * kScriptEffectBytesMax;
 
 /// An error has this text if it arose while a script was running.
 constexpr std::string_view kScriptLocation = " on @";
@@ -56,6 +59,7 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
   done_ = std::move(done);
   executed_.outcome = StoreOutcome::Done;
   wipes_ = link_.wipes;
+  aborts_ = 0;
   for (std::size_t step = 0; step < work.steps.size(); ++step) {
     for_each_in(work.steps[step].bytes, decoded_, [this, step] { add_request(step); });
   }
@@ -64,30 +68,32 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
 }
 
 void RedisExecute::begin() {
-  const auto is_fcall = [](const Request& request) {
-    return request.is_understood && request.command->id == redis::Id::Fcall;
-  };
-  if (work_.marks.empty()) {
-    refusal_ = kWriteAmongReadsError;
-    run_plainly(Mode::ReadsOnly);
-  } else if (!link_.write_ban.empty()) {
-    reject();
-  } else if (std::ranges::any_of(requests_, is_fcall)) {
-    send("*3\r\n$8\r\nFUNCTION\r\n$4\r\nLIST\r\n$8\r\nWITHCODE\r\n", 1);
+  if (needs_libraries()) {
+    send(kListLibraries, 1);
     then<&RedisExecute::on_libraries>();
   } else {
-    run_transaction();
+    run();
   }
 }
 
 void RedisExecute::on_libraries(ReplyList replies) {
   recorder_.set_libraries(replies.front());
-  run_transaction();
+  run();
+}
+
+void RedisExecute::run() {
+  if (work_.marks.empty()) {
+    run_reads(kWriteAmongReadsError);
+  } else if (!link_.write_ban.empty()) {
+    reject();
+  } else {
+    run_transaction();
+  }
 }
 
 void RedisExecute::run_transaction() {
-  find_scripts();
   compose(Mode::Transaction);
+  records_.clear();
   add_records(true);
   send_transaction();
   then<&RedisExecute::on_transaction>();
@@ -115,14 +121,13 @@ void RedisExecute::on_transaction(ReplyList replies) {
     return;
   }
   if (has_one_script_) {
-    const auto call = std::ranges::find_if(
-        requests_, [](const Request& request) { return request.script != nullptr; });
-    const auto reads = std::ranges::count(requests_.begin(), call, false, &Request::is_malformed);
+    const auto call = std::ranges::find_if(requests_, [](const Request& request) {
+      return request.is_wrapped && request.refusal.empty();
+    });
     // Without EVALSHA, some of the calls have sent the text and have run.
-    if (link_.allows_evalsha &&
-        results_[2 + static_cast<std::size_t>(reads)].starts_with("-NOSCRIPT ")) {
+    if (link_.allows_evalsha && results_[1 + call->command_index].starts_with("-NOSCRIPT ")) {
       call->script->is_loaded = false;
-      find_scripts();
+      recorder_.forget_scripts();
       run_plainly(Mode::OneByOne);
       return;
     }
@@ -134,8 +139,20 @@ void RedisExecute::on_aborted(ReplyList replies) {
   const bool is_full = note_abort(replies);
   if (!link_.session.is_open()) {
     finish(StoreOutcome::Failed);
-  } else if (!link_.write_ban.empty() || (is_full && !work_.is_forced && !keys_.empty())) {
+    return;
+  }
+  if (!link_.write_ban.empty() ||
+      (is_full && !work_.is_forced && std::ranges::any_of(requests_, &Request::is_write))) {
     reject();
+    return;
+  }
+  ++aborts_;
+  if (is_full || aborts_ > 1) {
+    note_refusals(replies.subspan(2), is_full);
+  }
+  if (!is_full && aborts_ <= kTransactionRetriesMax &&
+      std::ranges::any_of(requests_, &Request::is_joined)) {
+    run_transaction();
   } else {
     send_forced(records_.bytes);
     then<&RedisExecute::on_records_forced>();
@@ -155,14 +172,20 @@ void RedisExecute::on_records_forced(ReplyList replies) {
 void RedisExecute::reject() {
   executed_.outcome = StoreOutcome::Rejected;
   executed_.is_full = true;
-  refusal_ = link_.write_ban;
   if (work_.is_forced) {
-    run_plainly(Mode::ReadsOnly);
+    run_reads(texts_.emplace_back(link_.write_ban));
   } else {
     await([this](Replies replies) {
       finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
     });
   }
+}
+
+void RedisExecute::run_reads(std::string_view refusal) {
+  for (Request& request : requests_) {
+    request.refusal = request.is_write && request.refusal.empty() ? refusal : request.refusal;
+  }
+  run_plainly(Mode::ReadsOnly);
 }
 
 void RedisExecute::run_plainly(Mode mode) {
@@ -180,8 +203,9 @@ void RedisExecute::on_results(ReplyList replies) {
   }
   const std::optional<std::int64_t> key_count = resp::integer_of(replies[1]);
   may_be_flushed_ = key_count && 2 * static_cast<std::uint64_t>(*key_count) < link_.keys_seen;
+  const auto is_counted = [](const Key& key) { return !has_database(key.name); };
   key_count_ = std::max<std::uint64_t>(static_cast<std::uint64_t>(key_count.value_or(0)),
-                                       keys_.empty() ? 0 : 1);
+                                       std::ranges::any_of(keys_, is_counted) ? 1 : 0);
   link_.note_keys(key_count_);
   unix_ms_ = link_.context.ring_unix_ms() + (shift_.seconds() * kMillisPerSecond);
   executed_.steps.resize(work_.steps.size());
@@ -190,13 +214,14 @@ void RedisExecute::on_results(ReplyList replies) {
     link_.note_expiring_keys(rest.next());
   }
   for (const Request& request : requests_) {
-    step_ = request.step;
-    std::string_view reply = request.is_malformed ? kUnframedCommandError : refusal_;
-    if (is_sent(request)) {
+    request_ = &request;
+    std::string_view reply = request.refusal;
+    if (reply.empty()) {
+      rest.all = rest.all.subspan(request.selects ? 1 : 0);
       reply = request.command == nullptr ? rest.next() : take_write(request, rest);
     }
     executed_.is_full = executed_.is_full || (mode_ == Mode::OneByOne && is_out_of_memory(reply));
-    Encoder(executed_.steps[step_].replies).put(reply);
+    Encoder(executed_.steps[request.step].replies).put(reply);
   }
   mode_ == Mode::ReadsOnly ? check_for_flush() : settle();
 }
@@ -214,20 +239,26 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
   if (skips_counter_probes_ && link_.has_expiring_keys && is_counter(*request.command)) {
     uses.front().expiry = kUncertainExpiry;
   }
+  const std::size_t group_count = request.probes_groups ? uses.size() : 0;
+  const auto take_groups = [&] {
+    return std::exchange(replies.all, replies.all.subspan(group_count)).first(group_count);
+  };
+  const ReplyList groups_before = take_groups();
   const std::string_view reply = request.is_merged ? last_write_reply_ : replies.next();
   last_write_reply_ = reply;
-  if (request.is_understood && request.command->key_rule == redis::KeyRule::Script) {
+  if (request.is_script) {
     return take_script(request, reply);
   }
   if (request.is_understood) {
-    effects_.derive(
-        {.command = request.command,
-         .words = words_of(request),
-         .bytes = request.bytes,
-         .keys = uses,
-         .reply = reply,
-         .probe = request.probe == RedisProbe::None ? std::string_view() : replies.next(),
-         .unix_ms = unix_ms_});
+    const std::string_view probe = request.probe == RedisProbe::None ? "" : replies.next();
+    effects_.derive({.command = request.command,
+                     .words = words_of(request),
+                     .bytes = request.bytes,
+                     .keys = uses,
+                     .reply = reply,
+                     .probe = probe,
+                     .unix_ms = unix_ms_,
+                     .may_add_consumer = !std::ranges::equal(groups_before, take_groups())});
   } else if (!is_redis_error(reply)) {
     effects_.report_opaque(uses);
   }
@@ -239,7 +270,7 @@ std::string_view RedisExecute::take_script(const Request& request, std::string_v
   bool may_have_written = !is_script_refusal(reply) &&
                           (request.command->flags & redis::kReadonly) == 0 &&
                           (script == nullptr || !script->is_read_only);
-  if (script != nullptr && !script->text.empty()) {
+  if (script != nullptr && request.is_wrapped) {
     if (report_.read(reply, *script)) {
       script->is_loaded = true;
       report_.derive(effects_, uses_of(request), unix_ms_);
@@ -248,7 +279,9 @@ std::string_view RedisExecute::take_script(const Request& request, std::string_v
       }
       return report_.client_reply();
     }
-    script->is_loaded = script->is_loaded && !reply.starts_with("-NOSCRIPT ");
+    if (reply.starts_with("-NOSCRIPT ")) {
+      recorder_.forget_scripts();
+    }
     // The wrapper catches the script's errors, so one with a location is the wrapper's own.
     may_have_written =
         !is_redis_error(reply) || reply.find(kScriptLocation) != std::string_view::npos;
@@ -261,22 +294,30 @@ std::string_view RedisExecute::take_script(const Request& request, std::string_v
 }
 
 void RedisExecute::on_effect(Effect& effect) {
+  if (effect.keys.empty()) {
+    return;
+  }
+  const std::size_t step = request_->step;
   for (EffectKey& use : effect.keys) {
     const std::size_t known_count = keys_.size();
-    Key& key = keys_[key_index(use.name)];
+    Key& key = key_of(request_->database, plain_key_of(use.name));
+    use.name = key.name;
     if (keys_.size() != known_count) {
-      key.name = undeclared_.emplace_back(use.name);
       key.current = kUnreadVersion;
     }
     use.version = key.current;
     if (use.is_written) {
-      key.current = work_.steps[step_].version;
+      key.current = work_.steps[step].version;
       key.is_changed = true;
     }
   }
-  std::string& out = executed_.steps[step_].effects;
+  std::string& out = executed_.steps[step].effects;
   if (out.empty()) {
-    out.reserve(work_.steps[step_].bytes.size() * 2);
+    out.reserve(work_.steps[step].bytes.size() * 2);
+  }
+  if (request_->is_script && out.size() > kEntryEffectBytesMax) {
+    effect.kind = Effect::Kind::Opaque;
+    effect.command = {};
   }
   Encoder(out).put(effect);
 }
@@ -310,7 +351,7 @@ void RedisExecute::on_settled(ReplyList replies) {
     }
   };
   Effect effect;
-  for (std::size_t step = 0; !undeclared_.empty() && step < executed_.steps.size(); ++step) {
+  for (std::size_t step = 0; lookups_.count != 0 && step < executed_.steps.size(); ++step) {
     std::string& out = executed_.steps[step].effects;
     for_each_in(std::exchange(out, {}), effect, [&] {
       std::ranges::for_each(effect.keys, complete);
@@ -348,7 +389,7 @@ void RedisExecute::finish(StoreOutcome outcome) {
   reuse(requests_);
   reuse(words_);
   reuse(uses_);
-  undeclared_.clear();
+  texts_.clear();
   settlement_.clear();
   lookups_.clear();
   pending_prefix_.clear();

@@ -4,9 +4,11 @@
 // records, and gives the new version to every key that a request may write. That is normally the
 // only round trip. These cases add one:
 //
-// - FCALL needs the source of its library first.
+// - FCALL needs the source of its library first, unless the recorder is known to have it.
 // - The server refuses the transaction, because it is full or forbids a command. A script then
-//   stores the records and the marks, and the commands follow one by one.
+//   stores the records and the marks, and the commands follow one by one. Clients' transactions
+//   that could stop halfway are left out, and without forbidden commands the others get a new
+//   attempt.
 // - A key has not changed and gets its old version back, or a script has written an undeclared key.
 // - The database has lost half of its keys, so the server is asked whether it was flushed.
 //
@@ -40,20 +42,28 @@ class RedisExecute : public RedisWork {
 
  private:
   enum class Mode : std::uint8_t { Transaction, OneByOne, ReadsOnly };
-  /// Its commands are a probe of each key if it has `probes_keys`, the request, and `probe`.
+  /// Its commands are SELECT if it has `selects`, a probe of each key if it has `probes_keys`, the
+  /// request, and `probe`. With `probes_groups`, XINFO GROUPS of each key encloses the last two.
   struct Request {
     std::size_t step = 0;
     std::string_view bytes{};
-    const redis::Command* command = nullptr;  // It is null for a read.
-    std::uint32_t words_begin = 0;            // In `words_`.
+    std::string_view refusal{};               // If it is set, it is the reply, and nothing is sent.
+    const redis::Command* command = nullptr;  // It is null for a read that runs as it is.
+    std::size_t command_index = 0;            // In `commands_`.
+    std::uint32_t database = 0;
+    std::uint32_t words_begin = 0;  // In `words_`.
     std::uint32_t word_count = 0;
-    std::uint32_t uses_begin = 0;  // In `uses_`.
+    std::uint32_t uses_begin = 0;  // In `uses_`, which has plain keys.
     std::uint32_t use_count = 0;
-    bool is_malformed = false;
+    bool is_write = false;
+    bool is_joined = false;
     bool is_understood = false;  // It is a built-in command whose keys were found.
+    bool is_script = false;
+    bool is_wrapped = false;
+    bool selects = false;
     bool probes_keys = false;
-    bool is_merged =
-        false;  // It shares the command and the reply of the last request that was sent.
+    bool probes_groups = false;
+    bool is_merged = false;  // It shares the command and the reply of the last one that was sent.
     RedisProbe probe = RedisProbe::None;
     WrappedScriptPtr script{};
   };
@@ -64,16 +74,23 @@ class RedisExecute : public RedisWork {
   std::span<EffectKey> uses_of(const Request& request) noexcept {
     return std::span(uses_).subspan(request.uses_begin, request.use_count);
   }
-  bool is_sent(const Request& request) const noexcept {
-    return !request.is_malformed && (request.command == nullptr || mode_ != Mode::ReadsOnly);
-  }
+  /// Returns the element of `keys_` for a plain key, which is added if it is new.
+  Key& key_of(std::uint32_t database, std::string_view key);
   std::string pending_field(const Request& request) const;
 
   // These compose the commands.
   void add_request(std::size_t step);
+  void add_write(Request& request);
+  bool needs_libraries();
   void find_scripts();
+  /// Refuses all parts of each transaction that has a refused part.
+  void discard_transactions();
+  /// Refuses requests for their replies in an aborted transaction.
+  void note_refusals(ReplyList queued, bool is_full);
   bool may_skip_counter_probes() const;
   void compose(Mode mode);
+  void add_commands(Request& request, std::uint64_t texts_before);
+  void add_group_probes(const Request& request);
   void add_script_call(const Request& request, std::uint64_t texts_before);
 
   // These are the round trips.
@@ -81,6 +98,7 @@ class RedisExecute : public RedisWork {
   void then();
   void begin();
   void on_libraries(ReplyList replies);
+  void run();
   void run_transaction();
   /// Takes in the replies to `records_`, and returns false if that closes the store.
   bool take_records(ReplyList replies);
@@ -88,6 +106,7 @@ class RedisExecute : public RedisWork {
   void on_aborted(ReplyList replies);
   void on_records_forced(ReplyList replies);
   void reject();
+  void run_reads(std::string_view refusal);
   void run_plainly(Mode mode);
   void on_results(ReplyList replies);
   void settle();
@@ -113,12 +132,13 @@ class RedisExecute : public RedisWork {
   std::vector<Request> requests_;
   std::vector<std::string_view> words_;
   std::vector<EffectKey> uses_;
-  std::size_t declared_count_ = 0;      // The other `keys_` are undeclared ones of scripts.
-  std::deque<std::string> undeclared_;  // Their names.
+  std::size_t declared_count_ = 0;  // The other `keys_` are undeclared ones of scripts.
+  std::deque<std::string> texts_;   // Their names, and refusals.
+  std::string name_;
   CommandList settlement_;
   CommandList lookups_;
   std::string pending_prefix_;
-  std::string refusal_;  // The reply to each write in the mode ReadsOnly.
+  int aborts_ = 0;  // How often the server has refused the transaction.
   Mode mode_ = Mode::Transaction;
   bool has_one_script_ = false;  // All writes call the same wrapped script.
   bool skips_counter_probes_ = false;
@@ -126,8 +146,8 @@ class RedisExecute : public RedisWork {
   bool may_be_flushed_ = false;
   std::uint64_t key_count_ = 0;  // Of the database; at least 1 if this work may have added a key.
   std::uint64_t wipes_ = 0;
-  std::size_t step_ = 0;      // The step whose effects are being derived.
-  std::int64_t unix_ms_ = 0;  // An estimate of the server's clock.
+  const Request* request_ = nullptr;  // The one whose effects are being derived.
+  std::int64_t unix_ms_ = 0;          // An estimate of the server's clock.
 };
 
 }  // namespace kvferry::convergence

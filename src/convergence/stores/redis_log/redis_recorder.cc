@@ -5,6 +5,9 @@
 #include <set>
 
 #include "base/number_text.h"
+#include "convergence/model/key_name.h"
+#include "convergence/stores/channel.h"
+#include "convergence/stores/redis_log/recorder_lua.h"
 #include "convergence/stores/resp_text.h"
 #include "pool/redis/script_cache.h"
 #include "protocol/redis_commands/command_ids.h"
@@ -16,98 +19,6 @@ namespace {
 
 constexpr char kPendingFormat = 1;
 
-/// Follows the client's code, which is the function `body`, and the locals that set_text() adds.
-///
-/// `specs` describes the commands whose names occur in that code. It has false for a read, and
-/// otherwise the first and last key, their distance, the RedisProbe, whether the old expiry is
-/// needed, and whether the keys are only a guess. The reply has the calls, whether keys are
-/// pending, the line of an error or 0, and the result. A call has its words, its reply, the old
-/// expiry for each word, and the reply to each kind of probe.
-constexpr std::string_view kRecorderLua = R"lua(
-local run, calls, pending, declared, line = redis.pcall, {}, {}, {}, 0
-local prefix, field = table.remove(ARGV), table.remove(ARGV)
-for _, key in ipairs(KEYS) do declared[key] = true end
-local function copy(value)
-  if type(value) ~= 'table' then return value end
-  local result = {}
-  for k, v in pairs(value) do result[k] = copy(v) end
-  for i = 1, table.maxn(value) do result[i] = result[i] or copy end -- A function gives a null.
-  return result
-end
-local function defer(words)
-  pending[#pending + 1] = '*' .. #words .. '\r\n'
-  for _, word in ipairs(words) do pending[#pending + 1] = '$' .. #word .. '\r\n' .. word .. '\r\n' end
-end
-local function try(...)
-  local spec = specs[tostring((...)):lower()]
-  if spec == false then return run(...) end
-  local first, last, step, probe, looks, guesses = unpack(spec or {2, -1, 1, -1, true, true})
-  local words, before, trims = {...}, {}, false
-  for i = 1, select('#', ...) do
-    local word = words[i]
-    if type(word) == 'number' then
-      local text = (word % 1 ~= 0 or math.abs(word) > 1e15) and run('ECHO', word)
-      words[i] = type(text) == 'string' and text or ('%.17g'):format(word)
-    elseif type(word) ~= 'string' then
-      return run(...)
-    end
-    trims = trims or word == '~'
-  end
-  last = last < 0 and #words + last + 1 or math.min(last, #words)
-  for i = 1, looks and last or 0 do
-    before[i] = i >= first and (i - first) % step == 0 and run('PEXPIRETIME', words[i]) or -1
-  end
-  local reply = run(unpack(words))
-  if not words[2] or type(reply) == 'table' and reply.err then return reply end
-  calls[#calls + 1] = {words, copy(reply) or {}, before,
-    (probe == 1 or probe < 0) and run('PEXPIRETIME', words[2]) or 0,
-    (probe == 2 or probe < 0) and trims and run('XRANGE', words[2], '-', '+', 'COUNT', 1) or 0,
-    (probe == 3 or probe < 0) and run('TIME') or 0}
-  if guesses then
-    defer(words)
-  else
-    for i = first, last, step do
-      if not declared[words[i]] then
-        declared[words[i]] = true
-        defer({'DEL', words[i]})
-      end
-    end
-  end
-  return reply
-end
-local api = setmetatable({pcall = try, call = function(...)
-  local reply = try(...)
-  if type(reply) == 'table' and reply.err then error(reply) end
-  return reply
-end}, {__index = redis})
-local _, result = xpcall(function()
-  if not name then return (body(api, api)) end
-  local callback
-  function api.register_function(given, code)
-    if type(given) == 'table' then given, code = given.function_name, given.callback end
-    if given == name then callback = code end
-  end
-  if not redis.acl_check_cmd('FCALL', name, 0) then
-    return {err = "NOPERM this user has no permissions to run the 'fcall' command"}
-  end
-  body(api, api)
-  return (callback(KEYS, ARGV))
-end, function(problem)
-  line = tail_line
-  for level = 3, 5 do
-    local at = tonumber(select(2, pcall(error, '', level)):match(':(%d+): $') or '')
-    if at and at <= last_line then line = at break end
-  end
-  if type(problem) ~= 'table' then return {err = 'ERR ' .. tostring(problem)} end
-  return {err = type(problem.err) == 'string' and problem.err or 'ERR unknown error'}
-end)
-if pending[1] then
-  redis.call('SELECT', database)
-  run('DEL', 'kvf:staging')
-  run('HSET', 'kvf:pending', field, prefix .. table.concat(pending))
-end
-return {calls, #pending, line, result})lua";
-
 /// Returns the element of `specs` for `command`.
 std::string lua_spec_of(const redis::Command& command) {
   for (const redis::CommandId id : command.subcommands) {
@@ -115,11 +26,14 @@ std::string lua_spec_of(const redis::Command& command) {
       return lua_spec_of(redis::command(id));
     }
   }
-  if (!command.is_write() || command.key_rule == redis::KeyRule::None) {
+  if (command.key_rule == redis::KeyRule::None && command.subcommands.empty()) {
     return "false";
   }
+  if (!command.is_write()) {
+    return command.sole_key == 1 ? "true" : "0";
+  }
   if ((command.flags & redis::kMovableKeys) != 0) {
-    return "{2,-1,1,0,true,true}";
+    return "{2,-1,1," + std::to_string(static_cast<int>(probe_for(command))) + ",true,true}";
   }
   std::string spec = "{";
   for (const int number : {command.first_key + 1, command.last_key + (command.last_key < 0 ? 0 : 1),
@@ -129,47 +43,48 @@ std::string lua_spec_of(const redis::Command& command) {
   return spec + (needs_old_expiry(command) ? "true}" : "}");
 }
 
-/// Returns the table `specs`, or nothing if `code` could reach the server's own `redis` table.
-std::optional<std::string> lua_specs_for(std::string_view code) {
+/// What the words of a script reveal. A false match only costs time.
+struct CodeSurvey {
+  std::string specs{};
+  bool is_reflective = false;
+  bool is_repeatable = true;
+};
+
+CodeSurvey survey_code(std::string_view code) {
   constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_";
+  CodeSurvey survey;
   std::set<redis::CommandId> named;
   while (!code.empty()) {
     const std::string_view word = code.substr(0, code.find_first_not_of(kLetters));
     code.remove_prefix(std::max<std::size_t>(word.size(), 1));
-    if (word == "_G" || word == "getfenv" || word == "loadstring" ||
-        (word == "load" && code.starts_with('('))) {
-      return std::nullopt;
-    }
-    if (const redis::Command* command = word.empty() ? nullptr : redis::find_command(word)) {
+    survey.is_reflective = survey.is_reflective || word == "_G" || word == "getfenv" ||
+                           word == "loadstring" || word == "load";
+    const bool computes_name = word.ends_with("call") && code.starts_with('(') &&
+                               !code.starts_with("('") && !code.starts_with("(\"");
+    survey.is_repeatable = survey.is_repeatable && word != "random" && !computes_name;
+    const bool is_quoted = !word.empty() && (code.starts_with('\'') || code.starts_with('"'));
+    if (const redis::Command* command = is_quoted ? redis::find_command(word) : nullptr) {
       named.insert(command->id);
     }
   }
-  std::string specs = "{";
   for (const redis::CommandId id : named) {
-    specs.append("['")
-        .append(redis::command(id).name)
-        .append("']=")
-        .append(lua_spec_of(redis::command(id)))
-        .append(",");
+    const redis::Command& command = redis::command(id);
+    survey.specs.append("['").append(command.name).append("']=").append(lua_spec_of(command));
+    survey.specs += ',';
+    survey.is_repeatable =
+        survey.is_repeatable &&
+        redis::facts(command).tips.find("nondeterministic") == std::string_view::npos;
   }
-  return specs + "}";
+  return survey;
+}
+
+bool is_same_name(std::string_view one, std::string_view other) noexcept {
+  return std::ranges::equal(one, other, {}, resp::small_letter, resp::small_letter);
 }
 
 /// Returns the first line of a script with its line end if it is a shebang, and otherwise "".
 std::string_view shebang_in(std::string_view code) noexcept {
   return code.starts_with("#!") ? code.substr(0, code.find('\n') + 1) : std::string_view();
-}
-
-/// Returns the value of `name` in an array of names and values, or "".
-std::string_view value_named(std::string_view pairs, std::string_view name) {
-  std::vector<std::string_view> parts;
-  resp::split_array(pairs, parts);
-  for (std::size_t i = 0; i + 1 < parts.size(); i += 2) {
-    if (resp::bulk_of(parts[i]) == name) {
-      return parts[i + 1];
-    }
-  }
-  return {};
 }
 
 /// Returns the shebang of a script that has the flags in the array `reply`.
@@ -184,34 +99,109 @@ std::string shebang_with(std::string_view reply) {
   return "#!lua" + flags + "\n";
 }
 
+/// Returns the tags of ScriptTerms for a placement with this `hash_tag`.
+std::string tags_for(std::string_view hash_tag) {
+  return std::string(hash_tag.size() == 2 ? hash_tag : kDeclaredKeysOnly);
+}
+
+/// Splits `bytes` into `words`, and returns their command if it is a valid call of a script.
+const redis::Command* script_command_in(std::string_view bytes,
+                                        std::vector<std::string_view>& words) {
+  if (!resp::split_words(bytes, words) || words.empty()) {
+    return nullptr;
+  }
+  const redis::Command* const command = redis::resolve(words).command;
+  return is_script_call(*command, words) ? command : nullptr;
+}
+
 }  // namespace
+
+bool is_script_call(const redis::Command& command, RedisWords words) noexcept {
+  std::size_t key_count = 0;
+  return command.key_rule == redis::KeyRule::Script && words.size() >= 3 &&
+         base::read_number(words[2], key_count) && key_count <= words.size() - 3;
+}
+
+bool is_function_call(const redis::Command& command) noexcept {
+  return command.id == redis::Id::Fcall || command.id == redis::Id::FcallRo;
+}
+
+bool is_call_by_digest(const redis::Command& command) noexcept {
+  return command.id == redis::Id::Evalsha || command.id == redis::Id::EvalshaRo;
+}
+
+void append_script_call(std::string& out, std::array<std::string_view, 2> head, RedisWords words,
+                        const ScriptTerms& terms) {
+  const Decimal database(terms.database);
+  const std::array tail = {terms.mode, database.text(), terms.tags, terms.field, terms.prefix};
+  const std::size_t tail_size = terms.mode.empty() ? 0 : tail.size();
+  append_array_header(out, words.size() + tail_size);
+  for (const RedisWords part :
+       {RedisWords(head), words.subspan(2), RedisWords(tail).first(tail_size)}) {
+    for (const std::string_view word : part) {
+      append_bulk(out, word);
+    }
+  }
+}
+
+RedisRecorder::RedisRecorder(const NodeStoreOptions& options, const backend::PoolOptions& pool)
+    : catalog_(options.scripts != nullptr ? *options.scripts : own_catalog_),
+      version_db_(std::to_string(options.version_db)),
+      range_tags_(tags_for(options.hash_tag)) {
+  if (pool.servers.size() > 1) {
+    const bool has_tags = pool.placement.filter == placement::KeyFilter::HashTag;
+    server_tags_ = tags_for(has_tags ? pool.placement.hash_tag : "");
+    const bool has_both = server_tags_ != kDeclaredKeysOnly && range_tags_ != kDeclaredKeysOnly;
+    range_tags_ = has_both ? range_tags_ + server_tags_ : std::string(kDeclaredKeysOnly);
+  }
+}
 
 // The client's code keeps its line numbers. A tail call leaves no trace of its line, so an error in
 // one is ascribed to the first line that has one.
 void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
                              std::string_view code) {
   if (bytes_ > kWrappedScriptBytesMax) {
-    by_body_.clear();
-    by_digest_.clear();
-    functions_.clear();
-    bytes_ = 0;
+    forget_scripts();
   }
-  bytes_ += (2 * (shebang.size() + code.size())) + kRecorderLua.size();
+  bytes_ += (2 * (shebang.size() + code.size())) + (2 * kRecorderLua.size());
   script.is_read_only = shebang.find("no-writes") != std::string_view::npos;
-  const std::optional<std::string> specs = lua_specs_for(code);
-  if (script.is_read_only || !specs || code.starts_with("#!")) {
+  const CodeSurvey survey = survey_code(code);
+  script.is_repeatable = survey.is_repeatable;
+  if (code.starts_with("#!")) {
     return;
   }
   const auto line_at = [&](std::size_t offset) {
     return std::to_string(std::ranges::count(code.substr(0, offset), '\n') +
                           (shebang.empty() ? 1 : 2));
   };
-  script.text.append(shebang).append("local body = function(redis, server, ...) ").append(code);
-  script.text += "\nend local specs, last_line, tail_line, database, name = " + *specs + "," +
-                 line_at(code.size()) + "," + line_at(code.find("return redis.call")) + "," +
-                 version_db_ + (script.is_function ? ",'" + script.name + "'" : "");
-  script.text += kRecorderLua;
+  std::string& text = script.text;
+  text.append(shebang).append(survey.is_reflective ? kReflectiveBodyHeadLua : kBodyHeadLua);
+  text.append(code).append("\nend local specs, last_line, tail_line, versions, mark, bytes_max, ");
+  text += "name = {" + survey.specs + "}," + line_at(code.size()) + "," +
+          line_at(code.find("return redis.call")) + "," + version_db_ + ",'" +
+          std::string(kDatabaseMark) + "'," + std::to_string(kScriptEffectBytesMax) +
+          (script.is_function ? ",'" + script.name + "'" : "");
+  text.append(kKeyGuardLua).append(kRecorderLua);
+  text.append(survey.is_reflective ? kReflectionLua : "").append(kRunnerLua);
   script.digest = pool::ScriptDigest::of(script.text).text();
+}
+
+WrappedScriptPtr RedisRecorder::wrap(const redis::Command& command, std::string_view subject) {
+  if (const std::uint64_t flushes = catalog_.flushes(); flushes != flushes_) {
+    flushes_ = flushes;
+    forget_scripts();
+  }
+  if (is_function_call(command)) {
+    return wrap_function(subject);
+  }
+  return is_call_by_digest(command) ? find_script(subject) : wrap_script(subject);
+}
+
+void RedisRecorder::forget_scripts() {
+  by_body_.clear();
+  by_digest_.clear();
+  functions_.clear();
+  bytes_ = 0;
 }
 
 WrappedScriptPtr RedisRecorder::wrap_script(std::string_view body) {
@@ -228,11 +218,43 @@ WrappedScriptPtr RedisRecorder::wrap_script(std::string_view body) {
   return script;
 }
 
-WrappedScriptPtr RedisRecorder::find_script(std::string_view digest) const {
-  const auto found = by_digest_.find(digest);
-  return found != by_digest_.end() && (found->second->is_loaded || found->second->is_read_only)
-             ? found->second
-             : nullptr;
+WrappedScriptPtr RedisRecorder::find_script(std::string_view digest) {
+  if (const auto found = by_digest_.find(digest); found != by_digest_.end()) {
+    return found->second;
+  }
+  const std::optional<pool::ScriptDigest> parsed = pool::ScriptDigest::parse(digest);
+  const std::shared_ptr<const std::string> body = parsed ? catalog_.find(*parsed) : nullptr;
+  return body == nullptr ? nullptr : wrap_script(*body);
+}
+
+std::string RedisRecorder::unordered_form(std::string_view bytes, std::uint32_t database) {
+  std::vector<std::string_view> words;
+  const redis::Command* const command = script_command_in(bytes, words);
+  if (command == nullptr) {
+    return std::string(bytes);
+  }
+  std::string out;
+  const WrappedScriptPtr script = wrap(*command, words[1]);
+  if (script != nullptr && !script->text.empty()) {
+    ++texts_sent;
+    append_script_call(out, {"EVAL", script->text}, words,
+                       {.mode = "unordered", .database = database, .tags = kDeclaredKeysOnly});
+  } else if (is_call_by_digest(*command)) {
+    out = kUnknownScriptCall;
+  } else {
+    out = bytes;
+  }
+  return out;
+}
+
+bool RedisRecorder::is_repeatable(std::string_view bytes) {
+  std::vector<std::string_view> words;
+  const redis::Command* const command = script_command_in(bytes, words);
+  if (command == nullptr) {
+    return words.empty() || !depends_on_replica(*redis::resolve(words).command, words);
+  }
+  const WrappedScriptPtr script = wrap(*command, words[1]);
+  return script != nullptr && script->is_repeatable;
 }
 
 void RedisRecorder::set_libraries(std::string_view reply) {
@@ -252,29 +274,36 @@ WrappedScriptPtr RedisRecorder::wrap_function(std::string_view name) {
   for (const std::string_view library : libraries) {
     resp::split_array(value_named(library, "functions"), functions);
     const auto function = std::ranges::find_if(functions, [name](std::string_view pairs) {
-      return resp::bulk_of(value_named(pairs, "name")) == name;
+      return is_same_name(resp::bulk_of(value_named(pairs, "name")).value_or(""), name);
     });
     const std::string_view code = resp::bulk_of(value_named(library, "library_code")).value_or("");
-    if (function != functions.end() && resp::is_word(code.substr(0, code.find(' ')), "#!lua")) {
+    if (function != functions.end() &&
+        resp::is_word(code.substr(0, code.find_first_of(" \t")), "#!lua")) {
       auto script = std::make_shared<WrappedScript>();
-      script->name = name;
+      script->name = resp::bulk_of(value_named(*function, "name")).value_or("");
       script->is_function = true;
       set_text(*script, shebang_with(value_named(*function, "flags")),
                code.substr(shebang_in(code).size()));
-      functions_.emplace(script->name, script);
-      return script;
+      return functions_.emplace(script->name, script).first->second;
     }
   }
   return nullptr;
 }
 
 bool ScriptReport::read(std::string_view reply, const WrappedScript& script) {
-  if (!resp::split_array(reply, parts_) || parts_.size() < 3 ||
-      !resp::split_array(parts_[0], calls_)) {
+  constexpr std::size_t kResultAt = 4;
+  calls_.clear();
+  copied_.clear();
+  if (!resp::split_array(reply, parts_) || parts_.size() < kResultAt ||
+      !resp::split_array(parts_[3], messages_)) {
+    return false;
+  }
+  const std::optional<std::string_view> pending = resp::bulk_of(parts_[0]);
+  if (pending ? !read_pending(*pending, copied_) : !resp::split_array(parts_[0], calls_)) {
     return false;
   }
   has_pending_keys_ = resp::integer_of(parts_[1]) != 0;
-  client_reply_ = parts_.size() > 3 ? parts_[3] : kNullBulk;
+  client_reply_ = parts_.size() > kResultAt ? parts_[kResultAt] : kNullBulk;
   if (const std::int64_t line = resp::integer_of(parts_[2]).value_or(0); line != 0) {
     constexpr std::string_view kScriptSource = "user_script:";
     const std::string_view source = script.is_function ? "user_function:" : kScriptSource;
@@ -284,6 +313,13 @@ bool ScriptReport::read(std::string_view reply, const WrappedScript& script) {
     }
     error_.append(" script: ").append(script.name).append(", on @").append(source);
     client_reply_ = error_.append(Decimal(line).text()).append(".\r\n");
+  }
+  if (!messages_.empty()) {
+    recycle(with_messages_);
+    for (const std::string_view message : messages_) {
+      with_messages_.append(">").append(message.substr(1));
+    }
+    client_reply_ = with_messages_.append(client_reply_);
   }
   return true;
 }
@@ -306,6 +342,12 @@ std::string_view ScriptReport::read_failure(std::string_view reply, const Wrappe
 void ScriptReport::derive(RedisEffects& effects, std::span<const EffectKey> declared,
                           std::int64_t unix_ms) {
   constexpr std::size_t kCallParts = 6;
+  std::set<std::string_view> reported;
+  for (const Record& record : copied_) {
+    if (reported.insert(record.key).second) {
+      effects.report_opaque(std::array{EffectKey{.name = plain_key_of(record.key)}});
+    }
+  }
   for (const std::string_view call : calls_) {
     if (!resp::split_array(call, parts_) || parts_.size() != kCallParts ||
         !resp::split_words(parts_[0], words_) || words_.size() < 2 ||
@@ -358,19 +400,23 @@ bool read_pending(std::string_view value, std::vector<Record>& records) {
   RedisEffects finder({});
   std::vector<std::string_view> words;
   std::vector<EffectKey> keys;
+  std::uint16_t database = 0;
   for (resp::ReplyCursor commands(value.substr(1 + kVersionBytes)); !commands.is_over();) {
     std::string_view bytes;
     if (!commands.value(bytes) || !resp::split_words(bytes, words) || words.size() < 2) {
       return false;
     }
     const redis::Command& command = *redis::resolve(words).command;
+    if (command.id == redis::Id::Select && !base::read_number(words[1], database)) {
+      return false;
+    }
     if (!finder.add_keys(command, words, {}, keys) && command.id == redis::Id::Unknown) {
       keys.push_back({.name = words[1]});
     }
   }
   for (const EffectKey& key : keys) {
     if (key.is_written) {
-      records.push_back({std::string(key.name), *version});
+      records.push_back({key_name(database, key.name), *version});
     }
   }
   return true;

@@ -10,6 +10,7 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/words.h"
@@ -45,6 +46,18 @@ inline std::optional<std::string_view> first_text_in(std::string_view reply) noe
   }
   std::string_view text;
   return cursor.text(text) ? std::optional(text) : std::nullopt;
+}
+
+/// Returns the value of `name` in an array of names and values, or "".
+inline std::string_view value_named(std::string_view pairs, std::string_view name) {
+  std::vector<std::string_view> parts;
+  resp::split_array(pairs, parts);
+  for (std::size_t i = 0; i + 1 < parts.size(); i += 2) {
+    if (resp::bulk_of(parts[i]) == name) {
+      return parts[i + 1];
+    }
+  }
+  return {};
 }
 
 }  // namespace kvferry::convergence

@@ -75,6 +75,14 @@ std::size_t RedisWork::key_index(std::string_view name) {
   return bucket - 1;
 }
 
+bool RedisWork::use_database(std::uint32_t database) {
+  if (std::exchange(commands_.database, database) == database) {
+    return false;
+  }
+  link_.append_select(commands_.add(), database);
+  return true;
+}
+
 void RedisWork::add_records(bool reads_old) {
   for (const Key& key : keys_) {
     if (reads_old) {

@@ -25,6 +25,7 @@ struct CommandList {
   std::size_t count = 0;
   std::size_t set_count = 0;   // The plain SETs for which the last command stands.
   std::size_t sets_begin = 0;  // Its offset in `bytes`.
+  std::uint32_t database = 0;  // The one that the commands have selected.
 
   /// Returns the buffer, to which the caller must append one command.
   std::string& add() noexcept {
@@ -39,6 +40,7 @@ struct CommandList {
     set_count = 0;
     recycle(bytes);
     count = 0;
+    database = 0;
   }
 };
 
@@ -65,6 +67,9 @@ class RedisWork {
   void end_work();
   /// Returns the index of `name` in `keys_`, to which it is added if it is new.
   std::size_t key_index(std::string_view name);
+  /// Makes the next of `commands_` run in the clients' `database`. Returns whether it has added a
+  /// command for that.
+  bool use_database(std::uint32_t database);
   /// Fills `records_` with the commands that store the versions and the marks. With `reads_old`,
   /// HGET comes just before each key's HSET, which then finds the record in the server's CPU cache.
   void add_records(bool reads_old);
@@ -105,7 +110,7 @@ class RedisWork {
   RedisLink& link_;
   LogWork work_;
   std::vector<Key> keys_;
-  CommandList commands_;  // For the data database.
+  CommandList commands_;  // For the clients' databases. They begin in database 0.
   CommandList records_;   // For the version database.
   std::vector<std::string_view> results_;
 

@@ -90,7 +90,7 @@ TEST(RedisOperation, RefusesAScriptThatNamesAnotherDatabase) {
 }
 
 TEST(RedisOperation, SendsAKnownScriptInPlaceOfItsDigest) {
-  pool::ScriptCache scripts;
+  ScriptCatalog scripts;
   const std::string call = "EVALSHA " + pool::ScriptDigest::of("return").text() + " 1 k";
   const RingRequest request(read_words(call));
   std::string scratch;
@@ -98,6 +98,9 @@ TEST(RedisOperation, SendsAKnownScriptInPlaceOfItsDigest) {
   note_scripts(RingRequest(read_words("SCRIPT LOAD return")).request(), scripts);
   EXPECT_EQ(self_contained_command(request.request(), scripts, scratch),
             bytes_of("EVAL return 1 k"));
+  scripts.spread_number = scripts.last_number();
+  EXPECT_EQ(self_contained_command(request.request(), scripts, scratch), bytes_of(call));
+  scripts.spread_number = 0;
   note_scripts(RingRequest(read_words("SCRIPT FLUSH")).request(), scripts);
   EXPECT_EQ(self_contained_command(request.request(), scripts, scratch), bytes_of(call));
 }

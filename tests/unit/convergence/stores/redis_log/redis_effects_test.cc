@@ -251,18 +251,131 @@ TEST_P(RedisEffectsOf, AScriptSurviveAFlushOfTheScriptCache) {
   node.ask("SCRIPT FLUSH");
   EXPECT_THAT(node.lead({count, "INCR k", count}), ElementsAre(":5\r\n", ":6\r\n", ":7\r\n"));
   node.ask("SCRIPT FLUSH");
+  EXPECT_EQ(node.lead_one(by_digest), ":8\r\n");
+  node.ask({"SCRIPT", "LOAD", count[1]});
+  node.start();
   EXPECT_THAT(node.lead_one(by_digest), StartsWith("-NOSCRIPT"));
   EXPECT_TRUE(node.effects.empty());
 }
 
-TEST_P(RedisEffectsOf, AScriptThatCannotBeRecordedAreOpaque) {
+TEST_P(RedisEffectsOf, AScriptThatUsesReflectionAreRecorded) {
+  LogNode leader;
+  LogNode follower;
+  for (const std::string table :
+       {"_G.redis", "_G._G['re' .. 'dis']", "loadstring('return redis')()",
+        "load(('return _G.redis'):gmatch('.'))()", "(getmetatable(redis) or redis)",
+        "(pcall(getfenv) and getfenv(0) or _G).redis"}) {
+    EXPECT_THAT(leader.lead_one({"EVAL", "return " + table + ".call('INCR', 'u')", "1", "k"}),
+                StartsWith(":"));
+    expect_to_follow(leader, follower);
+  }
+}
+
+TEST_P(RedisEffectsOf, AScriptThatLeavesItsDatabaseAreNone) {
   LogNode node;
-  const std::string body = "return _G.redis.call('INCR', KEYS[1])";
-  for (const Line& line : {Line{"EVAL", body, "1", "k"},
-                           Line{"EVALSHA", pool::ScriptDigest::of(body).text(), "1", "k"}}) {
-    EXPECT_THAT(node.lead_one(line), StartsWith(":"));
-    EXPECT_EQ(node.effects.at(0).kind, Effect::Kind::Opaque);
-    EXPECT_EQ(node.step_of("k"), node.step_count);
+  node.lead_one("SET a 1");
+  for (const char* const line :
+       {"SELECT 15", "FLUSHDB", "flushall", "SWAPDB 0 1", "MOVE a 1", "COPY a b DB 1"}) {
+    EXPECT_THAT(node.lead_one(called(Way::ComputedName, line)), HasSubstr("leave its database"));
+  }
+  EXPECT_EQ(node.lead_one(called(Way::Script, "SELECT 0")), "+OK\r\n");
+  EXPECT_EQ(node.ask("GET a"), "$1\r\n1\r\n");
+}
+
+TEST_P(RedisEffectsOf, AScriptStayInItsRange) {
+  LogNode node;
+  node.options.hash_tag = "{}";
+  node.start();
+  node.has_other_ranges = true;
+  for (const Way way : {Way::Script, Way::ComputedName}) {
+    for (const char* const line :
+         {"SET b 1", "GET {}a", "MGET a b", "MSET a 1 {b}a 2", "ZUNIONSTORE a 1 b",
+          "OBJECT ENCODING b", "XGROUP CREATE b g 0 MKSTREAM", "SORT a BY w*"}) {
+      EXPECT_THAT(node.lead_one(called(way, line)), HasSubstr("hash tag")) << line;
+    }
+    EXPECT_EQ(node.ask("DBSIZE"), ":0\r\n");
+    for (const char* const line : {"MSET x{a} b a c", "MGET a {a}{b}", "ECHO b", "TIME",
+                                   "ZUNIONSTORE {a}z 1 {a}y", "DEL a x{a}"}) {
+      EXPECT_THAT(node.lead_one(called(way, line)), testing::Not(StartsWith("-"))) << line;
+    }
+  }
+  node.only_reads = true;
+  const std::string read = "return redis.call('EXISTS', ARGV[1])";
+  EXPECT_THAT(node.lead({{"EVAL_RO", read, "1", "a", "{a}b"}, {"EVAL_RO", read, "1", "a", "b"}}),
+              ElementsAre(":0\r\n", HasSubstr("hash tag")));
+  LogNode pool(rig::kRedisPool);
+  EXPECT_THAT(pool.lead_one(called(Way::Script, "SET b 1")), HasSubstr("hash tag"));
+}
+
+TEST_P(RedisEffectsOf, AScriptThatPublishesLeaveItsMessagesToTheCoordinator) {
+  LogNode node;
+  EXPECT_EQ(node.lead_one(called(Way::ComputedName, "publish c m")),
+            ">3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n$1\r\nm\r\n:0\r\n");
+  EXPECT_THAT(node.lead_one({"EVAL", "redis.call('SPUBLISH', 'c', 5) error('x')", "0"}),
+              StartsWith(">3\r\n$8\r\nSPUBLISH\r\n$1\r\nc\r\n$1\r\n5\r\n-ERR"));
+  EXPECT_THAT(node.lead_one({"EVAL", "redis.call('PUBLISH', 'c', ('x'):rep(2^24))", "0"}),
+              StartsWith("-ERR kvferry: a script can publish at most 16777216 bytes"));
+  EXPECT_THAT(node.ask("INFO commandstats"), testing::Not(HasSubstr("publish")));
+}
+
+TEST_P(RedisEffectsOf, AScriptAboveTheLimitNameOnlyItsWrittenKeys) {
+  LogNode node;
+  const std::string body =
+      "local v = ('x'):rep(2^20) for i = 1, ARGV[1] do redis.call('SET', 'k' .. i % 2, v) end";
+  node.lead_one({"EVAL", body, "2", "k0", "other", "15"});
+  EXPECT_EQ(node.effects.size(), 15U);
+  node.lead_one({"EVAL", body, "2", "k0", "other", "17"});
+  ASSERT_EQ(node.effects.size(), 2U);
+  for (const Effect& effect : node.effects) {
+    EXPECT_EQ(effect.kind, Effect::Kind::Opaque);
+    EXPECT_EQ(node.step_of(std::string(effect.keys.at(0).name)), 2U);
+  }
+  EXPECT_EQ(node.step_of("other"), 0U);
+}
+
+TEST_P(RedisEffectsOf, APopThatFindsNothingAreNoneOnceItsConsumerExists) {
+  LogNode leader;
+  LogNode follower;
+  const std::vector<Line> misses = {"XREADGROUP GROUP g c STREAMS x y > >", "LMPOP 2 a b LEFT",
+                                    "ZMPOP 2 a b MIN", "LMOVE a b LEFT LEFT"};
+  leader.lead({"XGROUP CREATE x g 0 MKSTREAM", "XGROUP CREATE y g 0 MKSTREAM", misses[0]});
+  expect_to_follow(leader, follower);
+  EXPECT_EQ(follower.ask("XINFO GROUPS y"), leader.ask("XINFO GROUPS y"));
+  leader.lead(misses);
+  EXPECT_TRUE(leader.effects.empty());
+}
+
+TEST_P(RedisEffectsOf, ADeliveryKeepItsTimeAndCount) {
+  // Returns the id, consumer and count of each pending entry, and the latest delivery time.
+  const Line pending{"EVAL", R"(local function get(list, name)
+  for i = 1, #list do if list[i] == name then return list[i + 1] end end
+end
+local rows, time = get(get(redis.call('XINFO', 'STREAM', 'x', 'FULL'), 'groups')[1], 'pending'), 0
+for _, row in ipairs(rows) do time = math.max(time, table.remove(row, 3)) end
+return ARGV[1] and time or rows)",
+                     "0"};
+  const Line latest{"EVAL", pending[1], "0", "time"};
+  const Line clock{"EVAL", "local t = redis.call('TIME') return t[1] * 1000 + t[2] / 1000", "0"};
+  for (const Way way : kWays) {
+    LogNode leader;
+    LogNode follower;
+    leader.lead({"XADD x 1 f v", "XADD x 2 f v", "XADD x 3 f v", "XGROUP CREATE x g 0"});
+    expect_to_follow(leader, follower);
+    for (const char* const line :
+         {"XREADGROUP GROUP g c STREAMS x >", "XDEL x 2", "XREADGROUP GROUP g c STREAMS x 0",
+          "XCLAIM x g d 0 1", "XAUTOCLAIM x g e 0 0", "XCLAIM x g d 0 1 3 TIME 5 RETRYCOUNT 9"}) {
+      SCOPED_TRACE(testing::PrintToString(called(way, line)));
+      leader.lead_one(called(way, line));
+      const std::string led_at = leader.ask(clock);
+      while (leader.ask(clock) == led_at) {
+      }
+      expect_to_follow(leader, follower);
+      EXPECT_EQ(follower.ask(pending), leader.ask(pending));
+      const std::int64_t time = resp::integer_of(follower.ask(latest)).value();
+      EXPECT_LE(time, resp::integer_of(led_at).value());
+      EXPECT_GE(time, resp::integer_of(leader.ask(latest)).value());
+    }
+    EXPECT_EQ(follower.ask(latest), ":5\r\n");
   }
 }
 
@@ -278,7 +391,7 @@ end)
 local function fail(keys) redis.call('DEL', keys[1]) error('stop') end
 redis.register_function{function_name = 'fail', callback = fail, flags = {'allow-oom'}}
 redis.register_function{function_name = 'look', callback = fail, flags = {'no-writes'}})"});
-    EXPECT_EQ(leader.lead_one("FCALL stamp 1 k suffix"), ":" + number + "\r\n");
+    EXPECT_EQ(leader.lead_one("FCALL Stamp 1 k suffix"), ":" + number + "\r\n");
     expect_to_follow(leader, follower);
   }
   for (const Line line : {"FCALL fail 1 k", "FCALL look 1 k", "FCALL other 1 k"}) {

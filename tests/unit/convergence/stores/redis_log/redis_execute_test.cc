@@ -56,11 +56,13 @@ TEST_P(RedisLog, ANodeThatDiesAfterAScriptFindsItsUndeclaredKeysVersioned) {
     }
     node.ask("CLIENT KILL TYPE normal");
   });
-  node.lead_one({"EVAL", "redis.call('INCR', 'u')", "1", "k"});
+  const Line script{"EVAL", "redis.call('INCR', 'u')", "1", "k"};
+  node.lead({script, "SELECT 2", script});
   EXPECT_EQ(node.executed.outcome, StoreOutcome::Failed);
   EXPECT_THAT(node.marks_after_restart(), ElementsAre("1"));
   EXPECT_TRUE(node.opening.is_intact);
   EXPECT_EQ(node.step_of("u"), 1U);
+  EXPECT_EQ(node.step_of(key_name(2, "u")), 1U);
 }
 
 TEST_P(RedisLog, OtherOperationsSeeOnlySettledRecords) {
@@ -184,6 +186,43 @@ TEST_P(RedisLog, AFullServerTakesOnlyMarksAndForcedWork) {
                           StartsWith("-OOM"), ":1\r\n"));
   EXPECT_TRUE(leader.executed.is_full);
   expect_to_follow(leader, follower);
+}
+
+TEST_P(RedisLog, ATransactionRunsWhollyOrNotAtAll) {
+  LogNode leader;
+  LogNode follower;
+  const auto discarded = StartsWith("-EXECABORT");
+  leader.ask("ACL SETUSER default -append");
+  EXPECT_THAT(
+      leader.lead({"SET a 1", "MULTI", "SET b 1", "APPEND a 1", "EXEC", "APPEND a 1", "MULTI",
+                   "RPUSH q x y", "PING", "EXEC"}),
+      ElementsAre("+OK\r\n", discarded, discarded, StartsWith("-NOPERM"), ":2\r\n", "+PONG\r\n"));
+  EXPECT_EQ(leader.step_of("b"), 0U);
+  expect_to_follow(leader, follower);
+  leader.ask("CONFIG SET maxmemory 1");
+  leader.is_forced = true;
+  EXPECT_THAT(leader.lead({"MULTI", "LPOP q", "SET b 1", "EXEC", "MULTI", "LPOP q", "DEL a"}),
+              ElementsAre(discarded, HasSubstr("OOM"), "$1\r\nx\r\n", ":1\r\n"));
+  expect_to_follow(leader, follower);
+  leader.ask("CONFIG SET maxmemory 0 min-replicas-to-write 1");
+  EXPECT_THAT(leader.lead({"LLEN q", "MULTI", "LLEN q", "LPOP q"}),
+              ElementsAre(":1\r\n", discarded, discarded));
+}
+
+TEST_P(RedisLog, RequestsRunInTheDatabaseOfTheirNames) {
+  LogNode leader;
+  LogNode follower;
+  const Line script{"EVAL", "return redis.call('RPUSH', 'u', 1)", "0"};
+  EXPECT_THAT(leader.lead({"SET a 0", "SELECT 1", "SET a 1", "EXPIRE a 900", "APPEND a 1", script,
+                           "DBSIZE", "SELECT 0", "GET a", "DBSIZE"}),
+              ElementsAre("+OK\r\n", "+OK\r\n", ":1\r\n", ":2\r\n", ":1\r\n", ":2\r\n",
+                          "$1\r\n0\r\n", ":1\r\n"));
+  expect_to_follow(leader, follower);
+  EXPECT_EQ(follower.servers[0]->ask("SELECT 1\r\nGET a\r\nLLEN u\r\n"),
+            "+OK\r\n$2\r\n11\r\n:1\r\n");
+  EXPECT_EQ(leader.step_of(key_name(1, "u")), 1U);
+  EXPECT_EQ(leader.step_of(key_name(1, "")), 0U);
+  EXPECT_EQ(leader.step_of("u"), 0U);
 }
 
 TEST_P(RedisLog, AReadOnlyServerStaysOpenAndServesReads) {

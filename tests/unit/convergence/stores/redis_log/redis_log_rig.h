@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "convergence/model/batch.h"
+#include "convergence/model/key_name.h"
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/key_places.h"
@@ -23,9 +24,21 @@ struct Line : std::vector<std::string> {
   }
 };
 
+/// SELECT, MULTI and EXEC only affect how the other lines are encoded.
 inline std::string batch_of(const std::vector<Line>& lines) {
   std::string batch;
+  std::uint32_t database = 0;
+  int parts = -1;
   for (const Line& line : lines) {
+    if (line[0] == "SELECT") {
+      database = static_cast<std::uint32_t>(std::stoul(line[1]));
+      continue;
+    }
+    if (line[0] == "MULTI" || line[0] == "EXEC") {
+      parts = line[0] == "MULTI" ? 0 : -1;
+      continue;
+    }
+    parts += parts < 0 ? 0 : 1;
     const std::vector<std::string_view> args(line.begin(), line.end());
     const redis::Command& command = *redis::resolve(args).command;
     const std::string bytes = rig::words(line);
@@ -35,14 +48,18 @@ inline std::string batch_of(const std::vector<Line>& lines) {
     } else {
       places.add(1, 0);
     }
-    std::set<std::string_view> keys;
+    std::set<std::string> keys;
     for (const redis::KeyPlace& place : places.all()) {
-      keys.insert(args[place.index]);
+      keys.insert(key_name(database, args[place.index]));
+    }
+    if (keys.empty()) {
+      keys.insert(key_name(database, ""));
     }
     const bool is_read = (command.flags & redis::kReadonly) != 0;
     Encoder(batch).put(LogRequest{is_read ? LogRequest::Kind::Read : LogRequest::Kind::Update,
                                   {keys.begin(), keys.end()},
-                                  bytes});
+                                  bytes,
+                                  parts > 1});
   }
   return batch;
 }
@@ -69,7 +86,7 @@ class LogNode : public rig::StoreRig {
     batch_ = batch_of(lines);
     step_ = {batch_, rig::version(++step_count, kLoggedCount)};
     marks_ = only_reads ? "" : std::to_string(step_count);
-    store->execute({kSlot, marks_, {&step_, 1}, is_forced}, std::move(done));
+    store->execute({kSlot, marks_, {&step_, 1}, is_forced, has_other_ranges}, std::move(done));
   }
   /// Returns the replies, and sets `executed` and `effects`.
   std::vector<std::string> lead(const std::vector<Line>& lines) {
@@ -104,6 +121,7 @@ class LogNode : public rig::StoreRig {
   }
 
   bool is_forced = false;
+  bool has_other_ranges = false;
   bool only_reads = false;
   std::uint64_t step_count = 0;
   LogExecuted executed;
