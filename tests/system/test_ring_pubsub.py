@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import re
 
 import pytest
 
@@ -92,6 +93,23 @@ def test_a_message_follows_the_earlier_writes_of_its_publisher(ring):
         publisher.send(b"".join(request("INCR", "result") + request("PUBLISH", "done", number) for number in range(1, 51)))
         for _ in range(50):
             assert int(payload(subscriber)) <= int(reader.value("GET", "result"))
+
+
+@pytest.mark.parametrize("ring", ["redis"], indirect=True)
+def test_a_message_crosses_databases(ring):
+    with subscribed(ring.client(ring.nodes[0]), "any") as subscriber, ring.client(ring.nodes[1]) as publisher:
+        assert publisher.value("SELECT", 3) == b"OK"
+        assert publisher.value("PUBLISH", "any", "x") == 1
+        assert payload(subscriber) == b"x"
+
+
+@pytest.mark.parametrize("ring", ["redis"], indirect=True)
+def test_a_subscriber_that_does_not_read_is_closed_and_logged(ring):
+    with subscribed(ring.client(ring.nodes[0]), "flood") as subscriber, ring.client(ring.nodes[1]) as publisher:
+        counts = [publisher.value("PUBLISH", "flood", bytes(1 << 20)) for _ in range(48)]
+        assert counts[31] == 1 and counts[-1] == 0
+        address = "%s:%d" % subscriber.socket.getsockname()
+        ring.wait(lambda: re.search("exceeds client_output_limit.*" + address, ring.nodes[0].server.log()), "the node logs it")
 
 
 def test_subscribers_do_not_depend_on_the_store_of_their_node(tmp_path):

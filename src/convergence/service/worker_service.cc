@@ -13,7 +13,8 @@ WorkerService::WorkerService(std::shared_ptr<Hub> hub, const pool::PoolContext& 
       batcher_(context.loop, context.calls, port_, is_redis),
       order_(context.calls, targets.clients, batcher_),
       messages_(context.calls, targets.clients),
-      sessions_({targets.host, context.loop, context.calls, order_, batcher_, port_, messages_}),
+      sessions_({targets.host, context.loop, context.calls, order_, batcher_, port_, messages_,
+                 *hub_, routing_}),
       store_gate_(*hub_, routing_, buckets_, targets.store),
       datacenter_gate_(*hub_, routing_, buckets_, targets.datacenter),
       handle_(std::make_shared<WorkerService*>(this)) {

@@ -1,6 +1,7 @@
 // Publish/subscribe: the commands of a client that listens, and what it may leave unread.
 #include <string>
 
+#include "front/redis/redis_host.h"
 #include "front/redis/resp_client.h"
 #include "front/redis/resp_subscriber.h"
 #include "protocol/redis_commands/command_errors.h"
@@ -120,6 +121,9 @@ bool RespClient::may_get_more(std::size_t unread_bytes, bool is_pushed) {
 void RespClient::on_output_timer() {
   if (output_watch_->is_over || !may_get_more(session_.unread_bytes())) {
     stats().clients_over_limit.add(1);
+    if (RedisHost* const host = worker().redis_host) {
+      host->on_output_limit(peer_text(session_.peer()), session_.unread_bytes());
+    }
     session_.abort("output_limit");
   }
 }

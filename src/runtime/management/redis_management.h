@@ -49,6 +49,7 @@ class RedisManagement {
   };
   explicit RedisManagement(Setup setup);
 
+  base::Log& log() const noexcept { return setup_.log; }
   front::Console& console() noexcept { return console_; }
 
   /// `asker` holds the options of the client's listener, and `monitors` belong to its pool.

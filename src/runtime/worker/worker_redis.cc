@@ -85,6 +85,18 @@ call::RedisLogins* WorkerRedis::logins(const front::RespOptions& asker) {
   return pool == nullptr ? nullptr : pool->logins();
 }
 
+void WorkerRedis::on_output_limit(std::string_view client, std::size_t unread_bytes) {
+  if (output_limit_throttle_.allows(base::SteadyTime::clock::now())) {
+    management_.log().write(
+        base::LogLevel::Warning, "front",
+        "closed a client whose unread output exceeds client_output_limit or memory_limit; "
+        "make it read faster, or raise the limit",
+        {{"client", client},
+         {"unread_bytes", std::to_string(unread_bytes)},
+         {"suppressed", std::to_string(output_limit_throttle_.suppressed())}});
+  }
+}
+
 std::uint16_t WorkerRedis::key_slot(std::string_view key) {
   return static_cast<std::uint16_t>(
       placement::hash_key(placement::HashKind::Crc16Slot, placement::hashed_part(key, "{}")));

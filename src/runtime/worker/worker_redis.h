@@ -50,6 +50,7 @@ class WorkerRedis final : public front::RedisHost {
                   std::function<void(std::string_view lines)> done) override;
   call::Target* slow_lane(const front::RespOptions& asker) override;
   call::RedisLogins* logins(const front::RespOptions& asker) override;
+  void on_output_limit(std::string_view client, std::size_t unread_bytes) override;
   std::uint16_t key_slot(std::string_view key) override;
   void lend(front::OwnAnswer* own) override { own_answer_ = own; }
   /// Returns the OwnAnswer of the session whose request is being passed to the scripts, or null.
@@ -59,6 +60,7 @@ class WorkerRedis final : public front::RedisHost {
   RedisManagement& management_;
   const WorkerPools<pool::RedisPool>& pools_;
   const WorkerDurable& durable_;
+  base::LogThrottle output_limit_throttle_;
   front::OwnAnswer* own_answer_ = nullptr;
 };
 

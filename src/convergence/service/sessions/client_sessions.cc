@@ -1,6 +1,7 @@
 #include "convergence/service/sessions/client_sessions.h"
 
 #include "convergence/service/redis_operation.h"
+#include "convergence/service/sessions/replica_wait.h"
 #include "convergence/service/sessions/transaction_call.h"
 #include "convergence/service/sessions/waiting_pin.h"
 #include "convergence/service/sessions/watch_pin.h"
@@ -50,6 +51,9 @@ void ClientSessions::execute(call::Call& call, const redis::Block& block,
 
 call::RedisPinPtr ClientSessions::pin(call::Call& call, const redis::Request& request,
                                       call::PinUse use, const ring::LevelOverride& wanted) {
+  if (request.command.id == redis::Id::Wait || request.command.id == redis::Id::Waitaof) {
+    return make_replica_wait(context_.hub, context_.loop, context_.routing);
+  }
   call::BlockPlace place;
   if (const std::string_view error = join(request, place); !error.empty()) {
     ring::reject_redis(call, error);

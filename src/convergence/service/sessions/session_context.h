@@ -49,6 +49,8 @@ struct SessionContext {
   RequestBatcher& batcher;
   EnginePort& port;
   ScriptMessages& messages;
+  Hub& hub;
+  const Routing& routing;
 };
 
 }  // namespace kvferry::convergence
