@@ -50,7 +50,7 @@ def test_replies_are_those_of_a_server(ring, tmp_path, version):
     pops = ("BLPOP none l 0.01; BRPOP l l 0.01; BLMOVE l m LEFT RIGHT 0.01; BRPOPLPUSH l m 0.01; BLMPOP 0.01 1 l LEFT COUNT 9;"
             "BZPOPMIN z 0.01; BZPOPMAX none z 0.01; BZMPOP 0.01 1 z MIN; XREAD BLOCK 10 STREAMS s none 0 $;"
             "XREAD BLOCK 5 BLOCK 10 STREAMS s $; XREADGROUP GROUP g c BLOCK 10 STREAMS s >;")
-    fill = "DEL l m z s; RPUSH l a b c d e f; ZADD z 1 a 2.5 b 3 c; XADD s 1-1 a b; XGROUP CREATE s g 0;"
+    fill = "MSET l 0 m 0 z 0 s 0; DEL l m z s; RPUSH l a b c d e f; ZADD z 1 a 2.5 b 3 c; XADD s 1-1 a b; XGROUP CREATE s g 0;"
     errors = ("BLPOP l -1; BLPOP l x; XREAD BLOCK x STREAMS s 0; BLPOP s 0; XREAD BLOCK 0 STREAMS m $; BLMOVE l m UP DOWN 0;"
               "BLMPOP 0 0 l LEFT; XREADGROUP GROUP none c BLOCK 0 STREAMS s >; XREAD BLOCK 0 STREAMS a b 0")
     server = RedisServer(tmp_path)

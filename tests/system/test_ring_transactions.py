@@ -28,7 +28,8 @@ def transact(client, *lines):
 @pytest.mark.parametrize("version", [2, 3])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 def test_a_pipeline_of_transactions_gets_the_replies_of_a_server(ring, tmp_path, version, level):
-    lines = ("DEL a b c; GET a; MULTI; PING; SET a 1; INCR a; GET b; ECHO x; MSET b x c 3; INCR b; UNWATCH; EXEC; GET a;"
+    lines = ("MSET a 0 b 0 c 0; DEL a b c; GET a; MULTI; PING; SET a 1; INCR a; GET b; ECHO x;"
+             "MSET b x c 3; INCR b; UNWATCH; EXEC; GET a;"
              "MULTI; EXEC; MULTI; SET a 5; DISCARD; MULTI; SET a 6; GET; EXEC; MULTI; MGET a b; EXISTS c; EXEC;"
              "WATCH a; GET a; WATCH b a; MULTI; INCR a; PUBLISH news x; EXEC; WATCH a; INCR a; MULTI; INCR c; EXEC;"
              "WATCH a; INCR a; MULTI; EXEC; WATCH a; MULTI; EXEC; WATCH a; INCR a; UNWATCH; MULTI; SETEX c 100 9; EXEC;"
