@@ -104,9 +104,11 @@ Flow Session::on_front_reply(Call& call, const ReplyPart& part) {
     }
     return Flow::Continue;
   }
-  if (part.is_broken && is_shown && call.is_passed) {
+  if (part.is_broken && is_shown &&
+      (call.is_passed || (is_draining_ && part.bytes.starts_with("-UNBLOCKED")))) {
     pop_front();
-    // The client was promised more bytes than there are. It gets the replies before.
+    // The client was promised more bytes than there are, or was blocked on a target that is
+    // stopping. It gets the replies before.
     die("error", Farewell::SendOutput);
     return Flow::Continue;
   }

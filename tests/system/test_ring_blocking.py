@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from support.faulty_ring import FaultyRing, frozen, killed, restarted, store_emptied
+from support.faulty_ring import FaultyRing, frozen, killed, restarted, store_emptied, upgraded_in_place
 from support.redis import RedisServer, request, value_of
 from support.ring import engine_in_turn
 
@@ -129,3 +129,14 @@ def test_nothing_is_popped_for_the_waiters_of_a_failed_node(tmp_path, block, fau
         with fault(ring, failing), ring.client(other) as client:
             client.value("ZADD", "jobs", 1, "a")
             assert reply_of(waiter) == [b"jobs", b"a", b"1"]
+
+
+@pytest.mark.parametrize("fault", [restarted, upgraded_in_place])
+def test_a_stopping_node_disconnects_its_waiters_instead_of_waiting_for_them(tmp_path, block, fault):
+    with FaultyRing(tmp_path, engine_in_turn(1)) as ring:
+        node = ring.start_all().nodes[1]
+        waiter = block(ring, node, "BLPOP jobs 0")
+        with fault(ring, node), ring.client(ring.nodes[0]) as client:
+            assert client.value("RPUSH", "jobs", "a") == 1
+            assert waiter.receive_until_closed() == b""
+            assert client.value("LLEN", "jobs") == 1

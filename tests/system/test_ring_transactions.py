@@ -94,7 +94,7 @@ def test_a_watch_outlasts_a_change_of_leader(tmp_path):
 
 
 def test_keys_of_several_ranges_need_a_hash_tag(tmp_path):
-    with FaultyRing(tmp_path, engine_in_turn(0), {"dc/a": 2, "dc/b": 1, "dc/c": 1}, hash_tag='"{}"') as ring:
+    with FaultyRing(tmp_path, engine_in_turn(0), {"dc/a": 2, "dc/b": 1, "dc/c": 1}) as ring:
         keys = ["key%d" % number for number in range(20)]
         with ring.start_all().client(ring.nodes[0]) as client:
             replies = pipeline(client, "MULTI", *("INCR " + key for key in keys), "EXEC")
@@ -108,7 +108,7 @@ def test_keys_of_several_ranges_need_a_hash_tag(tmp_path):
 
 
 def test_a_ring_without_an_ordering_datacenter_says_what_it_lacks(tmp_path):
-    with ConvergingRing(tmp_path, engine_in_turn(0), {"east/a": 1, "west/a": 1}) as ring:
+    with ConvergingRing(tmp_path, engine_in_turn(0), {"east/a": 1, "west/a": 1}, ordering_datacenter="local") as ring:
         with ring.wait_serving().client(ring.nodes[0]) as client:
             for reply in (transact(client, "INCR a"), client.value("BLPOP", "a", 0)):
                 assert isinstance(reply, ReplyError) and "ordering_datacenter" in str(reply)

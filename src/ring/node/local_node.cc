@@ -358,6 +358,7 @@ void LocalNode::drain() {
     return;
   }
   service_.drain_plain();
+  convergence_->sessions().drain();
   convergence_->hand_over_ranges();
   drain_messages();
 }

@@ -95,7 +95,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
   void await_logs() {
     if (layout_->ranges.empty()) {
       fail(Outcome::NotExecuted,
-           "transactions and blocking commands need the same `ordering_datacenter` on all nodes");
+           "transactions and blocking commands need an `ordering_datacenter` other than `local`");
     } else if (age() >= node_.settings.log.election_timeout * kTimeoutsWithoutLeaderMax) {
       fail(Outcome::NotExecuted,
            "the ring has no logs yet; `kvferry ring status` shows what it is waiting for");

@@ -59,7 +59,7 @@ call::RedisPinPtr ClientSessions::pin(call::Call& call, const redis::Request& re
     ring::reject_redis(call, error);
     return nullptr;
   }
-  return use == call::PinUse::Waiting ? make_waiting_pin(context_, wanted)
+  return use == call::PinUse::Waiting ? make_waiting_pin(context_, blocked_, wanted)
                                       : make_watch_pin(context_, wanted);
 }
 

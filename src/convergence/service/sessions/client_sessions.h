@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "convergence/service/sessions/session_context.h"
+#include "convergence/service/sessions/waiting_pin.h"
 
 namespace kvferry::convergence {
 
@@ -19,9 +19,12 @@ class ClientSessions {
   void execute(call::Call& call, const redis::Block& block, const ring::LevelOverride& wanted);
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use,
                         const ring::LevelOverride& wanted);
+  /// See BlockedCommands::interrupt().
+  void drain() { blocked_.interrupt(); }
 
  private:
   SessionContext context_;
+  BlockedCommands blocked_;
   // Scratch space.
   redis::KeyPlaces places_;
   std::vector<std::string_view> keys_;

@@ -26,11 +26,15 @@ std::string_view first_stream_id(std::string_view reply) {
   return cursor.array(entries) && cursor.array(fields) && cursor.text(id) ? id : "0-0";
 }
 
+}  // namespace
+
 /// The pin and the batch in flight share it.
 class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
  public:
-  BlockedCommand(const SessionContext& context, call::Call& call, const redis::Request& request)
+  BlockedCommand(const SessionContext& context, BlockedCommands& all, call::Call& call,
+                 const redis::Request& request)
       : context_(context),
+        all_(all),
         call_(&call),
         form_(request),
         database_(request.database),
@@ -65,6 +69,13 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
       miss_ = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
     }
     end();
+  }
+
+  void end() {
+    is_ending_ = true;
+    if (ticket_ != 0) {
+      context_.port.end_wait(ticket_);
+    }
   }
 
   void abandon() {
@@ -120,6 +131,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
 
   void wait() {
     const std::string command = form_.command();
+    all_.waiting_.insert(this);
     ticket_ = context_.port.next_ticket();
     submit(LogRequest::Kind::Attempt,
            encode(Attempt{.ticket = ticket_,
@@ -128,25 +140,28 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
                           .outlasts_wrong_type = form_.outlasts_wrong_type,
                           .command = command}),
            &BlockedCommand::finish);
-    if (is_ending_) {
+    if (is_ending_ || all_.is_interrupted_) {
       end();
-    }
-  }
-
-  void end() {
-    is_ending_ = true;
-    if (ticket_ != 0) {
-      context_.port.end_wait(ticket_);
     }
   }
 
   void finish(OperationResult&& result) {
     timer_.cancel();
+    all_.waiting_.erase(this);
     const bool is_miss = Attempt{}.is_miss(result.reply);
     if (asker_ != nullptr) {
       call::answer(*asker_, is_miss ? ":1\r\n" : ":0\r\n", memcache::ReplyCode::Number);
     }
     if (call_ == nullptr) {
+      return;
+    }
+    if (is_miss && all_.is_interrupted_) {
+      call::Call& call = *std::exchange(call_, nullptr);
+      call.sink->on_reply(call, {.bytes = "-UNBLOCKED kvferry: this node is stopping\r\n",
+                                 .code = memcache::ReplyCode::ServerError,
+                                 .is_first = true,
+                                 .is_last = true,
+                                 .is_broken = true});
       return;
     }
     std::string reply = is_miss ? std::string(miss_) : std::move(result.reply);
@@ -161,6 +176,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   }
 
   const SessionContext& context_;
+  BlockedCommands& all_;
   call::Call* call_;  // Null once it is answered.
   call::Call* asker_ = nullptr;
   BlockingForm form_;
@@ -174,16 +190,25 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   bool is_ending_ = false;
 };
 
+void BlockedCommands::interrupt() {
+  is_interrupted_ = true;
+  while (!waiting_.empty()) {
+    waiting_.extract(waiting_.begin()).value()->end();
+  }
+}
+
+namespace {
+
 /// A reply may release the pin, so each function keeps its own reference to the command.
 class WaitingPin final : public call::RedisPin {
  public:
-  WaitingPin(const SessionContext& context, const ring::LevelOverride& wanted)
-      : context_(context), wanted_(wanted) {}
+  WaitingPin(const SessionContext& context, BlockedCommands& all, const ring::LevelOverride& wanted)
+      : context_(context), all_(all), wanted_(wanted) {}
 
   bool is_lost() const override { return false; }
 
   void send(call::Call& call, const redis::Request& request) override {
-    const auto command = command_ = std::make_shared<BlockedCommand>(context_, call, request);
+    const auto command = command_ = std::make_shared<BlockedCommand>(context_, all_, call, request);
     command->start({request.client_id, wanted_});
   }
 
@@ -210,15 +235,16 @@ class WaitingPin final : public call::RedisPin {
   ~WaitingPin() = default;
 
   const SessionContext& context_;
+  BlockedCommands& all_;
   ring::LevelOverride wanted_;
   std::shared_ptr<BlockedCommand> command_;
 };
 
 }  // namespace
 
-call::RedisPinPtr make_waiting_pin(const SessionContext& context,
+call::RedisPinPtr make_waiting_pin(const SessionContext& context, BlockedCommands& all,
                                    const ring::LevelOverride& wanted) {
-  return call::RedisPinPtr(new WaitingPin(context, wanted));
+  return call::RedisPinPtr(new WaitingPin(context, all, wanted));
 }
 
 }  // namespace kvferry::convergence

@@ -5,11 +5,28 @@
 // Threads: one worker.
 #pragma once
 
+#include <set>
+
 #include "convergence/service/sessions/session_context.h"
 
 namespace kvferry::convergence {
 
-call::RedisPinPtr make_waiting_pin(const SessionContext& context,
+class BlockedCommand;
+
+/// The blocked commands of one worker. It outlives them.
+class BlockedCommands {
+ public:
+  /// Ends the waiting of all present and future commands with a broken reply. A draining session
+  /// then closes, as a server's does at a shutdown, and its client goes to another node.
+  void interrupt();
+
+ private:
+  friend class BlockedCommand;
+  std::set<BlockedCommand*> waiting_;
+  bool is_interrupted_ = false;
+};
+
+call::RedisPinPtr make_waiting_pin(const SessionContext& context, BlockedCommands& all,
                                    const ring::LevelOverride& wanted);
 
 }  // namespace kvferry::convergence
