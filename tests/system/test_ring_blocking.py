@@ -138,5 +138,5 @@ def test_a_stopping_node_disconnects_its_waiters_instead_of_waiting_for_them(tmp
         waiter = block(ring, node, "BLPOP jobs 0")
         with fault(ring, node), ring.client(ring.nodes[0]) as client:
             assert client.value("RPUSH", "jobs", "a") == 1
-            assert waiter.receive_until_closed() == b""
+            waiter.expect_closed()
             assert client.value("LLEN", "jobs") == 1
