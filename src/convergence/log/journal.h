@@ -41,6 +41,7 @@ class Journal {
   Tail& tail() noexcept { return tail_; }
 
   bool is_idle() const noexcept { return !is_working_; }
+  bool is_reading() const noexcept { return is_working_ && !work_.saves_marks; }
   bool is_saved() const noexcept { return is_idle() && is_stored(edits_); }
   /// Whether the store is idle, and has not just rejected an operation.
   bool is_ready(base::SteadyTime now, const Tuning& tuning) const noexcept;

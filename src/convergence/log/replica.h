@@ -65,6 +65,7 @@ class Replica {
   /// Whether the replica is not current, and its store has recorded that.
   bool is_marked_copying() const noexcept { return context_.journal.is_marked_copying(); }
   bool is_storing() const noexcept { return !context_.journal.is_idle(); }
+  bool is_reading() const noexcept { return context_.journal.is_reading(); }
   /// Whether it leads, and a client or a follower that keeps up still waits for an entry.
   bool is_busy() const { return leader_ && leader_->is_busy(); }
   /// Whether it leads, or has all that its leader had at one of the last two heartbeats.

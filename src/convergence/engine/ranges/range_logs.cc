@@ -11,7 +11,7 @@ namespace kvferry::convergence {
 
 namespace {
 
-/// Passing the other side first lets the last operation of an abandoned replica end.
+/// Passing the other side first lets the last write of an abandoned replica end.
 void remove_slot(Node& node, std::uint64_t slot) {
   node.turnstile.enter(Turnstile::Side::Keys, [&node, slot] {
     node.turnstile.enter(Turnstile::Side::Logs, [&node, slot] {
@@ -76,6 +76,9 @@ void RangeLogs::follow_changes() {
   if (is_new_store || !is_on()) {
     for (const auto& [ballot, replica] : std::exchange(replicas_, {})) {
       replica->stop();
+      if (replica->log().is_reading()) {
+        abandoned_.push_back(replica);
+      }
     }
     for (auto& [request, respond] : std::exchange(surveys_, {})) {
       respond(nullptr);
@@ -241,8 +244,9 @@ void RangeLogs::save() {
       }
     });
   }
+  std::erase_if(abandoned_, [](const auto& replica) { return replica.expired(); });
   std::erase_if(slots_, [this](std::uint64_t slot) {
-    const bool is_unused = saved_edits_ == edits_ && edits_ != 0 &&
+    const bool is_unused = saved_edits_ == edits_ && edits_ != 0 && abandoned_.empty() &&
                            std::ranges::count(state().tenures, slot, &Tenure::slot) == 0;
     if (is_unused) {
       remove_slot(node_, slot);

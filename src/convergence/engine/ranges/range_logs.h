@@ -89,7 +89,9 @@ class RangeLogs {
   std::vector<std::pair<Survey, Respond<SurveyReply>>> surveys_;  // They wait for replicas to end.
   std::vector<RangeStatus> statuses_;
   std::set<std::uint64_t> slots_;  // Those that the store may have.
-  std::set<Stamp> founded_;        // This node starts their first election.
+  /// Replicas that were dropped during a read, which keeps them alive and still uses their slot.
+  std::vector<std::weak_ptr<RangeReplica>> abandoned_;
+  std::set<Stamp> founded_;  // This node starts their first election.
   std::uint64_t edits_ = 0;
   std::uint64_t saved_edits_ = 0;
   bool is_saving_ = false;
