@@ -125,6 +125,9 @@ void Founder::survey(const Stamp& ballot, Next next) {
         census->absent.insert(id);
       }
     }
+    for (const NodeId voter : census->voters) {
+      census->incarnations[voter] = node_.peers.incarnation(voter);
+    }
     is_valid() ? (this->*next)(*census) : fail();
   };
   const auto is_over = std::make_shared<bool>(false);

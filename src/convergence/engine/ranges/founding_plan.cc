@@ -92,6 +92,15 @@ class PiecePlanner {
     return absent == voters.end() ? 0 : *absent;
   }
 
+  /// Stores that restart with their files keep the writes of a later log, but not its charter.
+  bool may_have_forgotten_log(const Stamp& ballot) const {
+    const auto has_forgotten = [&](const auto& voter) {
+      return voter.second > ballot && !is_witness(voter.first);
+    };
+    return 2 * std::ranges::count_if(census_.incarnations, has_forgotten) >
+           std::ssize(census_.voters);
+  }
+
   /// Returns a rank that covers all committed entries, if the survey proves one.
   std::optional<Rank> find_best() const {
     // An absent voter may have founded a log that none of the others remembers.
@@ -108,7 +117,7 @@ class PiecePlanner {
       }
       // Otherwise no majority has joined that log, so it has committed nothing.
       if (best.first >= ballot) {
-        return best;
+        return may_have_forgotten_log(ballot) ? std::nullopt : std::optional(best);
       }
     }
     return std::nullopt;

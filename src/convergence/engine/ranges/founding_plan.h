@@ -24,6 +24,7 @@ struct Census {
   std::map<NodeId, SurveyReply> replies{};
   /// The members of the ordering datacenter that have not answered, and may return with data.
   std::set<NodeId> absent{};
+  std::map<NodeId, Stamp> incarnations{};  // Of the voters.
 };
 
 struct FoundingPlan {
