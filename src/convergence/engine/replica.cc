@@ -113,6 +113,9 @@ void Replica::note_change(const std::string& key, const Version& before, const V
   if (!suspects_.empty()) {
     suspects_.erase(key);
   }
+  if (!unversioned_.empty() && !after.is_zero()) {
+    unversioned_.erase(key);
+  }
 }
 
 void Replica::note_logged(std::string_view key, const Version& before, const Version& after) {
@@ -149,6 +152,9 @@ void Replica::write(const Write& write, Store::Done<Written> done) {
 void Replica::install(const std::string& key, const Version& before, const Item& item,
                       Store::Done<StoreOutcome> done) {
   node_.clock.observe(item.version.stamp);
+  if (item.version.is_zero() && item.is_present()) {
+    unversioned_.insert(key);
+  }
   node_.store.install(key, item,
                       [this, key, before, after = item.version,
                        done = std::move(done)](StoreOutcome outcome) mutable {

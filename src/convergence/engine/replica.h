@@ -16,6 +16,7 @@
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "convergence/engine/join.h"
@@ -91,6 +92,9 @@ class Replica {
   void note_full();
   /// Must be called for each key to which a log has given a version.
   void note_logged(std::string_view key, const Version& before, const Version& after);
+  /// Returns whether a value that was installed since the last call may still lack a version. That
+  /// happens if this node begins to adopt another replica's key, and fails.
+  bool take_unversioned() { return !std::exchange(unversioned_, {}).empty(); }
   void on_wiped() { suspects_.clear(); }
   /// Forgets old promises and tries to repair suspect keys. It runs once a second.
   void tick();
@@ -108,6 +112,7 @@ class Replica {
   /// A key's version stands for the promises up to its stamp, unless it is that of an overwrite.
   std::unordered_map<std::string, Promise> promises_;
   std::unordered_set<std::string> suspects_;
+  std::unordered_set<std::string> unversioned_;
   base::SteadyTime full_until_{};
   bool is_repairing_suspects_ = false;
 };

@@ -24,6 +24,10 @@ void Handover::step() {
     return;
   }
   // Only adoption finds the keys that have no record yet.
+  if (node_.state.get().has_adopted && node_.replica.take_unversioned()) {
+    node_.state.edit().has_adopted = false;
+    node_.announce();
+  }
   if (node_.state.get().has_adopted && node_.state.get().phase == Phase::Enforced &&
       are_owners_ready() && retry_.is_due(node_.environment.now()) &&
       node_.logs.release(node_.state.get().outgoing)) {

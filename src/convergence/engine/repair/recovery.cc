@@ -229,8 +229,9 @@ void Recovery::pull_from_steps(const RunPtr& run, std::size_t step,
 void Recovery::finish(const RunPtr& run) {
   const RecoveryPlan& plan = run->plan;
   NodeState& state = node_.state.edit();
+  const bool has_scanned_all = !plan.horizon.is_zero() && state.outgoing.empty();
   const bool is_clean = plan.trusts.empty() && plan.have_sources_adopted &&
-                        (!plan.horizon.is_zero() || !may_have_unversioned_keys());
+                        (has_scanned_all || !may_have_unversioned_keys());
   state.has_adopted = is_clean && (state.has_adopted || state.complete.empty());
   if (state.complete.empty()) {
     state.synced = std::max(run->began, state.horizon);
