@@ -9,6 +9,7 @@
 #include "convergence/service/keyspace_requests.h"
 #include "convergence/service/memcache_operation.h"
 #include "convergence/service/redis_operation.h"
+#include "convergence/stores/ring_time.h"
 #include "fanout/redis_parts.h"
 #include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
@@ -37,6 +38,11 @@ LogRequest::Kind logged_kind(Operation::Kind kind) {
     return LogRequest::Kind::Read;
   }
   return kind == Operation::Kind::Update ? LogRequest::Kind::Update : LogRequest::Kind::Overwrite;
+}
+
+/// That time may have passed on only some replicas, where the rest of a batch would find no key.
+bool has_absolute_expiry(std::string_view command) {
+  return with_shifted_expiry(command, 1) != command;
 }
 
 }  // namespace
@@ -256,7 +262,8 @@ void EnginePath::send(call::Call& call, Operation::Kind kind, const ring::Quorum
                    .level = terms.level,
                    .keys = std::vector<std::string>(request_.keys.begin(), request_.keys.end()),
                    .command = std::string(request_.command),
-                   .runs_alone = runs_alone});
+                   .runs_alone = runs_alone || (kind != Operation::Kind::Read &&
+                                                has_absolute_expiry(request_.command))});
   }
   if (command_.capacity() > kCommandBytesKept) {
     std::string().swap(command_);

@@ -126,6 +126,8 @@ void Clients::execute(Request& request) {
     operation.keys = request.command.keys;
     operation.command = encode(request.command);
     operation.runs_alone = request.kind == Operation::Kind::Update && run_.chance(0.1);
+    // A worker does this for every absolute expiry time, even a distant one.
+    operation.runs_alone |= request.command.expiry > 0 && is_volatile(operation.keys.front());
   }
   request.machine->engine()->execute(
       std::move(operation),
