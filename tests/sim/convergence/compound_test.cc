@@ -1,4 +1,5 @@
 // Transactions, WATCH and blocking commands in chosen situations. All times are simulated.
+#include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -24,7 +25,7 @@ class CompoundRequests : public ::testing::TestWithParam<std::uint64_t> {
     return layout;
   }
 
-  void TearDown() override { EXPECT_EQ(stage.finish(), ""); }
+  void TearDown() override { EXPECT_EQ(stage.finish(), violation); }
 
   const Request& answered(const Request* request) {
     stage.await("an answer", [request] { return request->outcome.has_value(); });
@@ -53,7 +54,17 @@ class CompoundRequests : public ::testing::TestWithParam<std::uint64_t> {
 
   LogStage stage{GetParam(), layout()};
   Clients& clients = stage.simulation.clients();
+  Request forged;
+  std::string violation;
 };
+
+TEST_P(CompoundRequests, TheSimulationNoticesAMissedChange) {
+  forged = watch();
+  stage.ask(1, Kind::Set);
+  forged.reply = watch().reply;
+  EXPECT_TRUE(commits(forged));
+  violation = "<transaction {0}b 8> has run although <set {0}a 5> came after its <watch {0}a 4>";
+}
 
 TEST_P(CompoundRequests, AWatchOutlastsItsLeader) {
   const Request& changed = watch('a');
