@@ -3,6 +3,7 @@
 import re
 
 from support.ports import free_port
+from support.redis import RedisServer
 from support.ring import Ring
 
 
@@ -28,6 +29,20 @@ class DurableStore(EmbeddedStore):
 
     def configure(self, fsync="always"):
         self.pool = "{protocol: store, listen: '%s', durable: %s, durable_fsync: %s}" % (self.address, self.path, fsync)
+
+
+class TwoServers:
+    """A store whose database 0 is database 2 of two servers."""
+
+    def __init__(self, folder):
+        self.servers = [RedisServer(folder), RedisServer(folder)]
+        self.address = self.servers[0].address
+        self.pool = "{protocol: redis, redis_db: 2, hash_tag: '{}', on_down: keep, servers: ['%s:1 a', '%s:1 b']}" % (
+            self.address, self.servers[1].address)
+
+    def stop(self):
+        for server in self.servers:
+            server.stop()
 
 
 class PooledRing(Ring):

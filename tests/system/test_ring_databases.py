@@ -3,7 +3,7 @@
 import pytest
 
 from support.converging_ring import CONTENTS_SCRIPT, ConvergingRing, write_every_type
-from support.redis import RedisServer
+from support.pooled_ring import TwoServers
 from support.ring import engine_in_turn
 
 
@@ -20,20 +20,6 @@ def at(server, database: int, *words):
 def contents(server, database: int) -> dict:
     return {key: (sorted(value) if kind in (b"set", b"hash") else value, expiry > 0)
             for key, kind, value, expiry in at(server, database, "EVAL_RO", CONTENTS_SCRIPT, 0)}
-
-
-class TwoServers:
-    """A store whose database 0 is database 2 of two servers."""
-
-    def __init__(self, folder):
-        self.servers = [RedisServer(folder), RedisServer(folder)]
-        self.address = self.servers[0].address
-        self.pool = "{protocol: redis, redis_db: 2, on_down: keep, servers: ['%s:1 a', '%s:1 b']}" % (
-            self.address, self.servers[1].address)
-
-    def stop(self):
-        for server in self.servers:
-            server.stop()
 
 
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
@@ -95,3 +81,17 @@ def test_flushdb_reaches_the_keys_that_only_another_rack_has(tmp_path):
 def test_other_rings_have_one_database(tmp_path, keys):
     with ConvergingRing(tmp_path, engine_in_turn(0), {"dc/a": 1}, **keys) as ring:
         assert "out of range" in str(ring.client(ring.nodes[0]).value("SELECT", 1))
+
+
+class RingWithUsers(ConvergingRing):
+    def config(self, node, **more) -> str:
+        return super().config(node, **more) + "  users: ['user app on >a ~* +@all -@dangerous +flushdb', 'user guest on >g ~* +get']\n"
+
+
+def test_flushdb_is_for_the_users_who_are_allowed_it(tmp_path):
+    with RingWithUsers(tmp_path, engine_in_turn(1), {"dc/a": 1}) as ring:
+        client = selecting(ring.client(ring.wait_serving().nodes[0]), 1)
+        assert client.value("SET", "k", 1) == client.value("AUTH", "guest", "g") == b"OK"
+        assert "NOPERM" in str(client.value("FLUSHDB")) and client.value("GET", "k") == b"1"
+        assert client.value("AUTH", "app", "a") == client.value("FLUSHDB") == b"OK" and client.value("GET", "k") is None
+        assert "NOPERM" in str(client.value("FLUSHALL"))

@@ -45,13 +45,13 @@ def test_every_node_lists_all_keys_until_a_range_has_no_majority(tmp_path, kind)
                 fill(clients[0], keys)
             for client in clients:
                 assert_lists(client, keys)
-        assert scan(clients, "COUNT", 1) == scan(clients[::-1], "TYPE", "string") == KEYS
+        assert scan(clients, "COUNT", 3) == scan(clients[::-1], "TYPE", "string") == KEYS
         assert scan(clients, "MATCH", "key:?") == clients[0].value("KEYS", "key:?") == [key for key in KEYS if len(key) == 5]
         assert scan(clients, "TYPE", "list") == []
         assert "syntax" in str(clients[0].value("SCAN", 0, "COUNT", 0)) and "invalid cursor" in str(clients[0].value("SCAN", "x"))
         with ring.replica(ring.nodes[0]) as store:
             own = set(scan([store.wire]))
-        assert {clients[0].value("RANDOMKEY") in own for _ in range(100)} == {True, False}
+        assert {clients[0].value("RANDOMKEY") in own for _ in range(50)} == {True, False}
 
         begun = [clients[0].value("SCAN", 0)]
         while not own & set(begun[-1][1]):

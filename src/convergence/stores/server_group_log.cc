@@ -17,6 +17,11 @@
 namespace kvferry::convergence {
 namespace {
 
+/// One server could refuse its parts, for lack of memory, while another one runs the rest.
+constexpr std::string_view kApartTransactionError =
+    "-CROSSSLOT the keys are on different servers of the node's store; give them one hash tag, "
+    "and set `hash_tag` in the store's pool\r\n";
+
 template <typename PartResult>
 struct DividedWork {
   using Result = PartResult;
@@ -25,7 +30,6 @@ struct DividedWork {
     std::vector<LogStep> steps;
     bool has_writes = false;
     bool is_empty = true;
-    bool shares_transaction = false;  // Another server has further parts of one.
     Result result{StoreOutcome::Done};
   };
 
@@ -44,8 +48,7 @@ struct DividedWork {
     share.has_writes = share.has_writes || is_write;
   }
 
-  /// The share is forced, so that a server that has just become full does not reject it alone. But
-  /// that is better than if it refused only its own parts of a transaction.
+  /// The share is forced, so that a server that has just become full does not reject it alone.
   LogWork work_of(std::size_t server) {
     Share& share = shares[server];
     for (std::size_t i = 0; i < work.steps.size(); ++i) {
@@ -54,7 +57,7 @@ struct DividedWork {
     return {.slot = work.slot,
             .marks = work.marks,
             .steps = share.steps,
-            .is_forced = work.is_forced || !(share.shares_transaction && share.has_writes),
+            .is_forced = true,
             .has_other_ranges = work.has_other_ranges};
   }
 
@@ -68,28 +71,21 @@ struct DividedWork {
 class DividedRequests : public DividedWork<LogExecuted> {
  public:
   /// If `ban` is not empty, it is the reply to every write.
-  DividedRequests(ServerGroup& group, const LogWork& whole, std::string_view ban)
-      : DividedWork(group.layout(), whole) {
-    std::vector<bool> in_transaction;
-    for (StepCursor<LogRequest> at(work.steps); at.next();) {
-      if (at.element().is_joined && !in_transaction.empty()) {
-        in_transaction.back() = true;
-      }
-      in_transaction.push_back(at.element().is_joined);
-    }
+  DividedRequests(const KeyLayout& key_layout, const LogWork& whole, std::string_view ban)
+      : DividedWork(key_layout, whole) {
+    std::optional<std::size_t> previous;
     refusals_ = find_refusals(work.steps, [&](const StepCursor<LogRequest>& at) {
-      if (at.element().kind != LogRequest::Kind::Read && !ban.empty()) {
-        return ban;
+      const LogRequest& part = at.element();
+      const std::optional<std::size_t> server = server_of_all(layout, part.keys);
+      const bool is_apart = std::exchange(previous, server) != server || !server;
+      if (part.is_joined && is_apart) {
+        return kApartTransactionError;
       }
-      return in_transaction[at.number()] ? refusal_of_part(group, at.element())
-                                         : std::string_view();
+      return part.kind == LogRequest::Kind::Read ? std::string_view() : ban;
     });
     LogRequest request;
     for (std::size_t step = 0; step < work.steps.size(); ++step) {
-      for_each_in(work.steps[step].bytes, request, [&] {
-        is_in_transaction_ = in_transaction[routes_.size()];
-        divide(step, request);
-      });
+      for_each_in(work.steps[step].bytes, request, [&] { divide(step, request); });
     }
   }
 
@@ -131,38 +127,7 @@ class DividedRequests : public DividedWork<LogExecuted> {
     std::string_view error{};
   };
 
-  /// Sets words_, which is empty for a command of memcached.
-  const redis::Command& resolve(const LogRequest& request) {
-    if (!resp::split_words(request.command, words_)) {
-      words_.clear();
-    }
-    return words_.empty() ? redis::unknown_command() : *redis::resolve(words_).command;
-  }
-
-  std::string_view refusal_of_part(ServerGroup& group, const LogRequest& request) {
-    const redis::Command& command = resolve(request);
-    if (command.routing != redis::Routing::SplitKeys && !server_of_all(layout, request.keys)) {
-      return keys_apart_error(true);
-    }
-    const bool may_grow =
-        (command.flags & redis::kDenyOom) != 0 || command.key_rule == redis::KeyRule::Script;
-    const auto is_full = [&](std::string_view key) {
-      return group.server(layout.server_of(key)).is_full();
-    };
-    return work.is_forced && may_grow && std::ranges::any_of(request.keys, is_full)
-               ? "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
-               : "";
-  }
-
-  void add_part(std::size_t server, LogRequest& request) {
-    request.is_joined = std::ranges::count(transaction_servers_, server) != 0;
-    if (is_in_transaction_ && !request.is_joined) {
-      transaction_servers_.push_back(server);
-    }
-    if (transaction_servers_.size() > 1) {
-      shares[transaction_servers_.front()].shares_transaction = true;
-      shares[server].shares_transaction = true;
-    }
+  void add_part(std::size_t server, const LogRequest& request) {
     add(server, routes_.back().step, request, request.kind != LogRequest::Kind::Read);
     servers_.push_back(server);
     ++routes_.back().count;
@@ -174,12 +139,11 @@ class DividedRequests : public DividedWork<LogExecuted> {
       route.error = refusal->second;
       return;
     }
-    if (!request.is_joined) {
-      transaction_servers_.clear();
-    }
     if (has_command_name(request.command, "dbsize")) {
       route.merge = redis::Merge::Sum;
+      const bool is_joined = request.is_joined;
       for (std::size_t server = 0; server < shares.size(); ++server) {
+        request.is_joined = is_joined && server == layout.server_of(request.keys.front());
         add_part(server, request);
       }
       return;
@@ -188,11 +152,13 @@ class DividedRequests : public DividedWork<LogExecuted> {
       add_part(*server, request);
       return;
     }
-    const redis::Command& command = resolve(request);
+    const bool is_redis = resp::split_words(request.command, words_) && !words_.empty();
+    const redis::Command& command =
+        is_redis ? *redis::resolve(words_).command : redis::unknown_command();
     const auto stride = static_cast<std::size_t>(command.key_step);
     if (command.routing != redis::Routing::SplitKeys || words_.size() < 2 ||
         (words_.size() - 1) % stride != 0) {
-      route.error = keys_apart_error(!words_.empty());
+      route.error = keys_apart_error(is_redis);
       return;
     }
     route.merge = command.merge;
@@ -234,8 +200,6 @@ class DividedRequests : public DividedWork<LogExecuted> {
   }
 
   Refusals refusals_;
-  bool is_in_transaction_ = false;
-  std::vector<std::size_t> transaction_servers_;  // Those that have a part of it so far.
   std::string name_;
   std::vector<Route> routes_;
   std::vector<std::size_t> servers_;
@@ -357,7 +321,7 @@ void ServerGroup::execute(const LogWork& work, Done<LogExecuted> done) {
     execute_in_ring_time(*servers_.front(), work, std::move(done));
     return;
   }
-  const auto divided = std::make_shared<DividedRequests>(*this, work, write_ban());
+  const auto divided = std::make_shared<DividedRequests>(layout_, work, write_ban());
   if (!work.marks.empty() && !write_ban().empty()) {
     divided->outcome = StoreOutcome::Rejected;
     divided->work.marks = {};
