@@ -97,15 +97,15 @@ def test_the_program_has_no_dispatchers(tmp_path):
 
 
 @pytest.fixture(name="demo")
-def fixture_demo(tmp_path):
+def fixture_demo(tmp_path, request):
     """Starts the ring demo on free ports, and checks afterwards that it has left no node and no file behind."""
     ports = []
     while len(ports) < DEMO_PORTS:
         port = free_port()
         ports = ports + [port] if ports and port == ports[-1] + 1 else [port]
     environment = {**os.environ, "KVFERRY_BINARY": str(kvferry_support.program()), "TMPDIR": str(tmp_path)}
-    with subprocess.Popen([RING / "demo", str(ports[0])], env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True) as child:
+    command = [RING / "demo", *getattr(request, "param", []), str(ports[0])]
+    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as child:
         yield child
         child.terminate()
     assert not any(map(is_listening, ports)) and not list(tmp_path.iterdir())
@@ -117,6 +117,15 @@ def test_the_ring_demo_heals_a_node(demo):
     assert " down " in output
     last = [line.partition(": ")[2] for line in output.splitlines() if line.startswith("store of node")][-3:]
     assert len(set(last)) == 1 and last[0].startswith("3000 old values, 2000 new values, visits = 200,"), output
+
+
+@pytest.mark.parametrize("demo", [["--jobs"]], indirect=True)
+def test_the_ring_demo_runs_each_job_once_although_the_leader_dies(demo):
+    assert list(EXAMPLES.rglob("*.py")) == [RING / "job_queue.py"]
+    output, _ = demo.communicate(timeout=600)
+    assert demo.returncode == 0, output
+    assert "dc1/b/0 down" in output and "has logged 0 errors" in output, output
+    assert output.count("each of the 150 jobs has run once") == 3, output
 
 
 def test_the_ring_demo_cleans_up_when_it_is_stopped(demo):
