@@ -38,7 +38,7 @@ local function home_of(key)
   return home
 end
 for _, key in ipairs(KEYS) do declared[key], homes[home_of(key)] = true, true end
-local function keys_of(command, spec, words)
+local function keys_of(command, spec, words, ...)
   if spec == true then return {words[2]} end
   local keys = {}
   if type(spec) == 'table' and not spec[6] then
@@ -47,7 +47,7 @@ local function keys_of(command, spec, words)
     end
     return keys
   end
-  keys = words[2] and run('COMMAND', 'GETKEYS', unpack(words)) or keys
+  keys = words[2] and run('COMMAND', 'GETKEYS', ...) or keys
   if keys.err and not keys.err:find('Invalid') and not keys.err:find('no key') then
     keys = {words[2]}
   end
@@ -56,8 +56,8 @@ local function keys_of(command, spec, words)
   end
   return keys
 end
-local function check_keys(command, spec, words)
-  for _, key in ipairs(keys_of(command, spec, words)) do
+local function check_keys(command, spec, words, ...)
+  for _, key in ipairs(keys_of(command, spec, words, ...)) do
     if not declared[key] and not homes[home_of(key)] then
       return {err = "ERR kvferry: the script has not declared the key '" ..
         key:sub(1, 100):gsub('%c', '?') .. (mode == 'unordered' and
@@ -82,7 +82,7 @@ local function copy(value)
   for i = 1, table.maxn(value) do result[i] = result[i] or copy end -- A function gives a null.
   return result
 end
-local function record(spec, words)
+local function record(spec, words, ...)
   local first, last, step, probe, looks, guesses = unpack(spec or {2, -1, 1, -1, true, true})
   local before, trims = {}, false
   last = last < 0 and #words + last + 1 or math.min(last, #words)
@@ -94,7 +94,7 @@ local function record(spec, words)
   for i = 1, looks and last or 0 do
     before[i] = i >= first and (i - first) % step == 0 and run('PEXPIRETIME', words[i]) or -1
   end
-  local reply = run(unpack(words))
+  local reply = run(...)
   if not words[2] or type(reply) == 'table' and reply.err then return reply end
   for i = 1, #words do bytes, trims = bytes + #words[i] + 16, trims or words[i] == '~' end
   if bytes <= bytes_max then
@@ -140,25 +140,29 @@ local function try(...)
   local reads = spec == true or spec == 0
   if not handler and (spec == false or reads and tags == '') then return run(...) end
   local words = {...}
+  local is_wide = #words >= 8000 -- Lua cannot unpack so many values.
   for i = 1, select('#', ...) do
     local word = words[i]
     if type(word) == 'number' then
-      local text = (word % 1 ~= 0 or math.abs(word) > 1e15) and run('ECHO', word)
+      local text = (is_wide or word % 1 ~= 0 or math.abs(word) > 1e15) and run('ECHO', word)
       words[i] = type(text) == 'string' and text or ('%.17g'):format(word)
     elseif type(word) ~= 'string' then
       return run(...)
     end
   end
-  local answer = handler and handler(words) or tags ~= '' and check_keys(command, spec, words)
+  local answer = handler and handler(words) or
+    tags ~= '' and check_keys(command, spec, words, ...)
   if answer then return answer end
   if reads or mode ~= 'logged' then return run(...) end
-  return record(spec, words)
+  if is_wide then return record(spec, words, ...) end
+  return record(spec, words, unpack(words))
 end
-local api = setmetatable({pcall = try, call = function(...)
+local methods = setmetatable({pcall = try, call = function(...)
   local reply = try(...)
   if type(reply) == 'table' and reply.err then error(reply) end
   return reply
-end}, {__index = redis, __metatable = false})
+end}, {__index = redis})
+local api = setmetatable({}, {__index = methods, __newindex = redis, __metatable = false})
 local given = {api, api})lua";
 
 /// Adds the further arguments of kReflectiveBodyHeadLua to `given`.
@@ -197,7 +201,7 @@ local line = 0
 local _, result = xpcall(function()
   if not name then return (body(unpack(given))) end
   local callback
-  function api.register_function(entry, code)
+  function methods.register_function(entry, code)
     if type(entry) == 'table' then entry, code = entry.function_name, entry.callback end
     if entry == name then callback = code end
   end
@@ -205,6 +209,7 @@ local _, result = xpcall(function()
     return {err = "NOPERM this user has no permissions to run the 'fcall' command"}
   end
   body(unpack(given))
+  methods.register_function = nil
   return (callback(KEYS, ARGV))
 end, function(problem)
   line = tail_line

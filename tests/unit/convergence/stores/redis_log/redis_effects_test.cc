@@ -219,6 +219,8 @@ TEST_P(RedisEffectsOf, AScriptLeaveItsReplyAsOnAPlainServer) {
         "\nlocal x = nil + 1\n",
         "return calls",
         "x = 1",
+        "redis.call = 1",
+        "local a = {} for i = 1, 7999 do a[i] = i end return redis.call('RPUSH', 'l', unpack(a))",
         "redis.call()",
         "redis.call('SET', 'k', {})",
         "return (",
