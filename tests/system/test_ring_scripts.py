@@ -1,6 +1,7 @@
 """Scripts, functions and streams on a ring with convergence, also while nodes and stores fail."""
 
 import hashlib
+import select
 
 import pytest
 
@@ -124,6 +125,23 @@ def test_a_large_script_is_not_sent_with_every_call(ring):
     with ring.client(ring.others(leader)[0]) as client:
         assert client.value("EVAL", script, 1, "n") == 1
         ring.wait(is_cheap, "the digest suffices")
+
+
+def test_script_kill_reaches_the_leader(ring):
+    follower = ring.others(ring.leader())[0]
+    for node in ring.nodes:
+        ask_store(node, "CONFIG", "SET", "lua-time-limit", 10)
+    with ring.client(follower) as client:
+        client.send(request("EVAL", "while true do end", 0))
+        replies = []
+
+        # After a change of leader, the script runs again.
+        def has_ended():
+            replies.append(ask(ring, follower, "SCRIPT", "KILL"))
+            return select.select([client.socket], [], [], 0)[0]
+
+        ring.wait(has_ended, "the script has ended")
+        assert b"OK" in replies and client.receive_reply().startswith(b"-")
 
 
 def test_effects_above_the_limit_reach_all_replicas(ring):

@@ -69,6 +69,17 @@ void limit_copies(std::size_t count, std::vector<Replica>& replicas) {
   replicas.erase(replicas.begin() + static_cast<std::ptrdiff_t>(count), replicas.end());
 }
 
+/// Only a range's leader runs a script, so SCRIPT KILL succeeds if it does on any node.
+void send_kill(call::CallPool& calls, RingNodes& nodes, std::vector<Replica> all, Call& call,
+               const Request& request) {
+  const auto is_down = [](const Replica& one) { return one.failure != Failure::None; };
+  all.erase(std::remove_if(all.begin() + 1, all.end(), is_down), all.end());
+  fanout::RedisParts::start(calls, call, request, {.way_count = all.size()},
+                            [&](std::uint32_t way, Call& child, const Request& part) {
+                              nodes.target(all[way].node, false).send(child, part);
+                            });
+}
+
 }  // namespace
 
 /// Takes the single keys of one get, and keeps the coordinator alive until the last is answered.
@@ -144,6 +155,10 @@ void Coordinator::dispatch(Call& call, const Request& request, const LevelOverri
         return;
       }
       view_.list_nodes(nodes_.failures(true), replicas_);
+      if (versioned_ != nullptr && request.command.merge == redis::Merge::FirstSuccess) {
+        send_kill(calls_, nodes_, replicas_, call, request);
+        return;
+      }
       // The client's next request may reach any node by another path, and must find a write done.
       // SCRIPT commands are answered at once, as Dynomite does; clients recover from NOSCRIPT.
       // With convergence another node runs the scripts, so SCRIPT FLUSH must have reached it.
