@@ -102,7 +102,18 @@ def test_script_exists_agrees_with_evalsha(ring):
     ring.wait_connected()
     for node in ring.nodes:
         ask_store(node, "SCRIPT", "LOAD", COUNT)
+    assert answers() == {(1, False)}
+    assert ring.wait_equal() == {"n": (b"3", -1)}
+
+    # A script that the nodes have seen must not run unrecorded after they have forgotten it.
+    ask(ring, ring.nodes[0], "SCRIPT", "LOAD", COUNT)
+    marker = digest_of("-- kvferry has seen " + digest_of(COUNT))
+    ring.wait(lambda: all(ask_store(node, "SCRIPT", "EXISTS", marker) == [1] for node in ring.nodes), "the script is marked")
+    for node in ring.nodes:
+        ring.kill(node)
+    ring.start_all().wait_connected()
     assert answers() == {(0, True)}
+
     ask(ring, ring.nodes[0], "SCRIPT", "LOAD", COUNT)
     ring.wait(lambda: answers() == {(1, False)}, "all nodes know the script")
     assert ask(ring, ring.nodes[1], "SCRIPT", "FLUSH") == b"OK"

@@ -300,16 +300,12 @@ bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
 }
 
 bool EnginePath::take_catalog_command(call::Call& call, const redis::Request& request) {
-  ScriptCatalog& scripts = hub_.scripts();
+  const ScriptCatalog& scripts = hub_.scripts();
   if (!scripts.is_active || !scripts.has_servers) {
     return false;
   }
-  if (request.command.id == redis::Id::ScriptExists && request.args.size() > 2) {
-    answer_client(call, Operation::Kind::Read, OperationResult::Outcome::Done,
-                  script_exists_reply(request, scripts), true);
-    return true;
-  }
-  if (!changes_libraries(request) || scripts.forbids_listing) {
+  if (request.command.id != redis::Id::ScriptExists &&
+      (!changes_libraries(request) || scripts.forbids_listing)) {
     return false;
   }
   port_.execute(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});

@@ -61,7 +61,7 @@ EngineRunner::~EngineRunner() {
 
 void EngineRunner::execute(Operation operation, OperationHandler done) {
   if (operation.kind == Operation::Kind::Update && operation.keys.empty()) {
-    scripts_.change_libraries(std::move(operation.command), std::move(done));
+    scripts_.execute(std::move(operation.command), std::move(done));
   } else {
     engine_.execute(std::move(operation), std::move(done));
   }

@@ -49,7 +49,7 @@ class EngineRunner final : private EngineHost {
   LoopEnvironment& environment() noexcept { return environment_; }
   ring::PeerService& peer_port() noexcept { return peer_port_; }
   /// These two act like the engine's, and also serve the ScriptExchange. An update without keys is
-  /// a command that changes function libraries.
+  /// one of its commands.
   void execute(Operation operation, OperationHandler done);
   void on_request(MessageType type, std::string_view payload, Engine::Responder respond);
   /// Applies a new plan: its ring, its peers, and whether the store is suspended.

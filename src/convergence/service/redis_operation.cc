@@ -176,15 +176,6 @@ bool changes_libraries(const redis::Request& request) {
          id == redis::Id::FunctionFlush || id == redis::Id::FunctionRestore;
 }
 
-std::string script_exists_reply(const redis::Request& request, ScriptCatalog& scripts) {
-  std::string reply(resp::LengthLine('*', request.args.size() - 2).text());
-  for (const std::string_view word : request.args.subspan(2)) {
-    const std::optional<pool::ScriptDigest> digest = pool::ScriptDigest::parse(word);
-    reply += digest && scripts.find(*digest) != nullptr ? ":1\r\n" : ":0\r\n";
-  }
-  return reply;
-}
-
 bool note_scripts(const redis::Request& request, ScriptCatalog& scripts) {
   const redis::CommandId id = request.command.id;
   if (id == redis::Id::ScriptFlush && is_flush_mode(request.args.subspan(2))) {

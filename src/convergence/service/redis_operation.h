@@ -44,8 +44,6 @@ void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
 
 /// Whether the request is FUNCTION LOAD, DELETE, FLUSH or RESTORE.
 bool changes_libraries(const redis::Request& request);
-/// Returns the reply to SCRIPT EXISTS.
-std::string script_exists_reply(const redis::Request& request, ScriptCatalog& scripts);
 /// Keeps `scripts` up to date with EVAL, SCRIPT LOAD and SCRIPT FLUSH. Returns whether the request
 /// has brought a new script.
 bool note_scripts(const redis::Request& request, ScriptCatalog& scripts);

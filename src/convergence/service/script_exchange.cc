@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "convergence/model/codec.h"
+#include "convergence/stores/resp_text.h"
 #include "convergence/stores/scripts/script_installer.h"
 
 namespace kvferry::convergence {
@@ -164,8 +165,15 @@ void ScriptExchange::ask_all(bool wants_storing, StepDone done) {
   join->close();
 }
 
-// The command must see the changes that this node has missed.
-void ScriptExchange::change_libraries(std::string command, OperationHandler done) {
+void ScriptExchange::execute(std::string command, OperationHandler done) {
+  if (has_command_name(command, "script") && !catalog_.servers.empty()) {
+    catalog_.servers.front()->find_scripts(
+        command, [finish = std::move(done)](std::string_view reply) mutable {
+          finish({OperationResult::Outcome::Done, std::string(reply)});
+        });
+    return;
+  }
+  // The command must see the changes that this node has missed.
   ask_all(
       false, [this, held = std::move(command), finish = std::move(done)](bool has_enough) mutable {
         if (has_enough && !catalog_.servers.empty()) {

@@ -31,9 +31,9 @@ class ScriptExchange {
   /// Sends what the peers and the own servers lack. It also runs by itself, on a timer.
   void review();
   void on_request(std::string_view payload, Engine::Responder respond);
-  /// Runs FUNCTION LOAD, DELETE, FLUSH or RESTORE. It succeeds once all responsive nodes have
-  /// answered, if at least half of this datacenter's nodes have stored the result.
-  void change_libraries(std::string command, OperationHandler done);
+  /// Runs SCRIPT EXISTS, or FUNCTION LOAD, DELETE, FLUSH or RESTORE. A change succeeds once all
+  /// responsive nodes have answered, if at least half of this datacenter's nodes have stored it.
+  void execute(std::string command, OperationHandler done);
 
  private:
   /// What a peer has reported last.

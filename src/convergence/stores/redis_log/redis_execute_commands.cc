@@ -18,6 +18,8 @@ constexpr std::string_view kUnframedCommandError =
 constexpr std::string_view kKeylessWriteError =
     "-ERR kvferry: a range's log cannot run a write without keys; send it outside a "
     "transaction\r\n";
+/// A server answers this command with NOSCRIPT.
+constexpr std::string_view kUnknownScriptCall = "*3\r\n$7\r\nEVALSHA\r\n$1\r\n0\r\n$1\r\n0\r\n";
 constexpr std::string_view kDiscardedPrefix = "-EXECABORT Transaction discarded because of: ";
 
 /// Commands such as EXEC and QUIT would disturb the connection.
@@ -217,9 +219,9 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
   if (request.is_wrapped) {
     add_script_call(request, texts_before);
   } else if (request.is_script && is_call_by_digest(*request.command)) {
-    // The server may know a script that the node does not, but that one could not be recorded.
+    // A script that a node has seen may rely on being recorded, so its client must send it again.
     if (request.script == nullptr) {
-      commands_.add() += kUnknownScriptCall;
+      commands_.add() += request.is_foreign ? request.bytes : kUnknownScriptCall;
     } else {
       append_script_call(commands_.add(), {"EVAL", request.script->body}, words_of(request), {});
     }

@@ -130,6 +130,17 @@ bool is_call_by_digest(const redis::Command& command) noexcept {
   return command.id == redis::Id::Evalsha || command.id == redis::Id::EvalshaRo;
 }
 
+std::string marker_script_of(std::string_view digest) {
+  std::string marker = "-- kvferry has seen ";
+  std::ranges::transform(digest, std::back_inserter(marker), resp::small_letter);
+  return marker;
+}
+
+void append_foreign_check(std::string& out, std::string_view digest) {
+  append_command(
+      out, {"SCRIPT", "EXISTS", digest, pool::ScriptDigest::of(marker_script_of(digest)).text()});
+}
+
 void append_script_call(std::string& out, std::array<std::string_view, 2> head, RedisWords words,
                         const ScriptTerms& terms) {
   const Decimal database(terms.database);
@@ -239,8 +250,6 @@ std::string RedisRecorder::unordered_form(std::string_view bytes, std::uint32_t 
     ++texts_sent;
     append_script_call(out, {"EVAL", script->text}, words,
                        {.mode = "unordered", .database = database, .tags = kDeclaredKeysOnly});
-  } else if (is_call_by_digest(*command)) {
-    out = kUnknownScriptCall;
   } else {
     out = bytes;
   }

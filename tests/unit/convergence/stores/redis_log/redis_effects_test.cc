@@ -256,6 +256,9 @@ TEST_P(RedisEffectsOf, AScriptSurviveAFlushOfTheScriptCache) {
   EXPECT_EQ(node.lead_one(by_digest), ":8\r\n");
   node.ask({"SCRIPT", "LOAD", count[1]});
   node.start();
+  EXPECT_EQ(node.lead_one(by_digest), ":9\r\n");
+  EXPECT_EQ(node.effects.at(0).kind, Effect::Kind::Opaque);
+  node.ask({"SCRIPT", "LOAD", "-- kvferry has seen " + by_digest[1]});
   EXPECT_THAT(node.lead_one(by_digest), StartsWith("-NOSCRIPT"));
   EXPECT_TRUE(node.effects.empty());
 }
