@@ -56,6 +56,7 @@ struct ServiceStats {
   base::Counter yields;       // A client's requests had to wait for the next event-loop iteration.
   base::Counter parse_errors;
   base::Counter memory_refusals;  // Requests refused because the memory limit was reached.
+  base::Counter clients_blocked;  // Gauge of those in a blocking command.
   base::Counter inflight;         // Gauge.
   std::array<base::Counter, memcache::kCommandCount> requests;
   std::array<base::Counter, kReplyCodeCount>

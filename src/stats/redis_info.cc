@@ -75,7 +75,7 @@ void clients(const Sources& sources, std::string& out) {
   figure_line(out, "cluster_connections", 0);
   figure_line(out, "maxclients", sources.clients.max());
   figure_line(out, "blocked_clients",
-              sum_counter(sources.registry.backends(), &backend::BackendStats::waiting));
+              sum_counter(sources.registry.services(), &front::ServiceStats::clients_blocked));
   figure_line(out, "tracking_clients", count_tracking(sources.registry));
 }
 

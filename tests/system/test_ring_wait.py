@@ -41,9 +41,9 @@ def test_an_endless_wait_can_be_unblocked_or_abandoned(ring):
             ring.wait(lambda: other.value("CLIENT", "UNBLOCK", number, how) == 1, "the client is unblocked")
             assert client.receive_reply().startswith(reply)
         client.send(request("WAIT", 3, 1 << 62))
-        ring.wait(lambda: b"flags=b" in other.value("CLIENT", "LIST", "ID", number), "the client is blocked")
+        ring.wait(lambda: b"blocked_clients:1\r" in other.value("INFO"), "the client is blocked")
         client.close()
-        ring.wait(lambda: not other.value("CLIENT", "LIST", "ID", number), "the node closes the connection")
+        ring.wait(lambda: b"blocked_clients:0\r" in other.value("INFO"), "the node ends the wait")
 
 
 def test_bad_arguments_get_the_errors_of_a_server(ring):

@@ -11,6 +11,7 @@
 #include "front/redis/commands/resp_operator_commands.h"
 #include "front/redis/redis_host.h"
 #include "protocol/redis_commands/command_ids.h"
+#include "protocol/resp/integer.h"
 #include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
 #include "protocol/resp/words.h"
@@ -60,6 +61,28 @@ void defer_for_keyspace(const CommandContext& context, RedisHost& host, Keyspace
   }
 }
 
+/// Returns the digits of `blocked_clients` within `text`, or an empty view.
+std::string_view blocked_count_in(std::string_view text) {
+  constexpr std::string_view kField = "\nblocked_clients:";
+  const std::size_t field = text.find(kField);
+  text.remove_prefix(field == std::string_view::npos ? text.size() : field + kField.size());
+  return text.substr(0, text.find('\r'));
+}
+
+/// A ring's clients block in the node, so the store does not count them.
+std::string with_own_blocked_clients(std::string_view store_text, std::string_view own_text) {
+  std::string text(store_text);
+  const std::string_view digits = blocked_count_in(store_text);
+  std::int64_t stored = 0;
+  std::int64_t own = 0;
+  if (resp::read_integer(digits, stored) && resp::read_integer(blocked_count_in(own_text), own) &&
+      !__builtin_add_overflow(stored, own, &own)) {
+    text.replace(static_cast<std::size_t>(digits.data() - store_text.data()), digits.size(),
+                 std::to_string(own));
+  }
+  return text;
+}
+
 /// Receives the store's reply to INFO and answers the client. It deletes itself afterwards.
 class StoreInfoCall final : public call::ReplySink {
  public:
@@ -83,8 +106,10 @@ class StoreInfoCall final : public call::ReplySink {
     calls_.release(call);
     std::string_view text;
     const bool is_text = !part.is_broken && resp::ReplyCursor(reply_).text(text);
-    call::answer(parent_, info_reply(version_, is_text ? text : own_text_),
-                 memcache::ReplyCode::Value);
+    call::answer(
+        parent_,
+        info_reply(version_, is_text ? with_own_blocked_clients(text, own_text_) : own_text_),
+        memcache::ReplyCode::Value);
     delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
     return call::Flow::Continue;
   }
