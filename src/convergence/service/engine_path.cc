@@ -160,7 +160,9 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
   }
   const bool may_diverge = terms.is_nondeterministic && owners.replicas.size() > 1 && !is_logged;
   find_distinct_keys(request, places_, request_.keys);
-  std::string_view refusal = may_diverge ? ring::divergence_refusal(request) : refusal_of(request);
+  std::string_view refusal =
+      may_diverge ? ring::divergence_refusal(request)
+                  : refusal_of(request, is_logged && terms.level != ring::Consistency::DcOne);
   refusal = refusal.empty() ? key_refusal_of(request_.keys) : refusal;
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);

@@ -131,7 +131,7 @@ std::string_view overwrite_command(const redis::Request& request, std::int64_t u
   return scratch;
 }
 
-std::string_view refusal_of(const redis::Request& request) {
+std::string_view refusal_of(const redis::Request& request, bool needs_leader) {
   const redis::CommandId id = request.command.id;
   const auto is_db = [](std::string_view word) { return resp::is_word(word, "db"); };
   // Even DB 0 would name another database in a pool with a db_base.
@@ -140,11 +140,11 @@ std::string_view refusal_of(const redis::Request& request) {
     return "ERR kvferry: a ring cannot move or copy a key between databases; use RENAME, or COPY "
            "without DB";
   }
-  if (request.command.key_rule == redis::KeyRule::Sort) {
+  if (request.command.key_rule == redis::KeyRule::Sort && !needs_leader) {
     const redis::SortPatterns patterns = redis::find_sort_patterns(request.args);
     if (patterns.has_by || patterns.has_get) {
       return "ERR kvferry: a ring with convergence cannot order the keys that BY and GET patterns "
-             "read; sort without them";
+             "read without a leader; sort without them, or at DC_QUORUM in the ordering datacenter";
     }
   }
   return {};

@@ -28,8 +28,8 @@ std::string_view overwrite_command(const redis::Request& request, std::int64_t u
                                    std::string& scratch);
 
 /// Returns the error for a request that reaches beyond its declared keys or its database, and
-/// nothing otherwise.
-std::string_view refusal_of(const redis::Request& request);
+/// nothing otherwise. If only a leader can run it, that leader's store judges the patterns of SORT.
+std::string_view refusal_of(const redis::Request& request, bool needs_leader = false);
 
 /// Returns the error for a request that runs or loads a script which names a command that could
 /// reach the version database, such as SELECT, and nothing otherwise.

@@ -20,12 +20,23 @@ constexpr std::string_view kKeylessWriteError =
     "transaction\r\n";
 /// A server answers this command with NOSCRIPT.
 constexpr std::string_view kUnknownScriptCall = "*3\r\n$7\r\nEVALSHA\r\n$1\r\n0\r\n$1\r\n0\r\n";
+constexpr std::string_view kSortPatternError =
+    "-ERR kvferry: the keys that BY and GET patterns read may be on other nodes or servers; sort "
+    "without them\r\n";
 constexpr std::string_view kDiscardedPrefix = "-EXECABORT Transaction discarded because of: ";
 
 /// Commands such as EXEC and QUIT would disturb the connection.
 bool is_sendable(RedisWords words) {
   return words.size() > 1 ||
          (words.size() == 1 && (redis::resolve(words).command->flags & redis::kNoScript) == 0);
+}
+
+bool has_sort_patterns(RedisWords words) {
+  if (!is_among(words[0], {"sort", "sort_ro"})) {
+    return false;
+  }
+  const redis::SortPatterns patterns = redis::find_sort_patterns(words);
+  return patterns.has_by || patterns.has_get;
 }
 
 }  // namespace
@@ -52,6 +63,10 @@ void RedisExecute::add_request(std::size_t step) {
   request.is_joined = decoded_.is_joined;
   if (!resp::split_words(request.bytes, results_) || !is_sendable(results_)) {
     request.refusal = kUnframedCommandError;
+    return;
+  }
+  if (!recorder_.tags(work_.has_other_ranges).empty() && has_sort_patterns(results_)) {
+    request.refusal = kSortPatternError;
     return;
   }
   request.is_write = decoded_.kind != LogRequest::Kind::Read;

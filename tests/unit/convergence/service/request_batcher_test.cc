@@ -262,7 +262,7 @@ TEST_F(RequestBatcherTest, DividesACommandWhoseKeysARingChangeHasSeparated) {
 TEST_F(RequestBatcherTest, LeavesUnloggedKeysAndRefusedCommandsOut) {
   EXPECT_TRUE(send("INCR far/k").is_done);
   EXPECT_TRUE(send("RENAME " + key_in(0, "k") + " " + key_in(0, "far/k")).is_done);
-  EXPECT_NE(send("SORT k BY w*").bytes.find("sort without them"), std::string::npos);
+  EXPECT_NE(send("MOVE k 1").bytes.find("use RENAME"), std::string::npos);
   send_all({"DEL k far/k", "SETEX k 10 v"});
   ASSERT_EQ(batches(), Texts{"DEL k"});
   engine_.finish(0);
