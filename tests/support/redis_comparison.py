@@ -135,9 +135,9 @@ class Difference:
         return any(pattern.fullmatch(got) for pattern in self._patterns)
 
 
-def intended_differences():
+def intended_differences(heading=HEADING):
     """The rows of docs/compatibility.md by the name of the command: `config set` there is "config|set"."""
-    section = DOCUMENT.read_text(encoding="utf-8").split(HEADING + "\n")[1].split("\n#")[0]
+    section = DOCUMENT.read_text(encoding="utf-8").split(heading + "\n")[1].split("\n#")[0]
     found = {}
     for line in section.splitlines():
         cells = [cell.strip() for cell in line.strip("|").split("|")]
