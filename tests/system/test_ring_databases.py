@@ -85,7 +85,8 @@ def test_other_rings_have_one_database(tmp_path, keys):
 
 class RingWithUsers(ConvergingRing):
     def config(self, node, **more) -> str:
-        return super().config(node, **more) + "  users: ['user app on >a ~* +@all -@dangerous +flushdb', 'user guest on >g ~* +get']\n"
+        users = "  users: ['user app on >a ~* +@all -@dangerous +flushdb', 'user guest on >g ~* +get']\n"
+        return super().config(node, **more) + users
 
 
 def test_flushdb_is_for_the_users_who_are_allowed_it(tmp_path):

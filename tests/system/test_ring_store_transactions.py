@@ -1,6 +1,6 @@
 """A ring's transactions stay whole on a pool of several servers and on the embedded store."""
 
-import concurrent.futures
+from concurrent.futures import ThreadPoolExecutor
 
 from support.converging_ring import ConvergingRing
 from support.pooled_ring import TwoServers
@@ -34,7 +34,7 @@ def test_a_transaction_stays_on_one_server_of_a_pool(tmp_path):
 
 
 def test_a_read_at_dc_one_sees_no_half_of_a_transaction_in_an_embedded_store(tmp_path):
-    with ConvergingRing(tmp_path, engine_in_turn(1), kind="embedded-redis") as ring, concurrent.futures.ThreadPoolExecutor() as pool:
+    with ConvergingRing(tmp_path, engine_in_turn(1), kind="embedded-redis") as ring, ThreadPoolExecutor() as pool:
         readers = [ring.client(node, "DC_ONE") for node in ring.wait_serving().nodes * 4]
         writer = ring.client(ring.nodes[0])
         writing = pool.submit(lambda: [transact(writer, [["INCR", key] for key in KEYS]) for _ in range(100)])
