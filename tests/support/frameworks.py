@@ -13,7 +13,7 @@ from support.process import Process
 FOLDER = clients.FOLDER / "frameworks"
 QUEUES = {"celery": "celery_jobs.py", "rq": "rq_jobs.py", "sidekiq": "sidekiq_jobs.rb", "bullmq": "bullmq_jobs.js"}
 PATIENCE_SECONDS = 90
-POLL_SECONDS = 0.02
+POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.005, 0.25
 
 
 def url_of(port: int, database: int = 0, login: str = "") -> str:
@@ -103,7 +103,7 @@ class JobQueue:
             assert self._producer.poll() is None, "the producer has exited"
             progress = max(began, *((self._folder / name).stat().st_mtime for name in ("jobs", "outcomes")))
             assert time.time() < progress + PATIENCE_SECONDS, "waited in vain until %s; missing: %.300s" % (what, self.missing())
-            time.sleep(POLL_SECONDS)
+            time.sleep(min(POLL_SECONDS_MIN + abs(time.time() - began) / 10, POLL_SECONDS_MAX))
 
     def wait_enqueued(self):
         self.wait(lambda: len(self.outcomes()) == self.submitted, "the producer has finished")

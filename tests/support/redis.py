@@ -155,30 +155,32 @@ class ReplyError(Exception):
 
 def value_of(reply: bytes):
     """The value of one whole reply: bytes, a number, None, a list, a dictionary; errors are ReplyError, not raised."""
-    value, rest = _read_value(reply)
-    assert rest == b"", rest
+    value, end = _read_value(reply, 0)
+    assert reply[end:] == b"", reply[end:]
     return value
 
 
-def _read_value(data: bytes):
-    line, _, rest = data.partition(b"\r\n")
-    kind, text = line[:1], line[1:]
+def _read_value(data: bytes, start: int):
+    """Returns the value at `start`, and the offset of the next one."""
+    line_end = data.find(b"\r\n", start)
+    line_end = len(data) if line_end < 0 else line_end
+    kind, text, end = data[start:start + 1], data[start + 1:line_end], line_end + 2
     if kind == b"-":
-        return ReplyError(text.decode(errors="replace")), rest
+        return ReplyError(text.decode(errors="replace")), end
     if kind == b":":
-        return int(text), rest
+        return int(text), end
     if kind in COUNTED:
         size = int(text)
-        return (None, rest) if size < 0 else (rest[:size], rest[size + 2:])
+        return (None, end) if size < 0 else (data[end:end + size], end + size + 2)
     if kind in AGGREGATES:
         if int(text) < 0:
-            return None, rest
+            return None, end
         items = []
         for _ in range(int(text) * AGGREGATES[kind]):
-            item, rest = _read_value(rest)
+            item, end = _read_value(data, end)
             items.append(item)
-        return (dict(zip(items[::2], items[1::2])) if kind == b"%" else items), rest
-    return (None if kind == b"_" else text), rest
+        return (dict(zip(items[::2], items[1::2])) if kind == b"%" else items), end
+    return (None if kind == b"_" else text), end
 
 
 ESCAPES = {"n": b"\n", "r": b"\r", "t": b"\t", "b": b"\b", "a": b"\a"}

@@ -4,6 +4,7 @@ import os
 import sys
 import time
 
+import rq.results  # noqa: F401  (Each forked child would import it again.)
 from redis import Redis
 from rq import Queue, Retry, Worker
 from rq.command import send_stop_job_command
