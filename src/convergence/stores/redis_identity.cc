@@ -90,6 +90,15 @@ DatabaseLimits database_limits_of(const RedisLink& link) {
   return limits;
 }
 
+/// `config` may hold the reply to CONFIG GET, with which no trial adds to the server's error count.
+std::uint64_t databases_to_try(const RedisLink& link, Replies config) {
+  std::vector<std::string_view> words;
+  if (config.all.empty() || !resp::split_words(config.next(), words) || words.size() != 2) {
+    return link.databases_max;
+  }
+  return std::min<std::uint64_t>(link.databases_max, base::leading_number(words[1]) - link.data_db);
+}
+
 void append_identity_reads(std::string& out) {
   append_command(out,
                  {"INFO", "server", "replication", "memory", "stats", "commandstats", "keyspace"});
@@ -120,10 +129,15 @@ void RedisIdentity::open() {
   append_command(commands, {"INFO", "server"});
   append_command(commands, {"CLIENT", "ID"});
   append_command(commands, {"CLIENT", "LIST", "TYPE", "normal"});
+  const bool may_lack_databases =
+      link_.server_database(link_.databases_max - 1) > link_.context.options.version_db;
+  if (may_lack_databases) {
+    append_command(commands, {"CONFIG", "GET", "databases"});
+  }
   link_.session.send(commands);
-  link_.session.expect(6, {}, [this](Replies replies) {
-    if (link_.accept(replies)) {
-      on_greeted({.all = replies.all.last(3)});
+  link_.session.expect(may_lack_databases ? 7 : 6, {}, [this](Replies replies) {
+    if (!replies.is_lost && link_.accept({.all = replies.all.first(6)})) {
+      on_greeted({.all = replies.all.subspan(3)});
     }
   });
 }
@@ -154,7 +168,7 @@ void RedisIdentity::on_greeted(Replies replies) {
   append_command(commands, {"HGETALL", kMarksKey});
   append_command(commands, {"HGETALL", kPendingKey});
   append_command(commands, {"EVAL", kDatabaseCountScript, "0", link_.data_db_text,
-                            Decimal(link_.databases_max).text()});
+                            Decimal(databases_to_try(link_, replies)).text()});
   append_command(commands, {"HGETALL", kDatabasesKey});
   append_write_probe(commands);
   asked_at_ = std::chrono::steady_clock::now();

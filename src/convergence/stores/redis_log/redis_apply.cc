@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "convergence/stores/resp_text.h"
+#include "convergence/stores/strings/items.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::convergence {
@@ -81,7 +82,9 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
     } else {
       commands_.add() += effect_.command;
     }
-    checks_.push_back({number, commands_.count - 1, effect_.note});
+    // The note of a store of strings is not a reply.
+    checks_.push_back(
+        {number, commands_.count - 1, effect_.note == kJoinedNote ? "" : effect_.note});
     const EffectKey& key = effect_.keys.front();
     if (effect_.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0) {
       append_expiry_change(add_command(number), plain_key_of(key.name), key.expiry);
