@@ -146,7 +146,8 @@ def test_is_answered_alike(pair, name):
         served += sum(not reply.startswith(b"-") for reply in theirs[:-1])
     # Against requests that are all refused and prove nothing.
     assert served or name in NEWER or (name in WRITTEN and WRITTEN[name].is_hopeless)
-    judge(pair.intended, name, differences, count)
+    # WAIT need not differ: within its short timeout a ring may count no replica, like the server.
+    judge(pair.intended, "" if pair.is_ring and name == "wait" else name, differences, count)
 
 
 @pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["routing"] == "refused" and (name in INTENDED or name not in NEWER)])
@@ -187,7 +188,9 @@ def test_a_mixture_is_answered_alike(pair):
     pair.fill()
     mix, sides = Mix("%d %d" % (SEED, pair.version)), [MixSide(port, pair.version) for port in pair.ports]
     print("KVFERRY_DIFFERENTIAL_SEED=%d" % SEED)
-    mix.names = [name for name in mix.names if not (pair.is_ring and name in RING_INTENDED)]
+    if pair.is_ring:
+        # A store runs a batch as a transaction, which holds a second reference to the values that it sets.
+        mix.names = [name for name in mix.names if name not in RING_INTENDED and name != "object|refcount"]
     queued = []
     while mix.count < (MIX_COMMANDS // 5 if pair.is_ring else MIX_COMMANDS):
         before = mix.count
