@@ -1,5 +1,7 @@
 """Numbered databases on a converging ring, and the flushes of one or all of them."""
 
+from pathlib import Path
+
 import pytest
 
 from support.converging_ring import CONTENTS_SCRIPT, ConvergingRing, write_every_type
@@ -50,6 +52,17 @@ def test_databases_are_separate_and_are_repaired(tmp_path, level):
         assert clients[1].value("FLUSHALL") == b"OK"
         assert [(at(node.store, 14, "DBSIZE"), at(node.store, 5, "DBSIZE")) for node in ring.nodes] == [(0, 1), (0, 0), (0, 0)]
         assert clients[14].value("INCR", "k:number") == 1
+
+
+def test_the_records_of_a_database_keep_their_stored_format(tmp_path):
+    name = (Path(__file__).parents[1] / "data/convergence/key_of_database_3_format_2.bin").read_bytes()
+    with ConvergingRing(tmp_path, engine_in_turn(0), {"dc/a": 1}) as ring:
+        node = ring.wait_serving().nodes[0]
+        with selecting(ring.client(node), 3) as client:
+            assert client.value("SET", "key", 1) == b"OK"
+            assert b"reserves" in selecting(client, 0).command("SET", name, 2)
+        assert at(node.store, 15, "HGETALL", "kvf:databases") == [b"3", b"0"]
+        assert [at(node.store, 15, "HKEYS", segment) for segment in at(node.store, 15, "KEYS", "kvf:[0-9]*")] == [[name]]
 
 
 def test_a_pool_of_servers_counts_its_databases_from_redis_db(tmp_path):
