@@ -111,7 +111,7 @@ template <typename Request>
 void RequestOrder::send_or_hold(call::Call& call, const Request& request,
                                 const ring::LevelOverride& wanted) {
   const call::ClientId id = call.origin.client;
-  Client& client = client_of(id);
+  const Client& client = client_of(id);
   const Step step =
       client.is_holding() ? Step::Hold : next_step(id, target_.log_use(request, wanted));
   if (step != Step::Hold) {

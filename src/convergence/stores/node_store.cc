@@ -17,8 +17,8 @@ namespace {
 
 class PoolStore final : public NodeStore {
  public:
-  PoolStore(const StoreContext& context, StorePlace place)
-      : context_(context),
+  PoolStore(StoreContext context, StorePlace place)
+      : context_(std::move(context)),
         place_(std::move(place)),
         answer_task_(net::Task::Callback::to<&PoolStore::run_answers>(this)),
         place_task_(net::Task::Callback::to<&PoolStore::apply_place>(this)) {}
