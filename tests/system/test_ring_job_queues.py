@@ -1,6 +1,7 @@
 """Job queues lose no acknowledged job while nodes are killed and stores are emptied, one at a time."""
 
 import os
+import time
 
 import pytest
 
@@ -54,6 +55,15 @@ def drain(queue, missing_max: int):
           % (queue.submitted, len(queue.acknowledged()), len(queue.missing()), len(runs) - len(set(runs))))
 
 
+def stores_are_equal(ring) -> bool:
+    """Leaves out the keys that expire while the stores are read, as RQ's results do throughout a long run."""
+    stores = [ring.contents(node) for node in ring.nodes]
+    now_ms = time.time() * 1000
+    first, *others = [{key: (value, expiry) for key, (value, expiry) in store.items() if not 0 <= expiry <= now_ms}
+                      for store in stores]
+    return bool(first) and all(other == first for other in others)
+
+
 @pytest.mark.parametrize("framework", QUEUES)
 def test_no_acknowledged_job_is_lost(tmp_path, io, framework):
     port = free_port()
@@ -84,4 +94,4 @@ def test_no_acknowledged_job_is_lost(tmp_path, io, framework):
                 missing = len(queue.missing())
                 strike(killed, node, 3 * BACKLOG)
                 drain(queue, missing + POPPED_JOBS_MAX[framework])
-        ring.wait_equal()
+        ring.wait(lambda: stores_are_equal(ring), "all stores hold the same data")
