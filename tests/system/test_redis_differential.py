@@ -75,8 +75,10 @@ class Pair:
 
     def fill(self):
         """Both servers hold the same, and nothing else."""
-        for direct in self._directs:
-            requests = [("FLUSHALL",), ("SCRIPT", "FLUSH"), ("FUNCTION", "FLUSH"), *CONTENTS]
+        # After FLUSHALL a ring elects its leaders again, which is slow.
+        by_database = [("SELECT", 1), ("FLUSHDB",), ("SELECT", 0), ("FLUSHDB",)]
+        for direct, flush in zip(self._directs, ([("FLUSHALL",)], by_database if self.is_ring else [("FLUSHALL",)])):
+            requests = [*flush, ("SCRIPT", "FLUSH"), ("FUNCTION", "FLUSH"), *CONTENTS]
             direct.send(b"".join(request(*words) for words in requests))
             replies = [direct.receive_reply() for _ in requests]
             assert not [reply for reply in replies if reply.startswith(b"-")], replies

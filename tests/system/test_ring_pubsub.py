@@ -60,10 +60,10 @@ def test_every_subscriber_receives_a_message_and_is_counted(ring, version, prefi
 
 
 def test_pubsub_describes_the_whole_ring(ring):
-    first, second, third = ring.nodes
-    with (subscribed(ring.client(first), "in:a"), subscribed(ring.client(second), "in:a"), subscribed(ring.client(second), "in:b"),
-          subscribed(ring.client(first), "in:s", "SSUBSCRIBE"), subscribed(ring.client(second), "in:*", "PSUBSCRIBE"),
-          ring.client(third) as client):
+    one, two, three = ring.nodes
+    with (subscribed(ring.client(one), "in:a"), subscribed(ring.client(two), "in:a"), subscribed(ring.client(two), "in:b"),
+          subscribed(ring.client(one), "in:s", "SSUBSCRIBE"), subscribed(ring.client(two), "in:*", "PSUBSCRIBE"),
+          ring.client(three) as client):
         assert sorted(client.value("PUBSUB", "CHANNELS", "in:*")) == [b"in:a", b"in:b"]
         assert client.value("PUBSUB", "NUMSUB", "in:a", "in:s") == [b"in:a", 2, b"in:s", 0]
         assert client.value("PUBSUB", "SHARDCHANNELS", "in:*") == [b"in:s"]
