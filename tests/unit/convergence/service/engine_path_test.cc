@@ -25,13 +25,14 @@ ring::RingNode node_at(std::uint32_t token) {
 }
 
 /// The engine's ring consists of the nodes at the tokens 1 and 2.
-class EnginePathTest : public testing::Test, public call::ReplySink {
+class EnginePathTest : public testing::Test, public call::ReplySink, public OrderedTarget {
  protected:
   /// Returns whether a worker with this ring gives the engine a read at DC_ONE for its first node.
   bool uses_engine(std::vector<ring::RingNode> nodes) {
     const auto ring = ring::Ring::make({}, std::move(nodes)).value();
     port_.shut();  // It then answers at once.
-    EnginePath path(hub_, port_, batcher_, calls_, routing_, *ring);
+    ScriptMessages messages(calls_, *this);
+    EnginePath path(hub_, port_, batcher_, messages, routing_, *ring);
     const std::array<ring::Replica, 1> replicas{};
     call::Call& call = calls_.acquire_child(call::Origin{}, *this);
     const bool is_taken = path.take(call, ring::RingRequest(ring::read_words("GET key")).request(),
@@ -42,6 +43,23 @@ class EnginePathTest : public testing::Test, public call::ReplySink {
 
   call::Flow on_reply(call::Call& /*call*/, const call::ReplyPart& /*part*/) override {
     return call::Flow::Continue;
+  }
+
+  void send_in_turn(call::Call& /*call*/, const redis::Request& /*request*/,
+                    const ring::LevelOverride& /*wanted*/) override {
+    ADD_FAILURE();
+  }
+  ring::LogUse log_use(const redis::Request& /*request*/,
+                       const ring::LevelOverride& /*wanted*/) override {
+    return ring::LogUse::Never;
+  }
+  void send_in_turn(call::Call& /*call*/, const memcache::Request& /*request*/,
+                    const ring::LevelOverride& /*wanted*/) override {
+    ADD_FAILURE();
+  }
+  ring::LogUse log_use(const memcache::Request& /*request*/,
+                       const ring::LevelOverride& /*wanted*/) override {
+    return ring::LogUse::Never;
   }
 
   Routing routing_{.phase = Phase::Enforced, .members_sum = id_of(node_at(1)) + id_of(node_at(2))};

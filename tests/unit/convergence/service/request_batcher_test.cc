@@ -116,7 +116,8 @@ class RequestBatcherTest : public testing::Test, public OrderedTarget, public ri
   ring::FakeReplica store_;
   FakeBatchTarget engine_;
   RequestBatcher batcher_{*rig_.loop, calls_, engine_, true};
-  EnginePath path_{hub_, port_, batcher_, calls_, routing_, *ring_};
+  ScriptMessages messages_{calls_, *this};
+  EnginePath path_{hub_, port_, batcher_, messages_, routing_, *ring_};
   ring::Coordinator coordinator_{calls_, ring::RingView(ring_, 0), *this, {}};
   RequestOrder order_{calls_, *this, batcher_};
 };
