@@ -25,51 +25,51 @@ class CompoundRequests : public ::testing::TestWithParam<std::uint64_t> {
     return layout;
   }
 
-  void TearDown() override { EXPECT_EQ(stage.finish(), violation); }
+  void TearDown() override { EXPECT_EQ(stage_.finish(), violation_); }
 
   const Request& answered(const Request* request) {
-    stage.await("an answer", [request] { return request->outcome.has_value(); });
+    stage_.await("an answer", [request] { return request->outcome.has_value(); });
     return *request;
   }
   const Request& watch(char key = 'a') {
-    return answered(clients.watch(stage.node(2), {LogStage::key(key)}, kLevel));
+    return answered(clients_.watch(stage_.node(2), {LogStage::key(key)}, kLevel));
   }
   bool commits(const Request& watched) {
     const Command part{.kind = Kind::Append, .keys = {LogStage::key('b')}};
     const Request& transaction =
-        answered(clients.transact(stage.node(2), {part}, kLevel, &watched));
+        answered(clients_.transact(stage_.node(2), {part}, kLevel, &watched));
     EXPECT_EQ(transaction.outcome, OperationResult::Outcome::Done);
     return transaction.has_succeeded();
   }
   const Request* block(Seat seat, Kind kind = Kind::Pop) {
     const Request* const waiter =
-        clients.block(stage.node(seat), {.kind = kind, .keys = {LogStage::key('a')}}, kLevel);
-    stage.run_for(Millis(50));
+        clients_.block(stage_.node(seat), {.kind = kind, .keys = {LogStage::key('a')}}, kLevel);
+    stage_.run_for(Millis(50));
     return waiter;
   }
   void replace_leader() {
-    stage.cluster.kill(stage.node(0));
-    stage.run_for(Millis(1'000));
+    stage_.cluster.kill(stage_.node(0));
+    stage_.run_for(Millis(1'000));
   }
 
-  LogStage stage{GetParam(), layout()};
-  Clients& clients = stage.simulation.clients();
-  Request forged;
-  std::string violation;
+  LogStage stage_{GetParam(), layout()};
+  Clients& clients_ = stage_.simulation.clients();
+  Request forged_;
+  std::string violation_;
 };
 
 TEST_P(CompoundRequests, TheSimulationNoticesAMissedChange) {
-  forged = watch();
-  stage.ask(1, Kind::Set);
-  forged.reply = watch().reply;
-  EXPECT_TRUE(commits(forged));
-  violation = "<transaction {0}b 8> has run although <set {0}a 5> came after its <watch {0}a 4>";
+  forged_ = watch();
+  stage_.ask(1, Kind::Set);
+  forged_.reply = watch().reply;
+  EXPECT_TRUE(commits(forged_));
+  violation_ = "<transaction {0}b 8> has run although <set {0}a 5> came after its <watch {0}a 4>";
 }
 
 TEST_P(CompoundRequests, AWatchOutlastsItsLeader) {
   const Request& changed = watch('a');
   const Request& unchanged = watch('d');
-  stage.ask(1, Kind::Append);
+  stage_.ask(1, Kind::Append);
   replace_leader();
   EXPECT_FALSE(commits(changed));
   EXPECT_TRUE(commits(unchanged));
@@ -77,31 +77,31 @@ TEST_P(CompoundRequests, AWatchOutlastsItsLeader) {
 
 TEST_P(CompoundRequests, AWatchNoticesAKeyThatWasCreatedDeletedAndPurged) {
   const Request& watched = watch();
-  stage.ask(1, Kind::Set);
-  stage.ask(1, Kind::Delete);
+  stage_.ask(1, Kind::Set);
+  stage_.ask(1, Kind::Delete);
   EXPECT_FALSE(commits(watched));
-  stage.simulation.await_purge();
+  stage_.simulation.await_purge();
   EXPECT_FALSE(commits(watched));
   EXPECT_TRUE(commits(watch()));
 }
 
 TEST_P(CompoundRequests, AWatchNoticesAKeyThatWasCreatedAndFlushed) {
   const Request& watched = watch();
-  stage.ask(1, Kind::Set);
-  answered(clients.flush(stage.node(1)));
-  stage.simulation.await_serving();
+  stage_.ask(1, Kind::Set);
+  answered(clients_.flush(stage_.node(1)));
+  stage_.simulation.await_serving();
   EXPECT_FALSE(commits(watched));
 }
 
 TEST_P(CompoundRequests, AWatchNoticesAnExpiry) {
-  answered(clients.send(stage.node(1),
-                        {.kind = Kind::Set,
-                         .keys = {LogStage::key(kVolatileMark)},
-                         .expiry = stage.run.unix_ms() + kTimeToLiveMax.count()},
-                        kLevel));
+  answered(clients_.send(stage_.node(1),
+                         {.kind = Kind::Set,
+                          .keys = {LogStage::key(kVolatileMark)},
+                          .expiry = stage_.run.unix_ms() + kTimeToLiveMax.count()},
+                         kLevel));
   const Request& watched = watch(kVolatileMark);
   EXPECT_TRUE(commits(watched));
-  stage.run_for(kTimeToLiveMax);
+  stage_.run_for(kTimeToLiveMax);
   EXPECT_FALSE(commits(watched));
 }
 
@@ -109,7 +109,7 @@ TEST_P(CompoundRequests, WaitersKeepTheirOrderThroughAChangeOfLeader) {
   const std::vector<const Request*> waiters = {block(2), block(1), block(2), block(1)};
   for (const Request* const waiter : waiters) {
     EXPECT_TRUE(waiter->is_open());
-    stage.ask(1, Kind::Append);
+    stage_.ask(1, Kind::Append);
     EXPECT_TRUE(answered(waiter).has_succeeded());
     if (waiter == waiters.front()) {
       replace_leader();
@@ -123,17 +123,17 @@ TEST_P(CompoundRequests, WaitersThatHaveGoneTakeNoElement) {
   const Request* const last = block(1);
   Clients::end_wait(*ended);
   EXPECT_EQ(answered(ended).reply, kMissReply);
-  stage.cluster.kill(stage.node(2), false);
-  stage.ask(0, Kind::Append);
+  stage_.cluster.kill(stage_.node(2), false);
+  stage_.ask(0, Kind::Append);
   EXPECT_TRUE(answered(last).has_succeeded());
 }
 
 TEST_P(CompoundRequests, WaitingCostsNothingAndOneElementServesAllReaders) {
   const std::vector<const Request*> readers = {block(0, Kind::Peek), block(1, Kind::Peek)};
-  const std::uint64_t executions = stage.cluster.ledger().execution_count;
-  stage.run_for(Millis(5'000));
-  EXPECT_EQ(stage.cluster.ledger().execution_count, executions);
-  const Request& push = stage.ask(2, Kind::Append);
+  const std::uint64_t executions = stage_.cluster.ledger().execution_count;
+  stage_.run_for(Millis(5'000));
+  EXPECT_EQ(stage_.cluster.ledger().execution_count, executions);
+  const Request& push = stage_.ask(2, Kind::Append);
   for (const Request* const reader : readers) {
     EXPECT_EQ(answered(reader).reply, push.reply);
   }

@@ -167,14 +167,14 @@ TEST_F(RequestBatcherTest, LoadsTheBodyOfANewScriptOnAllNodesOnce) {
 
 TEST_F(RequestBatcherTest, OrdersPlainReadsAndBatches) {
   levels_.read = DcOne;
-  send_all({"GET k", "SET k 1", "STRLEN k", "DBSIZE"});
+  send_all({"GET k", "SET k 1", "STRLEN k", "LASTSAVE"});
   EXPECT_EQ(batches(), Texts{});
   EXPECT_EQ(store_.take(), Texts{"GET k"});
   store_.answer("$-1\r\n");
   ASSERT_EQ(batches(), Texts{"SET k 1, STRLEN k"});
   EXPECT_EQ(store_.take(), Texts{});
   engine_.finish(0);
-  EXPECT_EQ(store_.take(), Texts{"DBSIZE"});
+  EXPECT_EQ(store_.take(), Texts{"LASTSAVE"});
   store_.answer(":1\r\n");
 }
 
