@@ -247,9 +247,14 @@ std::vector<PeerView> Engine::peers() const {
                      .is_local = peer.is_local,
                      .is_stopped = peer.link == LinkState::Refused,
                      .is_usable = status != nullptr,
-                     .is_responsive = status != nullptr && node_->peers.is_responsive(id)});
+                     .is_responsive = status != nullptr && node_->peers.is_responsive(id),
+                     .asked_at = peer.last_asked_at});
   }
   return views;
+}
+
+std::uint64_t Engine::peer_changes() const {
+  return node_->membership.peer_changes();
 }
 
 bool Engine::is_drained() const {

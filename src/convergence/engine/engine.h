@@ -82,11 +82,12 @@ struct RingDescription {
 /// Another member of the ring, as this node sees it.
 struct PeerView {
   NodeId id = 0;
-  std::uint32_t process = 0;   // It changes when a usable peer restarts.
-  bool is_local = false;       // It is in this node's datacenter.
-  bool is_stopped = false;     // Its machine refuses connections.
-  bool is_usable = false;      // It is connected, and has this node's settings and protocol.
-  bool is_responsive = false;  // It also has its store, and answers in time.
+  std::uint32_t process = 0;    // It changes when a usable peer restarts.
+  bool is_local = false;        // It is in this node's datacenter.
+  bool is_stopped = false;      // Its machine refuses connections.
+  bool is_usable = false;       // It is connected, and has this node's settings and protocol.
+  bool is_responsive = false;   // It also has its store, and answers in time.
+  base::SteadyTime asked_at{};  // When this node last sent it a Status of its own accord.
 };
 
 struct Node;
@@ -126,6 +127,8 @@ class Engine {
   base::Result<void> command(const OperatorCommand& command);
   Report report() const;
   std::vector<PeerView> peers() const;
+  /// It grows whenever a peer may have been added, removed, restarted, connected or lost.
+  std::uint64_t peer_changes() const;
 
   /// Hands over the ranges that this node leads, and asks the peers to send no more updates here,
   /// because the process is about to stop. It still serves its own clients.

@@ -54,6 +54,7 @@ void LocalState::load(const NodeState& stored) {
   const Phase phase = state_.phase;
   const LogPhase log_phase = std::max(state_.log.phase, stored.log.phase);
   state_ = stored;
+  state_.roster.clear();  // The Roster has it, and each Status would copy it.
   state_.log.phase = log_phase;
   state_.phase = phase;
   for (const Stamp& stamp : {stored.incarnation, stored.epoch, stored.synced, stored.ceiling}) {
@@ -135,9 +136,10 @@ void LocalState::write_state() {
   }
   is_dirty_ = false;
   is_saving_ = true;
-  state_.roster = node_.roster.entries();
   state_.ceiling = std::max(state_.ceiling, promised_);
-  node_.store.save(serialize(state_),
+  NodeState stored = state_;
+  stored.roster = node_.roster.entries();
+  node_.store.save(serialize(stored),
                    [this, ceiling = state_.ceiling, generation = generation_,
                     waiters = std::exchange(save_waiters_, {})](StoreOutcome outcome) mutable {
                      is_saving_ = false;

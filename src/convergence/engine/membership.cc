@@ -9,9 +9,6 @@
 namespace kvferry::convergence {
 namespace {
 
-/// A slower exchange says too little about the peer's clock.
-constexpr base::Millis kClockSampleTimeMax{500};
-
 bool is_well_formed(const Status& status) {
   constexpr std::int64_t kUnixMsMax = std::int64_t{1} << 46;
   const NodeState& state = status.state;
@@ -86,6 +83,8 @@ void Membership::apply(const base::Result<Roster::Change>& change) {
   if (std::exchange(followed_, node_.roster.layout()) != node_.roster.layout()) {
     node_.records.follow_layout();
   }
+  node_.status_schedule.follow_roster();
+  on_peer_changed();
   node_.announce();
 }
 
@@ -108,13 +107,12 @@ void Membership::on_link(NodeId id, LinkState link) {
   peer.clock_base_ms.reset();
   peer.status.reset();
   exchange(id);
-  node_.wake();
+  on_peer_changed();
 }
 
-void Membership::exchange_all() {
-  for (const auto& [id, peer] : node_.peers.all()) {
-    exchange(id);
-  }
+void Membership::on_peer_changed() {
+  ++peer_changes_;
+  node_.wake();
 }
 
 void Membership::exchange(NodeId id) {
@@ -126,10 +124,15 @@ void Membership::exchange(NodeId id) {
     peer.must_ask_again = true;
     return;
   }
-  peer.asked_at = node_.environment.now();
+  peer.asked_at = peer.last_asked_at = node_.environment.now();
+  ++open_exchanges_;
   peer.must_ask_again = false;
   node_.messenger.call(id, compose(id), [this, id, was_stopping = is_stopping_](Status* reply) {
+    --open_exchanges_;
     on_exchanged(id, was_stopping, reply);
+    if (node_.status_schedule.review(id)) {
+      on_peer_changed();
+    }
   });
 }
 
@@ -138,7 +141,10 @@ void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   const base::SteadyTime now = node_.environment.now();
   const auto took = std::chrono::floor<base::Millis>(now - peer.asked_at.value_or(now));
   peer.asked_at.reset();
-  node_.wake();
+  if (!node_.status_schedule.is_sparse() || !peer.is_greeted ||
+      took >= node_.settings.log.election_timeout) {
+    on_peer_changed();
+  }
   if (reply == nullptr || !is_well_formed(*reply)) {
     peer.is_greeted = false;
     if (peer.link == LinkState::Up) {
@@ -168,6 +174,9 @@ Status Membership::on_status(NodeId sender, Status status) {
     }
     node_.peers.at(sender).has_connected = true;
     absorb(sender, std::move(status));
+    if (node_.status_schedule.review(sender)) {
+      on_peer_changed();
+    }
   }
   return compose(sender);
 }
@@ -185,7 +194,7 @@ Status Membership::compose(NodeId receiver) {
                 .is_full = node_.replica.is_full(),
                 .records = node_.records.count(),
                 .state = local.get(),
-                .incarnations = node_.peers.incarnations()};
+                .incarnations = node_.peers.incarnations_for(receiver)};
   status.state.epoch = local.epoch();
   status.state.ceiling = local.promised();
   if (status.state.phase == Phase::Switched && !has_announced_switch_) {
@@ -194,8 +203,11 @@ Status Membership::compose(NodeId receiver) {
   const Peer* const peer = node_.peers.find(receiver);
   const bool has_roster = peer != nullptr && peer->status.has_value() &&
                           peer->status->roster_hash == status.roster_hash;
-  status.state.roster = has_roster ? std::vector<RosterEntry>() : node_.roster.entries();
+  if (!has_roster && status.state.phase >= Phase::Switched) {
+    status.state.roster = node_.roster.entries();
+  }
   node_.protocol.extend(receiver, status);
+  node_.status_schedule.on_composed(status);
   return status;
 }
 
@@ -206,7 +218,9 @@ void Membership::absorb(NodeId sender, Status status) {
   if (last.has_value() && last->clock.origin == status.clock.origin && last->clock > status.clock) {
     return;
   }
-  node_.wake();
+  if (!node_.status_schedule.is_sparse()) {
+    on_peer_changed();
+  }
   const bool has_same_rules = status.rules_hash == node_.rules_hash;
   node_.protocol.absorb(sender, status);
   if (status.rules_hash != node_.rules_hash) {
@@ -227,7 +241,8 @@ void Membership::absorb(NodeId sender, Status status) {
   if (status.state.phase >= Phase::Switched && !status.state.is_solo) {
     enter(status.state.phase);
   }
-  if (status.state.phase >= Phase::Switched && !status.state.roster.empty()) {
+  if (status.state.phase >= Phase::Switched && !status.state.roster.empty() &&
+      status.roster_hash != node_.roster.hash()) {
     const bool had_left = node_.roster.has_left();
     apply(node_.roster.merge(status.state.roster));
     is_departure_known_ = is_departure_known_ || (!had_left && node_.roster.has_left());
@@ -236,12 +251,11 @@ void Membership::absorb(NodeId sender, Status status) {
       !(last && last->roster_hash == status.roster_hash)) {
     node_.announce();
   }
-  for (const Incarnation& incarnation : status.incarnations) {
-    if (node_.roster.find(incarnation.node) != nullptr && node_.peers.learn(incarnation)) {
-      node_.announce();
-    }
+  if (node_.peers.take_incarnations(sender, status)) {
+    node_.announce();
   }
-  status.state.roster.clear();
+  status.state.roster = std::vector<RosterEntry>();
+  peer.heard_at = node_.environment.now();
   peer.last_synced = status.state.synced;
   if (status.log && status.log->databases.count != 0) {
     peer.databases = status.log->databases;
@@ -291,10 +305,13 @@ void Membership::step() {
   step_phase();
   step_arrival(is_overdue);
   step_departure();
+  if (node_.state.get().phase != Phase::Starting) {
+    return;
+  }
   const bool has_no_hope =
       !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
   const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
-  if (node_.state.get().phase != Phase::Starting || !(is_overdue || (is_settled && has_no_hope))) {
+  if (!is_overdue && !(is_settled && has_no_hope)) {
     return;
   }
   if (may_serve_without_versions()) {
@@ -363,6 +380,9 @@ void Membership::step_departure() {
 
 void Membership::step_phase() {
   const NodeState& state = node_.state.get();
+  if (state.phase == Phase::Enforced && !state.is_solo) {
+    return;
+  }
   if (state.is_solo && has_link_in(LinkState::Incapable)) {
     // A gossip seed starts without knowing any member, and must not switch the ring by itself.
     node_.state.lose_data("");
@@ -452,7 +472,7 @@ std::string Membership::obstacle() const {
 void Membership::set_stopping(bool is_stopping) {
   is_stopping_ = is_stopping;
   node_.wake();
-  exchange_all();
+  node_.status_schedule.exchange_all();
 }
 
 bool Membership::has_announced_drain() const {

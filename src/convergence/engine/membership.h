@@ -30,8 +30,11 @@ class Membership {
   /// Takes a peer's status in, and returns this node's.
   Status on_status(NodeId sender, Status status);
 
-  /// Sends this node's status to every peer that is connected.
-  void exchange_all();
+  /// Sends this node's status to a connected peer, as soon as no earlier one is outstanding.
+  void exchange(NodeId id);
+  bool has_open_exchange() const noexcept { return open_exchanges_ != 0; }
+  /// It grows whenever a peer's link, process or membership may have changed.
+  std::uint64_t peer_changes() const noexcept { return peer_changes_; }
   /// Advances the phase and checks the clock. It runs after every change.
   void step();
   /// Applies the peers' last statuses to a store that has just become ready.
@@ -59,7 +62,7 @@ class Membership {
   std::string disagreement() const;
 
  private:
-  void exchange(NodeId id);
+  void on_peer_changed();
   void on_exchanged(NodeId id, bool was_stopping, Status* reply);
   Status compose(NodeId receiver);
   void absorb(NodeId sender, Status status);
@@ -77,6 +80,8 @@ class Membership {
   Node& node_;
   base::SteadyTime started_at_;
   std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
+  std::size_t open_exchanges_ = 0;
+  std::uint64_t peer_changes_ = 0;
   bool is_ring_known_ = true;
   bool has_waited_ = false;
   bool was_waiting_ = false;  // The stored state has the phase Waiting.

@@ -48,6 +48,9 @@ void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload
   if (channel_of(type) == Channel::Requests) {
     node_.silence.on_sent(peer);
   }
+  if (type != MessageType::Status) {
+    node_.status_schedule.watch(peer);
+  }
   if (node_.network.send(peer, type, payload, timeout_of(peer, type), on_reply)) {
     count_bytes(type, payload.size());
   } else {

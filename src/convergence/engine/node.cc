@@ -64,7 +64,7 @@ void Node::announce() {
   environment.after(is_early ? kAnnounceIntervalMin : base::Millis(0), [this] {
     is_announcing_ = false;
     announced_at_ = environment.now();
-    membership.exchange_all();
+    status_schedule.exchange_all();
   });
 }
 
@@ -104,7 +104,7 @@ void Node::step() {
 
 void Node::tick() {
   clock.tick();
-  membership.exchange_all();
+  status_schedule.tick();
   replica.tick();
   silence.tick();
   submitter.tick();

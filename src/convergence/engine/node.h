@@ -35,6 +35,7 @@
 #include "convergence/engine/requests/submitter.h"
 #include "convergence/engine/roster.h"
 #include "convergence/engine/silence_watch.h"
+#include "convergence/engine/status_schedule.h"
 
 namespace kvferry::convergence {
 
@@ -83,6 +84,7 @@ struct Node {
   SilenceWatch silence{*this};
   Messenger messenger;
   Membership membership{*this};
+  StatusSchedule status_schedule{*this};
   Turnstile turnstile;
   Replica replica{*this, turnstile};
   ProtocolSwitch protocol{*this};

@@ -1,14 +1,30 @@
 #include "convergence/engine/peers.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "convergence/engine/node.h"
 
 namespace kvferry::convergence {
+namespace {
+
+std::uint64_t hash_incarnation(NodeId id, const Stamp& stamp) {
+  return stamp.is_zero() ? 0 : hash_bytes(encode(stamp), id);
+}
+
+}  // namespace
+
+Peer& Peers::at(NodeId id) {
+  Peer*& peer = index_[id];
+  if (peer == nullptr) {
+    peer = &peers_[id];
+  }
+  return *peer;
+}
 
 const Peer* Peers::find(NodeId id) const {
-  const auto peer = peers_.find(id);
-  return peer == peers_.end() ? nullptr : &peer->second;
+  const auto peer = index_.find(id);
+  return peer == index_.end() ? nullptr : peer->second;
 }
 
 const Status* Peers::status(NodeId id) const {
@@ -96,9 +112,12 @@ bool Peers::has_voter_in(const Stamp& epoch) const {
 }
 
 bool Peers::learn(const Incarnation& incarnation) {
-  if (incarnation.stamp <= this->incarnation(incarnation.node)) {
+  const Stamp known = this->incarnation(incarnation.node);
+  if (incarnation.stamp <= known || node_.roster.find(incarnation.node) == nullptr) {
     return false;
   }
+  incarnations_hash_ = incarnations_hash() ^ hash_incarnation(incarnation.node, known) ^
+                       hash_incarnation(incarnation.node, incarnation.stamp);
   incarnations_[incarnation.node] = incarnation;
   node_.clock.observe(incarnation.stamp);
   views_.clear();
@@ -110,13 +129,46 @@ Stamp Peers::incarnation(NodeId id) const {
   return known == incarnations_.end() ? Stamp{} : known->second.stamp;
 }
 
-std::vector<Incarnation> Peers::incarnations() const {
-  std::vector<Incarnation> all;
-  all.reserve(incarnations_.size());
-  for (const auto& [id, known] : incarnations_) {
-    all.push_back(known);
+bool Peers::take_incarnations(NodeId sender, Status& status) {
+  const bool are_known = status.log && status.log->incarnations_hash == incarnations_hash();
+  bool has_news = false;
+  for (const Incarnation& one : std::exchange(status.incarnations, {})) {
+    has_news = (!are_known && learn(one)) || has_news;
+    // The offer of protocol 2 travels among the incarnations.
+    if (one.node == sender || one.node == node_.self() || one.node == kLogProtocol) {
+      status.incarnations.push_back(one);
+    }
   }
-  return all;
+  return has_news;
+}
+
+std::vector<Incarnation> Peers::incarnations_for(NodeId receiver) {
+  const Peer* const peer = find(receiver);
+  std::vector<Incarnation> listed;
+  if (peer != nullptr && peer->status && peer->status->log &&
+      peer->status->log->incarnations_hash == incarnations_hash()) {
+    for (const NodeId id : {node_.self(), receiver}) {
+      if (const auto known = incarnations_.find(id); known != incarnations_.end()) {
+        listed.push_back(known->second);
+      }
+    }
+    return listed;
+  }
+  listed.reserve(incarnations_.size() + 1);
+  for (const auto& [id, known] : incarnations_) {
+    listed.push_back(known);
+  }
+  return listed;
+}
+
+std::uint64_t Peers::incarnations_hash() {
+  if (std::exchange(hashed_roster_, node_.roster.hash()) != node_.roster.hash()) {
+    incarnations_hash_ = 0;
+    for (const auto& [id, member] : node_.roster.all()) {
+      incarnations_hash_ ^= hash_incarnation(id, incarnation(id));
+    }
+  }
+  return incarnations_hash_;
 }
 
 View Peers::view(const Range& range) {

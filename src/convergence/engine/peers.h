@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <unordered_map>
 #include <vector>
 
 #include "convergence/engine/layout.h"
@@ -29,6 +30,9 @@ struct Peer {
   std::optional<base::SteadyTime> asked_at{};   // Set while a Status is outstanding.
   Stamp last_synced{};                          // From its last status, kept while it is down.
   DatabaseLimits databases{};                   // The same.
+  base::SteadyTime last_asked_at{};
+  base::SteadyTime heard_at{};  // When `status` arrived.
+  std::uint64_t news_hash = 0;  // See StatusSchedule::review().
   bool must_ask_again = false;
   bool has_connected = false;  // It has sent this process a Status of its own accord.
   bool knows_of_drain = false;
@@ -41,9 +45,9 @@ class Peers {
   explicit Peers(Node& node) : node_(node) {}
 
   /// at() adds an entry for an unknown peer, for which find() returns null.
-  Peer& at(NodeId id) { return peers_[id]; }
+  Peer& at(NodeId id);
   const Peer* find(NodeId id) const;
-  std::map<NodeId, Peer>& all() noexcept { return peers_; }
+  const std::map<NodeId, Peer>& all() const noexcept { return peers_; }
 
   /// Returns the last status of a peer that can be asked, and null for any other node.
   const Status* status(NodeId id) const;
@@ -68,7 +72,12 @@ class Peers {
   /// Returns whether the incarnation is news.
   bool learn(const Incarnation& incarnation);
   Stamp incarnation(NodeId id) const;
-  std::vector<Incarnation> incarnations() const;
+  /// Learns the incarnations of a status, and leaves only the sender's and this node's in it.
+  /// Returns whether any was news.
+  bool take_incarnations(NodeId sender, Status& status);
+  /// Returns all incarnations, or only the receiver's and this node's if it knows the same ones.
+  std::vector<Incarnation> incarnations_for(NodeId receiver);
+  std::uint64_t incarnations_hash();
   /// `range` belongs to the present layout.
   View view(const Range& range);
 
@@ -77,7 +86,10 @@ class Peers {
 
   Node& node_;
   std::map<NodeId, Peer> peers_;
+  std::unordered_map<NodeId, Peer*> index_;  // Into `peers_`, which gives a repeatable order.
   std::map<NodeId, Incarnation> incarnations_;
+  std::uint64_t incarnations_hash_ = 0;  // Of those in the roster whose hash is `hashed_roster_`.
+  std::uint64_t hashed_roster_ = 0;
   std::vector<View> views_;  // By range; 0 if not yet computed.
   std::uint64_t views_ring_hash_ = 0;
 };

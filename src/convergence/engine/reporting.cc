@@ -43,6 +43,11 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
     report.condition = Condition::Left;
   } else if (peer != nullptr) {
     report.behind_seconds = age_seconds(node, peer->last_synced);
+    if (report.behind_seconds && node.status_schedule.is_distant(id) && node.peers.is_up(id)) {
+      // A member is not behind merely because this node has not asked it lately.
+      const std::chrono::duration<double> unasked = node.environment.now() - peer->heard_at;
+      report.behind_seconds = std::max(0.0, *report.behind_seconds - unasked.count());
+    }
     const std::int64_t own = node.clock.base_of(node.environment.unix_ms());
     report.clock_offset_seconds =
         static_cast<double>(peer->clock_base_ms.value_or(own) - own) / kMillisPerSecond;

@@ -91,10 +91,12 @@ struct LogStatus {
   std::vector<NodeId> unreached{};     // It cannot relay messages to these members.
   std::vector<RangeStatus> ranges{};
   DatabaseLimits databases{};
+  /// Of all incarnations that the sender knows. Nodes with equal hashes send only their own two.
+  std::uint64_t incarnations_hash = 0;
 
   static auto fields(auto& self) {
     return std::tie(self.can_switch, self.latest_unordered, self.unreached, self.ranges,
-                    self.databases);
+                    self.databases, self.incarnations_hash);
   }
 };
 

@@ -46,7 +46,7 @@ struct Incarnation {
   static auto fields(auto& self) { return std::tie(self.node, self.stamp, self.is_volatile); }
 };
 
-/// Request and reply alike. Nodes exchange it once a second and whenever something changes.
+/// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
 struct Status {
   using Reply = Status;
   static constexpr MessageType kType = MessageType::Status;

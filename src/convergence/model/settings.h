@@ -98,6 +98,8 @@ struct Settings {
 
   base::Millis repair_timeout{60'000};  // For messages on Channel::Repair.
   base::Millis status_interval{1'000};
+  /// How many members beyond its partners an idle node asks in each status interval.
+  std::size_t distant_statuses = 4;
   /// How long a coordinator repeats a request that certainly has not taken effect.
   base::Millis retry_window{2'000};
   /// How long an acknowledgement waits for the client's own rack after the quorum has voted.

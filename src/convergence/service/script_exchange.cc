@@ -13,7 +13,8 @@ namespace kvferry::convergence {
 namespace {
 
 constexpr base::Millis kScriptReviewInterval{100};
-/// Nodes that have scripts or libraries compare them this often, even if nothing seems new.
+/// Nodes that have scripts or libraries compare them this often, even if nothing seems new, but
+/// no more often than they exchange statuses.
 constexpr base::Millis kScriptNewsInterval{1'000};
 constexpr base::Millis kScriptNewsTimeout{5'000};
 /// SCRIPT FLUSH reaches the nodes at different times. For this long afterwards, a node exchanges no
@@ -45,6 +46,20 @@ void ScriptExchange::review() {
   for (ScriptInstaller* const server : catalog_.servers) {
     server->review(false);
   }
+  const std::tuple present(engine_.peer_changes(), catalog_.last_number(),
+                           catalog_.libraries.hash(), catalog_.has_overflowed());
+  if (std::exchange(reviewed_, present) != present || environment_.now() >= review_at_) {
+    review_peers();
+  }
+}
+
+bool ScriptExchange::is_behind(const Partner& partner) const {
+  return partner.cache_id == 0 || partner.script_cursor != catalog_.last_number() ||
+         partner.libraries_hash != catalog_.libraries.hash();
+}
+
+void ScriptExchange::review_peers() {
+  review_at_ = environment_.now() + kScriptNewsInterval;
   const std::uint64_t last = catalog_.last_number();
   const std::uint64_t hash = catalog_.libraries.hash();
   std::uint64_t spread = catalog_.has_overflowed() ? 0 : last;
@@ -57,10 +72,13 @@ void ScriptExchange::review() {
     if (!peer.is_stopped) {
       spread = std::min(spread, partner.has_overflowed ? 0 : partner.script_cursor);
     }
-    const bool is_behind =
-        partner.cache_id == 0 || partner.script_cursor != last || partner.libraries_hash != hash;
-    const base::Millis pause = is_behind ? kScriptReviewInterval / 2 : kScriptNewsInterval;
-    if (peer.is_usable && !partner.is_busy && (is_behind || last != 0 || hash != 0) &&
+    const bool is_urgent = peer.is_usable && is_behind(partner);
+    if (is_urgent) {
+      review_at_ = {};
+    }
+    const bool is_due = (last != 0 || hash != 0) && peer.asked_at >= partner.asked_at;
+    const base::Millis pause = is_urgent ? kScriptReviewInterval / 2 : kScriptNewsInterval;
+    if (peer.is_usable && !partner.is_busy && (is_urgent || is_due) &&
         environment_.now() >= partner.asked_at + pause) {
       partner.is_busy = true;
       partner.asked_at = environment_.now();
@@ -102,8 +120,11 @@ void ScriptExchange::ask(NodeId peer, bool wants_storing, StepDone done) {
           const bool has_all = reply.cache_id != 0 && (begin == 0 || reply.cache_id == cache_id);
           partner.script_cursor = has_all ? end : 0;
           partner.cache_id = reply.cache_id;
-          partner.has_overflowed = reply.has_overflowed;
           partner.libraries_hash = reply.libraries_hash;
+          if (std::exchange(partner.has_overflowed, reply.has_overflowed) != reply.has_overflowed ||
+              is_behind(partner)) {
+            review_at_ = {};
+          }
           catalog_.libraries.merge(reply.libraries);
           review();
         }

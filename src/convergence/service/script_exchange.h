@@ -13,6 +13,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <tuple>
 
 #include "convergence/engine/engine.h"
 #include "convergence/engine/join.h"
@@ -48,6 +49,8 @@ class ScriptExchange {
   };
 
   void tick();
+  void review_peers();
+  bool is_behind(const Partner& partner) const;
   ScriptNews own_news(std::uint64_t their_libraries_hash);
   /// `done` receives whether the peer has answered, and has done what was wanted.
   void ask(NodeId peer, bool wants_storing, StepDone done);
@@ -63,6 +66,9 @@ class ScriptExchange {
   std::uint64_t cache_id_;
   std::uint64_t flushes_ = 0;
   base::SteadyTime quiet_until_{};
+  /// The peers need no review before `review_at_`, unless they or the catalog have changed.
+  std::tuple<std::uint64_t, std::uint64_t, std::uint64_t, bool> reviewed_;
+  base::SteadyTime review_at_{};
 };
 
 }  // namespace kvferry::convergence

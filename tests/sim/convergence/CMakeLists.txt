@@ -27,6 +27,7 @@ add_executable(convergence_sim_test
   compound_test.cc
   convergence_sim_test.cc
   history_test.cc
+  scale_test.cc
   scripted_faults_test.cc
   serial_history_test.cc)
 kvferry_batched(convergence_sim_test)

@@ -56,7 +56,8 @@ Cluster::Cluster(Run& run, Layout layout) : run_(run), layout_(std::move(layout)
     const std::vector<std::size_t>& racks = layout_.datacenters[datacenter];
     for (std::size_t rack = 0; rack < racks.size(); ++rack) {
       for (std::size_t node = 0; node < racks[rack]; ++node) {
-        add_machine(datacenter, "r" + std::to_string(rack));
+        const auto token = static_cast<std::uint32_t>(UINT32_MAX / racks[rack] * (node + 1));
+        add_machine(datacenter, "r" + std::to_string(rack), layout_.has_even_tokens ? token : 0);
       }
     }
   }
@@ -115,16 +116,19 @@ std::vector<Machine*> Cluster::owners_of(const std::string& key) {
   return owners;
 }
 
-Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack) {
+Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
+                              std::uint32_t token) {
   const std::uint32_t protocol =
       machines_.empty() ? layout_.settings.protocol
                         : std::ranges::max_element(machines_, {}, &Machine::protocol)->protocol;
   Machine& machine = machines_.emplace_back();
   machine.address = {.machine = machines_.size() - 1, .datacenter = datacenter};
-  machine.node = {.datacenter = "dc" + std::to_string(datacenter),
-                  .rack = rack,
-                  .tokens = {{.magnitude = static_cast<std::uint32_t>(run_.world().random())}},
-                  .name = machine.address.name()};
+  machine.node = {
+      .datacenter = "dc" + std::to_string(datacenter),
+      .rack = rack,
+      .tokens = {{.magnitude =
+                      token != 0 ? token : static_cast<std::uint32_t>(run_.world().random())}},
+      .name = machine.address.name()};
   machine.id = id_of(machine.node);
   machine.protocol = protocol;
   machine.server.name = machine.node.name;

@@ -22,6 +22,7 @@ struct Layout {
   /// Records and the node's state survive a restart of the node, as they do in Redis.
   bool keeps_records = true;
   bool stores_reorder = false;
+  bool has_even_tokens = false;  // Otherwise they are random.
 };
 
 class Cluster {
@@ -42,7 +43,8 @@ class Cluster {
   /// The members that should have `key`.
   std::vector<Machine*> owners_of(const std::string& key);
 
-  Machine& add_machine(std::size_t datacenter, const std::string& rack);
+  /// The token 0 stands for a random one.
+  Machine& add_machine(std::size_t datacenter, const std::string& rack, std::uint32_t token = 0);
   void start(Machine& machine);
   void kill(Machine& machine, bool notifies_peers = true);
   /// Restarts the store server with `image`.

@@ -330,4 +330,17 @@ std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard rem
   return run.violation();
 }
 
+std::string run_random_sparse(std::uint64_t seed, Statistics& statistics) {
+  Run run(seed, statistics);
+  Layout layout = random_layout(run, Safeguard::None, Protocols::Any);
+  for (std::vector<std::size_t>& racks : layout.datacenters) {
+    std::ranges::fill(racks, 3);
+  }
+  layout.has_even_tokens = run.chance(0.8);
+  layout.settings.distant_statuses = 1;
+  const std::vector<std::string> keys = random_keys(run);
+  RandomRun(run, std::move(layout), keys).play(Protocols::Any);
+  return run.violation();
+}
+
 }  // namespace kvferry::convergence::sim

@@ -60,6 +60,10 @@ bool Courier::is_prompt(NodeId id) const {
 }
 
 std::vector<NodeId> Courier::unreached() const {
+  return node_.status_schedule.is_sparse() ? unreached_ : find_unreached();
+}
+
+std::vector<NodeId> Courier::find_unreached() const {
   std::vector<NodeId> ids;
   std::ranges::copy_if(node_.roster.others(), std::back_inserter(ids),
                        [this](NodeId id) { return !is_prompt(id); });
@@ -101,6 +105,7 @@ void Courier::send(const Stamp& ballot, NodeId to, const log::Message& message) 
     return;
   }
   const NodeId hop = next_hop(to);
+  node_.status_schedule.watch(hop);
   header.suspects_link = hop != to && !is_prompt(to);
   bytes_.clear();
   Encoder(bytes_).put(header);
@@ -124,6 +129,7 @@ void Courier::on_post(std::string_view payload) {
   const LogHeader& header = frame->header;
   if (header.receiver != node_.self()) {
     if (is_prompt(header.receiver)) {
+      node_.status_schedule.watch(header.receiver);
       node_.network.post(header.receiver, payload);
     }
   } else if (node_.logs.is_on() && node_.roster.find(header.sender) != nullptr) {
@@ -174,11 +180,21 @@ void Courier::pump() {
 }
 
 void Courier::step() {
-  if (std::vector<NodeId> ids = unreached(); ids != unreached_) {
+  review_links();
+  keep_ticking();
+}
+
+void Courier::review_links() {
+  if (std::vector<NodeId> ids = find_unreached(); ids != unreached_) {
     unreached_ = std::move(ids);
     node_.dispatcher.resend();
+    node_.status_schedule.on_reach_changed();
   }
-  if (!is_ticking_ && (node_.logs.is_on() || !node_.dispatcher.is_idle())) {
+}
+
+void Courier::keep_ticking() {
+  if (!is_ticking_ &&
+      (node_.logs.is_on() || node_.status_schedule.is_sparse() || !node_.dispatcher.is_idle())) {
     is_ticking_ = true;
     node_.environment.after(node_.settings.log.repeat_interval, [this] { tick(); });
   }
@@ -190,7 +206,11 @@ void Courier::tick() {
                 [this](const auto& one) { return one.second <= node_.environment.now(); });
   node_.logs.tick();
   node_.dispatcher.tick();
-  step();
+  // Time alone changes a link only while a reply is due. All other changes wake the node.
+  if (!node_.status_schedule.is_sparse() || node_.membership.has_open_exchange()) {
+    review_links();
+  }
+  keep_ticking();
 }
 
 }  // namespace kvferry::convergence

@@ -40,13 +40,17 @@ class Courier {
   void wake();
   /// Starts the timer if the ring has logs. The Node calls it whenever it wakes.
   void step();
-  /// Returns the members that this node has no working connection to.
+  /// Returns the members that this node has no working connection to. In a large ring they are
+  /// those of the last step, because each Status needs them.
   std::vector<NodeId> unreached() const;
   /// Whether other members connect to this node, which they need to send it messages.
   bool is_reachable() const;
 
  private:
   bool is_prompt(NodeId id) const;
+  std::vector<NodeId> find_unreached() const;
+  void review_links();
+  void keep_ticking();
   NodeId next_hop(NodeId to) const;
   void deliver(LogFrame frame);
   void pump();

@@ -79,6 +79,12 @@ std::vector<RangeReport> report_ranges(const Node& node) {
 }
 
 bool is_copying(const Node& node, NodeId id) {
+  // This spares a search of all ranges for each member.
+  const Status* const peer = node.peers.status(id);
+  if (id != node.self() && (peer == nullptr || !peer->log ||
+                            std::ranges::all_of(peer->log->ranges, &RangeStatus::is_current))) {
+    return false;
+  }
   return node.logs.is_on() &&
          std::ranges::any_of(node.logs.layout()->ranges, [&](const LogRange& range) {
            const RangeStatus* const status =

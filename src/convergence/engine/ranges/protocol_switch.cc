@@ -42,7 +42,8 @@ void ProtocolSwitch::extend(NodeId receiver, Status& status) const {
                   .latest_unordered = node_.records.latest_unordered(),
                   .unreached = node_.courier.unreached(),
                   .ranges = node_.logs.statuses(),
-                  .databases = node_.state.opening().databases};
+                  .databases = node_.state.opening().databases,
+                  .incarnations_hash = node_.peers.incarnations_hash()};
   }
 }
 

@@ -133,10 +133,17 @@ void AntiEntropy::advance_horizon() {
   if (!state.has_adopted || !node_.state.is_whole()) {
     return;
   }
+  // In a large ring, nearly every status would cause a small step, and with it a write to the
+  // store.
+  const base::Millis least =
+      node_.status_schedule.is_sparse() ? node_.settings.options.repair_interval : base::Millis(0);
+  const std::int64_t needed_ms =
+      state.horizon.unix_ms() + (node_.settings.horizon_lag + least).count();
   Stamp lowest = state.synced;
   for (const NodeId id : node_.roster.others()) {
     const Status* const status = node_.peers.in_step(id);
-    if (status == nullptr || !status->state.has_adopted) {
+    if (status == nullptr || !status->state.has_adopted ||
+        status->state.synced.unix_ms() < needed_ms) {
       return;
     }
     lowest = std::min(lowest, status->state.synced);
