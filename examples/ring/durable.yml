@@ -14,8 +14,7 @@ ring:
   convergence: on
   read_consistency: DC_QUORUM
   write_consistency: DC_QUORUM
-  data_store: noxu
-  noxu_path: ${DATA:-.}/node${NODE:-1}
+  durable: ${DATA:-.}/node${NODE:-1}
   hint_dir: ${DATA:-.}/hints${NODE:-1}
 kvferry:
   expand_env: true

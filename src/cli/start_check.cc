@@ -209,7 +209,7 @@ class StartCheck {
   }
 
   void check_durable(const config::PoolConfig& pool) {
-    const KeyPlace place{pool.is_ring() ? "noxu_path" : "durable", pool.where, pool.name};
+    const KeyPlace place{"durable", pool.where, pool.name};
     const std::filesystem::path path(pool.durable.path);
     check_directory_of((path.has_filename() ? path : path.parent_path()).string(), place);
     claim_path(pool.durable.path, place);

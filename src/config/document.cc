@@ -155,7 +155,7 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | W24 | ring key that other settings make ineffective |
 | W25 | `ordering_datacenter: local` with a datacenter named `local` |
 | W26 | the store's own clients can select `version_db` |
-| W27 | `data_store: noxu` in a ring whose file does not mention `convergence` |
+| W27 | `durable` in a ring whose file does not mention `convergence` |
 | W30 | doubtful server entry: a missing dash or comma, an invalid host, a misspelt `dns+`, or the port of Redis in a memcached pool |
 | W31 | server that is a listener of this process and leads back to its pool |
 | W32 | word such as `false` or `stdout`, or a shell's `~`, in place of a path |

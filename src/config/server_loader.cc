@@ -49,8 +49,12 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
              "the certificates of other nodes are not checked, so any host may connect as a peer",
              "name their CA in peer_tls_ca");
   }
-  if (const auto place = file.key_places.find("hint_dir"); place != file.key_places.end()) {
-    if (auto problem = find_path_mistake(node.convergence.hint_dir, place->second)) {
+  for (const auto& [key, place] : file.key_places) {
+    if (key != "hint_dir" && key != "durable" && key != "noxu_path") {
+      continue;
+    }
+    const std::string& path = key == "hint_dir" ? node.convergence.hint_dir : file.durable.path;
+    if (auto problem = find_path_mistake(path, place)) {
       loaded.problems.push_back(*std::move(problem));
     }
   }

@@ -36,7 +36,7 @@ constexpr KeySynonyms kKeySynonyms[] = {
     {"maxclients max_clients max_connections", "client_connections max_clients"},
     {"user username masteruser", "redis_user run_as"},
     {"db database", "redis_db"},
-    {"dir data_dir", "durable noxu_path"},
+    {"dir data_dir", "durable"},
     {"appendfsync fsync", "durable_fsync"},
     {"logfile log_file", "file"},
     {"loglevel log_level", "level"},

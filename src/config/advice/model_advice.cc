@@ -160,9 +160,9 @@ void warn_of_path_mistakes(const Model& model, LoadState& state) {
     }
   }
   for (const PoolConfig& pool : model.pools) {
-    check(
-        pool.durable.path,
-        {.where = pool.where, .pool = pool.name, .key = pool.is_ring() ? "noxu_path" : "durable"});
+    if (!pool.is_ring()) {  // The server loader checks the paths of a node.
+      check(pool.durable.path, {.where = pool.where, .pool = pool.name, .key = "durable"});
+    }
   }
 }
 

@@ -10,9 +10,9 @@
 #include "config/keys/observation_keys.h"
 #include "config/pools/pool_reader.h"
 #include "config/reader.h"
+#include "config/ring/durable_node_keys.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/ring/dynomite_writer.h"
-#include "config/ring/noxu_keys.h"
 #include "config/ring/seed_reader.h"
 
 namespace kvferry::config {
@@ -143,7 +143,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "servers",
       .type = ValueType::Servers,
       .doc = "The node's store, as one `host:port:weight [name]` or `/path:weight [name]`; the "
-             "weight is ignored. Required unless `store` or `data_store: noxu` is set."},
+             "weight is ignored. Required unless `store` or `durable` is set."},
      {read_store, write_store}},
     {{.name = "store",
       .type = ValueType::Text,
@@ -163,9 +163,6 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
                                      : ring::StoreProtocol::Memcache;
       },
       [](const RingNodeFile& file, const Writer&) {
-        if (file.durable.is_on()) {
-          return yaml_plain("noxu");
-        }
         return yaml_plain(file.node.protocol == ring::StoreProtocol::Redis ? "redis" : "memcache");
       }}},
     {{.name = "redis_requirepass",
@@ -526,7 +523,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
 std::span<const Key<NodeDraft>> node_keys() {
   static const std::vector<Key<NodeDraft>> kAll = [] {
     std::vector<Key<NodeDraft>> keys(std::begin(kNodeKeys), std::end(kNodeKeys));
-    keys.insert(keys.end(), noxu_keys().begin(), noxu_keys().end());
+    keys.insert(keys.end(), durable_node_keys().begin(), durable_node_keys().end());
     keys.insert(keys.end(), convergence_keys().begin(), convergence_keys().end());
     return keys;
   }();

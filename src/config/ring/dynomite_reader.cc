@@ -15,7 +15,7 @@
 #include "config/keys/key_table.h"
 #include "config/pools/pool_reader.h"
 #include "config/ring/convergence_rules.h"
-#include "config/ring/noxu_keys.h"
+#include "config/ring/durable_node_keys.h"
 #include "config/ring/seed_reader.h"
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
@@ -89,11 +89,11 @@ void check_pair(const ring::PeerTls& tls, const Node& node, std::string_view key
 
 /// The store is one server, with keys of the node for it, or a pool, which has its own.
 void check_node_store(NodeDraft& draft, Reader& reader) {
-  if (draft.is_noxu) {
-    check_noxu_store(draft, reader);
+  if (draft.is_noxu || draft.node->find("durable") != nullptr) {
+    check_durable_node(draft, reader);
     return;
   }
-  ignore_noxu_keys(draft, reader);
+  ignore_durable_node_keys(draft, reader);
   const std::string& pool = draft.file.node.store_pool;
   if (pool.empty()) {
     reader.require(*draft.node, *draft.name_node, "servers",

@@ -35,7 +35,7 @@ inline constexpr std::int64_t kBucketReplicasMax = 255;
 struct RingNodeFile {
   ring::NodeConfig node{};
   Secret store_password{};
-  DurableOptions durable{};  // On only with `data_store: noxu`.
+  DurableOptions durable{};  // On if the node itself has the database.
   bool logs_json = false;
   TracingOptions tracing{};
   Position where{};

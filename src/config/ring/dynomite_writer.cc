@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "config/ring/convergence_rules.h"
-#include "config/ring/noxu_keys.h"
+#include "config/ring/durable_node_keys.h"
 #include "config/show.h"
 
 namespace kvferry::config {
@@ -43,8 +43,9 @@ void remove_idle_defaults(const RingNodeFile& file, const Model& model,
 std::string node_to_yaml(const RingNodeFile& file, Model model, YamlForm form, Secrets secrets) {
   std::vector<Key<NodeDraft>> keys(node_keys().begin(), node_keys().end());
   if (!file.durable.is_on()) {
-    std::erase_if(keys,
-                  [](const Key<NodeDraft>& key) { return has_key(noxu_keys(), key.info.name); });
+    std::erase_if(keys, [](const Key<NodeDraft>& key) {
+      return has_key(durable_node_keys(), key.info.name);
+    });
   }
   if (!file.node.store.is_set()) {
     std::erase_if(keys, [](const Key<NodeDraft>& key) {

@@ -143,10 +143,10 @@ TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
 }
 
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
-  // `observability` is written only where it is set, and the last three with `data_store: noxu`.
-  const std::set<std::string_view> others = {"store",         "transport",     "membership",
-                                             "riak",          "observability", "noxu_path",
-                                             "durable_fsync", "durable_memory"};
+  // `observability` is written only where it is set, and the last three in a durable node.
+  const std::set<std::string_view> others = {"store",   "transport",     "membership",
+                                             "riak",    "observability", "noxu_path",
+                                             "durable", "durable_fsync", "durable_memory"};
   const std::string shown = show(kFullNode);
   for (const Key<NodeDraft>& key : node_keys()) {
     const bool is_expected =

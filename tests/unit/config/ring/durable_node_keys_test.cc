@@ -7,10 +7,10 @@
 #include "config/server_loader.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::config::noxu_keys_test {
+namespace kvferry::config::durable_node_keys_test {
 namespace {
 
-class NoxuKeys : public ::testing::Test {
+class DurableNodeKeys : public ::testing::Test {
  protected:
   LoadedServerFiles load_text(const std::string& text) const {
     folder_.write("node.yml", text);
@@ -31,7 +31,7 @@ class NoxuKeys : public ::testing::Test {
   test::TempFolder folder_;
 };
 
-TEST_F(NoxuKeys, MakeARedisNodeWithADatabaseAndNoServer) {
+TEST_F(DurableNodeKeys, MakeARedisNodeWithADatabaseAndNoServer) {
   for (const std::string word : {"noxu", "2"}) {
     const LoadedServerFiles files =
         load("noxu_path: /data, durable_fsync: no, durable_memory: 32mb, data_store: " + word);
@@ -46,12 +46,24 @@ TEST_F(NoxuKeys, MakeARedisNodeWithADatabaseAndNoServer) {
   }
 }
 
-TEST_F(NoxuKeys, NeedAPathAndNoOtherStore) {
-  EXPECT_EQ(problems("data_store: noxu"), "E-missing noxu_path");
-  EXPECT_EQ(problems("data_store: noxu, noxu_path: /data, store: other"), "E-dup store");
+TEST_F(DurableNodeKeys, MeanTheSameInBothSpellings) {
+  const LoadedServerFiles plain = load("durable: /data");
+  EXPECT_EQ(plain.loaded.text(), "");
+  EXPECT_TRUE(plain.loaded.model == load("data_store: noxu, noxu_path: /data").loaded.model);
+  EXPECT_EQ(problems("durable: false"), "W32 durable");
+  EXPECT_EQ(problems("data_store: noxu, noxu_path: false"), "W32 noxu_path");
 }
 
-TEST_F(NoxuKeys, ReportTheKeysWithoutEffect) {
+TEST_F(DurableNodeKeys, NeedAPathAndNoOtherStore) {
+  EXPECT_EQ(problems("data_store: noxu"), "E-missing noxu_path");
+  EXPECT_EQ(problems("data_store: noxu, noxu_path: /data, store: other"), "E-dup store");
+  EXPECT_THAT(problems("durable: ''"), testing::MatchesRegex("E-[a-z]+ durable"));
+  EXPECT_EQ(problems("durable: /data, store: other"), "E-dup store");
+  EXPECT_EQ(problems("durable: /data, servers: [h:3:1]"), "E-dup servers");
+  EXPECT_EQ(problems("durable: /data, noxu_path: /other"), "E-dup noxu_path");
+}
+
+TEST_F(DurableNodeKeys, ReportTheKeysWithoutEffect) {
   const std::string noxu = "data_store: noxu, noxu_path: /data, ";
   EXPECT_EQ(problems(noxu + "servers: [h:3:1], preconnect: true"), "N04 servers, N04 preconnect");
   EXPECT_EQ(problems(noxu + "convergence: on, version_db: 3, version_memory_limit: 1mb"),
@@ -61,14 +73,14 @@ TEST_F(NoxuKeys, ReportTheKeysWithoutEffect) {
   EXPECT_EQ(load(ignored).loaded.model.value_or(Model{}).pools.at(0).durable, DurableOptions{});
 }
 
-TEST_F(NoxuKeys, AskARingToDecideAboutConvergence) {
+TEST_F(DurableNodeKeys, AskARingToDecideAboutConvergence) {
   const std::string ring = "data_store: noxu, noxu_path: /data, dyn_seeds: ['i:2:b:localdc:0']";
   EXPECT_EQ(problems(ring), "W27 convergence");
   EXPECT_EQ(problems(ring + ", convergence: off"), "");
   EXPECT_EQ(problems(ring + ", convergence: on"), "");
 }
 
-TEST_F(NoxuKeys, ReadBackEqualAndWithoutProblems) {
+TEST_F(DurableNodeKeys, ReadBackEqualAndWithoutProblems) {
   const LoadedServerFiles first = load(
       "data_store: 2, noxu_path: /a b, durable_fsync: no, durable_memory: 32mb, convergence: on, "
       "servers: [h:3:1]");
@@ -83,4 +95,4 @@ TEST_F(NoxuKeys, ReadBackEqualAndWithoutProblems) {
 }
 
 }  // namespace
-}  // namespace kvferry::config::noxu_keys_test
+}  // namespace kvferry::config::durable_node_keys_test
