@@ -72,6 +72,13 @@ spec:
       labels: {app: kvferry}
     spec:
       terminationGracePeriodSeconds: 30  # Keep it above shutdown_delay and drain_timeout together.
+      # Two replicas on one host would lose their majority with it, so the cluster needs three hosts. Zones are used if it has them.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: kvferry}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone

@@ -120,6 +120,12 @@ def test_the_sidecar_proxies_to_its_pool(cluster):
     assert pod.process.terminate() == 0
 
 
+def test_the_ring_forbids_two_replicas_on_one_host():
+    pod = manifest("ring.yaml")["StatefulSet", "kvferry"]["spec"]["template"]
+    assert pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] == [
+        {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": pod["metadata"]["labels"]}}]
+
+
 def test_the_ring_forms_when_each_pod_starts_only_after_the_previous_one_is_ready(cluster):
     with cluster.hosts[3].entered():
         dns = NameServer(cluster.hosts[3].address)
