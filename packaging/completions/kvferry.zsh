@@ -2,6 +2,7 @@
 
 _kvferry_ring() {
   local -a actions=(
+    'init:write the files of a new ring'
     'status:show each member and how far it is behind'
     'repair:copy every newer version from the peers'
     'scrub:compare the content of the keys with the other replicas'
@@ -12,6 +13,12 @@ _kvferry_ring() {
   )
   (( CURRENT == 2 )) && _describe action actions
   case $words[2] in
+    init)
+      _arguments '--out[where to write]:directory:_files -/' '--store[kind of store]:kind:(durable memory redis memcached)' \
+        '--tls[make certificates]' '--passwords[make passwords]' '--home[directory on each host]:directory:' \
+        '--ordering-datacenter[datacenter that orders updates]:name:' '--from[change this ring]:directory:_files -/' \
+        '*--remove[drop a node]:host:' '*:node:'
+      ;;
     status) _arguments '--json[print JSON]' '*:address:' ;;
     repair|scrub|leave|join|force|remove) _arguments '--no-wait[return without showing progress]' '*:address:' ;;
     *) _arguments '*--add[add a node]:seed:' '*--remove[remove a node]:node:' '*:file:_files' ;;

@@ -1,5 +1,6 @@
 kvferry_library(cli
   EXCLUDE main.cc
+  LIBS OpenSSL::Crypto
   DEPS base net takeover placement ring_topology ring_membership ring_discovery ring_node convergence_model durable config stats runtime embed)
 
 add_executable(kvferry main.cc)

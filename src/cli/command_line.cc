@@ -27,6 +27,7 @@ constexpr const char* kUsage =
     "  config keys                    print the reference of all keys\n"
     "  explain -c FILE KEY...         show where a key goes, and why\n"
     "  memcached [options]            serve with memcached's command line\n"
+    "  ring init HOST:RACK:DC...      write the files of a new ring\n"
     "  ring FILE...                   show the ring that the files of its nodes describe\n"
     "  ring status ADDRESS            show whether a running ring is healthy\n"
     "  ring repair|scrub|leave|join|force|remove ADDRESS ...\n"

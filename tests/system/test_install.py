@@ -129,7 +129,7 @@ def test_bash_completes_every_subcommand_and_option(prefix):
     assert offered("--io", "") == {"auto", "uring", "epoll"}
     assert offered("check", "") == set()  # bash then completes file names.
     assert offered("memcached", "-") <= long_options(run("memcached", "--help").stdout)
-    contexts = [[], *([command] for command in subcommands()), ["ring", "status"], ["ring", "join"]]
+    contexts = [[], *([command] for command in subcommands()), ["ring", "init"], ["ring", "status"], ["ring", "join"]]
     assert documented_words() <= {word for context in contexts for start in ("", "-") for word in offered(*context, start)}
 
 

@@ -76,7 +76,7 @@ def test_mistakes_are_explained(tmp_path):
     assert run("ring").returncode == 2
     assert "unknown option '--ad'" in run("ring", "--ad", "x", *NODES).stderr
     assert "no node '1.2.3.4:1' to remove" in run("ring", "--remove", "1.2.3.4:1", *NODES).stderr
-    assert "seed '1.2.3.4'" in run("ring", "--add", "1.2.3.4", *NODES).stderr
+    assert "node '1.2.3.4'" in run("ring", "--add", "1.2.3.4", *NODES).stderr
     assert "No such file" in run("ring", tmp_path / "none.yml").stderr
     assert "does not describe a ring node" in run("ring", "examples/pools.yml").stderr
     bad = tmp_path / "bad.yml"

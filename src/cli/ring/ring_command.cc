@@ -2,15 +2,19 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
 #include <fmt/format.h>
 #include <string_view>
 #include <utility>
 
 #include "base/number_text.h"
+#include "base/printable.h"
 #include "cli/exit_status.h"
+#include "cli/ring/init/init_command.h"
+#include "cli/ring/node_plan.h"
 #include "cli/ring/ring_operator_command.h"
+#include "config/syntax/yaml_text.h"
 #include "ring/membership/ring_survey.h"
-#include "ring/membership/seeds.h"
 #include "ring/topology/ring.h"
 #include "ring/topology/ring_changes.h"
 
@@ -29,7 +33,8 @@ constexpr std::string_view kRingUsage =
     "usage: kvferry ring [--add SEED]... [--remove NODE]... FILE...\n"
     "Shows the ring that the files of its nodes describe (one Dynomite-style file per node):\n"
     "which node owns which share of the keys, where files disagree, and what a change would move.\n"
-    "  --add SEED     a node that joins, in dyn_seeds form: host:port:rack:datacenter:tokens\n"
+    "  --add SEED     a node that joins: host[:port]:rack:datacenter, for which a token is\n"
+    "                 proposed, or host:port:rack:datacenter:tokens\n"
     "  --remove NODE  a node that leaves, by its peer address: host:port\n";
 
 base::Result<std::shared_ptr<const Ring>> make_ring(const ring::RingSurvey& survey) {
@@ -141,27 +146,22 @@ void print_moves(const Ring& before, const Ring& after, std::FILE* out) {
   }
 }
 
-/// Applies --add and --remove to `nodes`. False after a message.
-bool change_nodes(const RingCommandOptions& options, std::vector<RingNode>& nodes, std::FILE* err) {
-  for (const std::string& name : options.removed) {
-    const auto node = std::ranges::find(nodes, name, &RingNode::name);
-    if (node == nodes.end()) {
-      fmt::print(
-          err, "kvferry ring: no node '{}' to remove; name a node by its peer address, host:port\n",
-          name);
-      return false;
-    }
-    nodes.erase(node);
+void print_new_seeds(std::span<const RingNode> nodes, std::FILE* out) {
+  if (!nodes.empty()) {
+    fmt::print(out, "\nnew entries of dyn_seeds, each ending in its node's tokens:\n");
   }
-  for (const std::string& text : options.added) {
-    const base::Result<ring::Seed> seed = ring::parse_seed(text);
-    if (!seed) {
-      fmt::print(err, "kvferry ring: {}\n", seed.error().text());
-      return false;
-    }
-    nodes.push_back(ring::node_of(seed.value()));
+  for (const RingNode& node : nodes) {
+    fmt::print(out, "  - {}\n", config::yaml_scalar(seed_line(node)).text);
   }
-  return true;
+}
+
+/// A file named "init" is still shown if all arguments are files.
+bool is_init_command(const std::vector<std::string>& arguments) {
+  return !arguments.empty() && arguments.front() == "init" &&
+         !std::ranges::all_of(arguments, [](const std::string& word) {
+           std::error_code error;
+           return std::filesystem::is_regular_file(word, error);
+         });
 }
 
 /// A message in the words of this program, with status 1.
@@ -254,14 +254,17 @@ int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err) 
     fmt::print(out, "\nnote: {}\n", point);
   }
   if (!options.added.empty() || !options.removed.empty()) {
-    if (!change_nodes(options, survey.nodes, err)) {
-      return 1;
+    auto nodes = plan_nodes(survey.nodes, options.removed, options.added, survey.options.hash);
+    if (!nodes) {
+      return fail(err, base::printable(nodes.error().text()));
     }
+    survey.nodes = std::move(*nodes);
     const auto after = make_ring(survey);
     if (!after) {
       return fail(err, after.error().text());
     }
     print_moves(**ring, **after, out);
+    print_new_seeds(std::span(survey.nodes).last(options.added.size()), out);
   }
   for (const std::string& fault : survey.faults) {
     fmt::print(err, "kvferry ring: {}\n", fault);
@@ -270,6 +273,9 @@ int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err) 
 }
 
 int run_ring(const std::vector<std::string>& arguments) {
+  if (is_init_command(arguments)) {
+    return run_ring_init(std::span(arguments).subspan(1));
+  }
   if (is_ring_operator_command(arguments)) {
     return run_ring_operator_command(arguments);
   }
@@ -277,6 +283,7 @@ int run_ring(const std::vector<std::string>& arguments) {
   for (std::size_t at = 0; at < arguments.size(); ++at) {
     const std::string& word = arguments[at];
     if (word == "-h" || word == "--help") {
+      fmt::print(stdout, "{}\n", kRingInitUsage);
       fmt::print(stdout, "{}\n{}", kRingUsage, kRingOperatorUsage);
       return 0;
     }

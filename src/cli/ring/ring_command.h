@@ -16,7 +16,7 @@ namespace kvferry::cli {
 
 struct RingCommandOptions {
   std::vector<std::string> paths{};    // One configuration file per node.
-  std::vector<std::string> added{};    // Nodes in the form of `dyn_seeds`.
+  std::vector<std::string> added{};    // Seeds, with or without their tokens.
   std::vector<std::string> removed{};  // Nodes by their peer address.
 };
 

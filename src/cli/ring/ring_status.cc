@@ -20,29 +20,8 @@ namespace {
 using convergence::Condition;
 using convergence::RangeReplicaReport;
 using convergence::RangeReport;
-using StatusRow = std::vector<std::string>;
 
 constexpr std::size_t kRangeRowsMax = 16;
-
-/// `alignments` has '<' or '>' for each column.
-std::string status_table(const std::vector<StatusRow>& rows, std::string_view alignments) {
-  std::vector<std::size_t> widths(alignments.size());
-  for (const StatusRow& row : rows) {
-    for (std::size_t column = 0; column < widths.size(); ++column) {
-      widths[column] = std::max(widths[column], row.at(column).size());
-    }
-  }
-  std::string text;
-  for (const StatusRow& row : rows) {
-    for (std::size_t column = 0; column < widths.size(); ++column) {
-      text += alignments[column] == '<' ? fmt::format("{:<{}}  ", row[column], widths[column])
-                                        : fmt::format("{:>{}}  ", row[column], widths[column]);
-    }
-    text.erase(text.find_last_not_of(' ') + 1);
-    text += '\n';
-  }
-  return text;
-}
 
 bool is_in_order(const convergence::MemberReport& member) {
   return (member.condition == Condition::Serving && !member.refuses_writes) ||
@@ -59,7 +38,7 @@ std::string clock_cell(double offset_seconds) {
   return (amount == duration_text(0) ? "" : sign) + amount;
 }
 
-StatusRow row_of(const convergence::MemberReport& member) {
+TableRow row_of(const convergence::MemberReport& member) {
   // The records and the clock of a member come from its own reports.
   const bool reports = member.condition != Condition::Down && member.condition != Condition::Off;
   return {printable(member.name) + (member.is_self ? " *" : ""),
@@ -73,12 +52,12 @@ StatusRow row_of(const convergence::MemberReport& member) {
 }
 
 std::string member_table(const convergence::Report& report) {
-  std::vector<StatusRow> rows = {
+  std::vector<TableRow> rows = {
       {"NODE", "ADDRESS", "STATE", "BEHIND", "COMPARED", "RECORDS", "HINTS", "CLOCK"}};
   for (const convergence::MemberReport& member : report.members) {
     rows.push_back(row_of(member));
   }
-  return status_table(rows, "<<<>>>>>");
+  return table_text(rows, "<<<>>>>>");
 }
 
 bool has_replica(const RangeReport& range, RangeReplicaReport::Role role) {
@@ -127,11 +106,11 @@ std::string leader_counts_table(const std::vector<RangeReport>& ranges) {
   for (const RangeReport& range : ranges) {
     ++counts[leader_cell(range)];
   }
-  std::vector<StatusRow> rows = {{"LEADER", "RANGES"}};
+  std::vector<TableRow> rows = {{"LEADER", "RANGES"}};
   for (const auto& [leader, count] : counts) {
     rows.push_back({leader, std::to_string(count)});
   }
-  return status_table(rows, "<>");
+  return table_text(rows, "<>");
 }
 
 std::string ranges_text(const convergence::Report& report) {
@@ -150,12 +129,12 @@ std::string ranges_text(const convergence::Report& report) {
     omitted = fmt::format("These are {} of {} ranges, the worst first; --json lists all.\n\n{}",
                           kRangeRowsMax, report.ranges.size(), leader_counts_table(report.ranges));
   }
-  std::vector<StatusRow> rows = {{"RANGE", "TERM", "LEADER", "FOLLOWERS (ENTRIES BEHIND)"}};
+  std::vector<TableRow> rows = {{"RANGE", "TERM", "LEADER", "FOLLOWERS (ENTRIES BEHIND)"}};
   for (const RangeReport* range : shown) {
     rows.push_back({printable(range->name) + (range->is_own ? " *" : ""),
                     std::to_string(range->term), leader_cell(*range), followers_cell(*range)});
   }
-  return status_table(rows, "<><<") + omitted;
+  return table_text(rows, "<><<") + omitted;
 }
 
 std::string running_jobs_text(const convergence::Report& report) {

@@ -69,6 +69,25 @@ std::string size_text(std::uint64_t bytes) {
   return fmt::format("{:.{}f} {}", amount, unit == 0 ? 0 : 1, kUnits.at(unit));
 }
 
+std::string table_text(const std::vector<TableRow>& rows, std::string_view alignments) {
+  std::vector<std::size_t> widths(alignments.size());
+  for (const TableRow& row : rows) {
+    for (std::size_t column = 0; column < widths.size(); ++column) {
+      widths[column] = std::max(widths[column], row.at(column).size());
+    }
+  }
+  std::string text;
+  for (const TableRow& row : rows) {
+    for (std::size_t column = 0; column < widths.size(); ++column) {
+      text += alignments[column] == '<' ? fmt::format("{:<{}}  ", row[column], widths[column])
+                                        : fmt::format("{:>{}}  ", row[column], widths[column]);
+    }
+    text.erase(text.find_last_not_of(' ') + 1);
+    text += '\n';
+  }
+  return text;
+}
+
 std::optional<std::size_t> terminal_columns(std::FILE* file) {
   const char* const kind = std::getenv("TERM");  // NOLINT(concurrency-mt-unsafe): one thread
   if (isatty(fileno(file)) == 0 || (kind != nullptr && std::string_view(kind) == "dumb")) {

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/clock.h"
 
@@ -21,6 +22,10 @@ std::string printable(std::string_view text);
 std::string duration_text(double seconds);
 /// For example "512 B" or "1.5 MiB".
 std::string size_text(std::uint64_t bytes);
+
+using TableRow = std::vector<std::string>;
+/// Returns one line for each row. `alignments` has '<' or '>' for each column.
+std::string table_text(const std::vector<TableRow>& rows, std::string_view alignments);
 
 /// Returns the width of the terminal behind `file`, or nothing if lines cannot be rewritten there.
 std::optional<std::size_t> terminal_columns(std::FILE* file);

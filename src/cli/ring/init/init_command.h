@@ -1,0 +1,29 @@
+// `kvferry ring init` writes the files of every node of a new or changed ring.
+//
+// Threads: the main thread.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace kvferry::cli {
+
+inline constexpr std::string_view kRingInitUsage =
+    "usage: kvferry ring init [OPTION]... HOST[:PORT]:RACK:DATACENTER...\n"
+    "Writes a directory of checked files for each host. Each rack holds one replica of every key.\n"
+    "PORT is for the other nodes (8101), and clients use the next one.\n"
+    "  --out DIR      where to write; it must be empty or new (ring)\n"
+    "  --store KIND   durable (the default), memory, redis[:PORT] or memcached[:PORT]\n"
+    "  --tls          makes an authority and certificates for TLS between the nodes\n"
+    "  --passwords    makes a password for clients, and one for the admin server\n"
+    "  --home DIR     where each host keeps its files and data (the Debian package's paths)\n"
+    "  --ordering-datacenter NAME\n"
+    "                 the datacenter that orders updates (that of the first host)\n"
+    "  --from DIR     keeps the nodes, options and secrets of an earlier run, and adds the hosts\n"
+    "  --remove HOST  with --from, drops a node; a new host of its rack takes its token\n";
+
+/// Takes the arguments after `init`. Returns the exit status, which is 2 for a usage error.
+int run_ring_init(std::span<const std::string> arguments);
+
+}  // namespace kvferry::cli
