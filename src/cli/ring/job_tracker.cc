@@ -1,5 +1,6 @@
 #include "cli/ring/job_tracker.h"
 
+#include <algorithm>
 #include <fmt/format.h>
 #include <numeric>
 #include <utility>
@@ -91,6 +92,9 @@ JobTracker::Finding JobTracker::examine(const Report& report) const {
       return examine_leave(report);
     case OperatorCommand::Kind::Remove:
       return examine_removal(report);
+    case OperatorCommand::Kind::Failover:
+    case OperatorCommand::Kind::ForcedFailover:
+      return examine_failover(report);
     default:
       KVF_CHECK(command_.kind == OperatorCommand::Kind::Join ||
                 command_.kind == OperatorCommand::Kind::Force);
@@ -160,6 +164,19 @@ JobTracker::Finding JobTracker::examine_recovery(const Report& report) const {
     default:
       return {Activity::Working, state};
   }
+}
+
+JobTracker::Finding JobTracker::examine_failover(const Report& report) const {
+  if (report.ordering.datacenter != command_.node) {
+    return {Activity::Idle, report.ordering.datacenter + " orders the ring"};
+  }
+  const auto led =
+      std::ranges::count_if(report.ranges, [](const auto& range) { return !range.leader.empty(); });
+  if (report.ordering.is_moving || led < std::ssize(report.ranges)) {
+    return {Activity::Working,
+            fmt::format("{} leads {} of {} ranges", command_.node, led, report.ranges.size())};
+  }
+  return {Activity::Done, command_.node + " orders the ring"};
 }
 
 JobTracker::Finding JobTracker::examine_removal(const Report& report) const {

@@ -46,6 +46,7 @@ class JobTracker {
   Finding examine_scrub(const convergence::Report& report) const;
   Finding examine_recovery(const convergence::Report& report) const;
   Finding examine_removal(const convergence::Report& report) const;
+  Finding examine_failover(const convergence::Report& report) const;
   static Finding examine_leave(const convergence::Report& report);
 
   convergence::OperatorCommand command_;

@@ -34,14 +34,17 @@ constexpr base::Millis kNodeSilenceMax{10'000};
 struct RingVerb {
   std::string_view word;
   std::optional<OperatorCommand::Kind> kind;  // Not set for `status`.
+  std::string_view operand{};                 // Names what follows the address, if anything does.
 };
-constexpr std::array<RingVerb, 7> kRingVerbs = {{{"status", std::nullopt},
-                                                 {"repair", OperatorCommand::Kind::Repair},
-                                                 {"scrub", OperatorCommand::Kind::Scrub},
-                                                 {"leave", OperatorCommand::Kind::Leave},
-                                                 {"join", OperatorCommand::Kind::Join},
-                                                 {"force", OperatorCommand::Kind::Force},
-                                                 {"remove", OperatorCommand::Kind::Remove}}};
+constexpr std::array<RingVerb, 8> kRingVerbs = {
+    {{"status", std::nullopt},
+     {"repair", OperatorCommand::Kind::Repair},
+     {"scrub", OperatorCommand::Kind::Scrub},
+     {"leave", OperatorCommand::Kind::Leave},
+     {"join", OperatorCommand::Kind::Join},
+     {"force", OperatorCommand::Kind::Force},
+     {"remove", OperatorCommand::Kind::Remove, "the member to remove"},
+     {"failover", OperatorCommand::Kind::Failover, "the datacenter that is to order the ring"}}};
 
 const RingVerb* find_ring_verb(std::string_view word) {
   const auto* const verb = std::ranges::find(kRingVerbs, word, &RingVerb::word);
@@ -74,6 +77,7 @@ base::Error node_usage_error(std::string text) {
 base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
                                              const std::vector<std::string>& arguments) {
   NodeRequest request{.verb = verb.word};
+  std::optional<OperatorCommand::Kind> kind = verb.kind;
   std::vector<std::string> operands;
   for (std::size_t at = 1; at < arguments.size(); ++at) {
     const std::string& word = arguments[at];
@@ -81,13 +85,15 @@ base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
       request.prints_json = true;
     } else if (word == "--no-wait" && verb.kind) {
       request.waits = false;
+    } else if (word == "--force" && verb.kind == OperatorCommand::Kind::Failover) {
+      kind = OperatorCommand::Kind::ForcedFailover;
     } else if (word.starts_with('-')) {
       return node_usage_error(fmt::format("this command has no option '{}'", word));
     } else {
       operands.push_back(word);
     }
   }
-  const std::size_t expected = verb.kind == OperatorCommand::Kind::Remove ? 2 : 1;
+  const std::size_t expected = verb.operand.empty() ? 1 : 2;
   if (operands.empty()) {
     return node_usage_error("give the stats_listen address of a node, such as 127.0.0.1:22222");
   }
@@ -95,13 +101,14 @@ base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
     return node_usage_error(fmt::format("unexpected argument '{}'", operands[expected]));
   }
   if (operands.size() < expected || (expected == 2 && operands.back().empty())) {
-    return node_usage_error("give the address of a running node, then the member to remove");
+    return node_usage_error(
+        fmt::format("give the address of a running node, then {}", verb.operand));
   }
   if (const auto error = config::parse_endpoint(operands[0], {}, request.address); error.is_set()) {
     return node_usage_error("ADDRESS " + error.message);
   }
-  if (verb.kind) {
-    request.command = {.kind = *verb.kind, .node = expected == 2 ? operands.back() : ""};
+  if (kind) {
+    request.command = {.kind = *kind, .node = expected == 2 ? operands.back() : ""};
   }
   return request;
 }
@@ -142,6 +149,9 @@ class NodeSession {
       const bool is_refused = sent.error().code() == base::ErrorCode::Refused;
       return give_up(is_refused ? kExitUnhealthy : kExitNoReport, sent.error().text());
     }
+    if (command.kind == OperatorCommand::Kind::ForcedFailover) {
+      warn_of_loss(before);
+    }
     if (request_.waits) {
       return follow(JobTracker(command, before));
     }
@@ -149,6 +159,12 @@ class NodeSession {
                             before.name, only_follows ? "is a member" : "accepted the command",
                             request_.address.to_string()));
     return 0;
+  }
+
+  void warn_of_loss(const convergence::Report& before) {
+    const auto status = client_.status();
+    const convergence::Report after = status ? status->report.value_or(before) : before;
+    fmt::print("{}", failover_loss_text(before.ordering.datacenter, after));
   }
 
   int follow(JobTracker tracker) {
@@ -212,7 +228,7 @@ bool is_ring_operator_command(const std::vector<std::string>& arguments) {
     return true;
   }
   const auto next = std::find_if(arguments.begin() + 1, arguments.end(), [](const auto& word) {
-    return word != "--json" && word != "--no-wait";
+    return word != "--json" && word != "--no-wait" && word != "--force";
   });
   return next != arguments.end() && is_node_address(*next);
 }

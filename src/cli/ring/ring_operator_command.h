@@ -1,4 +1,4 @@
-// `kvferry ring status|repair|scrub|leave|join|force|remove`: the commands for a running node.
+// `kvferry ring status`, `repair` and the other commands for a running node.
 //
 // Threads: the main thread.
 #pragma once
@@ -13,6 +13,7 @@ inline constexpr std::string_view kRingOperatorUsage =
     "usage: kvferry ring status [--json] ADDRESS\n"
     "       kvferry ring repair|scrub|leave|join|force [--no-wait] ADDRESS\n"
     "       kvferry ring remove [--no-wait] ADDRESS NODE\n"
+    "       kvferry ring failover [--force] [--no-wait] ADDRESS DATACENTER\n"
     "Operates a running node that has 'convergence: on'. ADDRESS is its stats_listen.\n"
     "  status     shows every member, its state, and how far it is behind\n"
     "  repair     compares the node's versions with every peer, and copies what is newer\n"
@@ -21,6 +22,8 @@ inline constexpr std::string_view kRingOperatorUsage =
     "  join       adds the node to the ring if necessary, and waits until it serves\n"
     "  force      ends a blocked recovery; acknowledged writes may be lost\n"
     "  remove     takes the unreachable member NODE, as status names it, out of the ring\n"
+    "  failover   makes DATACENTER the ordering datacenter, and loses nothing\n"
+    "  --force    fails over without the unreachable datacenters; their last writes may be lost\n"
     "  --json     prints the node's report as JSON\n"
     "  --no-wait  returns once the node has accepted the command, without showing progress\n"
     "Exit status: 0 healthy or finished, 1 unhealthy or refused, 2 usage, 3 no report from the "

@@ -156,6 +156,22 @@ std::string running_jobs_text(const convergence::Report& report) {
   return text;
 }
 
+std::string ordering_text(const convergence::OrderingReport& ordering) {
+  if (ordering.failovers == 0) {
+    return {};
+  }
+  std::string text = fmt::format("failover: {} {} the ring", ordering.datacenter,
+                                 ordering.is_moving ? "is taking over" : "orders");
+  for (const std::string& name : ordering.without) {
+    text += ", without " + name;
+  }
+  if (ordering.in_file != ordering.datacenter) {
+    text += fmt::format("; this overrides 'ordering_datacenter: {}' in the node's file",
+                        ordering.in_file);
+  }
+  return printable(text) + "\n";
+}
+
 std::string store_problems_text(const convergence::Report& report) {
   std::string text;
   for (const convergence::MemberReport& member : report.members) {
@@ -187,6 +203,7 @@ std::string status_text(const convergence::Report& report) {
   std::string text = member_table(report) + "\n" + ranges_text(report);
   text += fmt::format("\n{} (*) is in state {}; the ring is {}.\n", printable(report.name),
                       name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
+  text += ordering_text(report.ordering);
   text += running_jobs_text(report);
   text += store_problems_text(report);
   if (report.unrepairable_keys != 0) {
@@ -197,6 +214,25 @@ std::string status_text(const convergence::Report& report) {
   }
   if (!report.blocked_by.empty()) {
     text += fmt::format("blocked: {}\n", printable(report.blocked_by));
+  }
+  return text;
+}
+
+std::string failover_loss_text(const std::string& previous, const convergence::Report& report) {
+  std::string text;
+  for (const std::string& name : report.ordering.without) {
+    text += name == previous ? fmt::format(
+                                   "warning: writes that {0} acknowledged to its own clients, and "
+                                   "had not yet sent on, are lost.\n"
+                                   "Writes at DC_EACH_SAFE_QUORUM, and quorum writes through other "
+                                   "datacenters, are kept.\n"
+                                   "If {0} still runs without an ordering_lease, stop its nodes: "
+                                   "its further writes are lost too.\n",
+                                   printable(name))
+                             : fmt::format(
+                                   "warning: if {} has been made the ordering datacenter "
+                                   "meanwhile, one side's writes are lost.\n",
+                                   printable(name));
   }
   return text;
 }

@@ -18,6 +18,8 @@ bool is_healthy(const convergence::Report& report);
 /// Returns tables of the members and the ranges, followed by the running jobs and by what blocks
 /// the node.
 std::string status_text(const convergence::Report& report);
+/// Explains what a forced failover from the datacenter `previous` may lose, in whole lines.
+std::string failover_loss_text(const std::string& previous, const convergence::Report& report);
 
 /// For example "25 % (16384 of 65536 segments)".
 std::string segments_text(const convergence::Progress& job);

@@ -34,6 +34,14 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .doc = "Datacenter that orders updates such as `INCR`, or `local` for each its own; a bucket "
              "type may override it. Required with several datacenters, and equal on all nodes."},
      kConvergenceField<&ConvergenceOptions::ordering_datacenter>},
+    {{.name = "ordering_lease",
+      .type = ValueType::Duration,
+      .most = kHourMillis,
+      .default_text = "0",
+      .doc = "The ordering datacenter stops after this time without contact to another one, which "
+             "makes a forced failover safe in a partition. At least 3s, and equal on all nodes; 0 "
+             "lets it go on."},
+     kConvergenceField<&ConvergenceOptions::ordering_lease>},
     {{.name = "version_db",
       .type = ValueType::Int,
       .most = kInt32Max,

@@ -66,7 +66,27 @@ std::vector<const Node::Entry*> bucket_orderings(const NodeDraft& draft) {
   return entries;
 }
 
+void check_ordering_lease(const NodeDraft& draft, Reader& reader) {
+  constexpr std::string_view kKey = "ordering_lease";
+  constexpr base::Millis kLeaseMin{3'000};
+  const ring::ConvergenceOptions& options = draft.file.node.convergence;
+  if (options.ordering_lease.count() == 0) {
+    return;
+  }
+  if (options.ordering_lease < kLeaseMin) {
+    reader.fail(place_of(draft, kKey), "E-range", kKey,
+                "'ordering_lease' is too short for nodes that renew it once a second",
+                "write at least 3s, or 0 for no lease");
+  } else if (options.ordering_datacenter.empty() ||
+             options.ordering_datacenter == ring::kLocalOrdering) {
+    reader.note(Severity::Warning, place_of(draft, kKey), kIdleKeyCode, kKey,
+                "'ordering_lease' has no effect unless 'ordering_datacenter' names a datacenter",
+                "remove the key");
+  }
+}
+
 void check_ordering(const NodeDraft& draft, Reader& reader) {
+  check_ordering_lease(draft, reader);
   const std::vector<std::string_view> datacenters = datacenters_of(draft.file.node);
   if (const Node::Entry* const entry = draft.node->find(kOrderingKey)) {
     check_ordering_name(*entry->value, draft.file.node, reader);

@@ -25,7 +25,7 @@ void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome ou
 /// Refuses to take the last member out of the ring, or out of the ordering datacenter.
 base::Result<void> check_dispensable(const Node& node, NodeId id) {
   const std::string& datacenter = node.roster.find(id)->entry.datacenter;
-  const bool is_ordering = datacenter == node.settings.options.ordering_datacenter;
+  const bool is_ordering = datacenter == node.failover.ordering().datacenter;
   const bool has_successor = std::ranges::any_of(node.roster.all(), [&](const auto& other) {
     const RosterEntry& entry = other.second.entry;
     return other.first != id && entry.standing == Standing::Member &&
@@ -204,6 +204,9 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
       }
       node.scrubber.request();
       return {};
+    case Kind::Failover:
+    case Kind::ForcedFailover:
+      return node.failover.start(command.node, command.kind == Kind::ForcedFailover);
     case Kind::Leave:
       return leave(node);
     case Kind::Join:

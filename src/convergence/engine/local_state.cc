@@ -16,6 +16,8 @@ void LocalState::on_store_opened(StoreOpening opening) {
     return;
   }
   const bool is_own = stored && stored->owner == state_.owner;
+  opening.is_intact = opening.is_intact || (is_own && stored->syncs_writes &&
+                                            opening.syncs_writes && opening.has_reloaded);
   const bool is_intact = is_own && opening.is_intact;
   const bool was_known = is_own || has_loaded_;
   if (!is_own && !opening.state.empty()) {
@@ -41,6 +43,8 @@ void LocalState::on_store_opened(StoreOpening opening) {
     node_.counters.store_resets += was_known ? 1 : 0;
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
+  state_.syncs_writes = opening_.syncs_writes;
+  node_.failover.on_store_opened();
   node_.logs.on_store_opened(opening_.marks);
   if (state_.epoch == epoch_) {
     become_ready();
@@ -167,6 +171,11 @@ void LocalState::lose_data(std::string_view reason) {
   state.is_solo = false;
   node_.peers.learn({node_.self(), state.incarnation, opening_.is_volatile});
   node_.announce();
+}
+
+void LocalState::discard_logs() {
+  ++generation_;
+  edit().log = {.phase = state_.log.phase};
 }
 
 void LocalState::follow_layout(const Layout& layout, const PlaceSet& missed) {

@@ -139,7 +139,8 @@ void Membership::exchange(NodeId id) {
 void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   Peer& peer = node_.peers.at(id);
   const base::SteadyTime now = node_.environment.now();
-  const auto took = std::chrono::floor<base::Millis>(now - peer.asked_at.value_or(now));
+  const base::SteadyTime asked_at = peer.asked_at.value_or(now);
+  const auto took = std::chrono::floor<base::Millis>(now - asked_at);
   peer.asked_at.reset();
   if (!node_.status_schedule.is_sparse() || !peer.is_greeted ||
       took >= node_.settings.log.election_timeout) {
@@ -160,6 +161,7 @@ void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   if (peer.link == LinkState::Up && !std::exchange(peer.is_greeted, true)) {
     node_.anti_entropy.schedule_now(id);
   }
+  node_.fence.on_reply(id, asked_at);
   if (peer.must_ask_again) {
     exchange(id);
   }
@@ -224,6 +226,9 @@ void Membership::absorb(NodeId sender, Status status) {
   const bool has_same_rules = status.rules_hash == node_.rules_hash;
   node_.protocol.absorb(sender, status);
   if (status.rules_hash != node_.rules_hash) {
+    if (peer.offers_logs && !status.log) {
+      return;  // Its next status shows whether a failover explains the difference.
+    }
     if (!last.has_value() || last->rules_hash != status.rules_hash) {
       node_.log(
           base::LogLevel::Error,

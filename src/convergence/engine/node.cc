@@ -30,7 +30,9 @@ Node::Node(const Surroundings& surroundings, Settings settings_in, const RingDes
       clock(environment),
       roster(ring.ring->options(), ring.ring->nodes()[ring.self]),
       state(*this, hash_bytes(encode(self()), placement_hash(ring.ring->options()))),
-      messenger(*this, self()) {}
+      messenger(*this, self()),
+      failover(*this, hash_bytes(encode(ring.buckets_hash), placement_hash(ring.ring->options()))) {
+}
 
 bool Node::is_versioned(std::string_view key) const {
   const ring::BucketType* const bucket = buckets.find(plain_key_of(key));
@@ -87,6 +89,8 @@ void Node::step() {
   is_awake_ = false;
   membership.step();
   protocol.step();
+  failover.step();
+  fence.step();
   logs.step();
   dispatcher.step();
   courier.step();

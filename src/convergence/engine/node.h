@@ -20,6 +20,8 @@
 #include "convergence/engine/peers.h"
 #include "convergence/engine/ranges/courier.h"
 #include "convergence/engine/ranges/dispatcher.h"
+#include "convergence/engine/ranges/failover.h"
+#include "convergence/engine/ranges/ordering_fence.h"
 #include "convergence/engine/ranges/protocol_switch.h"
 #include "convergence/engine/ranges/range_logs.h"
 #include "convergence/engine/repair/anti_entropy.h"
@@ -88,6 +90,8 @@ struct Node {
   Turnstile turnstile;
   Replica replica{*this, turnstile};
   ProtocolSwitch protocol{*this};
+  Failover failover;
+  OrderingFence fence{*this};
   RangeLogs logs{*this};
   Dispatcher dispatcher{*this};
   Courier courier{*this};

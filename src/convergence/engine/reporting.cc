@@ -110,7 +110,7 @@ std::string peer_obstacle(const Node& node) {
 }
 
 std::string ordering_obstacle(const Node& node) {
-  const std::string& name = node.settings.options.ordering_datacenter;
+  const std::string& name = node.failover.ordering().datacenter;
   const auto datacenters = node.layout().datacenters();
   if (name.empty() && datacenters.size() > 1) {
     return "updates fail because the ring has several datacenters; set ordering_datacenter on all "
@@ -126,7 +126,20 @@ std::string ordering_obstacle(const Node& node) {
       return "updates fail because the ordering_datacenter " + one + " has no member";
     }
   }
-  return {};
+  return node.failover.obstacle();
+}
+
+OrderingReport report_ordering(const Node& node) {
+  const Ordering& ordering = node.failover.ordering();
+  OrderingReport report{.datacenter = ordering.datacenter,
+                        .in_file = node.settings.options.ordering_datacenter,
+                        .failovers = ordering.generation,
+                        .is_moving = ordering.stage == Ordering::Stage::Moving,
+                        .is_fenced = node.fence.is_fenced()};
+  if (ordering.stage != Ordering::Stage::Complete) {
+    report.without = ordering.abandoned;
+  }
+  return report;
 }
 
 std::string obstacle_of(const Node& node, Condition condition) {
@@ -170,7 +183,7 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (!node.handover.obstacle().empty()) {
     return node.handover.obstacle();
   }
-  std::string cause = ordering_obstacle(node);
+  std::string cause = node.fence.is_fenced() ? node.fence.obstacle() : ordering_obstacle(node);
   for (const auto find : {peer_obstacle, log_obstacle}) {
     cause = cause.empty() && condition == Condition::Serving ? find(node) : cause;
   }
@@ -254,7 +267,8 @@ Report report_of(const Node& node) {
                 .handover = node.handover.progress(),
                 .counters = node.counters,
                 .hints = node.hints.counters(),
-                .store = node.state.figures()};
+                .store = node.state.figures(),
+                .ordering = report_ordering(node)};
   if (node.replica.is_full() && report.store.write_refusal.empty()) {
     report.store.write_refusal = "it has just rejected a write; check its memory and size limits";
   }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "convergence/model/key_query.h"
+#include "convergence/model/ordering.h"
 #include "convergence/model/place_set.h"
 #include "convergence/model/version.h"
 
@@ -93,10 +94,11 @@ struct LogStatus {
   DatabaseLimits databases{};
   /// Of all incarnations that the sender knows. Nodes with equal hashes send only their own two.
   std::uint64_t incarnations_hash = 0;
+  OrderingStatus failover{};
 
   static auto fields(auto& self) {
     return std::tie(self.can_switch, self.latest_unordered, self.unreached, self.ranges,
-                    self.databases, self.incarnations_hash);
+                    self.databases, self.incarnations_hash, self.failover);
   }
 };
 

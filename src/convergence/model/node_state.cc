@@ -29,6 +29,9 @@ std::string serialize(const NodeState& state) {
   encoder.put(state);
   if (has_logs) {
     encoder.put(state.log);
+    encoder.put(state.ordering);
+    encoder.put(state.ordering_in_file);
+    encoder.put(state.syncs_writes);
   }
   encoder.put(hash_bytes(bytes));
   return bytes;
@@ -45,8 +48,10 @@ base::Result<NodeState> parse_node_state(std::string_view bytes) {
   NodeState state;
   std::uint64_t checksum = 0;
   const bool is_sound =
-      format != 0 && decoder.get(state) && (format == 1 || decoder.get(state.log)) &&
-      decode(decoder.rest(), checksum) &&
+      format != 0 && decoder.get(state) &&
+      (format == 1 || (decoder.get(state.log) && decoder.get(state.ordering) &&
+                       decoder.get(state.ordering_in_file) && decoder.get(state.syncs_writes))) &&
+      state.ordering.stage <= Ordering::Stage::Complete && decode(decoder.rest(), checksum) &&
       checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum))) &&
       state.phase <= Phase::Enforced && state.owned.is_well_formed() &&
       state.complete.is_well_formed() && state.outgoing.is_well_formed() &&

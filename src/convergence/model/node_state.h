@@ -59,7 +59,11 @@ struct NodeState {
   /// The node became complete as the only member, and has not met another one since.
   bool is_solo = false;
   std::vector<RosterEntry> roster{};
-  LogState log{};  // It is not among the fields, and only format 2 stores it.
+  // A status omits the rest, and only format 2 stores it.
+  LogState log{};
+  Ordering ordering{};
+  std::string ordering_in_file{};  // The last `ordering_datacenter` that the node has acted on.
+  bool syncs_writes = false;       // As in StoreOpening.
 
   static auto fields(auto& self) {
     return std::tie(self.owner, self.phase, self.incarnation, self.epoch, self.synced, self.horizon,

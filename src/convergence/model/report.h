@@ -133,6 +133,15 @@ struct RangeReport {
   std::vector<RangeReplicaReport> replicas{};  // Sorted by name.
 };
 
+struct OrderingReport {
+  std::string datacenter{};  // The `ordering_datacenter` in force.
+  std::string in_file{};     // That of the reporting node's file.
+  std::uint32_t failovers = 0;
+  bool is_moving = false;
+  bool is_fenced = false;  // The reporting node cannot tell whether there has been a failover.
+  std::vector<std::string> without{};  // The datacenters that are out since a forced failover.
+};
+
 struct Report {
   std::string name{};
   Condition condition = Condition::Starting;
@@ -153,6 +162,7 @@ struct Report {
   Counters counters{};
   HintCounters hints{};
   StoreFigures store{};
+  OrderingReport ordering{};
 
   // The report's JSON omits the following.
   bool refuses_requests = false;               // As in Routing.
@@ -169,10 +179,12 @@ struct OperatorCommand {
     Force,   // Ends a blocked recovery with the replicas that are reachable.
     EnableReadRepair,
     DisableReadRepair,
+    Failover,        // Makes the datacenter `node` the ordering one.
+    ForcedFailover,  // The same, without the datacenters that cannot be reached.
   };
 
   Kind kind = Kind::Repair;
-  std::string node{};  // A MemberReport's name or address.
+  std::string node{};  // A MemberReport's name or address, or a datacenter.
 };
 
 }  // namespace kvferry::convergence

@@ -230,6 +230,9 @@ struct StoreOpening {
   /// different value, which is empty for a server that lacks it. wipe() removes all slots.
   std::vector<StoredMarks> marks{};
   DatabaseLimits databases{};
+  bool syncs_writes = false;  // It is a server that confirms a write only after an fsync.
+  /// The store would be intact, except that a server has restarted with its files.
+  bool has_reloaded = false;
 };
 
 class StoreListener {

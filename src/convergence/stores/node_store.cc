@@ -319,12 +319,17 @@ class PoolStore final : public NodeStore {
                         .has_records = false,
                         .has_data = false,
                         .format = members_.front()->opening.format,
-                        .marks = merge_marks()};
+                        .marks = merge_marks(),
+                        .syncs_writes = true};
     std::vector<PoolState> states;
     for (const std::unique_ptr<Member>& member : members_) {
       const StoreOpening& opening = member->opening;
       std::optional<PoolState> state = unwrap_state<PoolState>(opening.state);
-      merged.is_intact = merged.is_intact && opening.is_intact && state &&
+      // A server that lacks more than the last save, which may have failed, has an older file.
+      const bool has_reloaded = opening.has_reloaded && state && state->saves + 1 >= saves_;
+      merged.has_reloaded = merged.has_reloaded || has_reloaded;
+      merged.syncs_writes = merged.syncs_writes && opening.syncs_writes;
+      merged.is_intact = merged.is_intact && (opening.is_intact || has_reloaded) && state &&
                          state->placement == group_->layout().fingerprint(member->index);
       merged.has_records = merged.has_records || opening.has_records;
       merged.has_data = merged.has_data || opening.has_data;
@@ -339,7 +344,14 @@ class PoolStore final : public NodeStore {
       }
     }
     merged.databases.count = std::max(merged.databases.count, 1U);
-    // If a wipe has missed a server, the state from before it makes the engine repeat the wipe.
+    choose_state(states, merged);
+    merged.has_reloaded = merged.has_reloaded && merged.is_intact;
+    merged.is_intact = merged.is_intact && !merged.has_reloaded;
+    return merged;
+  }
+
+  /// If a wipe has missed a server, the state from before it makes the engine repeat the wipe.
+  void choose_state(const std::vector<PoolState>& states, StoreOpening& merged) {
     const PoolState* chosen = nullptr;
     for (const PoolState& state : states) {
       merged.is_intact = merged.is_intact && state.wipes == states.front().wipes;
@@ -351,7 +363,6 @@ class PoolStore final : public NodeStore {
       }
     }
     merged.state = chosen == nullptr ? "" : chosen->state;
-    return merged;
   }
 
   void store(std::string_view state, bool wipes, Done<StoreOutcome> done) {

@@ -46,8 +46,8 @@ std::uint64_t databases_to_try(const RedisLink& link, Replies config) {
 }
 
 void append_identity_reads(std::string& out) {
-  append_command(out,
-                 {"INFO", "server", "replication", "memory", "stats", "commandstats", "keyspace"});
+  append_command(out, {"INFO", "server", "replication", "memory", "stats", "commandstats",
+                       "keyspace", "persistence"});
   append_command(out, {"GET", kStateKey});
 }
 
@@ -72,7 +72,7 @@ void RedisIdentity::open() {
   link_.has_expiring_keys = false;
   std::string commands = link_.select_data + link_.select_versions;
   append_command(commands, {"CLIENT", "SETNAME", connection_name(link_)});
-  append_command(commands, {"INFO", "server"});
+  append_command(commands, {"INFO", "server", "persistence"});
   append_command(commands, {"CLIENT", "ID"});
   append_command(commands, {"CLIENT", "LIST", "TYPE", "normal"});
   const bool may_lack_databases =
@@ -89,12 +89,15 @@ void RedisIdentity::open() {
 }
 
 void RedisIdentity::on_greeted(Replies replies) {
-  const std::string_view version = resp::info_field(replies.next(), "redis_version");
+  const std::string_view info = replies.next();
+  const std::string_view version = resp::info_field(info, "redis_version");
   if (base::leading_number(version) < kRedisMajorMin) {
     link_.session.close("the server has version " + quote_reply(version) +
                         "; convergence needs Redis 7.0 or later, or Valkey");
     return;
   }
+  forbids_config_ = false;
+  ask_for_fsync(info);
   const Decimal own_id(resp::integer_of(replies.next()).value_or(0));
   const std::string name = connection_name(link_);
   std::string commands;
@@ -123,6 +126,26 @@ void RedisIdentity::on_greeted(Replies replies) {
     if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 8)})) {
       on_identified({.all = identity.all.subspan(kills)});
     }
+  });
+}
+
+void RedisIdentity::ask_for_fsync(std::string_view info) {
+  // A server that has just turned its append-only file on has none until a rewrite has ended.
+  const bool is_first_rewrite =
+      !syncs_writes_ &&
+      info_number(info, "aof_rewrite_in_progress") + info_number(info, "aof_rewrite_scheduled") !=
+          0;
+  if (forbids_config_ || info_number(info, "aof_enabled") == 0 || is_first_rewrite) {
+    syncs_writes_ = false;
+    return;
+  }
+  std::string command;
+  append_command(command, {"CONFIG", "GET", "*appendfsync*"});
+  link_.session.send(command);
+  link_.session.expect(1, {}, [this](Replies replies) {
+    const std::string_view reply = replies.is_lost ? "" : replies.next();
+    forbids_config_ = is_redis_error(reply);
+    syncs_writes_ = syncs_writes_by(reply);
   });
 }
 
@@ -166,8 +189,9 @@ void RedisIdentity::on_identified(Replies replies) {
   const bool is_flushed =
       shows_flush(run_id_ == found.run_id ? flushes_ : saved_flushes, found.flushes) ||
       saved.data_db != found.data_db;
-  found.is_intact = saved.is_intact && saved.run_id == found.run_id && !is_flushed &&
-                    !link_.has_seen_loss && link_.spoiled_keys.empty();
+  const bool shows_no_loss =
+      saved.is_intact && !is_flushed && !link_.has_seen_loss && link_.spoiled_keys.empty();
+  found.is_intact = shows_no_loss && saved.run_id == found.run_id;
 
   const bool has_records = shows_records(info, link_, !value.empty());
   // Records whose data was flushed would pass for tombstones.
@@ -183,7 +207,10 @@ void RedisIdentity::on_identified(Replies replies) {
               .has_data = keys_ != 0,
               .format = format_in(info),
               .marks = std::move(opening_.marks),
-              .databases = database_limits_of(link_)};
+              .databases = database_limits_of(link_),
+              .syncs_writes = syncs_writes_,
+              // A restart erases a flush from the statistics, and only the missing keys show it.
+              .has_reloaded = shows_no_loss && !found.is_intact && (keys_ != 0 || !has_records)};
   note_eviction(info);
   if (link_.write_ban.empty()) {
     settle(std::move(found), drops_records);
@@ -356,7 +383,10 @@ void RedisIdentity::on_checked(Replies replies) {
     close_for_loss();
   } else if (evicts_by(info) != opening_.evicts) {
     link_.session.close("the server's eviction settings have changed");
+  } else if (syncs_writes_ != opening_.syncs_writes) {
+    link_.session.close("the server's fsync settings have changed");
   } else {
+    ask_for_fsync(info);
     flushes_ = flushes;
     if (measure(info, replies.next()) && was_read_only && link_.write_ban.empty()) {
       resume_writes();

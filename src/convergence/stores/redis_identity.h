@@ -55,6 +55,8 @@ class RedisIdentity {
 
  private:
   void on_greeted(Replies replies);
+  /// Updates syncs_writes_ before the replies to later commands arrive.
+  void ask_for_fsync(std::string_view info);
   void on_identified(Replies replies);
   /// Takes in the marks and the pending keys. Returns false if it closes the store.
   bool read_log_keys(Replies& replies);
@@ -89,6 +91,8 @@ class RedisIdentity {
   // As of the last measurement.
   std::uint64_t keys_ = 0;
   std::uint64_t commands_ = 0;
+  bool syncs_writes_ = false;
+  bool forbids_config_ = false;
   bool is_checking_ = false;
   std::uint64_t wipes_at_check_ = 0;
   bool has_warned_of_policy_ = false;

@@ -1,6 +1,7 @@
 #include "convergence/stores/redis_info.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "base/number_text.h"
 #include "protocol/resp/reply_cursor.h"
@@ -31,6 +32,15 @@ std::uint64_t flushes_in(std::string_view info) {
 bool evicts_by(std::string_view info) {
   return base::leading_number(resp::info_field(info, "maxmemory")) != 0 &&
          resp::info_field(info, "maxmemory_policy") != "noeviction";
+}
+
+bool syncs_writes_by(std::string_view config) {
+  std::vector<std::string_view> words;
+  const auto has = [&words](std::initializer_list<std::string_view> setting) {
+    return !std::ranges::search(words, setting).empty();
+  };
+  return resp::split_words(config, words) && has({"appendfsync", "always"}) &&
+         has({"no-appendfsync-on-rewrite", "no"});
 }
 
 std::string format_in(std::string_view info) {

@@ -19,6 +19,8 @@ std::uint64_t info_number(std::string_view info, std::string_view name);
 /// Counts the successful calls of FLUSHALL, FLUSHDB and SWAPDB.
 std::uint64_t flushes_in(std::string_view info);
 bool evicts_by(std::string_view info);
+/// `config` is the reply to CONFIG GET for the settings of the append-only file.
+bool syncs_writes_by(std::string_view config);
 /// Returns StoreOpening::format.
 std::string format_in(std::string_view info);
 

@@ -65,6 +65,10 @@ void compare_ordering(const NamedNode& first, const NamedNode& other, RingSurvey
     survey.faults.push_back(fmt::format(
         "'ordering_datacenter' differs between {} and {}; it must be equal on all nodes",
         first.file, other.file));
+  } else if (first.config.convergence.ordering_lease != other.config.convergence.ordering_lease) {
+    survey.faults.push_back(
+        fmt::format("'ordering_lease' differs between {} and {}; it must be equal on all nodes",
+                    first.file, other.file));
   } else if (!has_same_key_rules(first.config, other.config)) {
     survey.faults.push_back(
         fmt::format("the 'n_val' or 'ordering_datacenter' of a bucket type differs between {} and "

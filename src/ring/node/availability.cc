@@ -36,12 +36,14 @@ int spare_at(Consistency level, ReplicaField available, const NodePlan& plan,
                       : local_count(plan, counts));
 }
 
-int spare_in_ordering_datacenter(const NodePlan& plan, std::span<const ReplicaCount> counts) {
-  const std::string& name = plan.config.convergence.ordering_datacenter;
+int spare_in_ordering_datacenter(const NodePlan& plan, const convergence::OrderingReport& ordering,
+                                 std::span<const ReplicaCount> counts) {
+  const std::string& name =
+      ordering.failovers == 0 ? plan.config.convergence.ordering_datacenter : ordering.datacenter;
   const bool is_local = name == kLocalOrdering || (name.empty() && counts.size() == 1);
   const auto count = std::ranges::find(
       counts, is_local ? local_count(plan, counts).datacenter : name, &ReplicaCount::datacenter);
-  if (count == counts.end()) {
+  if (count == counts.end() || ordering.is_fenced) {
     return kRequestsFail;
   }
   const Consistency level = plan.levels.write;
@@ -108,6 +110,9 @@ std::string_view unready_state_of(const NodePlan& plan, const convergence::Repor
   if (is_starting_in_order && (may_serve || state == Recovering)) {
     return {};
   }
+  if (report != nullptr && report->ordering.is_fenced) {
+    return "fenced";
+  }
   if (!may_serve || (report != nullptr && report->refuses_requests)) {
     return convergence::name_of(state);
   }
@@ -139,8 +144,8 @@ Availability availability_of(const NodePlan& plan, const convergence::Report* re
                                 ? spare_in_own_rack(plan, links)
                                 : spare_at(levels.write, &ReplicaCount::writable_min, plan, counts);
   if (is_versioned) {
-    result.spare_for_updates =
-        std::min(result.spare_for_writes, spare_in_ordering_datacenter(plan, counts));
+    result.spare_for_updates = std::min(
+        result.spare_for_writes, spare_in_ordering_datacenter(plan, report->ordering, counts));
   }
   return result;
 }

@@ -17,17 +17,18 @@ namespace {
 
 using convergence::OperatorCommand;
 
-constexpr std::string_view kRemovePath = "/convergence/remove/";
 constexpr std::string_view kEnableReadRepairPath = "/read_repairs/enable";
 constexpr std::string_view kDisableReadRepairPath = "/read_repairs/disable";
 
-/// A command that takes no argument.
+constexpr std::string_view kDatacenterOperand = "DATACENTER, where DATACENTER is that of a member";
+
 struct CommandRoute {
   OperatorCommand::Kind kind;
   std::string_view path;
   std::string_view help;
+  std::string_view operand{};  // Explains what follows the path, if anything does.
 };
-constexpr std::array<CommandRoute, 5> kCommandRoutes = {{
+constexpr std::array<CommandRoute, 8> kCommandRoutes = {{
     {OperatorCommand::Kind::Repair, "/convergence/repair",
      "compares versions with every peer now, and copies what is newer"},
     {OperatorCommand::Kind::Scrub, "/convergence/scrub",
@@ -38,6 +39,14 @@ constexpr std::array<CommandRoute, 5> kCommandRoutes = {{
      "makes this node a member again after it has left or was removed"},
     {OperatorCommand::Kind::Force, "/convergence/force",
      "ends a blocked recovery, and accepts that writes may be lost"},
+    {OperatorCommand::Kind::Remove, "/convergence/remove/",
+     "NODE: takes an unreachable member out of the ring",
+     "NODE, where NODE is the name or address of a member"},
+    {OperatorCommand::Kind::Failover, "/convergence/failover/",
+     "DATACENTER: makes it the ordering datacenter", kDatacenterOperand},
+    {OperatorCommand::Kind::ForcedFailover, "/convergence/forced_failover/",
+     "DATACENTER: the same without the unreachable datacenters; writes may be lost",
+     kDatacenterOperand},
 }};
 
 std::string percent_encoded(std::string_view text) {
@@ -64,16 +73,16 @@ http::Response answer_command(ConvergenceControl* control, const OperatorCommand
   return {.body = std::string(success)};
 }
 
-http::Response answer_remove(ConvergenceControl* control, std::string_view path) {
-  std::optional<std::string> node =
-      http::percent_decoded(path.substr(std::min(path.size(), kRemovePath.size())));
-  if (!node || node->empty()) {
+http::Response answer_route(ConvergenceControl* control, const CommandRoute& route,
+                            std::string_view path) {
+  std::string operand =
+      http::percent_decoded(path.substr(std::min(path.size(), route.path.size()))).value_or("");
+  if (operand.empty() && !route.operand.empty()) {
     return {.status = 400,
-            .body =
-                "use /convergence/remove/NODE, where NODE is the name or address of a member "
-                "in /convergence, percent-encoded if necessary\n"};
+            .body = fmt::format("use {}{} in /convergence, percent-encoded if necessary\n",
+                                route.path, route.operand)};
   }
-  return answer_command(control, {.kind = OperatorCommand::Kind::Remove, .node = std::move(*node)});
+  return answer_command(control, {.kind = route.kind, .node = std::move(operand)});
 }
 
 http::Response answer_read_repairs(ConvergenceControl* control, std::string_view path) {
@@ -106,15 +115,11 @@ void add_convergence_routes(admin::AdminServer& server, ConvergenceControl* cont
   for (const CommandRoute& route : kCommandRoutes) {
     server.add_action(
         std::string(route.path),
-        [control, kind = route.kind](const http::Request&) {
-          return answer_command(control, {.kind = kind});
+        [control, &route](const http::Request& request) {
+          return answer_route(control, route, request.path);
         },
         std::string(route.help));
   }
-  server.add_action(
-      std::string(kRemovePath),
-      [control](const http::Request& request) { return answer_remove(control, request.path); },
-      "NODE: takes an unreachable member out of the ring");
   server.add_tree(
       "/read_repairs/",
       [control](const http::Request& request) {
@@ -124,9 +129,6 @@ void add_convergence_routes(admin::AdminServer& server, ConvergenceControl* cont
 }
 
 std::string path_of(const OperatorCommand& command) {
-  if (command.kind == OperatorCommand::Kind::Remove) {
-    return std::string(kRemovePath) + percent_encoded(command.node);
-  }
   if (command.kind == OperatorCommand::Kind::EnableReadRepair) {
     return std::string(kEnableReadRepairPath);
   }
@@ -135,7 +137,7 @@ std::string path_of(const OperatorCommand& command) {
   }
   const auto* const route = std::ranges::find(kCommandRoutes, command.kind, &CommandRoute::kind);
   KVF_CHECK(route != kCommandRoutes.end());
-  return std::string(route->path);
+  return std::string(route->path) + percent_encoded(command.node);
 }
 
 }  // namespace kvferry::ring

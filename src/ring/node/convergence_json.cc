@@ -118,6 +118,16 @@ void visit_fields(Visitor& visit, convergence::RangeReport& range) {
 }
 
 template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::OrderingReport& ordering) {
+  visit("datacenter", ordering.datacenter);
+  visit("in_file", ordering.in_file);
+  visit("failovers", ordering.failovers);
+  visit("moving", ordering.is_moving);
+  visit("fenced", ordering.is_fenced);
+  visit("without", ordering.without);
+}
+
+template <typename Visitor>
 void visit_fields(Visitor& visit, Report& report) {
   visit("name", report.name);
   visit("state", report.condition);
@@ -135,6 +145,7 @@ void visit_fields(Visitor& visit, Report& report) {
   visit("counters", report.counters);
   visit("hints", report.hints);
   visit.if_present("store", report.store);
+  visit.if_present("ordering", report.ordering);
   visit.if_present("protocol", report.protocol);
   visit.if_present("ranges", report.ranges);
 }

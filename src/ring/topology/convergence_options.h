@@ -22,6 +22,7 @@ struct ConvergenceOptions {
   bool is_on = false;
   /// A datacenter's name or kLocalOrdering. It may be empty only in a ring of one datacenter.
   std::string ordering_datacenter{};
+  base::Millis ordering_lease{0};  // 0 means that the ordering datacenter needs no other one.
   std::uint32_t version_db = 15;
   std::uint64_t version_memory_limit_bytes = 0;  // 0 means the store's own memory limit.
 

@@ -26,6 +26,7 @@ add_executable(convergence_sim_test
   availability_test.cc
   compound_test.cc
   convergence_sim_test.cc
+  failover_test.cc
   history_test.cc
   scale_test.cc
   scripted_faults_test.cc

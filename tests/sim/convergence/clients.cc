@@ -161,7 +161,8 @@ bool Clients::is_serial(const Machine& machine, const Command& command, Consiste
     }
   }
   return level != Consistency::DcOne &&
-         needs_log(classify(command), level, machine.address.datacenter == 0) &&
+         needs_log(classify(command), level,
+                   machine.address.datacenter == cluster_.ordering_datacenter) &&
          cluster_.has_switched_to_logs() &&
          (steady_racks.size() > 1 ||
           (cluster_.changing_member == nullptr && std::ranges::all_of(voters, &Machine::is_whole)));
@@ -248,7 +249,7 @@ void Clients::choose_scope(Request& request) {
   } else if (request.level != Consistency::DcOne) {
     request.scope = 1U << home;
   }
-  if (request.kind == Operation::Kind::Update) {
+  if (request.kind == Operation::Kind::Update && cluster_.ordering_datacenter) {
     const bool is_local =
         cluster_.layout().settings.options.ordering_datacenter == ring::kLocalOrdering;
     const std::size_t ordering = is_local ? home : 0;

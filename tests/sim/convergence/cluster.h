@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -58,6 +59,8 @@ class Cluster {
   bool has_switched_to_logs();
   /// Whether the promises still hold if this machine's store loses data now.
   bool may_lose_data(const Machine& machine);
+  /// Not set in a run with failovers, whose clients cannot tell which datacenter orders.
+  std::optional<std::size_t> ordering_datacenter = 0;
   /// Set while a node joins, leaves or is removed.
   const Machine* changing_member = nullptr;
   /// A node cannot tell that a restarted store has kept its data. If that concerns a majority, the

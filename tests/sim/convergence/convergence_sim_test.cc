@@ -89,6 +89,17 @@ TEST_P(ConvergenceSim, KeepsThePromisesUnderFaults) {
   }
 }
 
+TEST_P(ConvergenceSim, KeepsThePromisesAcrossPlannedFailovers) {
+  constexpr std::uint64_t kStride = 9;
+  Statistics statistics;
+  kvferry::sim::run_seeds(GetParam(), [&](std::uint64_t seed) {
+    if (seed % kStride == 0) {
+      EXPECT_EQ(run_random(seed, statistics, Safeguard::None, Protocols::WithFailovers), "");
+    }
+  });
+  std::cout << statistics["failovers"] << " failovers\n";
+}
+
 INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 

@@ -27,7 +27,10 @@ void shrink_some_limits(Run& run, LogTuning& tuning) {
 Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   Layout layout;
   Settings& settings = layout.settings;
-  if (run.chance(0.15)) {
+  if (protocols == Protocols::WithFailovers) {
+    layout.datacenters = {{1, 1, 1}, {1, 1, 1}};
+    settings.options.ordering_datacenter = "dc0";
+  } else if (run.chance(0.15)) {
     layout.datacenters = {std::vector<std::size_t>(run.one_of<std::size_t>({1, 2, 3, 3}), 1),
                           std::vector<std::size_t>(run.one_of<std::size_t>({1, 1, 2, 3}), 1)};
     settings.options.ordering_datacenter = run.chance(0.6) ? "dc0" : ring::kLocalOrdering;
@@ -67,8 +70,11 @@ class RandomRun {
     if (run_.chance(0.25)) {
       add_existing_data();
     }
+    if (protocols == Protocols::WithFailovers) {
+      cluster_.ordering_datacenter.reset();
+    }
     start_nodes();
-    if (protocols == Protocols::Any && cluster_.layout().settings.protocol == 1 &&
+    if (protocols != Protocols::OnlyFirst && cluster_.layout().settings.protocol == 1 &&
         run_.chance(0.5)) {
       stage_upgrade();
     }
@@ -287,7 +293,19 @@ class RandomRun {
     }
   }
 
+  void fail_over() {
+    if (Engine* const engine = cluster_.any_member().engine()) {
+      const std::string target = engine->report().ordering.datacenter == "dc0" ? "dc1" : "dc0";
+      run_.trace("FAILOVER to " + target);
+      run_.count("failovers", engine->command({OperatorCommand::Kind::Failover, target}) ? 1U : 0U);
+    }
+  }
+
   void run_to_end() {
+    for (int count = 0; count < 3 && !cluster_.ordering_datacenter; ++count) {
+      run_.world().after(run_.up_to(std::chrono::floor<base::Micros>(end_ - run_.now())),
+                         [this] { fail_over(); });
+    }
     run_.world().run_until(end_);
     cluster_.fabric().set_noise(0, 0);
     for (Machine* const machine : cluster_.members()) {

@@ -15,6 +15,7 @@ namespace kvferry::convergence::sim {
 enum class Protocols : std::uint8_t {
   Any,  // Most rings use logs, some are upgraded to them, and some stay with protocol 1.
   OnlyFirst,
+  WithFailovers,  // As Any, in two datacenters that take turns in ordering.
 };
 
 /// Returns the first violation of an invariant, or an empty string.

@@ -59,9 +59,10 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     demand_ = {demand_of(*layout_->layout, batch_.level, layout_->datacenter,
                          range_->range->local_datacenter())
                    .datacenters};
-    const DatacenterSet others =
-        (demand_.datacenters | only_datacenter(range_->range->local_datacenter())) &
-        ~only_datacenter(layout_->datacenter);
+    DatacenterSet others = demand_.datacenters | only_datacenter(range_->range->local_datacenter());
+    if (!node_.failover.may_lack_unordered_writes(*range_)) {
+      others &= ~only_datacenter(layout_->datacenter);
+    }
     if (does_without_log(node_.dispatcher.route_of(*range_))) {
       run_unordered();
     } else if (is_hopeless(false)) {
@@ -138,7 +139,8 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
       return false;
     }
     const std::vector<NodeId>& voters = range_->voters;
-    if (voters.size() == 1) {
+    if (voters.size() == 1 && !node_.fence.is_fenced() &&
+        node_.failover.ordering().stage != Ordering::Stage::Moving) {
       // A sole replica that is recovering fetches each key before it uses it.
       const RangeStatus* const status = node_.logs.status_of(voters.front(), *range_);
       if (status != nullptr && !status->is_current) {
@@ -173,8 +175,10 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     const bool is_local = demand_.datacenters == only_datacenter(range_->range->local_datacenter());
     const base::Millis timeout = std::max(
         is_local ? settings.local_timeout : settings.remote_timeout, settings.retry_window);
+    const bool is_moving = node_.failover.ordering().stage == Ordering::Stage::Moving;
     return age() >= timeout || (!is_sent && age() > failover_time() && lacks_writable_stores()) ||
-           (!is_sent && age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
+           (!is_sent && !is_moving &&
+            age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
            (!node_.peers.can_reach(*range_->range, demand_) && !node_.peers.is_settling());
   }
 
@@ -292,6 +296,9 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     if (cause.empty() && lacks_writable_stores()) {
       const std::string& own = node_.state.figures().write_refusal;
       cause = "too many stores refuse writes" + (own.empty() ? "" : ": " + own);
+    }
+    if (cause.empty() && node_.fence.is_fenced()) {
+      cause = "this datacenter is fenced until it reaches another one";
     }
     results_.assign(batch_.size(), {outcome, cause});
     answer();

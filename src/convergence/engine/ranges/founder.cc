@@ -39,8 +39,7 @@ void Founder::cancel() {
 }
 
 bool Founder::is_valid() const {
-  return !is_cancelled_ && node_.state.is_current(generation_) &&
-         node_.roster.layout() == layout_->layout;
+  return !is_cancelled_ && node_.state.is_current(generation_) && node_.logs.layout() == layout_;
 }
 
 std::optional<base::Millis> Founder::patience() const {
@@ -88,7 +87,8 @@ void Founder::step() {
   }
   const base::SteadyTime now = node_.environment.now();
   if (!node_.state.get().complete.contains(range_.range->places) ||
-      !node_.protocol.has_ring_switched()) {
+      !node_.protocol.has_ring_switched() || node_.fence.is_fenced() ||
+      !node_.failover.allows_founding()) {
     return;
   }
   if (!needed_since_) {
@@ -113,21 +113,34 @@ std::vector<NodeId> Founder::find_holders() const {
   return holders;
 }
 
+void Founder::complete(Census& census) const {
+  const Ordering& ordering = node_.failover.ordering();
+  const bool is_moving = ordering.stage == Ordering::Stage::Moving;
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.in_step(id);
+    const bool may_have_data = status == nullptr || holds(*status, census.places);
+    if (is_moving && ordering.abandons(node_.roster.find(id)->entry.datacenter)) {
+      census.abandoned.insert(id);
+      census.replies.erase(id);
+    } else if (!is_forced_ && may_have_data && (is_moving || node_.peers.at(id).is_local) &&
+               !census.replies.contains(id) && !node_.peers.has_lost_records(id)) {
+      census.absent.insert(id);
+    }
+  }
+  for (const Owner& owner : range_.seats) {
+    if (owner.datacenter == layout_->datacenter) {
+      census.incarnations[owner.id] = node_.peers.incarnation(owner.id);
+    } else if (is_moving && !census.abandoned.contains(owner.id)) {
+      census.former_voters[owner.datacenter].push_back(owner.id);
+    }
+  }
+}
+
 void Founder::survey(const Stamp& ballot, Next next) {
   const auto census = std::make_shared<Census>(
       Census{.founder = node_.self(), .places = range_.range->places, .voters = range_.voters});
   const auto proceed = [this, self = shared_from_this(), census, next] {
-    for (const NodeId id : node_.roster.others()) {
-      const Status* const status = node_.peers.in_step(id);
-      const bool may_have_data = status == nullptr || holds(*status, census->places);
-      if (!is_forced_ && may_have_data && node_.peers.at(id).is_local &&
-          !census->replies.contains(id) && !node_.peers.has_lost_records(id)) {
-        census->absent.insert(id);
-      }
-    }
-    for (const NodeId voter : census->voters) {
-      census->incarnations[voter] = node_.peers.incarnation(voter);
-    }
+    complete(*census);
     is_valid() ? (this->*next)(*census) : fail();
   };
   const auto is_over = std::make_shared<bool>(false);
@@ -143,8 +156,7 @@ void Founder::survey(const Stamp& ballot, Next next) {
       proceed();
     }
   });
-  const Survey request{
-      .ring_hash = layout_->layout->hash(), .places = census->places, .ballot = ballot};
+  const Survey request{.ring_hash = layout_->hash, .places = census->places, .ballot = ballot};
   for (const NodeId id : find_holders()) {
     node_.messenger.call(id, request,
                          [this, census, id, step = join->branch()](SurveyReply* reply) {

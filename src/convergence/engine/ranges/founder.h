@@ -44,6 +44,8 @@ class Founder : public std::enable_shared_from_this<Founder> {
   /// Returns how long the need for a log must last before this node acts, or nothing without one.
   std::optional<base::Millis> patience() const;
   std::vector<NodeId> find_holders() const;
+  /// Adds what this node knows about the members to their replies.
+  void complete(Census& census) const;
   void survey(const Stamp& ballot, Next next);
   void on_trial(const Census& census);
   void on_fenced(const Census& census);

@@ -1,6 +1,7 @@
 #include "convergence/engine/ranges/founding_plan.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <ranges>
 
@@ -13,6 +14,13 @@ namespace {
 /// Any set of this many voters has a member in common with every majority.
 std::size_t witnesses_of(const std::vector<NodeId>& voters) {
   return (voters.size() + 1) / 2;
+}
+
+/// Returns 0 if a majority of `voters` has answered, and otherwise one that has not.
+NodeId awaited_among(const Census& census, std::vector<NodeId> voters) {
+  const std::size_t witnesses = witnesses_of(voters);
+  std::erase_if(voters, [&](NodeId voter) { return census.replies.contains(voter); });
+  return voters.size() >= witnesses ? voters.front() : 0;
 }
 
 /// Divides the places so that each node has at most one tenure in each piece.
@@ -92,6 +100,16 @@ class PiecePlanner {
     return absent == voters.end() ? 0 : *absent;
   }
 
+  bool is_abandoned(const Charter& charter) const {
+    return std::ranges::find_first_of(charter.voters, census_.abandoned) != charter.voters.end();
+  }
+
+  /// Returns the nodes whose data counts for a log. The followers stand in for abandoned voters.
+  std::vector<NodeId> authorities_of(const Charter& charter) const {
+    const auto all = std::views::keys(claims_);
+    return is_abandoned(charter) ? std::vector<NodeId>(all.begin(), all.end()) : charter.voters;
+  }
+
   /// Stores that restart with their files keep the writes of a later log, but not its charter.
   bool may_have_forgotten_log(const Stamp& ballot) const {
     const auto has_forgotten = [&](const auto& voter) {
@@ -108,11 +126,12 @@ class PiecePlanner {
       return std::nullopt;
     }
     for (const auto& [ballot, charter] : std::views::reverse(charters_)) {
-      if (!has_witnesses(charter->voters)) {
+      const std::vector<NodeId> voters = authorities_of(*charter);
+      if (!has_witnesses(is_abandoned(*charter) ? census_.voters : voters)) {
         return std::nullopt;
       }
       Rank best;
-      for (const NodeId voter : charter->voters) {
+      for (const NodeId voter : voters) {
         best = is_witness(voter) ? std::max(best, claims_.at(voter).rank) : best;
       }
       // Otherwise no majority has joined that log, so it has committed nothing.
@@ -128,7 +147,7 @@ class PiecePlanner {
         best && best->second == log::Position{} && charters_.at(best->first)->is_merged;
     std::set<NodeId> sources(census_.voters.begin(), census_.voters.end());
     for (const auto& [ballot, charter] : charters_) {
-      sources.insert(charter->voters.begin(), charter->voters.end());
+      std::ranges::copy(authorities_of(*charter), std::inserter(sources, sources.end()));
       plan.awaited = std::max(plan.awaited, repeats_merge ? 0 : find_absent(charter->voters));
     }
     std::size_t complete = 0;
@@ -155,14 +174,15 @@ class PiecePlanner {
 
 FoundingPlan plan_founding(const Census& census, const Settings& settings) {
   FoundingPlan plan;
-  std::vector<NodeId> silent = census.voters;
-  for (const auto& [node, reply] : census.replies) {
-    plan.heirs.push_back(node);
-    std::erase(silent, node);
+  plan.awaited = census.replies.contains(census.founder) ? awaited_among(census, census.voters)
+                                                         : census.founder;
+  for (const auto& [datacenter, voters] : census.former_voters) {
+    plan.awaited = plan.awaited != 0 ? plan.awaited : awaited_among(census, voters);
   }
-  if (silent.size() >= witnesses_of(census.voters) || !census.replies.contains(census.founder)) {
-    return {.awaited = silent.empty() ? census.founder : silent.front()};
+  if (plan.awaited != 0) {
+    return plan;
   }
+  std::ranges::copy(std::views::keys(census.replies), std::back_inserter(plan.heirs));
   for (const PlaceSet& piece : pieces_of(census)) {
     PiecePlanner(census, settings, piece).add_to(plan);
   }

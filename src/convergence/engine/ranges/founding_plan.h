@@ -22,9 +22,13 @@ struct Census {
   PlaceSet places{};
   std::vector<NodeId> voters{};  // Of the new log.
   std::map<NodeId, SurveyReply> replies{};
-  /// The members of the ordering datacenter that have not answered, and may return with data.
+  /// The members that may have voted in a log, have not answered, and may return with data.
   std::set<NodeId> absent{};
   std::map<NodeId, Stamp> incarnations{};  // Of the voters.
+  // These are empty except during a failover.
+  /// By datacenter, the owners that may be running a log of which no other datacenter knows.
+  std::map<std::uint32_t, std::vector<NodeId>> former_voters{};
+  std::set<NodeId> abandoned{};  // The entries that only these members have are given up.
 };
 
 struct FoundingPlan {

@@ -31,9 +31,12 @@ std::vector<Owner> seats_of(const Layout& layout, const Range& range, std::uint3
 
 }  // namespace
 
-LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in,
-                     const std::string& ordering_datacenter)
-    : layout(std::move(layout_in)) {
+LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in, std::string ordering_datacenter_in,
+                     const Stamp& stamp_in)
+    : layout(std::move(layout_in)),
+      ordering_datacenter(std::move(ordering_datacenter_in)),
+      stamp(stamp_in),
+      hash(hash_bytes(encode(stamp), layout->hash())) {
   const auto datacenters = layout->datacenters();
   const bool is_unnamed =
       ordering_datacenter.empty() || ordering_datacenter == ring::kLocalOrdering;
@@ -62,7 +65,7 @@ LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in,
         logged.voters.push_back(owner.id);
       }
     }
-    logged.shape = hash_bytes(shape + encode(logged.voters));
+    logged.shape = hash_bytes(shape + encode(logged.voters) + encode(stamp));
   }
 }
 

@@ -24,13 +24,17 @@ struct LogRange {
 };
 
 struct LogLayout {
-  /// `ordering_datacenter` is the configured value.
-  LogLayout(std::shared_ptr<const Layout> layout_in, const std::string& ordering_datacenter);
+  /// The last two arguments come from the ring's Ordering.
+  LogLayout(std::shared_ptr<const Layout> layout_in, std::string ordering_datacenter_in,
+            const Stamp& stamp_in = {});
 
   /// Returns null if no range has this shape.
   const LogRange* find(std::uint64_t shape) const;
 
   std::shared_ptr<const Layout> layout;
+  std::string ordering_datacenter;
+  Stamp stamp;
+  std::uint64_t hash;  // Equal on two nodes that have the same members and ordering.
   /// If no single datacenter orders the ring, it has no logs, and this is empty.
   std::vector<LogRange> ranges;  // By Range::index.
   std::uint32_t datacenter = 0;  // The one that orders.

@@ -78,6 +78,12 @@ std::vector<RangeReport> report_ranges(const Node& node) {
   return reports;
 }
 
+bool has_all_leaders(const Node& node) {
+  return std::ranges::all_of(node.logs.layout()->ranges, [&](const LogRange& range) {
+    return find_leader_status(node, range) != nullptr;
+  });
+}
+
 bool is_copying(const Node& node, NodeId id) {
   // This spares a search of all ranges for each member.
   const Status* const peer = node.peers.status(id);
@@ -102,6 +108,9 @@ std::string log_obstacle(const Node& node) {
   }
   if (const std::string cause = node.logs.obstacle(); !cause.empty()) {
     return cause + "; bring it back, or accept the loss of what only it has with `force`";
+  }
+  if (node.failover.ordering().stage == Ordering::Stage::Moving) {
+    return {};  // The report names the failover instead.
   }
   for (const RangeReport& range : report_ranges(node)) {
     if (range.leader.empty()) {

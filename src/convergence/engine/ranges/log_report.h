@@ -14,6 +14,7 @@ namespace kvferry::convergence {
 struct Node;
 
 std::vector<RangeReport> report_ranges(const Node& node);
+bool has_all_leaders(const Node& node);
 /// Whether the member, or this node, is copying one of its ranges from a leader.
 bool is_copying(const Node& node, NodeId id);
 /// Explains why the logs could not lose a further member or have not settled, or is empty.

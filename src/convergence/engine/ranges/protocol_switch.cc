@@ -43,7 +43,8 @@ void ProtocolSwitch::extend(NodeId receiver, Status& status) const {
                   .unreached = node_.courier.unreached(),
                   .ranges = node_.logs.statuses(),
                   .databases = node_.state.opening().databases,
-                  .incarnations_hash = node_.peers.incarnations_hash()};
+                  .incarnations_hash = node_.peers.incarnations_hash(),
+                  .failover = node_.failover.status()};
   }
 }
 
@@ -67,10 +68,15 @@ void ProtocolSwitch::absorb(NodeId sender, Status& status) {
   if (!status.log) {
     node_.announce();
   }
-  if (status.state.log.phase != LogPhase::Off) {
-    status.rules_hash ^= 1U;
-    if (status.rules_hash == node_.rules_hash && phase() == LogPhase::Off) {
-      enter(LogPhase::Draining);
+  const bool has_switched = status.state.log.phase != LogPhase::Off;
+  status.rules_hash ^= has_switched ? 1U : 0U;
+  if (node_.failover.tolerates(status)) {
+    status.rules_hash = node_.rules_hash;
+  }
+  if (has_switched && status.rules_hash == node_.rules_hash) {
+    enter(std::max(phase(), LogPhase::Draining));
+    if (status.log) {
+      node_.failover.absorb(status.log->failover.ordering);
     }
   }
 }

@@ -35,9 +35,11 @@ LogState& RangeLogs::edit() {
 }
 
 const std::shared_ptr<const LogLayout>& RangeLogs::layout() const {
-  if (layout_ == nullptr || layout_->layout != node_.roster.layout()) {
-    layout_ = std::make_shared<LogLayout>(node_.roster.layout(),
-                                          node_.settings.options.ordering_datacenter);
+  const Ordering& ordering = node_.failover.ordering();
+  if (layout_ == nullptr || layout_->layout != node_.roster.layout() ||
+      layout_->stamp != ordering.stamp || layout_->ordering_datacenter != ordering.datacenter) {
+    layout_ =
+        std::make_shared<LogLayout>(node_.roster.layout(), ordering.datacenter, ordering.stamp);
   }
   return layout_;
 }
@@ -276,8 +278,7 @@ void RangeLogs::start_replicas() {
 void RangeLogs::serve(Survey request, Respond<SurveyReply> respond) {
   follow_changes();
   const bool is_trial = request.ballot.is_zero();
-  if (!is_on() || !node_.state.is_ready() ||
-      (!is_trial && request.ring_hash != node_.layout().hash())) {
+  if (!is_on() || !node_.state.is_ready() || (!is_trial && request.ring_hash != layout()->hash)) {
     respond(nullptr);
   } else if (is_trial || request.ballot <= fence_at(state(), request.places)) {
     SurveyReply reply = describe(request);
@@ -314,7 +315,7 @@ SurveyReply RangeLogs::describe(const Survey& request) const {
   SurveyReply reply{.clock = node_.clock.next(),
                     .fence = fence_at(state(), request.places),
                     .is_complete = node_.state.get().complete.contains(request.places),
-                    .is_busy = request.ring_hash != node_.layout().hash()};
+                    .is_busy = request.ring_hash != layout()->hash};
   for (const Tenure& tenure : state().tenures) {
     if (tenure.places.overlaps(request.places)) {
       reply.tenures.emplace_back(tenure).marks = encode(marks_of(tenure));

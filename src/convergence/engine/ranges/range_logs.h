@@ -20,7 +20,8 @@ class RangeLogs {
  public:
   explicit RangeLogs(Node& node) : node_(node) {}
 
-  /// The logs of the present layout. The reference is valid until the members change.
+  /// The logs of the present layout. The reference is valid until the members or the ordering
+  /// change.
   const std::shared_ptr<const LogLayout>& layout() const;
   /// Whether the ring's requests go through logs.
   bool is_on() const;

@@ -195,7 +195,7 @@ std::optional<std::uint32_t> Submitter::ordering_datacenter(const Range& range,
   const ring::BucketType* const bucket = node_.buckets.find(plain_key_of(key));
   const std::string& name = bucket != nullptr && !bucket->ordering_datacenter.empty()
                                 ? bucket->ordering_datacenter
-                                : node_.settings.options.ordering_datacenter;
+                                : node_.failover.ordering().datacenter;
   const auto datacenters = node_.layout().datacenters();
   if (name == ring::kLocalOrdering || (name.empty() && datacenters.size() == 1)) {
     return range.local_datacenter();

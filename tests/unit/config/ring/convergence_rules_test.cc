@@ -131,6 +131,8 @@ TEST_F(ConvergenceRulesTest, RefusesValuesOutsideTheirRange) {
        {"hint_sync_interval", "repair_interval", "sweep_interval", "scrub_interval"}) {
     EXPECT_EQ(findings_on("  " + key + ": 0s\n"), "E-range:" + key + ":7");
   }
+  EXPECT_EQ(findings_on("  ordering_lease: 2s\n"), "E-range:ordering_lease:7");
+  EXPECT_EQ(findings_on("  ordering_lease: 3s\n"), "W24:ordering_lease:7");
   EXPECT_EQ(findings_on("  repair_rate: 0\n"), "E-range:repair_rate:7");
   EXPECT_EQ(findings_on("  repair_rate: 32mb/s\n"), "E-num:repair_rate:7");
   EXPECT_EQ(findings_on("  repair_value_max: 268435456\n"), "");

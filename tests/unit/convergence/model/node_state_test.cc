@@ -67,6 +67,13 @@ TEST(NodeState, ReadsAndWritesTheFixtureOfFormatTwo) {
       .phase = LogPhase::On,
       .tenures = {{.charter = charter, .places = places({{0, 99}}), .slot = 30, .marks = "marks"}},
       .fences = {{.ballot = {31, 32}, .places = places({{0, 199}})}}};
+  state.ordering = {.generation = 33,
+                    .stamp = {34, 35},
+                    .stage = Ordering::Stage::Moved,
+                    .datacenter = "west",
+                    .abandoned = {"east"}};
+  state.ordering_in_file = "north";
+  state.syncs_writes = true;
   expect_fixture("node_state_format_2.bin", state);
 }
 
