@@ -19,7 +19,7 @@ base::Result<ring::RingNode> parse_planned_node(std::string_view text);
 
 /// Returns the node's tokens, separated by commas.
 std::string token_list(const ring::RingNode& node);
-/// Returns the node's entry in `dyn_seeds`.
+/// Returns the node's entry in `dyn_seeds` or a seed file.
 std::string seed_line(const ring::RingNode& node);
 
 /// Returns `nodes` without `removed`, which are peer addresses or hosts, and followed by `added`,

@@ -10,10 +10,10 @@
 #include "base/number_text.h"
 #include "base/printable.h"
 #include "cli/exit_status.h"
+#include "cli/ring/file_survey.h"
 #include "cli/ring/init/init_command.h"
 #include "cli/ring/node_plan.h"
 #include "cli/ring/ring_operator_command.h"
-#include "config/syntax/yaml_text.h"
 #include "ring/membership/ring_survey.h"
 #include "ring/topology/ring.h"
 #include "ring/topology/ring_changes.h"
@@ -39,15 +39,6 @@ constexpr std::string_view kRingUsage =
 
 base::Result<std::shared_ptr<const Ring>> make_ring(const ring::RingSurvey& survey) {
   return Ring::make(survey.options, survey.nodes);
-}
-
-std::vector<ring::NamedNode> named(const config::LoadedNodes& files) {
-  std::vector<ring::NamedNode> nodes;
-  nodes.reserve(files.nodes.size());
-  for (const config::RingNodeFile& file : files.nodes) {
-    nodes.push_back({.file = file.where.file, .config = file.node});
-  }
-  return nodes;
 }
 
 std::string count_text(std::size_t count, std::string_view noun) {
@@ -148,10 +139,10 @@ void print_moves(const Ring& before, const Ring& after, std::FILE* out) {
 
 void print_new_seeds(std::span<const RingNode> nodes, std::FILE* out) {
   if (!nodes.empty()) {
-    fmt::print(out, "\nnew entries of dyn_seeds, each ending in its node's tokens:\n");
+    fmt::print(out, "\nnew seeds, each ending in its node's tokens:\n");
   }
   for (const RingNode& node : nodes) {
-    fmt::print(out, "  - {}\n", config::yaml_scalar(seed_line(node)).text);
+    fmt::print(out, "  {}\n", base::printable(seed_line(node)));
   }
 }
 
@@ -244,7 +235,7 @@ int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err) 
   if (files.nodes.empty()) {
     return 1;
   }
-  ring::RingSurvey survey = ring::survey_ring(named(files));
+  ring::RingSurvey survey = survey_files(files);
   const auto ring = make_ring(survey);
   if (!ring) {
     return fail(err, ring.error().text());
@@ -310,7 +301,7 @@ int run_ring(const std::vector<std::string>& arguments) {
 
 std::unique_ptr<KeyExplainer> explain_ring(const config::LoadedNodes& files, bool is_tsv,
                                            std::FILE* out, std::FILE* err) {
-  const ring::RingSurvey survey = ring::survey_ring(named(files));
+  const ring::RingSurvey survey = survey_files(files);
   for (const std::string& fault : survey.faults) {
     fmt::print(err, "kvferry explain: {}\n", fault);
   }

@@ -22,6 +22,7 @@
 #include "cli/ring/terminal_text.h"
 #include "config/server_loader.h"
 #include "config/syntax/source.h"
+#include "ring/membership/seeds.h"
 
 namespace kvferry::cli {
 namespace {
@@ -199,6 +200,10 @@ class RingInit {
   }
 
   base::Result<void> add_configurations() {
+    const std::string seeds = seed_file_text(setup_);
+    if (const auto parsed = ring::parse_seed_file(seeds); !parsed) {
+      return parsed.error();
+    }
     for (const ring::RingNode& node : setup_.nodes) {
       NewFile file{host_file_name(node, kNodeFileName), node_file_text(setup_, node)};
       const config::Loaded loaded = config::load_server_text({file.name, file.content}).loaded;
@@ -206,11 +211,9 @@ class RingInit {
         if (problem.severity == config::Severity::Error) {
           return init_error(fmt::format("{} would be invalid: {}", file.name, problem.message));
         }
-        if (problem.code == "W25" && files_.empty()) {
-          warnings_.push_back(problem.message);  // The ordering datacenter is named "local".
-        }
       }
       files_.push_back(std::move(file));
+      files_.push_back({host_file_name(node, kSeedFileName), seeds});
     }
     return {};
   }
@@ -308,9 +311,6 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
     fmt::print("Copy each host's files to its {0}, and run: kvferry -c {0}/{1}\n", home,
                kNodeFileName);
   } else {
-    if (std::error_code error; !std::filesystem::equivalent(setup.home, out, error)) {
-      fmt::print("Copy these directories into {}.\n", home);
-    }
     fmt::print("Start each node on this machine with: kvferry -c {}/HOST/{}\n", home,
                kNodeFileName);
   }
@@ -365,7 +365,13 @@ int run_ring_init(std::span<const std::string> arguments) {
   }
   const std::string out = printable(request->out);
   print_setup_table(init.layout(), out);
-  print_next_steps(init.setup(), out);
+  if (request->from.empty()) {
+    print_next_steps(init.setup(), out);
+  } else {
+    fmt::print(
+        "Install all files on a new host. Running nodes need only the file '{}', and no restart.\n",
+        kSeedFileName);
+  }
   static_cast<void>(std::fflush(stdout));
   for (const auto& warnings : {init.warnings(), find_setup_risks(init.setup(), init.layout())}) {
     for (const std::string& warning : warnings) {

@@ -1,11 +1,8 @@
 #include "cli/ring/init/node_file.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <fmt/format.h>
 #include <string_view>
-#include <tuple>
-#include <vector>
 
 #include "cli/ring/node_plan.h"
 #include "config/syntax/yaml_text.h"
@@ -18,6 +15,13 @@ std::string setting_line(std::string_view key, std::string_view value,
                          std::string_view comment = {}) {
   const std::string line = fmt::format("  {}: {}", key, config::yaml_scalar(value).text);
   return comment.empty() ? line + "\n" : fmt::format("{:<32} # {}\n", line, comment);
+}
+
+std::string node_config_directory(const RingSetup& setup, const ring::RingNode& node) {
+  if (setup.home.empty()) {
+    return "/etc/kvferry";
+  }
+  return setup.is_trial() ? setup.home + "/" + peer_address_of(node).host : setup.home;
 }
 
 class NodeFileText {
@@ -58,16 +62,14 @@ class NodeFileText {
                         "for kvferry ring status; it has no password");
   }
 
+  /// Unlike `dyn_seeds`, a file changes without a restart, which a ring that has already lost a
+  /// node cannot afford.
   std::string seeds() const {
-    std::vector<ring::RingNode> nodes = setup_.nodes;
-    std::ranges::sort(nodes, {}, [](const ring::RingNode& node) {
-      return std::tie(node.datacenter, node.rack, node.tokens);
-    });
-    std::string lines = "  dyn_seeds:                     # host:port:rack:datacenter:tokens\n";
-    for (const ring::RingNode& node : nodes) {
-      lines += fmt::format("  - {}\n", config::yaml_scalar(seed_line(node)).text);
-    }
-    return lines;
+    return (is_ip_address(peer_.host) ? "" : setting_line("advertise", peer_.host)) +
+           setting_line("dyn_seed_provider", "file_provider") +
+           fmt::format(
+               "  dyn_seed_options: {{file: {}, interval: 5s}}\n",
+               config::yaml_scalar(fmt::format("{}/{}", config_directory_, kSeedFileName)).text);
   }
 
   std::string replication() const {
@@ -139,11 +141,12 @@ std::string node_file_text(const RingSetup& setup, const ring::RingNode& node) {
   return NodeFileText(setup, node).text();
 }
 
-std::string node_config_directory(const RingSetup& setup, const ring::RingNode& node) {
-  if (setup.home.empty()) {
-    return "/etc/kvferry";
+std::string seed_file_text(const RingSetup& setup) {
+  std::string text = "# host:port:rack:datacenter:tokens\n";
+  for (const ring::RingNode& node : setup.nodes) {
+    text += seed_line(node) + "\n";
   }
-  return setup.is_trial() ? setup.home + "/" + peer_address_of(node).host : setup.home;
+  return text;
 }
 
 ring::NodeAddress client_address_of(const ring::RingNode& node) {

@@ -9,11 +9,11 @@
 
 namespace kvferry::cli {
 
-/// Returns the node's kvferry.yml, which does not depend on the order of `setup.nodes`.
+/// Returns the node's kvferry.yml, which stays the same when other nodes join or leave.
 std::string node_file_text(const RingSetup& setup, const ring::RingNode& node);
 
-/// Returns the directory in which the node expects its certificates and passwords.
-std::string node_config_directory(const RingSetup& setup, const ring::RingNode& node);
+/// Returns the list of all nodes, which each of them reads while it runs.
+std::string seed_file_text(const RingSetup& setup);
 
 /// Returns the address to which the node's clients connect.
 ring::NodeAddress client_address_of(const ring::RingNode& node);

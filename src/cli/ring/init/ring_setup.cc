@@ -11,9 +11,9 @@
 #include "base/check.h"
 #include "base/number_text.h"
 #include "base/text.h"
+#include "cli/ring/file_survey.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/server_loader.h"
-#include "ring/membership/ring_survey.h"
 
 namespace kvferry::cli {
 namespace {
@@ -119,6 +119,13 @@ base::Result<void> check_setup(const RingSetup& setup) {
           "its host has a node already; give each node a host of its own, or 127.0.0.1, 127.0.0.2 "
           "and so on for a trial";
     }
+    if (node.datacenter == ring::kLocalOrdering) {
+      problem =
+          "'local' has its own meaning in ordering_datacenter; choose another datacenter name";
+    }
+    if ((node.rack + node.datacenter).find_first_of("#/") != std::string::npos) {
+      problem = "choose names without '#' and '/' for its rack and datacenter";
+    }
     if (!problem.empty()) {
       return setup_error(fmt::format("node '{}': {}", node.name, problem));
     }
@@ -152,12 +159,7 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
   if (files.nodes.empty()) {
     return first_error_of(files.problems);
   }
-  std::vector<ring::NamedNode> configs;
-  configs.reserve(files.nodes.size());
-  for (const config::RingNodeFile& file : files.nodes) {
-    configs.push_back({.file = file.where.file, .config = file.node});
-  }
-  const ring::RingSurvey survey = ring::survey_ring(configs);
+  const ring::RingSurvey survey = survey_files(files);
   if (!survey.faults.empty()) {
     return setup_error(survey.faults.front());
   }

@@ -15,13 +15,14 @@
 
 namespace kvferry::cli {
 
-/// Every file lists every node, so the output grows with the square of their number.
+/// Every node gets a list of all nodes, so the output grows with the square of their number.
 inline constexpr std::size_t kSetupNodesMax = 1000;
 inline constexpr std::string_view kNodeFileName = "kvferry.yml";
+inline constexpr std::string_view kSeedFileName = "seeds";
 inline constexpr std::string_view kPackageDataDirectory = "/var/lib/kvferry";
 inline constexpr std::uint16_t kSetupAdminPort = 9115;
 inline constexpr std::uint16_t kSetupConsolePort = 22222;
-/// Unlike the FNV and CRC hashes, this one spreads keys that differ only in their last bytes.
+/// Equal ranges need a hash that also spreads keys that differ only in their last bytes.
 inline constexpr ring::KeyHash kSetupHash = ring::KeyHash::Murmur;
 
 enum class SetupStore : std::uint8_t { Durable, Memory, Redis, Memcached };
