@@ -41,7 +41,7 @@ class Input {
   /// Includes one type that the protocol does not have.
   MessageType type() {
     constexpr auto kFirst = static_cast<unsigned>(MessageType::Status);
-    constexpr auto kCount = static_cast<unsigned>(MessageType::Browse) + 2 - kFirst;
+    constexpr auto kCount = static_cast<unsigned>(MessageType::Describe) + 2 - kFirst;
     return static_cast<MessageType>(kFirst + byte() % kCount);
   }
 

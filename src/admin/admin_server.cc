@@ -23,6 +23,41 @@ std::string_view route_method(const http::Request& request) noexcept {
   return request.method == "HEAD" ? std::string_view("GET") : request.method;
 }
 
+bool has_bearer(const http::Request& request, std::string_view token) noexcept {
+  const std::string_view given = request.field("authorization").value_or("");
+  return given.starts_with(kBearer) && is_same_token(given.substr(kBearer.size()), token);
+}
+
+http::Response token_demand() {
+  return {.status = 401,
+          .body = "this needs the admin token: Authorization: Bearer TOKEN\n",
+          .fields = {{"WWW-Authenticate", "Bearer"}}};
+}
+
+bool is_on_this_host(const net::Address& peer) {
+  if (peer.is_unix()) {
+    return true;
+  }
+  const std::string text = peer.to_string();
+  return text.starts_with("127.") || text.starts_with("[::1]") || text.starts_with("[::ffff:127.");
+}
+
+std::optional<http::Response> data_refusal(const DataAccess& access, const http::Request& request,
+                                           const net::Address& peer) {
+  if (!access.token.empty()) {
+    return has_bearer(request, access.token) ? std::nullopt : std::optional(token_demand());
+  }
+  if (!access.has_passwords && is_on_this_host(peer)) {
+    return std::nullopt;
+  }
+  return http::Response{
+      .status = 403,
+      .body = std::string(access.has_passwords ? "this server's clients need passwords"
+                                               : "the request comes from another host") +
+              ", so access to all data needs a token; set `token` under `admin` in the server's "
+              "file\n"};
+}
+
 }  // namespace
 
 bool is_from_browser(const http::Request& request) noexcept {
@@ -103,6 +138,11 @@ void AdminServer::add_action(std::string path, Handler handler, std::string help
                      .kind = RouteKind::Action});
 }
 
+void AdminServer::add_data_route(std::string path, Handler handler, std::string help) {
+  add_action(std::move(path), std::move(handler), std::move(help));
+  routes_.back().kind = RouteKind::Data;
+}
+
 void AdminServer::on_accepted(net::StreamPtr stream, const net::Address& peer) {
   if (connections_.size() >= options_.connections_max) {
     ++rejected_;
@@ -119,11 +159,8 @@ void AdminServer::forget(Connection& connection) {
 }
 
 bool AdminServer::is_allowed(const http::Request& request) const noexcept {
-  if (options_.token.empty() || request.path == kHealthPath || request.path == kReadinessPath) {
-    return true;
-  }
-  const std::string_view given = request.field("authorization").value_or("");
-  return given.starts_with(kBearer) && is_same_token(given.substr(kBearer.size()), options_.token);
+  return options_.token.empty() || request.path == kHealthPath || request.path == kReadinessPath ||
+         has_bearer(request, options_.token);
 }
 
 std::string AdminServer::list_routes() const {
@@ -146,7 +183,11 @@ http::Response AdminServer::run(const Route& route, const http::Request& request
   if (is_from_browser(request)) {
     return {.status = 403, .body = std::string(kBrowserText)};
   }
-  if (options_.log != nullptr) {
+  const bool is_data = route.kind == RouteKind::Data;
+  if (auto refusal = is_data ? data_refusal(data_access_, request, peer) : std::nullopt) {
+    return std::move(*refusal);
+  }
+  if (options_.log != nullptr && (!is_data || route.throttle.allows(loop_.now()))) {
     base::log_admin_command(*options_.log, "http", peer.is_unix() ? "unix:0" : peer.to_string(),
                             std::string(request.method) + " " + std::string(request.path));
   }
@@ -160,9 +201,7 @@ http::Response AdminServer::answer(const http::Request& request, const net::Addr
     }
   }
   if (!is_allowed(request)) {
-    return {.status = 401,
-            .body = "this needs the admin token: Authorization: Bearer TOKEN\n",
-            .fields = {{"WWW-Authenticate", "Bearer"}}};
+    return token_demand();
   }
   std::string allowed;
   for (const Route& route : routes_) {

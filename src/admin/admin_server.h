@@ -23,6 +23,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "admin/metrics_model.h"
@@ -45,6 +46,13 @@ struct AdminOptions {
   /// If set, this sees each request first and may answer it. No token guards what it returns.
   std::optional<http::Response> (*serve_static_file)(const http::Request&) = nullptr;
   bool reuse_port = false;  // Another process may listen on the same TCP port.
+};
+
+/// Who may use the routes of add_data_route(). Without a token, only clients on this host may, and
+/// only if the data has no password either.
+struct DataAccess {
+  std::string token = {};
+  bool has_passwords = true;
 };
 
 /// The owner of a server may add this route. Probes send no token, so it needs none.
@@ -83,6 +91,12 @@ class AdminServer final : private net::AcceptHandler {
   /// alone.
   void add_action(std::string path, Handler handler, std::string help = {});
 
+  /// Answers POST on exactly `path`, for a route that reveals or replaces the stored data. A
+  /// transfer takes many requests, so at most one in a second is logged.
+  void add_data_route(std::string path, Handler handler, std::string help = {});
+  void set_data_access(DataAccess access) { data_access_ = std::move(access); }
+  const std::string& token() const noexcept { return options_.token; }
+
   /// Makes /healthz return 503 while `is_draining` is true.
   void set_draining(bool is_draining) noexcept { is_draining_ = is_draining; }
 
@@ -98,13 +112,14 @@ class AdminServer final : private net::AcceptHandler {
 
  private:
   class Connection;
-  enum class RouteKind : std::uint8_t { Exact, Tree, Action };
+  enum class RouteKind : std::uint8_t { Exact, Tree, Action, Data };
   struct Route {
     std::string method;
     std::string path;
     Handler handler;
     std::string help;
     RouteKind kind = RouteKind::Exact;
+    mutable base::LogThrottle throttle{};
   };
 
   AdminServer(net::Loop& loop, AdminOptions options);
@@ -120,6 +135,7 @@ class AdminServer final : private net::AcceptHandler {
   net::Loop& loop_;
   const AdminOptions options_;
   std::vector<Route> routes_;
+  DataAccess data_access_;
   std::list<Connection> connections_;
   std::uint64_t rejected_ = 0;
   bool is_draining_ = false;

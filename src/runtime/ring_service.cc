@@ -1,5 +1,6 @@
 #include "runtime/ring_service.h"
 
+#include "ring/node/backup_console.h"
 #include "ring/node/ring_console.h"
 #include "ring/node/ring_metrics.h"
 
@@ -53,6 +54,9 @@ base::Result<void> RingService::prepare(const ring::NodeConfig& node) {
     return base::Error(console.error().code(),
                        "pool '" + node.name + "': " + console.error().text());
   }
+  if (*hub != nullptr) {
+    ring::add_backup_routes(**console, *hub, node.protocol == ring::StoreProtocol::Redis);
+  }
   convergence_ = std::move(hub).value();
   node_ = std::move(made).value();
   console_ = std::move(console).value();
@@ -72,7 +76,8 @@ base::Result<std::shared_ptr<convergence::Hub>> RingService::open_convergence(
                                             workers_.count());
 }
 
-void RingService::commit(const ring::NodeConfig& node) {
+void RingService::commit(const ring::NodeConfig& node, admin::DataAccess access) {
+  console_->set_data_access(std::move(access));
   if (std::exchange(has_joined_, true)) {
     node_->reconfigure(node);
     return;

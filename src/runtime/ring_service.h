@@ -48,8 +48,8 @@ class RingService final : private ring::ConvergenceControl {
   /// After an error nothing has changed; after a success the caller must call commit().
   base::Result<void> prepare(const ring::NodeConfig& node);
   /// The first call joins the ring, and must precede the workers' first listeners. Later calls
-  /// apply a reloaded configuration.
-  void commit(const ring::NodeConfig& node);
+  /// apply a reloaded configuration. `access` guards backups and restores.
+  void commit(const ring::NodeConfig& node, admin::DataAccess access = {});
   /// Closes the console's listener. Its connections stay open.
   void stop_listening();
 

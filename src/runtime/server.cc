@@ -428,7 +428,9 @@ base::Result<void> Server::apply(Configuration next) {
   observation_.configure(process, running_.node && running_.node->has_c_nodes);
   auto_reload_.configure(process);
   if (running_.node) {
-    ring_.commit(*running_.node);
+    ring_.commit(*running_.node,
+                 {.token = admin_.token(),
+                  .has_passwords = !process.users.empty() || !process.acl_file.empty()});
   }
   plans_.publish();
   pools_.start();

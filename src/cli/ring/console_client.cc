@@ -75,13 +75,20 @@ base::Result<std::unique_ptr<ConsoleClient>> ConsoleClient::open(const config::E
 }
 
 base::Result<std::string> ConsoleClient::exchange(const std::string& path, std::string_view body) {
+  return post(path, {}, body, kReportBytesMax, kConsoleTimeout);
+}
+
+base::Result<std::string> ConsoleClient::post(const std::string& path, std::string_view fields,
+                                              std::string_view body, std::size_t bytes_max,
+                                              base::Millis timeout) {
+  transport_->timeout = timeout;
   const config::Endpoint host =
       address_.is_unix() ? config::Endpoint{.host = "localhost", .port = 80, .path = {}, .mode = {}}
                          : address_;
   const ring::SeedEndpoint endpoint{.host = host.host, .port = host.port};
   base::Result<std::string> outcome = std::string();
-  ring::HttpClient client(*transport_, kReportBytesMax);
-  client.send(endpoint, ring::compose_request(endpoint, path, {}, body),
+  ring::HttpClient client(*transport_, bytes_max);
+  client.send(endpoint, ring::compose_request(endpoint, path, fields, body),
               [&outcome](base::Result<std::string> response) { outcome = std::move(response); });
   while (client.is_busy()) {
     loop_->run_turn(true);

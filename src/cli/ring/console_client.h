@@ -33,6 +33,12 @@ class ConsoleClient {
   /// node may or may not have received it.
   base::Result<void> send(const convergence::OperatorCommand& command);
 
+  /// Posts `body` with the header lines `fields`, and returns a response of up to `bytes_max`.
+  /// The error has only the cause, and the code Refused for a status other than 200.
+  base::Result<std::string> post(const std::string& path, std::string_view fields,
+                                 std::string_view body, std::size_t bytes_max,
+                                 base::Millis timeout);
+
  private:
   explicit ConsoleClient(config::Endpoint address);
   /// Sends a POST if there is a body, and otherwise a GET.

@@ -9,6 +9,7 @@
 
 #include "base/number_text.h"
 #include "base/printable.h"
+#include "cli/backup/backup_command.h"
 #include "cli/exit_status.h"
 #include "cli/ring/file_survey.h"
 #include "cli/ring/init/init_command.h"
@@ -266,6 +267,9 @@ int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err) 
 int run_ring(const std::vector<std::string>& arguments) {
   if (is_init_command(arguments)) {
     return run_ring_init(std::span(arguments).subspan(1));
+  }
+  if (is_backup_command(arguments)) {
+    return run_backup_command(arguments);
   }
   if (is_ring_operator_command(arguments)) {
     return run_ring_operator_command(arguments);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "convergence/engine/backup/ring_profile.h"
 #include "convergence/engine/keyspace/ring_walk.h"
 #include "convergence/engine/node.h"
 #include "convergence/engine/reporting.h"
@@ -230,6 +231,18 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
 
 Report Engine::report() const {
   return report_of(*node_);
+}
+
+const Routing& Engine::routing() const {
+  return node_->routing();
+}
+
+void Engine::profile(base::Callback<void(RingProfile&&)> done) {
+  profile_ring(*node_, std::move(done));
+}
+
+void Engine::export_page(const Export& request, base::Callback<void(ExportReply*)> done) {
+  node_->messenger.call(request.replica, request, std::move(done));
 }
 
 void Engine::drain() {

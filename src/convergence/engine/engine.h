@@ -90,8 +90,11 @@ struct PeerView {
   base::SteadyTime asked_at{};  // When this node last sent it a Status of its own accord.
 };
 
+struct Export;
+struct ExportReply;
 struct Node;
 struct ReplicaCount;
+struct RingProfile;
 
 class Engine {
  public:
@@ -129,6 +132,13 @@ class Engine {
   std::vector<PeerView> peers() const;
   /// It grows whenever a peer may have been added, removed, restarted, connected or lost.
   std::uint64_t peer_changes() const;
+  /// Returns what the host has last received.
+  const Routing& routing() const;
+
+  /// These two serve backups (model/backup.h). `done` runs once, possibly before the call returns.
+  void profile(base::Callback<void(RingProfile&&)> done);
+  /// `done` receives null if the replica does not answer.
+  void export_page(const Export& request, base::Callback<void(ExportReply*)> done);
 
   /// Hands over the ranges that this node leads, and asks the peers to send no more updates here,
   /// because the process is about to stop. It still serves its own clients.

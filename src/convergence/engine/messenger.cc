@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "convergence/engine/backup/ring_profile.h"
 #include "convergence/engine/keyspace/browse_service.h"
 #include "convergence/engine/node.h"
 #include "convergence/engine/ranges/batch_errand.h"
@@ -137,7 +138,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
   Decoder decoder(payload);
   Envelope envelope;
   const bool is_known =
-      type >= MessageType::Status && type <= MessageType::Browse && type != MessageType::Log;
+      type >= MessageType::Status && type <= MessageType::Describe && type != MessageType::Log;
   if (!is_known || !decoder.get(envelope)) {
     report_malformed(type);
     respond({});
@@ -148,7 +149,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
     return;
   }
   using Dispatch = void (Messenger::*)(NodeId, std::string_view, Engine::Responder);
-  static constexpr std::array<Dispatch, 17> kByType = {
+  static constexpr std::array<Dispatch, 19> kByType = {
       &Messenger::dispatch<Status>,  &Messenger::dispatch<Put>,
       &Messenger::dispatch<Read>,    &Messenger::dispatch<Submit>,
       &Messenger::dispatch<Prepare>, &Messenger::dispatch<Accept>,
@@ -157,7 +158,8 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
       &Messenger::dispatch<List>,    &Messenger::dispatch<Inspect>,
       &Messenger::dispatch<Flush>,   nullptr,
       &Messenger::dispatch<Survey>,  &Messenger::dispatch<Forward>,
-      &Messenger::dispatch<Browse>};
+      &Messenger::dispatch<Browse>,  &Messenger::dispatch<Export>,
+      &Messenger::dispatch<Describe>};
   const Dispatch handler =
       kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
   (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));
@@ -234,6 +236,16 @@ void Messenger::serve(NodeId /*sender*/, const Forward& request, Respond<Forward
 
 void Messenger::serve(NodeId /*sender*/, Browse request, Respond<BrowseReply> respond) {
   serve_browse(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Export& request, Respond<ExportReply> respond) {
+  node_.exports.serve(request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Describe& /*request*/,
+                      Respond<MemberProfile> respond) {
+  MemberProfile reply = profile_store(node_);
+  respond(&reply);
 }
 
 }  // namespace kvferry::convergence

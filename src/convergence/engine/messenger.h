@@ -15,6 +15,7 @@
 #include "base/callback.h"
 #include "base/log.h"
 #include "convergence/engine/engine.h"
+#include "convergence/model/backup.h"
 #include "convergence/model/codec.h"
 #include "convergence/model/messages.h"
 
@@ -117,6 +118,8 @@ class Messenger {
   void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
   void serve(NodeId sender, const Forward& request, Respond<ForwardReply> respond);
   void serve(NodeId sender, Browse request, Respond<BrowseReply> respond);
+  void serve(NodeId sender, const Export& request, Respond<ExportReply> respond);
+  void serve(NodeId sender, const Describe& request, Respond<MemberProfile> respond);
 
   Node& node_;
   NodeId self_;

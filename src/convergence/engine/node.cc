@@ -114,6 +114,7 @@ void Node::tick() {
   submitter.tick();
   leader.tick();
   hint_sender.tick();
+  exports.tick();
   wake();
   environment.after(settings.status_interval, [this] { tick(); });
 }

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "convergence/engine/backup/exports.h"
 #include "convergence/engine/engine.h"
 #include "convergence/engine/local_state.h"
 #include "convergence/engine/membership.h"
@@ -50,6 +51,7 @@ struct Node {
   NodeId self() const noexcept { return roster.self(); }
   /// The reference is valid until the members change. To keep it longer, copy roster.layout().
   const Layout& layout() const noexcept { return *roster.layout(); }
+  const Routing& routing() const noexcept { return routing_; }
   /// Keys whose bucket type limits their replicas stay unversioned.
   bool is_versioned(std::string_view key) const;
   /// A member's name and address, for people.
@@ -106,6 +108,7 @@ struct Node {
   Handover handover{*this};
   Scrubber scrubber{*this};
   Sweeper sweeper{*this};
+  Exports exports{*this};
 
  private:
   void step();

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <type_traits>
 
+#include "convergence/model/backup.h"
 #include "convergence/model/compound.h"
 #include "convergence/model/messages.h"
 
@@ -99,6 +100,14 @@ inline bool is_valid(const Browse& request, unsigned /*segment_bits*/) {
   const KeyQuery& query = request.query;
   return request.places.is_well_formed() && query.kind <= KeyQuery::Kind::Flush &&
          query.words.size() >= query.cursor_at();
+}
+
+inline bool is_valid(const Export& /*request*/, unsigned /*segment_bits*/) {
+  return true;
+}
+
+inline bool is_valid(const Describe& /*request*/, unsigned /*segment_bits*/) {
+  return true;
 }
 
 inline bool is_valid(const Flush& /*request*/, unsigned /*segment_bits*/) {

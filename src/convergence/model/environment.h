@@ -51,12 +51,17 @@ enum class MessageType : std::uint8_t {
   Survey = 78,
   Forward = 79,
   Browse = 80,
+  Export = 81,
+  Describe = 82,
 };
 
 /// Each peer has one connection per channel, so that large copies do not delay requests.
 enum class Channel : std::uint8_t { Requests, Repair };
 
 constexpr Channel channel_of(MessageType type) noexcept {
+  if (type == MessageType::Export) {
+    return Channel::Repair;
+  }
   return type < MessageType::Fetch || type >= MessageType::Flush ? Channel::Requests
                                                                  : Channel::Repair;
 }

@@ -222,6 +222,7 @@ struct StoreOpening {
   bool has_records = true;  // False only if it is certain that there is none.
   bool has_data = true;     // The same for keys.
   bool evicts = false;
+  bool has_flash = false;    // It can hold more than StoreFigures::limit_bytes.
   bool is_volatile = false;  // The records are in the node's memory, and end with its process.
   /// Names the server's serialization, such as "redis 7.0.15". Stores with equal formats may
   /// exchange values in that serialization.

@@ -94,6 +94,10 @@ std::string_view script_refusal_of(const redis::Request& request) {
   } else if (id == redis::Id::ScriptLoad || id == redis::Id::FunctionLoad) {
     script = request.args.back();
   }
+  return script_refusal_of(script);
+}
+
+std::string_view script_refusal_of(std::string_view script) {
   constexpr std::string_view kCall = "call";
   for (std::size_t at = script.find(kCall); at != std::string_view::npos; at = script.find(kCall)) {
     script.remove_prefix(at + kCall.size());

@@ -34,6 +34,7 @@ std::string_view refusal_of(const redis::Request& request, bool needs_leader = f
 /// Returns the error for a request that runs or loads a script which names a command that could
 /// reach the version database, such as SELECT, and nothing otherwise.
 std::string_view script_refusal_of(const redis::Request& request);
+std::string_view script_refusal_of(std::string_view script);
 
 /// Whether the request is FLUSHALL or FLUSHDB, with valid arguments.
 bool is_flush(const redis::Request& request);

@@ -22,6 +22,7 @@ class EmbeddedTableStore final : public TableStore {
         timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_opening_due>(this)),
         check_timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_check_due>(this)),
         measure_(place.measure_embedded),
+        has_flash_(place.direct == nullptr),
         flush_mark_(measure_().flush_mark) {
     if (place.direct != nullptr && context.options.is_redis) {
       items_.emplace(*place.direct, table());
@@ -93,7 +94,8 @@ class EmbeddedTableStore final : public TableStore {
     channel_.expect(count + 1, {}, [this](Replies replies) {
       if (!replies.is_lost) {
         check();
-        listener_->on_store_opened(finish_opening(replies.all.back() != ":0\r\n", "embedded"));
+        listener_->on_store_opened(
+            finish_opening(replies.all.back() != ":0\r\n", "embedded", has_flash_));
       }
     });
   }
@@ -128,6 +130,7 @@ class EmbeddedTableStore final : public TableStore {
   net::Timer timer_;
   net::Timer check_timer_;
   const std::function<EmbeddedFigures()> measure_;
+  const bool has_flash_;
   std::uint64_t flush_mark_;
   unsigned wipes_outstanding_ = 0;
 };

@@ -173,7 +173,7 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
     if (!replies.is_lost) {
       has_lost_flush_ = false;
       session_.set_open();
-      listener_->on_store_opened(finish_opening(has_data, "memcached"));
+      listener_->on_store_opened(finish_opening(has_data, "memcached", has_extstore_));
     }
   }
 
@@ -195,6 +195,7 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
     if (const auto time = static_cast<std::uint32_t>(stat_number(stats, "STAT time")); time != 0) {
       note_clock(context(), time * kMillisPerSecond, kMemcachedClockError + time_since(asked_at_));
     }
+    has_extstore_ = stat_number(stats, "STAT extstore_limit_maxbytes") != 0;
     can_list_keys_ = !is_turned_off(settings, "STAT dump_enabled") &&
                      !is_turned_off(settings, "STAT lru_crawler");
     report_figures(*listener_,
@@ -238,6 +239,7 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
   MemcachedIdentity identity_;
   base::SteadyTime asked_at_{};
   bool can_list_keys_ = true;
+  bool has_extstore_ = false;
   bool is_checking_ = false;
   bool has_lost_flush_ = false;
 };

@@ -334,6 +334,7 @@ class PoolStore final : public NodeStore {
       merged.has_records = merged.has_records || opening.has_records;
       merged.has_data = merged.has_data || opening.has_data;
       merged.evicts = merged.evicts || opening.evicts;
+      merged.has_flash = merged.has_flash || opening.has_flash;
       merged.databases.intersect(opening.databases);
       merged.is_volatile = opening.is_volatile;
       if (opening.format != merged.format) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "convergence/model/backup.h"
 #include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/values.h"
@@ -17,8 +18,6 @@ constexpr unsigned kReadRoundsMax = 8;
 /// A value is not read if it takes this many times the limit in the server's memory. Small elements
 /// take several times more there than in any encoding.
 constexpr std::uint64_t kMemoryPerValueByteMax = 8;
-/// The server's version and a checksum end every payload of DUMP.
-constexpr std::size_t kDumpFooterBytes = 10;
 /// A temporary key expires after this time if the node fails before renaming it.
 constexpr std::string_view kStagingLifetimeMs = "600000";
 
@@ -56,7 +55,8 @@ class ValueReading {
         });
   }
 
-  bool is_for_log = false;  // As in LoadTerms.
+  bool is_for_log = false;          // As in LoadTerms.
+  bool seeks_field_expiry = false;  // A hash is dumped first, and stays so if its fields expire.
   Store::Done<Loaded> on_loaded;
   Store::Done<Inspection> on_inspected;
 
@@ -74,7 +74,9 @@ class ValueReading {
     return purpose_ == Purpose::Digest && entry.type == "stream";
   }
   Encoding encoding_of(const Entry& entry) const noexcept {
-    return purpose_ == Purpose::Dump ? Encoding::Dump : encoding_of_type(entry.type);
+    return purpose_ == Purpose::Dump || (seeks_field_expiry && entry.type == "hash")
+               ? Encoding::Dump
+               : encoding_of_type(entry.type);
   }
 
   void add_step(std::string_view name, const Entry& entry) {
@@ -139,6 +141,11 @@ class ValueReading {
     }
     if (entry.step == Step::Size || entry.step == Step::ExactSize) {
       return take_size(entry, type, reply);
+    }
+    if (seeks_field_expiry && type == "hash" && entry.type == type &&
+        !has_field_expiry(resp::bulk_of(reply).value_or(""))) {
+      seeks_field_expiry = false;
+      return false;
     }
     const bool is_taken = entry.step == Step::String
                               ? take_string(entry, reply)
@@ -326,13 +333,16 @@ void on_staged(RedisLink& link, Staging& staging, Replies replies) {
 
 }  // namespace
 
-void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key, bool may_dump,
-                     bool is_for_log, Store::Done<Loaded> done) {
+void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
+                     const LoadTerms& terms, std::string_view own_format,
+                     Store::Done<Loaded> done) {
   using Purpose = ValueReading::Purpose;
-  auto reading = std::make_unique<ValueReading>(link, reads, std::span(&key, 1),
-                                                may_dump ? Purpose::Dump : Purpose::Elements);
+  auto reading = std::make_unique<ValueReading>(
+      link, reads, std::span(&key, 1),
+      terms.format == own_format ? Purpose::Dump : Purpose::Elements);
   reading->on_loaded = std::move(done);
-  reading->is_for_log = is_for_log;
+  reading->is_for_log = terms.is_for_log;
+  reading->seeks_field_expiry = terms.format == kBackupValueFormat;
   ValueReading::run(std::move(reading));
 }
 

@@ -12,10 +12,10 @@
 
 namespace kvferry::convergence {
 
-/// Reads the value, the expiry and the version of `key`, for Store::load(). With `may_dump`,
-/// collections are read with DUMP instead of as elements.
-void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key, bool may_dump,
-                     bool is_for_log, Store::Done<Loaded> done);
+/// Reads the value, the expiry and the version of `key`, for Store::load(). If the terms name
+/// `own_format`, collections are read with DUMP instead of as elements.
+void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
+                     const LoadTerms& terms, std::string_view own_format, Store::Done<Loaded> done);
 
 /// Store::inspect() with Detail::WithDigest. The digest of a value that is far too large to copy
 /// covers only its type.

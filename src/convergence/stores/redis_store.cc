@@ -104,8 +104,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     if (!admit(std::span(&key, 1), false, done)) {
       return;
     }
-    load_redis_item(link_, reads_, key, terms.format == identity_.format(), terms.is_for_log,
-                    std::move(done));
+    load_redis_item(link_, reads_, key, terms, identity_.format(), std::move(done));
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
     if (!admit(std::span(&key, 1), item.is_present(), done)) {

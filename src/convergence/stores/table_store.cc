@@ -422,7 +422,7 @@ std::size_t TableStore::append_unsettled_deletes(std::string& out) const {
   return unsettled_keys_.size();
 }
 
-StoreOpening TableStore::finish_opening(bool has_data, std::string_view format) {
+StoreOpening TableStore::finish_opening(bool has_data, std::string_view format, bool has_flash) {
   unsettled_keys_.clear();
   std::vector<StoredMarks> marks;
   marks.reserve(marks_.size());
@@ -434,6 +434,7 @@ StoreOpening TableStore::finish_opening(bool has_data, std::string_view format) 
           .has_records = table_.bytes() != 0,
           .has_data = has_data,
           .evicts = true,
+          .has_flash = has_flash,
           .is_volatile = true,
           .format = std::string(format),
           .marks = std::move(marks)};

@@ -67,7 +67,7 @@ class TableStore : public ServerStore {
   std::size_t append_unsettled_deletes(std::string& out) const;
   bool has_unsettled_keys() const noexcept { return !unsettled_keys_.empty(); }
   /// Forgets the unsettled keys, whose items must have been deleted, and describes the store.
-  StoreOpening finish_opening(bool has_data, std::string_view format);
+  StoreOpening finish_opening(bool has_data, std::string_view format, bool has_flash);
   /// The store has lost its items.
   void on_emptied() noexcept;
   void on_saved(std::string state) noexcept;

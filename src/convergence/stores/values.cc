@@ -117,6 +117,13 @@ std::size_t append_value_build(std::string& out, std::string_view key, const Val
   return commands;
 }
 
+bool has_field_expiry(std::string_view payload) noexcept {
+  // The first byte is the RDB type. Redis and Valkey have added these types after all plain ones.
+  constexpr unsigned char kFirstTypeWithFieldExpiry = 22;
+  return !payload.empty() &&
+         static_cast<unsigned char>(payload.front()) >= kFirstTypeWithFieldExpiry;
+}
+
 std::uint64_t string_digest(std::string_view bytes, std::uint32_t flags) noexcept {
   return nonzero_digest(hash_bytes(bytes, flags));
 }

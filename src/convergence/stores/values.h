@@ -25,6 +25,9 @@ enum class Encoding : std::uint8_t {
   SortedSet = 5,  // Members and scores in turn (ZRANGE WITHSCORES).
 };
 
+/// The format's version (2 bytes) and a checksum end every payload of DUMP.
+inline constexpr std::size_t kDumpFooterBytes = 10;
+
 /// Returns the portable encoding for a reply of TYPE, such as "zset", or Dump if there is none.
 Encoding encoding_of_type(std::string_view type) noexcept;
 
@@ -34,6 +37,9 @@ void append_value_read(std::string& out, std::string_view key, Encoding encoding
 /// Appends commands that create `key`, which must be absent, from a value that is not a string.
 /// Returns their number, or 0 if the value is malformed or has an unknown encoding.
 std::size_t append_value_build(std::string& out, std::string_view key, const Value& value);
+
+/// Whether `payload`, the DUMP of a hash, has expiry times of fields, which Hash cannot carry.
+bool has_field_expiry(std::string_view payload) noexcept;
 
 // No digest is 0.
 /// `flags` are memcached's client flags.

@@ -43,6 +43,8 @@ class AdminEndpoint {
                                bool reuse_port = false);
   /// Closes the listener for good. Its connections stay open.
   void stop_listening();
+  /// Returns an empty text if no token is configured.
+  std::string token() const { return server_ == nullptr ? "" : server_->token(); }
   /// Makes /healthz return 503.
   void set_draining();
   /// Destroys replaced servers. configure() cannot, because their handler may be its caller.

@@ -169,6 +169,10 @@ std::string describe_message(MessageType type, bool is_reply, std::string_view p
       return printed_message<Forward>("Forward", is_reply, body);
     case MessageType::Browse:
       return printed_message<Browse>("Browse", is_reply, body);
+    case MessageType::Export:
+      return "Export";
+    case MessageType::Describe:
+      return "Describe";
     case MessageType::Survey:
       return printed_message<Survey>("Survey", is_reply, body);
   }

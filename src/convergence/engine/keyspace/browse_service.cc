@@ -63,6 +63,24 @@ class LogWait final : public log::Errand, public std::enable_shared_from_this<Lo
   StepDone done_;
 };
 
+/// No log brings the unordered writes from the time when this node was away, but any majority
+/// has them.
+bool may_lack_unordered_writes(Node& node, const Range& range) {
+  const std::uint32_t racks = node.layout().rack_count(range.local_datacenter());
+  std::uint32_t compared = 1;
+  bool has_doubt = false;
+  for (const Owner& owner : std::span(range.owners).subspan(1, racks - 1)) {
+    const Status* const status = node.peers.in_step(owner.id);
+    if (status != nullptr && status->log && status->state.complete.contains(range.places)) {
+      const bool is_known = node.anti_entropy.has_compared(owner.id) ||
+                            status->log->latest_unordered <= node.state.get().synced.time;
+      compared += is_known ? 1U : 0U;
+      has_doubt = has_doubt || !is_known;
+    }
+  }
+  return has_doubt && 2 * compared <= racks;
+}
+
 class PageReading final : public std::enable_shared_from_this<PageReading> {
  public:
   PageReading(Node& node, Browse request, Respond<BrowseReply> respond)
@@ -73,24 +91,16 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
         reply_{.incarnation = node.state.get().incarnation} {}
 
   void run() {
-    const auto is_doubtful = [this](const Range& range) {
-      return is_wanted(range) && may_lack_unordered_writes(range);
-    };
     if (!is_complete() ||
-        (request_.query.cursor != 0 && request_.source.incarnation != reply_.incarnation) ||
-        (request_.awaits_logs && std::ranges::any_of(node_.layout().ranges(), is_doubtful))) {
+        (request_.query.cursor != 0 && request_.source.incarnation != reply_.incarnation)) {
       respond_(nullptr);
-      return;
+    } else if (request_.awaits_logs) {
+      await_completeness(node_, request_.places, [this, self = shared_from_this()](bool has_all) {
+        has_all ? read(first_kind()) : respond_(nullptr);
+      });
+    } else {
+      read(first_kind());
     }
-    const auto join = Join::start([this, self = shared_from_this()](bool has_caught_up) {
-      has_caught_up ? read(first_kind()) : respond_(nullptr);
-    });
-    for (const LogRange& range : node_.logs.layout()->ranges) {
-      if (request_.awaits_logs && node_.logs.is_on() && is_wanted(*range.range)) {
-        std::make_shared<LogWait>(node_, range, join->branch())->run();
-      }
-    }
-    join->close();
   }
 
  private:
@@ -110,24 +120,6 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
            node_.state.get().complete.contains(request_.places) &&
            request_.query.database < node_.state.opening().databases.count &&
            !(node_.logs.is_on() && std::ranges::any_of(node_.logs.layout()->ranges, is_behind));
-  }
-
-  /// No log brings the unordered writes from the time when this node was away, but any majority
-  /// has them.
-  bool may_lack_unordered_writes(const Range& range) const {
-    const std::uint32_t racks = node_.layout().rack_count(range.local_datacenter());
-    std::uint32_t compared = 1;
-    bool has_doubt = false;
-    for (const Owner& owner : std::span(range.owners).subspan(1, racks - 1)) {
-      const Status* const status = node_.peers.in_step(owner.id);
-      if (status != nullptr && status->log && status->state.complete.contains(range.places)) {
-        const bool is_known = node_.anti_entropy.has_compared(owner.id) ||
-                              status->log->latest_unordered <= node_.state.get().synced.time;
-        compared += is_known ? 1U : 0U;
-        has_doubt = has_doubt || !is_known;
-      }
-    }
-    return has_doubt && 2 * compared <= racks;
   }
 
   Kind first_kind() const {
@@ -192,6 +184,27 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
 };
 
 }  // namespace
+
+void await_completeness(Node& node, const PlaceSet& places, StepDone done) {
+  const auto is_wanted = [&](const Range& range) {
+    return places.contains(range.places.front().last);
+  };
+  const auto is_doubtful = [&](const Range& range) {
+    return is_wanted(range) && may_lack_unordered_writes(node, range);
+  };
+  if (!node.state.get().complete.contains(places) ||
+      std::ranges::any_of(node.layout().ranges(), is_doubtful)) {
+    done(false);
+    return;
+  }
+  const auto join = Join::start(std::move(done));
+  for (const LogRange& range : node.logs.layout()->ranges) {
+    if (node.logs.is_on() && is_wanted(*range.range)) {
+      std::make_shared<LogWait>(node, range, join->branch())->run();
+    }
+  }
+  join->close();
+}
 
 void serve_browse(Node& node, Browse request, Respond<BrowseReply> respond) {
   std::make_shared<PageReading>(node, std::move(request), std::move(respond))->run();

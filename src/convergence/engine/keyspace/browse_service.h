@@ -3,9 +3,14 @@
 // Threads: one.
 #pragma once
 
+#include "convergence/engine/join.h"
 #include "convergence/engine/messenger.h"
 
 namespace kvferry::convergence {
+
+/// Waits until this node has all writes to `places`, which are whole ranges, that were acknowledged
+/// before the call. `done` receives false if that is not certain, and may run before this returns.
+void await_completeness(Node& node, const PlaceSet& places, StepDone done);
 
 /// Count and Random fall back on a scan if the store has keys outside the requested places. Flush
 /// removes the page's unversioned keys from this store, and returns the others.

@@ -161,14 +161,22 @@ void RangeReplica::begin(log::Work& work) {
     return;
   }
   node_.turnstile.enter(Turnstile::Side::Logs, [this, self = shared_from_this(), &work] {
-    if (!node_.state.is_current(generation_)) {
-      node_.turnstile.leave();
-    } else if (work.jobs.empty()) {
-      applier_->run(work, is_forced_, [self, &work] { self->on_applied(work); });
+    if (node_.exports.empty()) {
+      store(work);
     } else {
-      execute(work);
+      node_.exports.before_work(charter_.ballot, work, [self, &work](bool) { self->store(work); });
     }
   });
+}
+
+void RangeReplica::store(log::Work& work) {
+  if (!node_.state.is_current(generation_)) {
+    node_.turnstile.leave();
+  } else if (work.jobs.empty()) {
+    applier_->run(work, is_forced_, [self = shared_from_this(), &work] { self->on_applied(work); });
+  } else {
+    execute(work);
+  }
 }
 
 void RangeReplica::execute(log::Work& work) {
@@ -199,6 +207,9 @@ void RangeReplica::on_applied(log::Work& work) {
 
 void RangeReplica::end(const log::Work& work) {
   const bool is_inside = work.saves_marks;
+  if (is_inside) {
+    node_.exports.after_work(charter_.ballot, work);
+  }
   if (node_.state.is_current(generation_)) {
     log_.on_stored(node_.environment.now());
     is_stopped_ ? node_.wake() : touch();

@@ -1,0 +1,30 @@
+// `kvferry ring backup` and `kvferry ring restore`.
+//
+// Threads: the main thread.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace kvferry::cli {
+
+inline constexpr std::string_view kRingBackupUsage =
+    "usage: kvferry ring backup [--token-file FILE] ADDRESS FILE\n"
+    "       kvferry ring restore [--token-file FILE] [--replace | --check] ADDRESS SOURCE\n"
+    "Copies the data of a running ring. ADDRESS is the stats_listen of any of its nodes.\n"
+    "  backup        writes all keys and function libraries to FILE on this machine\n"
+    "  restore       checks SOURCE, and then writes it to the ring; SOURCE is a backup,\n"
+    "                or a running server: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]\n"
+    "  --token-file  a file with the node's admin token\n"
+    "  --replace     accepts a ring that has keys, and overwrites those of the same name\n"
+    "  --check       only checks that SOURCE is intact and fits the ring\n"
+    "Exit status: 0 finished, 1 failed or refused, 2 usage, 3 no report from the node.\n";
+
+/// Whether the words after `kvferry ring` are one of these commands and not a list of files.
+bool is_backup_command(const std::vector<std::string>& arguments);
+
+/// Returns the exit status. is_backup_command() must be true for `arguments`.
+int run_backup_command(const std::vector<std::string>& arguments);
+
+}  // namespace kvferry::cli
