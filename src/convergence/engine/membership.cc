@@ -125,15 +125,21 @@ void Membership::exchange(NodeId id) {
     return;
   }
   peer.asked_at = peer.last_asked_at = node_.environment.now();
-  ++open_exchanges_;
+  const auto open = open_exchanges_.insert(peer.last_asked_at);
   peer.must_ask_again = false;
-  node_.messenger.call(id, compose(id), [this, id, was_stopping = is_stopping_](Status* reply) {
-    --open_exchanges_;
-    on_exchanged(id, was_stopping, reply);
-    if (node_.status_schedule.review(id)) {
-      on_peer_changed();
-    }
-  });
+  node_.messenger.call(id, compose(id),
+                       [this, id, open, was_stopping = is_stopping_](Status* reply) {
+                         open_exchanges_.erase(open);
+                         on_exchanged(id, was_stopping, reply);
+                         if (node_.status_schedule.review(id)) {
+                           on_peer_changed();
+                         }
+                       });
+}
+
+bool Membership::has_late_exchange() const {
+  return !open_exchanges_.empty() &&
+         node_.environment.now() - *open_exchanges_.begin() > node_.settings.log.election_timeout;
 }
 
 void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
@@ -209,7 +215,7 @@ Status Membership::compose(NodeId receiver) {
     status.state.roster = node_.roster.entries();
   }
   node_.protocol.extend(receiver, status);
-  node_.status_schedule.on_composed(status);
+  node_.status_schedule.on_composed(receiver, status);
   return status;
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 
 #include "base/result.h"
@@ -32,7 +33,8 @@ class Membership {
 
   /// Sends this node's status to a connected peer, as soon as no earlier one is outstanding.
   void exchange(NodeId id);
-  bool has_open_exchange() const noexcept { return open_exchanges_ != 0; }
+  /// Whether some Status has been outstanding for longer than an election timeout.
+  bool has_late_exchange() const;
   /// It grows whenever a peer's link, process or membership may have changed.
   std::uint64_t peer_changes() const noexcept { return peer_changes_; }
   /// Advances the phase and checks the clock. It runs after every change.
@@ -80,7 +82,7 @@ class Membership {
   Node& node_;
   base::SteadyTime started_at_;
   std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
-  std::size_t open_exchanges_ = 0;
+  std::multiset<base::SteadyTime> open_exchanges_;  // When each began.
   std::uint64_t peer_changes_ = 0;
   bool is_ring_known_ = true;
   bool has_waited_ = false;

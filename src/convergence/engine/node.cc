@@ -48,6 +48,11 @@ std::string Node::name(NodeId id) const {
 }
 
 void Node::wake() {
+  has_news_ = true;
+  wake_for_routine();
+}
+
+void Node::wake_for_routine() {
   if (!std::exchange(is_awake_, true)) {
     environment.after(base::Millis(0), [this] { step(); });
   }
@@ -87,19 +92,29 @@ void Node::pace(std::size_t bytes, base::Callback<void()> next) {
 
 void Node::step() {
   is_awake_ = false;
-  membership.step();
+  const bool is_full = std::exchange(has_news_, false) || !status_schedule.is_sparse();
+  if (is_full) {
+    membership.step();
+  }
   protocol.step();
   failover.step();
   fence.step();
   logs.step();
-  dispatcher.step();
-  courier.step();
+  if (is_full) {
+    dispatcher.step();
+    courier.step();
+  }
   recovery.step();
   anti_entropy.step();
   handover.step();
   scrubber.step();
   sweeper.step();
-  hint_sender.step();
+  if (is_full || hint_sender.may_have_hints()) {
+    hint_sender.step();
+  }
+  if (!is_full) {
+    return;
+  }
   if (Routing routing = routing_of(*this); routing != routing_) {
     routing_ = std::move(routing);
     host.on_routing(routing_);
@@ -115,7 +130,7 @@ void Node::tick() {
   leader.tick();
   hint_sender.tick();
   exports.tick();
-  wake();
+  wake_for_routine();
   environment.after(settings.status_interval, [this] { tick(); });
 }
 

@@ -64,7 +64,10 @@ struct Node {
   /// Lets every background job look for work at the end of this event-loop iteration.
   void wake();
   void wake_after(base::Millis delay);
-  /// The same, and sends the peers this node's status, because something in it has changed.
+  /// As wake(), if nothing has changed about the members. A large ring then skips the jobs that
+  /// look at each of them.
+  void wake_for_routine();
+  /// Wakes the node, and sends the peers this node's status, because something in it has changed.
   void announce();
   /// Counts `bytes` toward `repair_rate`, and runs `next` as soon as that allows, possibly at once.
   void pace(std::size_t bytes, base::Callback<void()> next);
@@ -117,6 +120,7 @@ struct Node {
   base::SteadyTime announced_at_{};
   base::SteadyTime paced_until_{};
   bool is_awake_ = false;
+  bool has_news_ = false;
   bool is_announcing_ = false;
 };
 

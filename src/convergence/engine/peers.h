@@ -31,8 +31,9 @@ struct Peer {
   Stamp last_synced{};                          // From its last status, kept while it is down.
   DatabaseLimits databases{};                   // The same.
   base::SteadyTime last_asked_at{};
-  base::SteadyTime heard_at{};  // When `status` arrived.
-  std::uint64_t news_hash = 0;  // See StatusSchedule::review().
+  base::SteadyTime heard_at{};              // When `status` arrived.
+  std::uint64_t news_hash = 0;              // See StatusSchedule::review().
+  std::int64_t reviewed_clock_base_ms = 0;  // The same.
   bool must_ask_again = false;
   bool has_connected = false;  // It has sent this process a Status of its own accord.
   bool knows_of_drain = false;

@@ -9,6 +9,11 @@
 namespace kvferry::convergence {
 namespace {
 
+/// Clocks drift without any news, so all jobs run after this many intervals at the latest.
+constexpr std::uint64_t kTicksPerFullStep = 30;
+/// A larger step of the own wall clock is followed at once.
+constexpr base::Millis kClockJitterMax{5};
+
 /// Covers all of a status but the fields that change in a healthy ring or depend on the receiver.
 std::uint64_t hash_news(Status status) {
   status.clock.time = 0;
@@ -57,20 +62,31 @@ bool StatusSchedule::is_distant(NodeId id) const {
 }
 
 void StatusSchedule::tick() {
-  if (!is_sparse() || are_all_due_ ||
-      is_clock_jump(node_.clock.base_of(node_.environment.unix_ms()) - own_clock_base_ms_)) {
+  const std::int64_t base_ms = node_.clock.base_of(node_.environment.unix_ms());
+  const std::int64_t moved_ms = base_ms - std::exchange(own_clock_base_ms_, base_ms);
+  are_all_due_ = are_all_due_ || is_clock_jump(moved_ms);
+  if (!is_sparse()) {
     exchange_all();
     return;
   }
+  if (!are_all_due_) {
+    exchange_due();  // That may reveal news for all.
+  }
+  if (std::abs(moved_ms) > kClockJitterMax.count() || ++ticks_ % kTicksPerFullStep == 0) {
+    node_.wake();
+  }
+  if (are_all_due_) {
+    exchange_all();
+  }
+}
+
+void StatusSchedule::exchange_due() {
   due_.insert(node_.layout().partners().begin(), node_.layout().partners().end());
   for (std::size_t i = 0; i < node_.settings.distant_statuses; ++i) {
     due_.insert(distant_[rotation_++ % distant_.size()]);
   }
   for (const NodeId id : std::exchange(due_, {})) {
     node_.membership.exchange(id);
-  }
-  if (are_all_due_) {  // These exchanges have revealed news.
-    exchange_all();
   }
 }
 
@@ -79,8 +95,9 @@ void StatusSchedule::exchange_all() {
   for (const auto& [id, peer] : node_.peers.all()) {
     node_.membership.exchange(id);
   }
-  are_all_due_ = false;
-  own_clock_base_ms_ = node_.clock.base_of(node_.environment.unix_ms());
+  if (std::exchange(are_all_due_, false) && is_sparse()) {
+    node_.wake();
+  }
 }
 
 void StatusSchedule::watch(NodeId id) {
@@ -95,10 +112,24 @@ void StatusSchedule::watch(NodeId id) {
   }
 }
 
-void StatusSchedule::on_composed(const Status& status) {
+void StatusSchedule::on_composed(NodeId receiver, Status& status) {
   if (is_sparse() && status.log) {
     const std::uint64_t hash = is_steady(status) ? hash_news(status) : 0;
     are_all_due_ = std::exchange(own_news_hash_, hash) != hash || hash == 0 || are_all_due_;
+    if (missed_.erase(receiver) != 0) {
+      status.log->unreached.push_back(receiver);
+    }
+  }
+}
+
+void StatusSchedule::follow_up(const std::vector<NodeId>& unreached) {
+  for (const NodeId id : unreached) {
+    if (id == node_.self()) {
+      are_all_due_ = true;  // Some member's news does not arrive by itself.
+    } else if (node_.peers.is_up(id)) {
+      missed_.insert(id);
+      watch(id);
+    }
   }
 }
 
@@ -107,24 +138,26 @@ bool StatusSchedule::review(NodeId id) {
     return false;
   }
   Peer& peer = node_.peers.at(id);
-  const Status* const status = node_.peers.in_step(id);
-  if (status == nullptr || !status->log || !is_steady(*status) ||
-      status->roster_hash != node_.roster.hash()) {
+  const Status* const status = node_.peers.status(id);
+  // A node that is starting has yet to connect to most members.
+  if (status != nullptr && status->log && !status->is_stopping) {
+    follow_up(status->log->unreached);
+  }
+  if (status == nullptr || !status->log || node_.peers.in_step(id) == nullptr ||
+      !is_steady(*status) || status->roster_hash != node_.roster.hash()) {
     due_.insert(id);
     peer.news_hash = 0;
     return true;
-  }
-  for (const NodeId unreached : status->log->unreached) {
-    // News does not arrive by itself at a node that its peers cannot connect to.
-    are_all_due_ = are_all_due_ || unreached == node_.self();
-    watch(unreached);
   }
   if (!peer.clock_base_ms ||
       is_clock_jump(node_.clock.base_of(status->unix_ms) - *peer.clock_base_ms)) {
     watch(id);
   }
   const std::uint64_t hash = hash_news(*status);
-  return std::exchange(peer.news_hash, hash) != hash;
+  const std::int64_t base_ms = peer.clock_base_ms.value_or(0);
+  const bool has_jumped =
+      is_clock_jump(base_ms - std::exchange(peer.reviewed_clock_base_ms, base_ms));
+  return std::exchange(peer.news_hash, hash) != hash || has_jumped;
 }
 
 /// Distant members learn of a silent failure only in this way. Further changes wait for tick().

@@ -45,8 +45,9 @@ class StatusSchedule {
   /// Asks a distant member in the next interval, and also at once if it was not asked in the last.
   void watch(NodeId id);
 
-  /// Receives every status that this node sends.
-  void on_composed(const Status& status);
+  /// Receives every status that this node sends. If another member cannot reach the receiver, it
+  /// lists the receiver as unreached, because that member has no way to report it.
+  void on_composed(NodeId receiver, Status& status);
   /// Runs after each of a peer's statuses, and after a failed exchange. In a sparse ring, it
   /// returns whether there is news for the background jobs. In others, each status wakes them.
   bool review(NodeId id);
@@ -54,13 +55,18 @@ class StatusSchedule {
   void on_reach_changed();
 
  private:
+  void exchange_due();
+  void follow_up(const std::vector<NodeId>& unreached);
+
   Node& node_;
   std::vector<NodeId> distant_;  // Sorted.
   std::size_t rotation_ = 0;     // The next index into `distant_`, modulo its size.
   std::set<NodeId> due_;
+  std::set<NodeId> missed_;  // They have yet to learn that some member cannot reach them.
+  std::uint64_t ticks_ = 0;
   bool are_all_due_ = false;
   std::uint64_t own_news_hash_ = 0;
-  std::int64_t own_clock_base_ms_ = 0;  // As of the last exchange with all peers.
+  std::int64_t own_clock_base_ms_ = 0;  // As of the last tick().
   base::SteadyTime next_alarm_at_{};
 };
 

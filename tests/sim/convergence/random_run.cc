@@ -354,6 +354,7 @@ std::string run_random_sparse(std::uint64_t seed, Statistics& statistics) {
   for (std::vector<std::size_t>& racks : layout.datacenters) {
     std::ranges::fill(racks, 3);
   }
+  layout.members_max = 16;
   layout.has_even_tokens = run.chance(0.8);
   layout.settings.distant_statuses = 1;
   const std::vector<std::string> keys = random_keys(run);

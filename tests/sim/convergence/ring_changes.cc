@@ -9,7 +9,6 @@ namespace {
 
 constexpr base::Millis kOperatorPollInterval{150};
 constexpr base::Millis kDiscoveryDelayMax{300};
-constexpr std::size_t kMembersMax = 6;
 
 }  // namespace
 
@@ -20,7 +19,7 @@ void RingChanges::begin(Kind kind, Machine& machine) {
     return other != &machine && other->address.datacenter == datacenter;
   });
   if (cluster_.changing_member != nullptr || !std::ranges::all_of(members, &Machine::is_whole) ||
-      (kind <= Kind::NewRack && members.size() >= kMembersMax) ||
+      (kind <= Kind::NewRack && members.size() >= cluster_.layout().members_max) ||
       (kind == Kind::Leave && is_alone) ||
       (kind == Kind::Remove && !cluster_.may_lose_data(machine))) {
     return;
@@ -99,7 +98,8 @@ bool RingChanges::has_synced(const Machine& member) const {
 bool RingChanges::knows_of_change(const Machine& member) const {
   const std::optional<NodeState> state = member.saved_state();
   const auto is_subject = [this](const RosterEntry& entry) {
-    return entry.rack == subject_->node.rack && entry.standing != Standing::Left &&
+    return entry.datacenter == subject_->node.datacenter && entry.rack == subject_->node.rack &&
+           entry.standing != Standing::Left &&
            static_cast<std::uint32_t>(entry.tokens.front()) ==
                subject_->node.tokens.front().magnitude;
   };

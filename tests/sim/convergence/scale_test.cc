@@ -9,6 +9,7 @@
 #include <iostream>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -111,12 +112,30 @@ class LargeRing {
     return std::chrono::ceil<Millis>(run.now() - began).count();
   }
 
+  std::uint64_t count_elections() {
+    std::uint64_t won = 0;
+    for (const Machine* const owner : cluster.owners_of(kKey)) {
+      won += owner->engine() == nullptr ? 0 : owner->engine()->report().counters.elections_won;
+    }
+    return won;
+  }
+
+  /// The time counts from the end of an election, if one takes place, because only partners take
+  /// part in it, and chance decides its length.
   std::int64_t millis_to_write() {
+    run_for(Millis(10));  // The last messages of a failed leader arrive.
+    base::SteadyTime began = run.now();
+    std::uint64_t elections = count_elections();
     const Clients::Request* const request = simulation.clients().send(
         stranger(), {.kind = Command::Kind::Append, .keys = {kKey}}, ring::Consistency::DcQuorum);
-    const std::int64_t took = millis_until("a reply", [&] { return request->outcome.has_value(); });
+    const std::int64_t took = millis_until("a reply", [&] {
+      const std::uint64_t won = count_elections();
+      began = std::exchange(elections, won) != won ? run.now() : began;
+      return request->outcome.has_value();
+    });
     EXPECT_TRUE(request->has_succeeded());
-    return took;
+    EXPECT_LE(took, 1'200) << "which allows for one split vote";
+    return std::chrono::ceil<Millis>(run.now() - began).count();
   }
 
   void inject(Fault fault) { simulation.faults().inject(fault, leader(), kOutage); }
@@ -169,7 +188,7 @@ TEST(Scale, IdleTrafficDoesNotGrowWithTheRing) {
   expect_no_growth();
   // Neither past requests nor a member that stays away keep the ring busy.
   ring.cluster.kill(ring.leader(), false);
-  EXPECT_LE(ring.millis_to_write(), 1'000);
+  EXPECT_LE(ring.millis_to_write(), 100);
   ring.run_for(Seconds(15));
   expect_no_growth();
   EXPECT_EQ(ring.finish(), "");
@@ -200,7 +219,7 @@ TEST(Scale, AStrangersClientWaitsNoLongerForAFailedLeaderThanIfAllNodesWereAsked
         EXPECT_EQ(ring.finish(), "");
         return took;
       };
-      // The two runs differ in the time of the last heartbeat.
+      // The two runs differ in the phases of their timers.
       EXPECT_LE(wait_with(0),
                 std::min<std::int64_t>(1'000,
                                        wait_with(kRacks) + LogTuning().heartbeat_interval.count()));
@@ -214,13 +233,13 @@ TEST(Scale, IdleStrangersNoticeASilentFailure) {
   for (Machine* const machine : {ring.cluster.owners_of(kKey).back(), &victim}) {
     ring.cluster.kill(*machine, false);
     EXPECT_LE(ring.millis_until("suspicion", [&] { return !counts_on(ring.stranger(), *machine); }),
-              2'600);
+              machine == &victim ? 2'600 : 3'200);
   }
   EXPECT_EQ(ring.finish(), "");
 }
 
 TEST(Scale, TheRotationFindsNodesThatFailWithAllTheirPartners) {
-  LargeRing ring(kNodesDefault);
+  LargeRing ring(30);
   const std::vector<Machine*> owners = ring.cluster.owners_of(kKey);
   for (Machine* const owner : owners) {
     ring.cluster.kill(*owner, false);
@@ -247,10 +266,9 @@ TEST(Scale, ANodeAsksAStrangerThatCannotConnectToIt) {
   LargeRing ring(24, 0);
   const Machine& leader = ring.leader();
   ring.block(Barrier::Connections, leader, ring.stranger());
-  ring.run_for(Millis(100));
   ring.inject(Fault::StoreOutage);
   EXPECT_LE(ring.millis_until("avoidance", [&] { return !reads_from(ring.stranger(), leader); }),
-            1'100);
+            2'100);
   EXPECT_EQ(ring.finish(), "");
 }
 

@@ -206,8 +206,8 @@ void Courier::tick() {
                 [this](const auto& one) { return one.second <= node_.environment.now(); });
   node_.logs.tick();
   node_.dispatcher.tick();
-  // Time alone changes a link only while a reply is due. All other changes wake the node.
-  if (!node_.status_schedule.is_sparse() || node_.membership.has_open_exchange()) {
+  // Time alone changes a link only while a reply is late. All other changes wake the node.
+  if (!node_.status_schedule.is_sparse() || node_.membership.has_late_exchange()) {
     review_links();
   }
   keep_ticking();

@@ -70,7 +70,8 @@ void AntiEntropy::start_round(NodeId peer) {
   const base::SteadyTime began = node_.environment.now();
   Schedule& schedule = schedules_[peer];
   schedule.due = began + node_.settings.options.repair_interval;
-  node_.wake_after(node_.settings.options.repair_interval);
+  node_.environment.after(node_.settings.options.repair_interval,
+                          [this] { node_.wake_for_routine(); });
   RoundOptions options;
   options.places = node_.layout().owned();
   options.looks_twice = true;
@@ -92,19 +93,23 @@ void AntiEntropy::start_round(NodeId peer) {
               if (was_requested && schedule.due != began) {
                 schedule.is_requested = false;
               }
-              node_.wake();
+              node_.wake_for_routine();
             });
 }
 
 /// A requested pass does not wait for partners that are down.
 void AntiEntropy::finish_pass() {
+  if (pass_size_ == 0) {
+    return;
+  }
   bool is_open = false;
   for (auto& [peer, schedule] : schedules_) {
     schedule.is_requested = schedule.is_requested && node_.peers.in_step(peer) != nullptr &&
                             std::ranges::count(node_.layout().partners(), peer) != 0;
     is_open = is_open || schedule.is_requested;
   }
-  if (!is_open && std::exchange(pass_size_, 0) != 0) {
+  if (!is_open) {
+    pass_size_ = 0;
     ++passes_;
   }
 }
@@ -133,17 +138,16 @@ void AntiEntropy::advance_horizon() {
   if (!state.has_adopted || !node_.state.is_whole()) {
     return;
   }
-  // In a large ring, nearly every status would cause a small step, and with it a write to the
-  // store.
-  const base::Millis least =
-      node_.status_schedule.is_sparse() ? node_.settings.options.repair_interval : base::Millis(0);
-  const std::int64_t needed_ms =
-      state.horizon.unix_ms() + (node_.settings.horizon_lag + least).count();
+  // In a large ring, each status would cause a pass over all members and a write to the store.
+  const base::SteadyTime now = node_.environment.now();
+  if (node_.status_schedule.is_sparse() && now < horizon_due_) {
+    return;
+  }
+  horizon_due_ = now + node_.settings.options.repair_interval;
   Stamp lowest = state.synced;
   for (const NodeId id : node_.roster.others()) {
     const Status* const status = node_.peers.in_step(id);
-    if (status == nullptr || !status->state.has_adopted ||
-        status->state.synced.unix_ms() < needed_ms) {
+    if (status == nullptr || !status->state.has_adopted) {
       return;
     }
     lowest = std::min(lowest, status->state.synced);

@@ -58,6 +58,7 @@ class AntiEntropy {
   base::SteadyTime started_at_;
   std::map<NodeId, Schedule> schedules_;
   std::uint64_t ring_hash_ = 0;
+  base::SteadyTime horizon_due_{};
   std::uint64_t compared_ring_hash_ = 0;  // See has_compared_datacenter().
   std::uint64_t generation_ = 0;
   Progress round_;

@@ -36,9 +36,18 @@ void HintSender::send_read_repairs() {
   }
 }
 
+bool HintSender::may_have_hints() const {
+  return empty_at_ != node_.hints.counters().stored;
+}
+
 void HintSender::step() {
+  empty_at_ = node_.hints.counters().stored;
   for (const auto& [id, member] : node_.roster.all()) {
-    if (node_.hints.bytes(member.name) == 0 || busy_.contains(id) || resting_.contains(id)) {
+    if (node_.hints.bytes(member.name) == 0) {
+      continue;
+    }
+    empty_at_.reset();
+    if (busy_.contains(id) || resting_.contains(id)) {
       continue;
     }
     if (member.entry.standing != Standing::Member) {

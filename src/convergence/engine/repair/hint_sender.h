@@ -7,7 +7,9 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -35,6 +37,8 @@ class HintSender {
 
   /// Delivers the stored hints of every replica that is up.
   void step();
+  /// It is false if the last step found no hints, and none has been stored since.
+  bool may_have_hints() const;
   /// Drops expired hints, and lets replicas that refused a message be tried again. It runs once a
   /// second.
   void tick();
@@ -49,8 +53,9 @@ class HintSender {
   void send_read_repairs();
 
   Node& node_;
-  std::set<NodeId> busy_;     // A message is on its way to these.
-  std::set<NodeId> resting_;  // These have refused one, and get the next after tick().
+  std::optional<std::uint64_t> empty_at_;  // HintCounters::stored when all queues were empty.
+  std::set<NodeId> busy_;                  // A message is on its way to these.
+  std::set<NodeId> resting_;               // These have refused one, and get the next after tick().
   std::map<NodeId, std::vector<Record>> read_repairs_;
   bool repairs_reads_;
 };
