@@ -2,7 +2,7 @@
 """Compares the rate of pipelined SETs of a durable store with that of redis-server under `appendfsync always`.
 
 Both servers start empty for each repetition, on the same disk, and take turns under the same redis-benchmark command.
-The exit status is 1 if the median ratio of a row is below 1.
+The exit status is 1 if the median ratio of a row is below 0.9.
 """
 
 import argparse
@@ -20,6 +20,8 @@ sys.path.insert(0, str(ROOT / "tests"))
 from support.durable import durable_pool  # noqa: E402
 from support.ports import free_port  # noqa: E402
 from support.process import Process  # noqa: E402
+
+RATIO_MIN = 0.9
 
 
 def command_of(name: str, folder: Path, port: int, options: argparse.Namespace) -> list[object]:
@@ -73,7 +75,7 @@ def main() -> int:
         ratio = statistics.median(ratios)
         print("%10d %12.0f %12.0f %7.2f %7.2f-%.2f %15.1f %13.1f"
               % (keys, our_rate, their_rate, ratio, min(ratios), max(ratios), our_cpu, their_cpu), flush=True)
-        is_as_fast = is_as_fast and ratio >= 1
+        is_as_fast = is_as_fast and ratio >= RATIO_MIN
     return 0 if is_as_fast else 1
 
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "durable/engine/batch.h"
 #include "durable/layout.h"
 #include "fuzz/fuzz_support.h"
 
@@ -28,5 +29,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto version = durable::parse_marker(bytes)) {
     require(durable::parse_marker(durable::encode_marker(*version)) == version);
   }
+  durable::Batch batch;
+  std::string_view rest = bytes;
+  while (const auto change = durable::take_change(rest)) {
+    batch.add(*change);
+  }
+  require(batch.changes() == bytes.substr(0, bytes.size() - rest.size()));
+  const durable::RecordHead head = durable::record_head(1, bytes);
+  std::string_view record = again.assign(head.data(), head.size()).append(bytes);
+  require(durable::take_record(record, 1).has_value() == rest.empty());
+  record = bytes;
+  require(durable::take_record(record, 1).has_value() == (record != bytes));
   return 0;
 }

@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "durable/database.h"
+#include "durable/executor.h"
 #include "durable/port.h"
+#include "durable/reads/snapshot_reader.h"
 
 namespace kvferry::durable {
 
@@ -37,8 +39,44 @@ void Client::submit_read(std::unique_ptr<Job> job) {
     submit(std::move(job));
     return;
   }
+  finish_soon(std::move(job));
+}
+
+ReadResult Client::read_now(ReadJob& job) {
+  Shared& shared = *database_->shared_;
+  // The executor's cache is larger and faster than the engine's.
+  if (const std::unique_lock lock(shared.mutex, std::try_to_lock);
+      lock && shared.sleeping_executor != nullptr) {
+    if (const ReadResult result = shared.sleeping_executor->try_read(job);
+        result != ReadResult::Declined) {
+      return result;
+    }
+  }
+  if (reader_ == nullptr) {
+    reader_ = std::make_unique<SnapshotReader>(shared);
+  }
+  was_reader_used_ = true;
+  return reader_->run(job, Reach::Memory);
+}
+
+void Client::submit_beside(Path path, const std::shared_ptr<Strand>& strand,
+                           std::unique_ptr<ReadJob> job) {
+  Shared& shared = *database_->shared_;
   ++port_->outstanding;
-  lock.lock();
+  (path == Path::Lookups ? shared.lookups : shared.listings).add(strand, std::move(job), port_);
+  must_wake_readers_ = true;
+  loop_.defer(task_);
+}
+
+void Client::trim() {
+  if (!std::exchange(was_reader_used_, false)) {
+    reader_.reset();
+  }
+}
+
+void Client::finish_soon(std::unique_ptr<Job> job) {
+  ++port_->outstanding;
+  const std::lock_guard lock(port_->mutex);
   port_->finished.push_back({.job = std::move(job)});
   loop_.defer(read_task_);
 }
@@ -53,6 +91,10 @@ std::size_t Client::outstanding() const noexcept {
 }
 
 void Client::send_jobs() {
+  if (std::exchange(must_wake_readers_, false)) {
+    database_->shared_->lookups.wake();
+    database_->shared_->listings.wake();
+  }
   if (!unsent_.empty()) {
     database_->enqueue(port_, unsent_);
     unsent_.clear();

@@ -36,7 +36,7 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   figures.item_bytes = commit.state.item_bytes;
   if (commit.batch != nullptr) {
     ++figures.commits;
-    figures.committed_bytes += commit.batch->size_bytes();
+    figures.committed_bytes += commit.batch->changes().size();
   }
   if (commit.calls_fsync) {
     ++figures.fsyncs;

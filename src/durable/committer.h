@@ -4,7 +4,7 @@
 //
 // After a successful write it finishes the group's jobs itself, which saves them a thread switch.
 //
-// The executor is the thread that runs jobs, and the engine is the open RocksDB database.
+// The executor is the thread that runs jobs, and the engine is the ordered map on disk.
 //
 // Threads: its functions belong to the executor.
 #pragma once
@@ -19,7 +19,7 @@
 
 #include "base/result.h"
 #include "durable/directory.h"
-#include "durable/engine.h"
+#include "durable/engine/engine.h"
 #include "durable/layout.h"
 #include "durable/port.h"
 #include "durable/shared.h"

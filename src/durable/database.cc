@@ -1,7 +1,7 @@
 #include "durable/database.h"
 
+#include <algorithm>
 #include <chrono>
-#include <csignal>
 #include <future>
 #include <pthread.h>
 #include <utility>
@@ -60,13 +60,8 @@ base::Result<void> Database::open() {
   }
   std::promise<base::Result<void>> promise;
   std::future<base::Result<void>> outcome = promise.get_future();
-  // All threads of the database inherit this mask. It also turns SIGXFSZ into a failed write.
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all);
-  static_cast<void>(pthread_sigmask(SIG_SETMASK, &all, &before));
-  thread_ = std::thread(serve_database, std::ref(*shared_), std::move(promise));
-  static_cast<void>(pthread_sigmask(SIG_SETMASK, &before, nullptr));
+  thread_ = start_thread_without_signals(
+      [this, &promise] { serve_database(*shared_, std::move(promise)); });
   const base::Result<void> opened = outcome.get();
   if (!opened) {
     thread_.join();
@@ -128,7 +123,8 @@ std::future<base::Result<std::string>> Database::back_up() {
 bool Database::try_read(Job& job) {
   const std::lock_guard lock(shared_->mutex);
   Executor* const executor = shared_->sleeping_executor;
-  return executor != nullptr && shared_->inbox.empty() && executor->try_read(job);
+  return executor != nullptr && shared_->inbox.empty() && executor->is_idle() &&
+         executor->try_read(job) == ReadResult::Done;
 }
 
 void Database::enqueue(const std::shared_ptr<Port>& port, std::vector<std::unique_ptr<Job>>& jobs) {
@@ -169,6 +165,9 @@ bool Database::is_writable() const noexcept {
 Figures Database::figures() const {
   const std::lock_guard lock(shared_->mutex);
   Figures figures = shared_->figures;
+  for (const local::StoreCommandStats* const stats : shared_->command_stats) {
+    stats->add_to(figures.commands);
+  }
   figures.is_writable = is_writable();
   figures.is_damaged = shared_->is_damaged;
   figures.memory_limit_bytes = shared_->options.memory_bytes;
@@ -177,7 +176,12 @@ Figures Database::figures() const {
 
 void Database::reset_command_counts() {
   const std::lock_guard lock(shared_->mutex);
-  shared_->figures.commands = {};
+  local::StoreCommandTotals live{};
+  for (const local::StoreCommandStats* const stats : shared_->command_stats) {
+    stats->add_to(live);
+  }
+  // Only their own threads may write the counters, so the sum starts below zero and wraps around.
+  std::ranges::transform(live, shared_->figures.commands.begin(), std::negate());
   shared_->figures.stored_items = 0;
 }
 

@@ -17,7 +17,7 @@
 #include <utility>
 
 #include "base/text_file.h"
-#include "durable/engine.h"
+#include "durable/engine/engine.h"
 #include "durable/layout.h"
 
 namespace kvferry::durable {
@@ -70,8 +70,8 @@ base::Result<void> make_directory(const fs::path& path) {
   return base::Error::from_errno("cannot create " + path.string(), errno);
 }
 
-base::Result<void> write_marker(const fs::path& path) {
-  const std::string text = encode_marker(kLayoutVersion);
+base::Result<void> write_marker(const fs::path& path, std::uint32_t version) {
+  const std::string text = encode_marker(version);
   const net::Fd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode));
   errno = ENOSPC;  // A short write sets none.
@@ -174,7 +174,8 @@ base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path
   if (!is_store) {
     return std::move(is_store).error();
   }
-  if (auto marked = *is_store ? base::Result<void>() : write_marker(absolute / kNewMarkerName);
+  if (auto marked = *is_store ? base::Result<void>()
+                              : write_marker(absolute / kNewMarkerName, kLayoutVersion);
       !marked) {
     return std::move(marked).error();
   }
@@ -204,6 +205,17 @@ base::Result<void> Directory::finish_creation() {
     return base::Error::from_errno(std::string("cannot create ") + kMarkerName, errno);
   }
   is_new_ = false;
+  return {};
+}
+
+/// Only one digit changes, so the write is atomic and needs no free space.
+base::Result<void> Directory::mark(std::uint32_t version) const {
+  const std::string text = encode_marker(version);
+  const net::Fd file(::openat(lock_.get(), kMarkerName, O_WRONLY | O_CLOEXEC));
+  if (!file.is_set() || ::write(file.get(), text.data(), text.size()) != std::ssize(text) ||
+      ::fdatasync(file.get()) != 0) {
+    return base::Error::from_errno(std::string("IO error: cannot write ") + kMarkerName, errno);
+  }
   return {};
 }
 
@@ -329,7 +341,7 @@ base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms
     step = engine.checkpoint((copy / kDataName).string());
   }
   if (step) {
-    step = write_marker(copy / kMarkerName);
+    step = write_marker(copy / kMarkerName, kLayoutWithoutJournal);
   }
   if (!step) {
     fs::remove_all(copy, error);

@@ -2,7 +2,7 @@
 //
 //   KVFERRY       names the layout version; it is KVFERRY.new until the database has been created
 //   LAST_COMMIT   the number of a commit that was on disk, which reveals a log that lost its end
-//   data/         RocksDB's files
+//   data/         RocksDB's files and the journal
 //   backups/      copies, each of which is such a directory itself
 //
 // Threads: one at a time, except that another thread may call check_present() and note_commit().
@@ -35,6 +35,8 @@ class Directory {
   /// Marks the directory as holding a complete database. Call it once RocksDB has created its
   /// files.
   base::Result<void> finish_creation();
+  /// Changes the layout version that the marker names.
+  base::Result<void> mark(std::uint32_t version) const;
   std::string data_path() const { return data_path_of(path_); }
   static std::string data_path_of(const std::string& path);
 

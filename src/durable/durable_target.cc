@@ -10,6 +10,7 @@
 #include "durable/lane.h"
 #include "local/redis_store_target.h"
 #include "local/store_hub.h"
+#include "protocol/memcache/token_walker.h"
 #include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/request.h"
 #include "request/redis_answers.h"
@@ -35,6 +36,34 @@ void refuse_as_too_large(const Exchange& exchange) {
                   "SERVER_ERROR object too large for cache\r\n", call::FailureKind::Rejected);
 }
 
+Path path_for(const memcache::Request& request) {
+  using memcache::Command;
+  const bool is_read =
+      request.command == Command::Get || request.command == Command::Gets ||
+      (request.command == Command::Mg && !memcache::has_meta_flag(request.line_text(), 'N') &&
+       !memcache::has_meta_flag(request.line_text(), 'T'));
+  return is_read ? Path::Lookups : Path::Executor;
+}
+
+Path path_for(const redis::Command& command) {
+  if ((command.flags & redis::kReadonly) == 0) {
+    return Path::Executor;
+  }
+  return command.id == redis::Id::Keys ? Path::Listings : Path::Lookups;
+}
+
+Path path_for(const redis::Block& block) {
+  const auto needs = [&block](Path path) {
+    return std::ranges::any_of(block.commands, [path](const redis::QueuedCommand& queued) {
+      return path_for(*queued.command) == path;
+    });
+  };
+  if (needs(Path::Executor)) {
+    return Path::Executor;
+  }
+  return needs(Path::Listings) ? Path::Listings : Path::Lookups;
+}
+
 }  // namespace
 
 class DurableTarget::Core final : private call::BodySink {
@@ -51,7 +80,8 @@ class DurableTarget::Core final : private call::BodySink {
   local::StoreHub* hub() const noexcept { return context_.hub; }
 
   void send(call::Call& call, const memcache::Request& request) {
-    Exchange exchange{.call = &call, .reply_bytes_max = reply_bytes_max()};
+    Exchange exchange{
+        .call = &call, .path = path_for(request), .reply_bytes_max = reply_bytes_max()};
     const bool has_value = memcache::has_value(request.command);
     if (has_value && request.value_bytes > database()->item_bytes_max()) {
       refuse_as_too_large(exchange);
@@ -76,6 +106,7 @@ class DurableTarget::Core final : private call::BodySink {
     }
     Exchange exchange =
         redis_exchange(call, Exchange::Kind::Command, request.version, request.bytes);
+    exchange.path = path_for(request.command);
     if (!request.is_complete()) {
       begin_upload(std::move(exchange));
       return;
@@ -101,6 +132,7 @@ class DurableTarget::Core final : private call::BodySink {
       return;
     }
     Exchange exchange = redis_exchange(call, Exchange::Kind::Transaction, block.version, {});
+    exchange.path = watches == nullptr ? path_for(block) : Path::Executor;
     exchange.command_count = block.commands.size();
     exchange.watches = std::move(watches);
     exchange.request.reserve(block.bytes.size());
@@ -116,6 +148,7 @@ class DurableTarget::Core final : private call::BodySink {
   }
 
   void trim() {
+    client_.trim();
     last_lane_ = nullptr;
     std::erase_if(lanes_, [](const auto& entry) { return entry.second.is_idle(); });
     charge_budget();

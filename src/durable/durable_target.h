@@ -1,6 +1,6 @@
 // DurableTarget: a durable database as the target of one worker's memcached and Redis requests.
 //
-// Calls are answered after their commit, and never within send() unless they are refused. Its
+// Writes are answered after their commit, and no call within send() unless it is refused. Its
 // publish/subscribe channels are those of the embedded store.
 //
 // A call is one request in flight. A pin keeps the state of one Redis client, such as its WATCH.

@@ -13,6 +13,7 @@
 
 #include "call/call.h"
 #include "durable/keyspace.h"
+#include "durable/reads/read_job.h"
 #include "protocol/redis_commands/command.h"
 #include "protocol/resp/reply_writer.h"
 
@@ -38,6 +39,7 @@ struct Exchange {
 
   call::Call* call = nullptr;  // It is null once the call has been answered.
   Kind kind = Kind::Memcached;
+  Path path = Path::Executor;  // Any other means that the request is expected only to read.
   resp::Version version = resp::Version::Two;
   std::string request{};
   std::size_t command_count = 1;
@@ -58,7 +60,7 @@ struct Exchange {
   std::size_t memory_bytes() const noexcept { return sizeof(*this) + request.size(); }
 };
 
-/// Runs the request and replaces the reply. Call it on the database's thread, within a job.
+/// Runs the request and replaces the reply. Call it within a job.
 void run_exchange(Exchange& exchange, Workspace& workspace);
 
 }  // namespace kvferry::durable

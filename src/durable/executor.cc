@@ -92,19 +92,32 @@ void Executor::run() {
   finish();
 }
 
-bool Executor::try_read(Job& job) {
-  if (!committer_.is_idle() || group_has_writes_ || !waiting_.empty() || refusal_ != nullptr) {
-    return false;
+ReadResult Executor::try_read(Job& job) {
+  const State& state = workspace_.state();
+  const State& committed = storage_->committed();
+  if (refusal_ != nullptr || state.item_epoch != committed.item_epoch ||
+      state.record_epoch != committed.record_epoch ||
+      (!is_idle() && (state.flush_at_ms != 0 || committed.flush_at_ms != 0))) {
+    return ReadResult::Declined;
   }
-  overlay_.set_reach(Engine::Reach::Memory);
+  const std::uint64_t uncommitted_finds = overlay_.uncommitted_finds();
+  overlay_.set_reach(Reach::Memory);
   workspace_.set_writable(false);
   workspace_.begin_job(shared_.options.now_ms());
   job.run(workspace_);
   const Keyspace::JobEffect effect = workspace_.end_job();
   workspace_.set_writable(true);
-  overlay_.set_reach(Engine::Reach::Disk);
-  overlay_.seal();
-  return effect.fault == Fault::None && !effect.needs_fsync;
+  overlay_.set_reach(Reach::Disk);
+  if (is_idle()) {
+    overlay_.seal();
+  }
+  if (effect.fault == Fault::Unreadable) {
+    return ReadResult::NeedsDisk;
+  }
+  const bool is_committed =
+      overlay_.uncommitted_finds() == uncommitted_finds && (is_idle() || !effect.has_counted_items);
+  return effect.fault == Fault::None && !effect.needs_fsync && is_committed ? ReadResult::Done
+                                                                            : ReadResult::Declined;
 }
 
 bool Executor::can_run_jobs() const {
@@ -262,15 +275,9 @@ void Executor::keep_house(base::SteadyTime now) {
 }
 
 void Executor::publish_counts() {
-  local::StoreCommandTotals commands{};
-  workspace_.stats().add_to(commands);
   const Figures counted = std::exchange(unpublished_, {});
   const std::lock_guard lock(shared_.mutex);
   Figures& figures = shared_.figures;
-  for (std::size_t i = 0; i < commands.size(); ++i) {
-    figures.commands[i] += commands[i] - published_commands_[i];
-  }
-  published_commands_ = commands;
   figures.stored_items += workspace_.stored_items() - published_stored_items_;
   published_stored_items_ = workspace_.stored_items();
   figures.expired_items += counted.expired_items;
@@ -314,6 +321,10 @@ void Executor::use_idle_committer() {
     }
   }
   wanted_backups_.clear();
+  // Until writes resume, a new engine may show the batch that has failed.
+  if (refusal_ == nullptr) {
+    shared_.gate.open(storage_->engine());
+  }
   start_commit();
 }
 

@@ -7,7 +7,7 @@
 // When a commit fails, the jobs of both groups that have written fail, and the others run again. A
 // job that has to wait for disk space is undone, and runs again before all later ones.
 //
-// A job is an atomic piece of work, and the engine is the open RocksDB database.
+// A job is an atomic piece of work, and the engine is the ordered map on disk.
 //
 // Threads: the database's, from construction to destruction, except for try_read().
 #pragma once
@@ -38,10 +38,13 @@ class Executor {
 
   /// Serves jobs until Shared::should_stop is set and the jobs before that have finished.
   void run();
-  /// Runs a job on the calling thread, which must have locked Shared::mutex and found the executor
-  /// asleep. Returns false if the job must run in the usual way, because it writes, needs the disk
-  /// or could see uncommitted changes.
-  bool try_read(Job& job);
+
+  // Another thread may call these if it has locked Shared::mutex and found the executor asleep.
+
+  /// Returns whether every job that the executor has taken has finished.
+  bool is_idle() const { return committer_.is_idle() && !group_has_writes_ && waiting_.empty(); }
+  /// Runs a job on the cache. It declines one that writes or has seen uncommitted changes.
+  ReadResult try_read(Job& job);
 
  private:
   void wait_for_work();
@@ -70,6 +73,7 @@ class Executor {
   std::unique_ptr<Storage> storage_;
   Overlay overlay_;
   Workspace workspace_;
+  CountedCommands counted_{shared_, workspace_.stats()};
   Committer committer_;
   Upkeep upkeep_;
   Backups backups_;
@@ -94,7 +98,6 @@ class Executor {
 
   // These count since the last publish_counts(), or hold what it has published.
   Figures unpublished_;
-  local::StoreCommandTotals published_commands_{};
   std::uint64_t published_stored_items_ = 0;
 };
 

@@ -141,7 +141,16 @@ std::optional<Item> Keyspace::find_item(std::string_view key) {
     return std::nullopt;
   }
   const std::optional<StoredItem> stored = load(key);
-  return stored && !has_expired(stored->item) ? std::optional(stored->item) : std::nullopt;
+  if (stored && has_expired(stored->item)) {
+    effect_.has_met_expired = true;
+    return std::nullopt;
+  }
+  return stored ? std::optional(stored->item) : std::nullopt;
+}
+
+std::uint64_t Keyspace::item_count() {
+  effect_.has_counted_items = true;
+  return is_flush_due(now_ms_) ? 0 : state_.items;
 }
 
 void Keyspace::set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay::Value value) {

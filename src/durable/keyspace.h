@@ -7,7 +7,7 @@
 // Overlay holds the uncommitted changes. Use items and records only between begin_job() and
 // end_job().
 //
-// Threads: the database's.
+// Threads: one at a time.
 #pragma once
 
 #include <cstddef>
@@ -57,6 +57,8 @@ class Keyspace : public Transaction {
     Fault fault = Fault::None;  // With a fault, the job has been rolled back.
     bool has_written = false;
     bool needs_fsync = false;
+    bool has_met_expired = false;  // find_item() has hidden an item.
+    bool has_counted_items = false;
     WriteDemand demand{};
   };
   void begin_job(std::int64_t now_ms);
@@ -101,7 +103,7 @@ class Keyspace : public Transaction {
   bool put_item(std::string_view key, const Item& item) final;
   void remove_item(std::string_view key) final;
   std::uint64_t scan_items(std::uint64_t cursor, std::size_t count, const ItemVisitor& visit) final;
-  std::uint64_t item_count() const final { return is_flush_due(now_ms_) ? 0 : state_.items; }
+  std::uint64_t item_count() final;
   void clear_items() final;
   std::optional<std::string_view> find_record(std::string_view key) final;
   void put_record(std::string_view key, std::string_view value) final;

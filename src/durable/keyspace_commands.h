@@ -1,7 +1,7 @@
 // The commands that concern all keys, and therefore cannot run on the scratch store.
 // The scratch store is an in-memory store that holds only the keys which one command names.
 //
-// Threads: the database's, within a job.
+// Threads: any, within a job.
 #pragma once
 
 #include <cstdint>

@@ -60,11 +60,11 @@ void run_publications(Exchange& exchange, local::StoreHub& hub) {
 
 struct Lane::Window {
   std::atomic<std::size_t> reply_bytes{0};
-  /// The database's thread sets it. The worker clears it when none of the lane's jobs is there.
+  /// The thread that runs a job sets it. The worker clears it when no job is outstanding.
   std::atomic<bool> is_skipping{false};
 };
 
-class Lane::LaneJob final : public Job {
+class Lane::LaneJob final : public ReadJob {
  public:
   LaneJob(Lane& lane, Exchange&& exchange)
       : lane_(lane), window_(lane.window_), exchange_(std::move(exchange)) {}
@@ -90,11 +90,20 @@ class Lane::LaneJob final : public Job {
       window_->reply_bytes += exchange_.reply.size();
     }
   }
+  void decline() override {
+    window_->is_skipping = true;
+    is_declined_ = true;
+  }
   void finish(const JobOutcome& outcome) override {
+    lane_.submitted_writes_ -= exchange_.path == Path::Executor ? 1 : 0;
+    if (is_declined_) {
+      exchange_.path = Path::Executor;
+      std::string().swap(exchange_.reply);
+    }
     if (counted_bytes_ != 0) {
       window_->reply_bytes -= counted_bytes_;
     }
-    lane_.on_finished(exchange_, state_ == State::Skipped, outcome);
+    lane_.on_finished(exchange_, state_ == State::Skipped || is_declined_, outcome);
   }
 
  private:
@@ -104,6 +113,7 @@ class Lane::LaneJob final : public Job {
   std::shared_ptr<Window> window_;
   Exchange exchange_;
   State state_ = State::New;
+  bool is_declined_ = false;
   std::size_t counted_bytes_ = 0;
 };
 
@@ -124,24 +134,62 @@ void Lane::count_reply(std::size_t bytes, bool is_held) {
 void Lane::send(Exchange&& exchange) {
   has_reordered_request_ = (has_reordered_request_ && !is_idle()) ||
                            call::may_be_reordered(*exchange.call, context_.loop->now());
-  if ((skipped_.empty() && held_.empty()) || exchange.cursor != 0) {
+  if ((skipped_.empty() && held_.empty() && may_submit(exchange)) || exchange.cursor != 0) {
     submit(std::move(exchange));
   } else {
     held_.push_back(std::make_unique<Exchange>(std::move(exchange)));
-    submit_skipped();
+    submit_waiting();
   }
+}
+
+bool Lane::may_submit(const Exchange& exchange) const noexcept {
+  // A lookup follows the client's own writes, so that a mixed pipeline shares one commit.
+  return !path_ || path_ == exchange.path ||
+         (path_ == Path::Executor && exchange.path == Path::Lookups && submitted_writes_ != 0);
 }
 
 void Lane::submit(Exchange&& exchange) {
   context_.submitted_bytes += exchange.memory_bytes();
   auto job = std::make_unique<LaneJob>(*this, std::move(exchange));
   submitted_.push_back(&job->exchange());
-  context_.client->submit(std::move(job));
+  if (!path_ && job->exchange().path == Path::Lookups) {
+    const ReadResult result = context_.client->read_now(*job);
+    if (result == ReadResult::Done) {
+      context_.client->finish_soon(std::move(job));
+      return;
+    }
+    if (result == ReadResult::Declined) {
+      job->exchange().path = Path::Executor;
+    }
+  }
+  dispatch(std::move(job));
+}
+
+void Lane::dispatch(std::unique_ptr<LaneJob> job) {
+  const Path wanted = job->exchange().path;
+  path_ = path_.value_or(wanted);
+  submitted_writes_ += wanted == Path::Executor ? 1 : 0;
+  if (wanted == Path::Executor || path_ == Path::Executor) {
+    context_.client->submit(std::move(job));
+    return;
+  }
+  if (strand_ == nullptr) {
+    strand_ = std::make_shared<Strand>();
+  }
+  context_.client->submit_beside(wanted, strand_, std::move(job));
 }
 
 void Lane::on_finished(Exchange& exchange, bool was_skipped, const JobOutcome& outcome) {
-  KVF_CHECK(submitted_.front() == &exchange);
-  submitted_.pop_front();
+  if (submitted_.front() == &exchange) {
+    submitted_.pop_front();
+  } else {
+    // The next page of a dump goes to the executor even while later requests are on another path.
+    KVF_CHECK(exchange.cursor != 0 || submitted_.front()->cursor != 0);
+    std::erase(submitted_, &exchange);
+  }
+  if (submitted_.empty()) {
+    path_.reset();
+  }
   context_.submitted_bytes -= exchange.memory_bytes();
   if (was_skipped && exchange.call != nullptr) {
     skipped_.push_back(std::make_unique<Exchange>(std::move(exchange)));
@@ -153,15 +201,15 @@ void Lane::on_finished(Exchange& exchange, bool was_skipped, const JobOutcome& o
   } else if (exchange.call != nullptr) {
     answer(exchange);
   }
-  submit_skipped();
+  submit_waiting();
 }
 
-void Lane::submit_skipped() {
-  if (!submitted_.empty() || !window_->is_skipping) {
+void Lane::submit_waiting() {
+  if (!submitted_.empty()) {
     return;
   }
   // The session buffers the replies behind a paused one, so `reply_bytes` no longer counts them.
-  if (!deliveries_.empty()) {
+  if (window_->is_skipping && !deliveries_.empty()) {
     if (has_reordered_request_ && !blocking_timer_.is_armed()) {
       context_.loop->timers().arm(blocking_timer_, context_.loop->now() + call::kReorderedWait);
     }
@@ -169,9 +217,11 @@ void Lane::submit_skipped() {
   }
   blocking_timer_.cancel();
   window_->is_skipping = false;
-  const auto resubmit = [this](std::unique_ptr<Exchange> next) { submit(std::move(*next)); };
-  skipped_.release_all(resubmit);
-  held_.release_all(resubmit);
+  while (!skipped_.empty()) {
+    held_.push_front(skipped_.take(std::prev(skipped_.end())));
+  }
+  held_.release([this](const Exchange& next) { return may_submit(next); },
+                [this](std::unique_ptr<Exchange> next) { submit(std::move(*next)); });
 }
 
 void Lane::report_blocking() {
@@ -179,7 +229,7 @@ void Lane::report_blocking() {
     call::Call& call = *deliveries_.front().exchange.call;
     call.sink->on_blocked(call);
   }
-  submit_skipped();
+  submit_waiting();
 }
 
 void Lane::answer(Exchange& exchange) {
@@ -245,7 +295,7 @@ Lane::DeliveryPlace Lane::find_delivery(const call::Call& call) {
 void Lane::resume(call::Call& call) {
   blocking_timer_.cancel();
   deliver(find_delivery(call));
-  submit_skipped();
+  submit_waiting();
 }
 
 void Lane::discard(call::Call& call) {
@@ -254,7 +304,7 @@ void Lane::discard(call::Call& call) {
   count_reply(place->exchange.reply.size(), false);
   deliveries_.erase(place);
   call.sink->on_reply(call, {.bytes = {}, .code = code, .is_first = false, .is_last = true});
-  submit_skipped();
+  submit_waiting();
 }
 
 void Lane::shut() {

@@ -5,6 +5,9 @@
 // submits the skipped requests again, in order, when no reply is paused any more. Other lanes go
 // on.
 //
+// Reads may leave the executor's path. To keep their order, the lane's requests are on only one
+// path at a time, and a request for another path is held until the earlier ones have finished.
+//
 // Threads: one worker.
 #pragma once
 
@@ -13,6 +16,7 @@
 #include <deque>
 #include <list>
 #include <memory>
+#include <optional>
 
 #include "base/memory_budget.h"
 #include "call/call.h"
@@ -64,11 +68,13 @@ class Lane final : private call::ReplySource {
   };
   using DeliveryPlace = std::list<Delivery>::iterator;
 
+  bool may_submit(const Exchange& exchange) const noexcept;
   void submit(Exchange&& exchange);
+  void dispatch(std::unique_ptr<LaneJob> job);
   void on_finished(Exchange& exchange, bool was_skipped, const JobOutcome& outcome);
   void answer(Exchange& exchange);
   void deliver(DeliveryPlace place);
-  void submit_skipped();
+  void submit_waiting();
   void report_blocking();
   DeliveryPlace find_delivery(const call::Call& call);
   void count_reply(std::size_t bytes, bool is_held);
@@ -79,9 +85,12 @@ class Lane final : private call::ReplySource {
 
   LaneContext& context_;
   std::shared_ptr<Window> window_;
-  std::deque<Exchange*> submitted_;  // They lie in their jobs.
+  std::deque<Exchange*> submitted_;   // They lie in their jobs.
+  std::size_t submitted_writes_ = 0;  // Those among them that ask for Path::Executor.
+  std::optional<Path> path_;  // It is empty if all submitted requests have run within submit().
+  std::shared_ptr<Strand> strand_;
   request::ClientQueue<Exchange> skipped_{context_.unsubmitted};
-  /// These arrived after a skipped request had returned, so they follow all skipped ones.
+  /// These wait for another path or behind a skipped request, and follow all skipped ones.
   request::ClientQueue<Exchange> held_{context_.unsubmitted};
   std::list<Delivery> deliveries_;
   bool has_reordered_request_ = false;  // Since the lane was last idle.

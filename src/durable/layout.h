@@ -2,6 +2,7 @@
 //
 //   key                                     value
 //   's'                                     State
+//   't'                                     the last record of the journal that the tables hold
 //   'i' epoch:4 hash:6 key                  marks:1 cas:8 [flags:4] [expiry:8 due:8] value
 //   'x' epoch:4 due:8 key                   empty; one for each item that expires
 //   'r' epoch:4 key                         a record's bytes
@@ -25,7 +26,10 @@
 
 namespace kvferry::durable {
 
-inline constexpr std::uint32_t kLayoutVersion = 1;
+inline constexpr std::uint32_t kLayoutVersion = 2;
+/// Layout 2 adds only the journal. A directory without one is marked with this version, so that an
+/// earlier kvferry can open it.
+inline constexpr std::uint32_t kLayoutWithoutJournal = 1;
 
 enum class Space : char { Items = 'i', Records = 'r', Expiries = 'x' };
 inline constexpr std::string_view kStateKey = "s";

@@ -1,14 +1,11 @@
 #include "durable/overlay.h"
 
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <cstring>
-#include <endian.h>
 #include <ranges>
 #include <utility>
 
-#include "durable/layout.h"
+#include "durable/engine/snapshot.h"
 #include "store/key.h"
 
 namespace kvferry::durable {
@@ -29,14 +26,6 @@ Overlay::Value value_of(const Entry& entry) {
 
 Entry::Kind kind_of(const Overlay::Value& value) {
   return value ? Entry::Kind::Present : Entry::Kind::Absent;
-}
-
-/// Returns a number that orders most keys of one epoch: the space and the bytes behind the epoch.
-std::uint64_t rough_rank_of(std::string_view key) {
-  std::array<char, sizeof(std::uint64_t)> bytes{};
-  key.copy(bytes.data(), 1);
-  key.copy(bytes.data() + 1, bytes.size() - 1, std::min(key.size(), kSpacePrefixBytes));
-  return be64toh(std::bit_cast<std::uint64_t>(bytes));
 }
 
 }  // namespace
@@ -78,7 +67,8 @@ base::Result<Overlay::Value> Overlay::find(std::string_view key) {
   const Entry* const young = young_.find(key, hash);
   const Entry* const entry = young != nullptr ? young : old_.find(key, hash);
   if (entry != nullptr && entry->kind != Entry::Kind::Unknown) {
-    if (young == nullptr && may_cache(entry->value_bytes)) {
+    uncommitted_finds_ += entry->is_dirty || entry->is_sealed ? 1 : 0;
+    if (young == nullptr && !entry->is_sealed && may_cache(entry->value_bytes)) {
       young_.add(key, hash, entry->kind, entry->value());
     }
     return value_of(*entry);
@@ -121,28 +111,13 @@ std::vector<const Entry*> Overlay::changes_in(const KeyRange& range) const {
 }
 
 base::Result<void> Overlay::scan(const KeyRange& range, const PairVisitor& visit) const {
-  if (engine_ == nullptr || reach_ == Engine::Reach::Memory) {
+  if (engine_ == nullptr || reach_ == Reach::Memory) {
     return engine_is_closed();
   }
   const std::vector<const Entry*> changes = changes_in(range);
   auto next = changes.begin();
-  bool goes_on = true;
-  const auto visit_changes_below = [&](std::string_view end) {
-    for (; goes_on && next != changes.end() && (*next)->key() < end; ++next) {
-      goes_on = (*next)->kind != Entry::Kind::Present || visit((*next)->key(), (*next)->value());
-    }
-  };
-  auto scanned = engine_->scan(range, [&](std::string_view key, std::string_view value) {
-    visit_changes_below(key);
-    if (goes_on && (next == changes.end() || (*next)->key() != key)) {
-      goes_on = visit(key, value);
-    }
-    return goes_on;
-  });
-  if (scanned) {
-    visit_changes_below(range.end);
-  }
-  return scanned;
+  return scan_changed(
+      *engine_, range, [&] { return next == changes.end() ? nullptr : *next++; }, visit);
 }
 
 Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind,
@@ -218,19 +193,10 @@ void Overlay::roll_back() {
 }
 
 void Overlay::write_changes(Batch& batch) {
-  // RocksDB inserts sorted keys faster.
-  std::vector<std::pair<std::uint64_t, const Entry*>> changes;
-  changes.reserve(dirty_.size());
   for (const Entry* const entry : dirty_) {
-    if (entry->is_dirty) {
-      changes.emplace_back(rough_rank_of(entry->key()), entry);
+    if (!entry->is_dirty) {
+      continue;
     }
-  }
-  std::ranges::sort(changes, [](const auto& one, const auto& other) {
-    return one.first != other.first ? one.first < other.first
-                                    : one.second->key() < other.second->key();
-  });
-  for (const auto& [rank, entry] : changes) {
     if (entry->kind == Entry::Kind::Present) {
       batch.put(entry->key(), entry->value());
     } else if (entry->kind == Entry::Kind::Absent) {
@@ -240,8 +206,12 @@ void Overlay::write_changes(Batch& batch) {
 }
 
 void Overlay::seal() {
+  for (Entry* const entry : sealed_) {
+    entry->is_sealed = false;
+  }
   for (Entry* const entry : dirty_) {
     entry->is_dirty = false;
+    entry->is_sealed = true;
   }
   sealed_.swap(dirty_);
   dirty_.clear();

@@ -5,7 +5,7 @@
 // the young generation when it is sealed, and is committed before the next seal(), so the cache
 // never drops a change that the engine lacks.
 //
-// The engine is the open RocksDB database. To seal the changes is to close them as one commit.
+// The engine is the ordered map on disk. To seal the changes is to close them as one commit.
 //
 // Lifetime: a view that find() returns is valid until the next call that is not const.
 // Threads:  one.
@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "base/result.h"
-#include "durable/engine.h"
-#include "durable/entry_table.h"
+#include "durable/engine/batch.h"
+#include "durable/engine/entry_table.h"
 
 namespace kvferry::durable {
 
@@ -32,15 +32,17 @@ class Overlay {
 
   /// Without an engine, every read that misses the cache fails.
   /// The engine must stay valid until it is replaced here.
-  void set_engine(const Engine* engine) noexcept { engine_ = engine; }
+  void set_engine(const Source* engine) noexcept { engine_ = engine; }
   /// Forgets everything, and frees its memory.
   void clear();
 
   /// While `reach` is Memory, a read that would need the disk fails.
-  void set_reach(Engine::Reach reach) noexcept { reach_ = reach; }
+  void set_reach(Reach reach) noexcept { reach_ = reach; }
   /// Announces a find(). The cache misses of the keys that are announced together overlap.
   void prefetch(std::string_view key);
   base::Result<Value> find(std::string_view key);
+  /// Counts the calls of find() whose result may not have been committed.
+  std::uint64_t uncommitted_finds() const noexcept { return uncommitted_finds_; }
   /// Calls `visit` for the pairs of `range` in key order, including uncommitted changes.
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
   /// Copies the change into the cache. A `value` of nothing removes the key. Returns the size of
@@ -78,9 +80,10 @@ class Overlay {
   std::vector<const Entry*> changes_in(const KeyRange& range) const;
 
   const std::size_t generation_bytes_;
-  const Engine* engine_ = nullptr;
-  Engine::Reach reach_ = Engine::Reach::Disk;
+  const Source* engine_ = nullptr;
+  Reach reach_ = Reach::Disk;
   std::vector<std::uint64_t> announced_;
+  std::uint64_t uncommitted_finds_ = 0;
   EntryTable young_;
   EntryTable old_;
   std::size_t sealed_bytes_ = 0;

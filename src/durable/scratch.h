@@ -4,7 +4,7 @@
 //
 // The store is empty between commands, and never evicts.
 //
-// Threads: the database's.
+// Threads: one at a time.
 #pragma once
 
 #include <cstddef>

@@ -18,6 +18,8 @@
 #include "base/result.h"
 #include "durable/database.h"
 #include "durable/port.h"
+#include "durable/reads/engine_gate.h"
+#include "durable/reads/read_pool.h"
 
 namespace kvferry::durable {
 
@@ -34,6 +36,7 @@ struct Shared {
   std::atomic<bool> is_writable{false};
   std::atomic<bool> refuses_new_data{false};
   std::atomic<bool> is_damaged{false};
+  EngineGate gate;
 
   std::mutex mutex;
   std::condition_variable wakes_executor;
@@ -45,6 +48,28 @@ struct Shared {
   bool should_stop = false;
   bool is_closed = false;
   Figures figures;
+  /// Their counts must be added to `figures.commands`.
+  std::vector<const local::StoreCommandStats*> command_stats;
+
+  // These have their own locks. They come last, because their threads use the other fields.
+  ReadPool lookups{*this, kLookupThreadsMax};
+  ReadPool listings{*this, kListingThreadsMax};
 };
+
+/// Includes the counts of one thread in the database's figures. Both arguments must outlive it.
+class CountedCommands {
+ public:
+  CountedCommands(Shared& shared, const local::StoreCommandStats& stats);
+  ~CountedCommands();
+  CountedCommands(const CountedCommands&) = delete;
+  CountedCommands& operator=(const CountedCommands&) = delete;
+
+ private:
+  Shared& shared_;
+  const local::StoreCommandStats& stats_;
+};
+
+/// The threads that it starts inherit its mask, which also turns SIGXFSZ into a failed write.
+std::thread start_thread_without_signals(std::function<void()> run);
 
 }  // namespace kvferry::durable

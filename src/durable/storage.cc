@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "durable/rocksdb_api.h"
+#include "durable/engine/rocksdb_api.h"
 
 namespace kvferry::durable {
 namespace {
@@ -50,12 +50,24 @@ base::Result<std::unique_ptr<Storage>> Storage::open(Shared& shared) {
 
 base::Result<void> Storage::open_engine(Engine::Mode mode) {
   const std::size_t share_bytes = shared_.options.memory_bytes / kMemoryShares;
+  shared_.gate.close();
   engine_.reset();
+  if (mode == Engine::Mode::ReadWrite) {
+    if (auto marked = directory_->mark(kLayoutVersion); !marked) {
+      return marked;
+    }
+  }
   auto opened = Engine::open({.path = directory_->data_path(),
                               .mode = mode,
                               .write_buffer_bytes = share_bytes,
                               .block_cache_bytes = kBlockCacheShares * share_bytes,
                               .compacts_by_itself = !shared_.is_damaged});
+  // A compaction may meet damage, and stop all writes, before the journal has reached the tables.
+  if (!opened && mode == Engine::Mode::ReadWrite && is_damage(opened.error().text()) &&
+      !shared_.is_damaged) {
+    note_damage(shared_, opened.error().text());
+    return open_engine(mode);
+  }
   if (!opened) {
     return std::move(opened).error();
   }
@@ -65,7 +77,7 @@ base::Result<void> Storage::open_engine(Engine::Mode mode) {
 
 base::Result<State> Storage::read_state() const {
   std::string bytes;
-  auto is_found = engine_->get(kStateKey, bytes);
+  auto is_found = engine_->get(kStateKey, bytes, Reach::Disk);
   if (!is_found) {
     return damaged_database(is_found.error());
   }
@@ -138,7 +150,7 @@ base::Result<void> Storage::start() {
 Commit Storage::prepare(Overlay* overlay, State& state) const {
   ++state.commit_number;
   Commit commit{.engine = engine_.get(), .state = state};
-  commit.batch = engine_->make_batch();
+  commit.batch = std::make_unique<Batch>();
   if (overlay != nullptr) {
     overlay->write_changes(*commit.batch);
   }
@@ -158,7 +170,7 @@ base::Result<void> Storage::commit_now(Overlay* overlay, State state) {
   return {};
 }
 
-/// After a compaction has failed, RocksDB refuses every batch before it writes any of it.
+/// After a compaction has failed, the engine refuses every batch before it writes any of it.
 bool Storage::repeat_after_damage(Commit& commit) {
   if (!commit.error || !is_damage(commit.error->text())) {
     return false;
@@ -203,10 +215,10 @@ base::Result<void> Storage::finish() {
   if (auto written = commit_now(nullptr, state); !written) {
     return written;
   }
-  // The log holds everything, so the flush only speeds up the next start. After a failed compaction
-  // it could wait for ever.
-  if (engine_->background_failures() == 0) {
-    [[maybe_unused]] const base::Result<void> flushed = engine_->flush();
+  // The journal holds everything, so these steps may fail. After a failed compaction the flush
+  // could wait for ever.
+  if (engine_->background_failures() == 0 && engine_->flush()) {
+    [[maybe_unused]] const base::Result<void> marked = directory_->mark(kLayoutWithoutJournal);
   }
   return {};
 }

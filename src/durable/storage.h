@@ -1,5 +1,5 @@
 // Storage: a locked directory together with its engine, from their opening to their orderly close.
-// The engine is the open RocksDB database.
+// The engine is the ordered map on disk.
 //
 // Threads: the executor's, which runs jobs. It lends the engine to the thread that writes commits.
 #pragma once
@@ -13,7 +13,7 @@
 #include "base/result.h"
 #include "durable/committer.h"
 #include "durable/directory.h"
-#include "durable/engine.h"
+#include "durable/engine/engine.h"
 #include "durable/layout.h"
 #include "durable/overlay.h"
 #include "durable/shared.h"
@@ -31,6 +31,7 @@ class Storage {
  public:
   /// `shared` must outlive the storage.
   static base::Result<std::unique_ptr<Storage>> open(Shared& shared);
+  ~Storage() { shared_.gate.close(); }
 
   /// Returns why the database could be opened only for reading, as on a full disk.
   const std::optional<base::Error>& start_error() const noexcept { return start_error_; }

@@ -67,7 +67,7 @@ class Transaction {
   virtual std::uint64_t scan_items(std::uint64_t cursor, std::size_t count,
                                    const ItemVisitor& visit) = 0;
   /// The count includes expired items that have not been removed yet.
-  virtual std::uint64_t item_count() const = 0;
+  virtual std::uint64_t item_count() = 0;
   /// Removes all items in constant time.
   virtual void clear_items() = 0;
 

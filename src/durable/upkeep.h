@@ -4,7 +4,7 @@
 // A damaged store runs without RocksDB's own compactions, because each failure of one stops all
 // writes. Its new files pile up, and it refuses to store values when they are too many.
 //
-// The engine is the open RocksDB database.
+// The engine is the ordered map on disk.
 //
 // Threads: the executor's, which is the thread that runs the database's jobs.
 #pragma once

@@ -3,7 +3,7 @@
 // A command that replies with an error changes nothing. In particular, a value that is too large
 // leaves the old item in place, where a cache would remove it.
 //
-// Threads: the database's.
+// Threads: one at a time.
 #pragma once
 
 #include <cstddef>

@@ -55,7 +55,8 @@ def check_error(folder: Path) -> str:
 
 
 def value_for(writer: int, number: int) -> bytes:
-    return b"%d:%d:" % (writer, number) * (1 + number % 40)
+    """Some values are so large that kills also interrupt flushes."""
+    return b"%d:%d:" % (writer, number) * (1 + number % 40 if number % 16 else 20_000)
 
 
 class Writer(threading.Thread):
@@ -319,7 +320,7 @@ def test_a_damaged_log_fails_the_start(start, tmp_path, damage, message):
 @pytest.mark.parametrize("name, content, message", [
     ("00000000.ndb", "", "holds a Noxu database, whose files kvferry cannot read"),
     ("notes.txt", "", "holds other files such as 'notes.txt'"),
-    ("KVFERRY", "kvferry durable store, layout 2\n", "has layout version 2"),
+    ("KVFERRY", "kvferry durable store, layout 3\n", "has layout version 3"),
     ("KVFERRY", "", "its file KVFERRY is damaged")])
 def test_a_foreign_directory_fails_the_start_and_stays_untouched(tmp_path, name, content, message):
     (tmp_path / "data").mkdir()
@@ -361,6 +362,6 @@ def test_a_directory_in_use_fails_the_start_and_its_threads_take_no_signals(star
     threads = [dict(line.split(":\t", 1) for line in file.read_text().splitlines() if ":\t" in line)
                for file in Path("/proc/%d/task" % server.process.pid).glob("*/status")]
     masks = [int(thread["SigBlk"], 16)
-             for thread in threads if thread["Name"].startswith(("rocksdb", "kvf-durable", "kvf-commit"))]
+             for thread in threads if thread["Name"].startswith(("rocksdb", "kvf-durable", "kvf-commit", "kvf-flush"))]
     assert len(masks) > 2
     assert all(mask >> (each - 1) & 1 for mask in masks for each in (signal.SIGTERM, signal.SIGALRM, signal.SIGXFSZ))

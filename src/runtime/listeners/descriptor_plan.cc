@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "durable/engine.h"
+#include "durable/engine/engine.h"
 
 namespace kvferry::runtime {
 namespace {

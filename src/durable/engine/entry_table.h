@@ -25,8 +25,9 @@ struct Entry {
   std::uint32_t value_bytes = 0;
   std::uint32_t capacity_bytes = 0;  // The value may grow to this size.
   Kind kind = Kind::Unknown;
-  bool is_dirty = false;  // The next commit must write it.
-  bool is_saved = false;  // The undo log can restore the key.
+  bool is_dirty = false;   // The next commit must write it.
+  bool is_sealed = false;  // Its commit may still be under way.
+  bool is_saved = false;   // The undo log can restore the key.
 
   std::string_view key() const noexcept {
     return {reinterpret_cast<const char*>(this + 1), key_bytes};
@@ -36,6 +37,9 @@ struct Entry {
   }
   char* value_data() noexcept { return reinterpret_cast<char*>(this + 1) + key_bytes; }
 };
+
+/// Starts to load the entry into the CPU cache, with a short key and value.
+void prefetch_content(const Entry& entry) noexcept;
 
 class EntryTable {
  public:

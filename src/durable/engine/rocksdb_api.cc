@@ -1,4 +1,4 @@
-#include "durable/rocksdb_api.h"
+#include "durable/engine/rocksdb_api.h"
 
 #include <dlfcn.h>
 #include <memory>

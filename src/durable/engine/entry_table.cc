@@ -1,4 +1,4 @@
-#include "durable/entry_table.h"
+#include "durable/engine/entry_table.h"
 
 #include <algorithm>
 #include <utility>
@@ -19,6 +19,14 @@ void prefetch_line(const void* address) noexcept {
 }
 
 }  // namespace
+
+void prefetch_content(const Entry& entry) noexcept {
+  constexpr std::size_t kLineBytes = 64;
+  const char* const bytes = reinterpret_cast<const char*>(&entry);
+  prefetch_line(bytes);
+  prefetch_line(bytes + kLineBytes);
+  prefetch_line(bytes + (2 * kLineBytes));
+}
 
 std::size_t EntryTable::place_of(std::string_view key, std::uint64_t hash) const noexcept {
   const std::size_t mask = slots_.size() - 1;
@@ -41,15 +49,11 @@ void EntryTable::prefetch_slot(std::uint64_t hash) const noexcept {
 }
 
 void EntryTable::prefetch_entry(std::uint64_t hash) const noexcept {
-  constexpr std::size_t kLineBytes = 64;
   const std::size_t mask = slots_.size() - 1;
   for (std::size_t at = hash & mask; count_ != 0 && slots_[at].entry != nullptr;
        at = (at + 1) & mask) {
     if (slots_[at].hash == hash) {
-      const char* const bytes = reinterpret_cast<const char*>(slots_[at].entry);
-      prefetch_line(bytes);
-      prefetch_line(bytes + kLineBytes);
-      prefetch_line(bytes + (2 * kLineBytes));
+      prefetch_content(*slots_[at].entry);
       return;
     }
   }
@@ -80,9 +84,15 @@ Entry& EntryTable::add(std::string_view key, std::uint64_t hash, Entry::Kind kin
 void EntryTable::grow_index() {
   const std::vector<Slot> before =
       std::exchange(slots_, std::vector<Slot>(std::max(kSlotsMin, 2 * slots_.size())));
+  const std::size_t mask = slots_.size() - 1;
   for (const Slot& slot : before) {
     if (slot.entry != nullptr) {
-      slots_[place_of(slot.entry->key(), slot.hash)] = slot;
+      // The keys differ, so no entry has to be read.
+      std::size_t place = slot.hash & mask;
+      while (slots_[place].entry != nullptr) {
+        place = (place + 1) & mask;
+      }
+      slots_[place] = slot;
     }
   }
 }
