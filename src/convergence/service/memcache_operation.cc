@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "backend/request_bytes.h"
+#include "convergence/stores/dialect.h"
 #include "protocol/memcache/base64.h"
 #include "protocol/memcache/storage_args.h"
 #include "protocol/memcache/token_walker.h"
@@ -16,7 +17,6 @@ namespace {
 using memcache::Command;
 
 /// memcached reads a larger exptime as a Unix time.
-constexpr std::int32_t kRelativeExptimeMax = 30 * 24 * 60 * 60;
 
 /// Whether the words from number `first` on are at most "0" and "noreply".
 bool has_no_delay(const memcache::Request& request, std::size_t first) {
