@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "convergence/model/backup.h"
 #include "convergence/model/codec.h"
 #include "convergence/model/messages.h"
 #include "convergence/model/node_state.h"
@@ -56,7 +57,7 @@ constexpr std::array kChecks = {
     check_message<Inspect>,      check_message<InspectReply>,  check_message<Flush>,
     check_message<FlushReply>,   check_message<Survey>,        check_message<SurveyReply>,
     check_message<Forward>,      check_message<ForwardReply>,  check_message<Browse>,
-    check_message<BrowseReply>};
+    check_message<BrowseReply>,  check_message<ExportReply>,   check_message<RingProfile>};
 
 }  // namespace
 }  // namespace kvferry::convergence

@@ -3,6 +3,8 @@
 _kvferry_ring() {
   local -a actions=(
     'init:write the files of a new ring'
+    'backup:write all data to a file'
+    'restore:write a backup or the data of a Redis server to the ring'
     'status:show each member and how far it is behind'
     'repair:copy every newer version from the peers'
     'scrub:compare the content of the keys with the other replicas'
@@ -18,6 +20,11 @@ _kvferry_ring() {
         '--tls[make certificates]' '--passwords[make passwords]' '--home[directory on each host]:directory:' \
         '--ordering-datacenter[datacenter that orders updates]:name:' '--from[change this ring]:directory:_files -/' \
         '*--remove[drop a node]:host:' '*:node:'
+      ;;
+    backup) _arguments '--token-file[the admin token]:file:_files' '*:file:_files' ;;
+    restore)
+      _arguments '--token-file[the admin token]:file:_files' '(--check)--replace[overwrite existing keys]' \
+        '(--replace)--check[only check the source]' '*:file:_files'
       ;;
     status) _arguments '--json[print JSON]' '*:address:' ;;
     repair|scrub|leave|join|force|remove) _arguments '--no-wait[return without showing progress]' '*:address:' ;;

@@ -32,6 +32,8 @@ constexpr const char* kUsage =
     "  ring status ADDRESS            show whether a running ring is healthy\n"
     "  ring repair|scrub|leave|join|force|remove ADDRESS ...\n"
     "                                 operate a running node of a ring\n"
+    "  ring backup|restore ADDRESS FILE\n"
+    "                                 save the data of a running ring, or bring data in\n"
     "  upgrade SOCKET                 replace a running process and keep its clients connected\n"
     "\n"
     "Without a configuration an in-memory cache is served on 127.0.0.1:11211.\n"

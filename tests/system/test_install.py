@@ -125,11 +125,12 @@ def test_bash_completes_every_subcommand_and_option(prefix):
         script = 'source "$0"; COMP_WORDS=(kvferry "$@"); COMP_CWORD=$#; _kvferry; echo "${COMPREPLY[@]}"'
         return set(call("bash", "-c", script, prefix / "share/bash-completion/completions/kvferry", *words).split())
     assert offered("") == set(subcommands())
-    assert offered("ring", "re") == {"repair", "remove"}
+    assert offered("ring", "re") == {"repair", "remove", "restore"}
     assert offered("--io", "") == {"auto", "uring", "epoll"}
     assert offered("check", "") == set()  # bash then completes file names.
     assert offered("memcached", "-") <= long_options(run("memcached", "--help").stdout)
-    contexts = [[], *([command] for command in subcommands()), ["ring", "init"], ["ring", "status"], ["ring", "join"]]
+    contexts = [[], *([command] for command in subcommands()), ["ring", "init"], ["ring", "status"], ["ring", "join"],
+                ["ring", "restore"]]
     assert documented_words() <= {word for context in contexts for start in ("", "-") for word in offered(*context, start)}
 
 

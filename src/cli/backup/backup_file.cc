@@ -60,6 +60,11 @@ bool is_sound_backup_frame(BackupFrame kind, std::string_view payload) {
   return false;
 }
 
+/// A short write need not set errno.
+int write_errno() {
+  return errno == 0 ? EIO : errno;
+}
+
 base::Error backup_damage(std::uint64_t offset, std::string_view what) {
   return {base::ErrorCode::InvalidInput,
           fmt::format("is damaged at byte {}: {}; use another copy", offset, what)};
@@ -76,7 +81,7 @@ BackupWriter::BackupWriter(std::FILE* file, std::string name, std::int64_t unix_
 
 void BackupWriter::write(std::string_view bytes) {
   if (errno_ == 0 && !bytes.empty() && std::fwrite(bytes.data(), bytes.size(), 1, file_) != 1) {
-    errno_ = errno;
+    errno_ = write_errno();
   }
   mark_.bytes += bytes.size();
 }
@@ -95,7 +100,7 @@ void BackupWriter::cut(const BackupMark& mark) {
   const auto offset = static_cast<off_t>(mark.bytes);
   if (errno_ == 0 && (std::fflush(file_) != 0 || fseeko(file_, offset, SEEK_SET) != 0 ||
                       ftruncate(fileno(file_), offset) != 0)) {
-    errno_ = errno;
+    errno_ = write_errno();
   }
   mark_ = mark;
 }
@@ -110,7 +115,7 @@ base::Result<void> BackupWriter::status() const {
 base::Result<void> BackupWriter::finish() {
   add(BackupFrame::End, {});
   if (errno_ == 0 && std::fflush(file_) != 0) {
-    errno_ = errno;
+    errno_ = write_errno();
   }
   return status();
 }

@@ -279,7 +279,7 @@ int run_ring(const std::vector<std::string>& arguments) {
     const std::string& word = arguments[at];
     if (word == "-h" || word == "--help") {
       fmt::print(stdout, "{}\n", kRingInitUsage);
-      fmt::print(stdout, "{}\n{}", kRingUsage, kRingOperatorUsage);
+      fmt::print(stdout, "{}\n{}\n{}", kRingUsage, kRingOperatorUsage, kRingBackupUsage);
       return 0;
     }
     if (word == "-c") {
