@@ -113,12 +113,6 @@ def test_the_ring_example_answers_what_it_says():
     assert output.replace("\r\n", "\n") == documented_answer(client)
 
 
-def test_the_ring_of_the_guide_serves_once_its_commands_have_ended():
-    commands = document_block(ROOT / "docs" / "cluster.md", "guide-start")
-    output = run_script("set -e\n" + commands + document_block(README, "ring-client"))
-    assert "the ring is healthy" in output and "paid" in output
-
-
 def test_the_store_example_stores_and_reads():
     output = run_script(start(document_block(README, "store"), "store", 11311) + set_and_get(11311))
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]

@@ -1,6 +1,7 @@
-"""The files of docs/ring-applications.md work as that page says. Its hosts 10.0.0.N are 127.0.0.N here."""
+"""The files of docs/ring-applications.md work as that page says. Its hosts 10.0.N.2 are 127.0.0.N here."""
 
 import re
+import shutil
 import sys
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from support.process import Process, wait_for
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/ring-applications.md"
+GUIDE = ROOT / "docs/cluster.md"
 sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
@@ -23,6 +25,10 @@ class Deployment:
     def __init__(self, folder, start_node, cleanup):
         self.folder, self.nodes = folder, []
         self.ports = {documented: free_port() for documented in (6380, 8101, 8102, 9115)}
+        assert run(*document_block(PAGE, "application-init").split()[1:], "--out", folder / "ring").returncode == 0
+        # The nodes share one /etc/kvferry here.
+        shutil.copytree(folder / "ring/10.0.1.2", folder, dirs_exist_ok=True)
+        (folder / "seeds").write_text(self.localized((folder / "seeds").read_text()))
         for name in ("app", "store", "admin", "new"):
             (folder / (name + ".pw")).write_text(name + "-secret\n")
         consoles = []
@@ -31,18 +37,20 @@ class Deployment:
             consoles.append("127.0.0.1:%d" % self.ports[22222])
             home = folder / rack
             home.mkdir()
-            (home / "redis.conf").write_text(self.localized(document_block(PAGE, "application-store")))
+            (home / "redis.conf").write_text(self.localized(document_block(GUIDE, "guide-redis")) + "requirepass store-secret\n")
             store = Process(["redis-server", home / "redis.conf"], home / "redis.log", cwd=home)
             cleanup.add(store.kill)
             store.wait_listening(self.ports[6379])
-            config = document_block(PAGE, "application-node").replace("rack: a", "rack: " + rack)
-            self.nodes.append(start_node(self.localized(re.sub(r"10.0.0.1(?=.*# this host)", "10.0.0.%d" % number, config))))
+            config = (folder / f"ring/10.0.{number}.2/kvferry.yml").read_text()
+            config = config.replace("ring:\n", "ring:\n  %s\n" % re.search("`(redis_requirepass: .*?)`", PAGE.read_text())[1])
+            config = re.sub("  (log|takeover_socket): .*\n", "", config)
+            self.nodes.append(start_node(self.localized(config).replace("/var/lib/kvferry", str(home))))
         for console in consoles:
             wait_for(lambda: run("ring", "status", console).returncode == 0, PATIENCE_SECONDS, "the ring is healthy")
 
     def localized(self, text: str) -> str:
         text = re.sub(r"\d{4,}", lambda port: str(self.ports[int(port[0])]), text)
-        return text.replace("10.0.0.", "127.0.0.").replace("/etc/kvferry", str(self.folder))
+        return re.sub(r"10\.0\.(\d)\.2", r"127.0.0.\1", text).replace("/etc/kvferry", str(self.folder))
 
     def replace_and_reload(self, old: str, new: str):
         for node in self.nodes:

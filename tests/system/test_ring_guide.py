@@ -1,0 +1,118 @@
+"""Types the commands of docs/cluster.md on a workstation beside hosts in network namespaces, and compares what they print."""
+
+import re
+import socket
+import ssl
+import sys
+
+import pytest
+
+from support import namespaces
+from support.kvferry import ROOT, program
+from support.packaged_hosts import COMMAND_SECONDS, PackagedHosts
+from support.process import Process
+from support.wire import Wire
+
+GUIDE = ROOT / "docs/cluster.md"
+APPLICATIONS = ROOT / "docs/ring-applications.md"
+sys.path.insert(0, str(ROOT / "tools"))
+
+from check_docs import document_block  # noqa: E402
+
+
+def without_figures(status: str) -> str:
+    """Removes what differs between runs: the members' figures, the leader, and the widths of the columns."""
+    return re.sub(" +", " ", re.sub(r"(?m)(  serving|^\d+ \*) .*", r"\1", status))
+
+
+class Reader:
+    def __init__(self, site: PackagedHosts):
+        self.site, self.definitions = site, ""
+
+    def type(self, command: str) -> str:
+        output = self.site.run(self.definitions + command)
+        if re.match(r"export |\w+\(\)", command):
+            self.definitions += command + "\n"
+        return output
+
+    def follow(self, block: str, normalized=str):
+        """Types each line that begins with "$". In its output, a line with "..." stands for any lines."""
+        for step in re.split(r"(?m)^\$ ", block)[1:]:
+            command, _, shown = step.partition("\n")
+            output = self.type(command)
+            pattern = "(.*\n)*".join(map(re.escape, normalized(shown).split("...\n")))
+            assert re.fullmatch(pattern, normalized(output)), f"$ {command}\n{output}"
+
+
+@pytest.fixture(name="reader")
+def fixture_reader(tmp_path, cleanup, io):
+    if refusal := namespaces.refusal():
+        pytest.skip(f"no namespaces can be made here ({refusal})")
+    network = namespaces.Network(6)
+    cleanup.add(network.close)
+    site = PackagedHosts(tmp_path, network, io)
+    cleanup.add(site.stop)
+    return Reader(site)
+
+
+def start_and_write(reader):
+    reader.follow(document_block(GUIDE, "guide-start"))
+    reader.follow(document_block(GUIDE, "guide-write"))
+
+
+def change_the_members(reader):
+    reader.follow(document_block(GUIDE, "guide-failure"))
+    reader.follow(document_block(GUIDE, "guide-replace"))
+    reader.follow(document_block(GUIDE, "guide-add"))
+    reader.follow(document_block(GUIDE, "guide-remove"))
+    assert reader.type("redis-cli -h 10.0.4.2 -p 8102 mget order:1 orders") == '1) "paid"\n2) "1"\n'
+
+
+def test_the_guide_works_word_for_word(reader):
+    reader.follow(document_block(GUIDE, "guide-init"))
+    start_and_write(reader)
+    reader.follow(document_block(GUIDE, "guide-status"), without_figures)
+    assert reader.type("ssh root@10.0.1.2 kvferry check --strict /etc/kvferry/kvferry.yml").count("\n") == 1
+    change_the_members(reader)
+
+
+def test_a_ring_of_redis_servers_admits_only_its_own_clients_and_nodes(reader, tmp_path, cleanup):
+    for host in reader.site.hosts[1:]:
+        home = tmp_path / host.address
+        (home / "redis.conf").write_text(document_block(GUIDE, "guide-redis"))
+        with host.entered():
+            server = Process(["redis-server", home / "redis.conf"], home / "redis.log", cwd=home)
+            cleanup.add(server.kill)
+            server.wait_listening(6379)
+    reader.type(document_block(APPLICATIONS, "application-init"))
+    start_and_write(reader)
+    assert "NOAUTH" in reader.site.run("redis-cli -h 10.0.1.2 -p 8102 get order:1")
+
+    reader.type("kvferry ring init --tls --out other 10.0.2.2:b:dc1")
+    context = ssl.create_default_context(cafile=tmp_path / "ring/ca.crt")
+    context.load_cert_chain(tmp_path / "other/10.0.2.2/node.crt", tmp_path / "other/10.0.2.2/node.key")
+    with reader.site.hosts[0].entered():
+        connection = socket.create_connection(("10.0.1.2", 8101), COMMAND_SECONDS)
+    with context.wrap_socket(connection, server_hostname="10.0.1.2") as peer, pytest.raises(ssl.SSLError, match="UNKNOWN_CA"):
+        peer.recv(1)
+
+
+def test_hosts_can_have_names_and_do_without_tls(reader):
+    reader.type("kvferry ring init --store memory --passwords host1:a:dc1 host2:b:dc1 host3:c:dc1")
+    reader.follow(re.sub(r"10\.0\.(\d)\.2", r"host\1", document_block(GUIDE, "guide-start")))
+    reader.follow(document_block(GUIDE, "guide-write"))
+
+
+@pytest.mark.parametrize("store", ["memcached", "durable"])
+def test_a_trial_of_two_datacenters_serves_memcached_clients_on_one_machine(reader, store, tmp_path, cleanup):
+    reader.type(f"kvferry ring init --store {store} 127.0.0.1:a:east 127.0.0.2:b:east 127.0.0.3:a:west")
+    with reader.site.hosts[0].entered():
+        for file in tmp_path.glob("ring/*/kvferry.yml"):
+            if store == "durable":
+                file.write_text(file.read_text().replace("  durable:", "  data_store: memcache\n  durable:"))
+            else:
+                cleanup.add(Process(["memcached", "-u", "nobody", "-t", "1", "-l", file.parent.name], tmp_path / "memcached.log").kill)
+            cleanup.add(Process([program(), "-c", file], file.with_name("log")).kill)
+        reader.type("for host in 1 2 3; do until kvferry ring status 127.0.0.$host:22222; do sleep 0.2; done; done")
+        with Wire(8102) as client:
+            client.ask(b"set k 5 0 1\r\n1\r\nincr k 1\r\nget k\r\n", b"STORED\r\n2\r\nVALUE k 5 1\r\n2\r\nEND\r\n")

@@ -1,0 +1,133 @@
+"""Checks the files that `kvferry ring init` writes, and what it refuses. test_ring_guide.py runs such files."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from support.kvferry import run
+
+HOSTS = ["10.0.1.2:a:dc1", "10.0.2.2:b:dc1", "10.0.3.2:c:dc1"]
+
+
+@pytest.fixture(autouse=True)
+def in_an_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def init(*words):
+    done = run("ring", "init", *words)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+def contents(folder: str) -> dict:
+    return {str(file.relative_to(folder)): file.read_text() for file in Path(folder).rglob("*") if file.is_file()}
+
+
+@pytest.mark.parametrize("pattern", ["%d", "user:%d", "session:%012d:data", "{order%d}:items"])
+def test_similar_keys_spread_evenly_over_racks_of_any_size(pattern):
+    init(*(f"10.0.{size}.{number}:r{size}:dc{size % 2}" for size in (2, 3, 7) for number in range(1, size + 1)))
+    files = sorted(Path("ring").glob("*/kvferry.yml"))
+    assert run("ring", *files).returncode == 0
+    Path("keys").write_text("".join(pattern % number + "\n" for number in range(42000)))
+    rows = [line.split() for line in run("explain", "-c", files[0], "--keys", "keys").stdout.splitlines()[1:]]
+    assert [int(row[0]) * int(row[-3][1:]) for row in rows] == pytest.approx([42000] * 12, rel=0.05)
+
+
+@pytest.mark.parametrize("store", ["durable", "memory", "redis:6390", "memcached"])
+def test_each_store_passes_the_strict_check_without_a_remark(store):
+    init("--store=" + store, "--tls", "--out", "a ring: #1", "127.0.0.1:a:dc1", "127.0.0.2:7000:2:dc1", "[::1]:c:dc1")
+    for host in ("127.0.0.1", "127.0.0.2", "::1"):
+        done = run("check", "--strict", f"a ring: #1/{host}/kvferry.yml")
+        assert done.returncode == 0 and done.stderr.count("\n") == 1, done.stderr
+
+
+def test_secrets_are_private_with_any_umask_and_certificates_are_valid():
+    before = os.umask(0)
+    try:
+        init("--tls", "--passwords", "10.0.1.2:a:dc1", "[fd00::2]:b:dc1", "long." * 20 + "test:c:dc1")
+    finally:
+        os.umask(before)
+    files = contents("ring")
+    for name in files:
+        assert Path("ring", name).stat().st_mode & 0o777 == (0o600 if name.endswith((".key", ".pw")) else 0o644)
+    keys = [text for text in files.values() if "PRIVATE KEY" in text]
+    assert len(keys) == len(set(keys)) == 4 and files["app.pw"] != files["admin.pw"]
+    for purpose in ("sslserver", "sslclient"):
+        subprocess.run(["openssl", "verify", "-x509_strict", "-purpose", purpose, "-CAfile", "ring/ca.crt",
+                        *Path("ring").glob("*/node.crt")], check=True)
+
+
+def test_nothing_is_overwritten():
+    init("--tls", *HOSTS)
+    before = contents(".")
+    for words in (HOSTS, ["--from", "ring"], ["--out", "ring/ca.key", *HOSTS]):
+        done = run("ring", "init", *words)
+        assert done.returncode == 1 and "name a new directory with --out" in done.stderr
+    assert contents(".") == before
+
+
+@pytest.mark.parametrize("options", [[], ["--store", "redis:7000", "--home", "/opt/ring/"], ["--store", "memory"]])
+def test_a_change_renews_the_seeds_and_certificates_and_keeps_the_rest(options):
+    init("--tls", "--passwords", *options, *HOSTS)
+    assert init("--from", "ring", "--out", "next", "10.0.0.9:a:dc1").stderr == ""
+    old, new = contents("ring"), contents("next")
+    assert {Path(name).name for name in old if old[name] != new[name]} == {"seeds", "node.crt", "node.key"}
+    assert new["10.0.0.9/seeds"] == old["10.0.1.2/seeds"] + "10.0.0.9:8101:a:dc1:2147483648\n"
+
+
+@pytest.mark.parametrize("files, old, new, status, message", [
+    ("10.0.2.2/kvferry.yml", "  hint_dir", "  timeout: 900\n  hint_dir", 0, "ring/10.0.2.2/kvferry.yml has been edited"),
+    ("10.0.2.2/kvferry.yml", "'0'", "x", 1, "ring/10.0.2.2/kvferry.yml:4"),
+    ("*/kvferry.yml", "murmur", "md5", 1, "another hash"),
+    ("10.0.2.2/seeds", "c:dc1:0", "c:dc1:5", 1, "token 5"),
+    ("10.0.2.2/seeds", "c:dc1:0", "c", 1, "ring/10.0.2.2/seeds: line 4"),
+    ("ca.key", "\nM", "\n", 1, "ca.crt and ca.key must be"),
+])
+def test_a_change_reports_edited_files(files, old, new, status, message):
+    init("--tls", *HOSTS)
+    for file in Path("ring").glob(files):
+        file.write_text(file.read_text().replace(old, new))
+    done = run("ring", "init", "--from", "ring", "--out", "next")
+    assert done.returncode == status and message in done.stderr, done.stderr
+    assert Path("next").exists() == (status == 0)
+
+
+def test_a_weak_ring_gets_warnings():
+    warnings = init("one.test:a:dc1", "two.test:b:dc1").stderr
+    assert all(text in warnings for text in ("fewer than 3 racks", "--tls and --passwords", "all IPv4 interfaces"))
+
+
+@pytest.mark.parametrize("words, status, message", [
+    ("", 2, "give the hosts"),
+    ("--tsl h:a:d", 2, "unknown option '--tsl'"),
+    ("h:a:d --out", 2, "'--out' needs exactly one value"),
+    ("--out --tls h:a:d", 2, "'--out' needs exactly one value"),
+    ("--store redis:x h:a:d", 2, "--store must be"),
+    ("--home here h:a:d", 2, "absolute path"),
+    ("--remove h", 2, "--remove needs --from"),
+    ("--from old --tls", 2, "--from keeps"),
+    ("--from old", 1, "'old' has no readable"),
+    ("--out no/parent h:a:d", 1, "cannot create the directory no/parent"),
+    ("h", 1, "HOST[:PORT]:RACK:DATACENTER"),
+    ("h:a:d\x1b[2J", 1, "\\x1b[2J"),
+    ("../h:a:d", 1, "IP address or DNS name"),
+    ("10.0.1.256:a:d", 1, "IP address or DNS name"),
+    ("0.0.0.0:a:d", 1, "IP address or DNS name"),
+    ("h:a:d H:7000:b:d", 1, "its host has a node already"),
+    ("h:a:d 127.0.0.1:b:d", 1, "loopback"),
+    ("h:65535:a:d", 1, "the next one for its clients"),
+    ("--store redis h:6378:a:d", 1, "the next one for its clients"),
+    ("h:1:a:d:5 i:1:a:d:5", 1, "given to two seeds"),
+    ("h:a#1:d", 1, "without '#'"),
+    ("h:a:local", 1, "another datacenter name"),
+    ("--ordering-datacenter e h:a:d", 1, "no node is in the ordering datacenter 'e'"),
+    ("--store memcached --passwords h:a:d", 1, "cannot log in"),
+    pytest.param(" ".join(f"h{number}:a:d" for number in range(1001)), 1, "give 1 to 1000", id="too many"),
+])
+def test_a_mistake_is_explained_and_leaves_no_file(words, status, message):
+    done = run("ring", "init", *words.split())
+    assert done.returncode == status and message in done.stderr, done.stderr
+    assert not os.listdir()
