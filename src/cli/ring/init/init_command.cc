@@ -126,6 +126,16 @@ std::string host_file_name(const ring::RingNode& node, std::string_view name) {
   return fmt::format("{}/{}", peer_address_of(node).host, name);
 }
 
+/// The loader would read the user's password file, which only the node's host will have. Its path
+/// therefore counts as the password here.
+config::Loaded load_away_from_host(NewFile file) {
+  constexpr std::string_view kFileRule = " >file:";
+  if (const std::size_t at = file.content.find(kFileRule); at != std::string::npos) {
+    file.content.replace(at, kFileRule.size(), " >");
+  }
+  return config::load_server_text({file.name, file.content}).loaded;
+}
+
 /// Collects the files of one request in memory, and then writes them.
 class RingInit {
  public:
@@ -206,7 +216,7 @@ class RingInit {
     }
     for (const ring::RingNode& node : setup_.nodes) {
       NewFile file{host_file_name(node, kNodeFileName), node_file_text(setup_, node)};
-      const config::Loaded loaded = config::load_server_text({file.name, file.content}).loaded;
+      const config::Loaded loaded = load_away_from_host(file);
       for (const config::Problem& problem : loaded.problems) {
         if (problem.severity == config::Severity::Error) {
           return init_error(fmt::format("{} would be invalid: {}", file.name, problem.message));

@@ -11,9 +11,10 @@
 #include "base/check.h"
 #include "base/number_text.h"
 #include "base/text.h"
+#include "base/text_file.h"
 #include "cli/ring/file_survey.h"
 #include "config/ring/dynomite_reader.h"
-#include "config/server_loader.h"
+#include "config/syntax/source.h"
 
 namespace kvferry::cli {
 namespace {
@@ -151,9 +152,10 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
         fmt::format("'{}' has no readable HOST/{}; name a directory that 'ring init' wrote",
                     directory, kNodeFileName));
   }
-  const config::LoadedServerFiles first = config::load_server_files({paths.front()});
-  if (!first.loaded.model) {
-    return first_error_of(first.loaded.problems);
+  // The process keys are searched as text, because their loader needs the host's password files.
+  const base::Result<std::string> text = base::read_text_file(paths.front(), config::kFileBytesMax);
+  if (!text) {
+    return text.error();
   }
   const config::LoadedNodes files = config::load_nodes(paths);
   if (files.nodes.empty()) {
@@ -170,15 +172,15 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                     paths.front()));
   }
   const ring::NodeConfig& node = files.nodes.front().node;
-  const config::ProcessOptions& process = first.loaded.model->process;
   RingSetup setup{.nodes = survey.nodes,
                   .ordering_datacenter = node.convergence.ordering_datacenter,
                   .store = setup_store_of(files.nodes.front()),
                   .store_port = node.store.port,
                   .has_tls = !node.peer_tls.cert.empty(),
-                  .has_passwords = process.admin && process.admin->token.is_set()};
+                  .has_passwords = text->find("/app.pw") != std::string::npos ||
+                                   text->find("/admin.pw") != std::string::npos};
   const auto data = std::filesystem::path(node.convergence.hint_dir).parent_path();
-  if (data != kPackageDataDirectory || process.takeover_socket.empty()) {
+  if (data != kPackageDataDirectory || text->find("takeover_socket") == std::string::npos) {
     setup.home = setup.is_trial() ? data.parent_path() : data;
   }
   return setup;
