@@ -16,8 +16,6 @@ namespace {
 
 using memcache::Command;
 
-/// memcached reads a larger exptime as a Unix time.
-
 /// Whether the words from number `first` on are at most "0" and "noreply".
 bool has_no_delay(const memcache::Request& request, std::size_t first) {
   const std::string_view line = request.line_text();
