@@ -76,7 +76,7 @@ std::string RestoreCheck::check_library(std::string_view code) const {
 
 std::string RestoreCheck::find_misfit(const convergence::BackupKey& key) const {
   if (!convergence::database_refusal(ring_.databases, key.database).empty()) {
-    return key.database < ring_.databases.count
+    return std::ranges::count(ring_.databases.reserved, key.database) != 0
                ? "is in the ring's version_db; give the nodes another version_db"
                : "is in a database that the ring's stores lack; use Redis servers with more "
                  "databases";
