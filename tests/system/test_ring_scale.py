@@ -3,6 +3,7 @@
 import pytest
 
 from support import faulty_ring, namespaces
+from support.process import IS_SANITIZED
 from support.ring import engine_in_turn
 from support.wide_ring import WideRing
 
@@ -16,6 +17,8 @@ IDLE_BYTES_PER_SECOND_MAX = 22_000
 def wide_ring(tmp_path_factory):
     if refusal := namespaces.refusal():
         pytest.skip("network namespaces cannot be made here: " + refusal)
+    if IS_SANITIZED:
+        pytest.skip("%d nodes of a sanitizer build would overload a small machine" % NODES)
     with WideRing(tmp_path_factory.mktemp("wide"), engine_in_turn(0), NODES) as ring:
         yield ring.start_all()
 

@@ -263,7 +263,8 @@ void Membership::absorb(NodeId sender, Status status) {
     node_.announce();
   }
   if (node_.peers.take_incarnations(sender, status)) {
-    node_.announce();
+    // Each node announces its own incarnation, so a large ring passes it on only at the next tick.
+    node_.status_schedule.is_sparse() ? node_.wake() : node_.announce();
   }
   status.state.roster = std::vector<RosterEntry>();
   peer.heard_at = node_.environment.now();
