@@ -14,6 +14,15 @@ namespace {
 constexpr std::size_t kVerificationBufferBytes = std::size_t{1} << 20;
 constexpr std::size_t kVerificationFilesMax = 20;
 
+base::Error explain_backup_failure(Shared& shared, const base::Error& error) {
+  if (!is_damage(error.text())) {
+    return error;
+  }
+  note_damage(shared, error.text());
+  return {error.code(),
+          "the store's data is damaged (" + error.text() + "); restore an earlier backup"};
+}
+
 }  // namespace
 
 Backups::~Backups() {
@@ -28,7 +37,7 @@ void Backups::start(const Storage& storage, BackupPromise outcome) {
   base::Result<std::string> copy =
       storage.directory().back_up(*storage.engine(), shared_.options.now_ms());
   if (!copy) {
-    outcome.set_value(std::move(copy));
+    outcome.set_value(explain_backup_failure(shared_, copy.error()));
     return;
   }
   verifications_.push_back(
@@ -66,12 +75,7 @@ base::Result<std::string> Backups::verify(const std::string& path) const {
   }
   std::error_code ignored;
   std::filesystem::remove_all(path, ignored);
-  if (!is_damage(read.error().text())) {
-    return read.error();
-  }
-  note_damage(shared_, read.error().text());
-  return base::Error(read.error().code(), "the store's data is damaged (" + read.error().text() +
-                                              "); restore an earlier backup");
+  return explain_backup_failure(shared_, read.error());
 }
 
 }  // namespace kvferry::durable

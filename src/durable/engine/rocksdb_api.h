@@ -21,15 +21,15 @@
   X(ingestexternalfileoptions_create) X(ingestexternalfileoptions_destroy)                        \
   X(ingestexternalfileoptions_set_move_files) X(iter_destroy) X(iter_get_error) X(iter_key)       \
   X(iter_next) X(iter_seek) X(iter_valid) X(iter_value) X(open) X(open_for_read_only)             \
-  X(options_create) X(options_destroy) X(options_set_bottommost_compression)                      \
-  X(options_set_info_log) X(pinnableslice_destroy) X(pinnableslice_value) X(property_value)       \
-  X(readoptions_create) X(readoptions_destroy) X(readoptions_set_fill_cache)                      \
-  X(readoptions_set_iterate_upper_bound) X(readoptions_set_read_tier) X(readoptions_set_snapshot) \
-  X(release_snapshot) X(set_perf_level) X(sstfilewriter_create) X(sstfilewriter_delete)           \
-  X(sstfilewriter_delete_range) X(sstfilewriter_destroy) X(sstfilewriter_finish)                  \
-  X(sstfilewriter_open) X(sstfilewriter_put) X(write) X(writebatch_create) X(writebatch_delete)   \
-  X(writebatch_delete_range) X(writebatch_destroy) X(writebatch_put) X(writeoptions_create)       \
-  X(writeoptions_destroy) X(writeoptions_disable_WAL) X(writeoptions_set_sync)
+  X(options_create) X(options_destroy) X(options_set_info_log) X(pinnableslice_destroy)           \
+  X(pinnableslice_value) X(property_value) X(readoptions_create) X(readoptions_destroy)           \
+  X(readoptions_set_fill_cache) X(readoptions_set_iterate_upper_bound)                            \
+  X(readoptions_set_read_tier) X(readoptions_set_snapshot) X(release_snapshot) X(set_perf_level)  \
+  X(sstfilewriter_create) X(sstfilewriter_delete) X(sstfilewriter_delete_range)                   \
+  X(sstfilewriter_destroy) X(sstfilewriter_finish) X(sstfilewriter_open) X(sstfilewriter_put)     \
+  X(write) X(writebatch_create) X(writebatch_delete) X(writebatch_delete_range)                   \
+  X(writebatch_destroy) X(writebatch_put) X(writeoptions_create) X(writeoptions_destroy)          \
+  X(writeoptions_disable_WAL) X(writeoptions_set_sync)
 // clang-format on
 
 namespace kvferry::durable {

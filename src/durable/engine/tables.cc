@@ -31,6 +31,12 @@ void disable_thread_counters(const RocksApi& api) {
   api.set_perf_level(rocksdb_disable);
 }
 
+/// A lookup asks every file that no compaction has merged. These are small, so each has its filter
+/// and its index in one piece, which is faster to search.
+constexpr const char* kNewFileOptions =
+    "compression=kNoCompression;block_based_table_factory={no_block_cache=true;format_version=5;"
+    "filter_policy=bloomfilter:10:false;block_restart_interval=4}";
+
 std::string options_text(const Tables::Options& options) {
   // Indexes and filters are partitioned and cached, so that memory does not grow with the data.
   // Preallocation is off, because it takes space that a SpaceAccount does not see.
@@ -147,10 +153,12 @@ base::Result<std::unique_ptr<Tables>> Tables::open(const Options& options) {
   }
   const RocksApi& api = **loaded;
   const RocksPtr<rocksdb_options_t> defaults(api.options_create(), api.options_destroy);
-  RocksPtr<rocksdb_options_t> chosen(api.options_create(), api.options_destroy);
+  RocksPtr<rocksdb_options_t> for_files(api.options_create(), api.options_destroy);
+  const RocksPtr<rocksdb_options_t> chosen(api.options_create(), api.options_destroy);
   char* message = nullptr;
   api.get_options_from_string(defaults.get(), options_text(options).c_str(), chosen.get(),
                               &message);
+  api.get_options_from_string(defaults.get(), kNewFileOptions, for_files.get(), &message);
   api.options_set_info_log(chosen.get(), api.null_logger);
   rocksdb_t* handle = nullptr;
   if (message == nullptr) {
@@ -161,10 +169,8 @@ base::Result<std::unique_ptr<Tables>> Tables::open(const Options& options) {
   if (auto opened = result_of(api, message); !opened) {
     return std::move(opened).error();
   }
-  // A file writer would use the compression of the last level.
-  api.options_set_bottommost_compression(chosen.get(), rocksdb_no_compression);
   return std::unique_ptr<Tables>(
-      new Tables(api, handle, chosen.release(), options.path + "/table.new"));
+      new Tables(api, handle, for_files.release(), options.path + "/table.new"));
 }
 
 Tables::~Tables() {
