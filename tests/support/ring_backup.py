@@ -88,7 +88,8 @@ def interrupted_console(node, action, times: int = 1):
             body = self.rfile.read(int(self.headers["Content-Length"]))
             if self.path.endswith("/backup") and int.from_bytes(body[-8:], "little") == 1 and len(calls) < times:
                 calls.append(action())
-            with contextlib.suppress(OSError), urllib.request.urlopen("http://" + address_of(node) + self.path, body or None) as reply:
+            url = "http://" + address_of(node) + self.path
+            with contextlib.suppress(OSError), urllib.request.urlopen(url, body or None) as reply:
                 content = reply.read()
                 self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(content), content))
 

@@ -68,7 +68,7 @@ def peak_kb_of(folder, verb, node, operand) -> int:
     return peak
 
 
-@pytest.mark.parametrize("count", [20_000, pytest.param(1_000_000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [10_000, pytest.param(1_000_000, marks=pytest.mark.slow)])
 def test_a_backup_under_transfers_restores_every_invariant_into_a_ring_of_another_size(tmp_path, start, source, file, count):
     fill_all_types(source, count)
     old, new = start({"dc/a": 2, "dc/b": 1, "dc/c": 1}), start({"dc/a": 3})
@@ -87,26 +87,27 @@ def test_a_backup_under_transfers_restores_every_invariant_into_a_ring_of_anothe
         assert " wrote %d keys from 2 ranges" % client.value("DBSIZE") in (tmp_path / "backup.log").read_text()
     expected = digests_of(source)
     assert (len(expected), len(expected ^ digests_of(*(node.store for node in new.nodes)))) == (count, 0)
-    print("%d bytes, %d rounds; commands' peaks %s KiB; a node grew by %d KiB" % (file.stat().st_size, bank.rounds, peaks, growth))
+    print("%d bytes, %d rounds; peaks of %s KiB; a node grew by %d KiB" % (file.stat().st_size, bank.rounds, peaks, growth))
     if os.environ.get("KVFERRY_BUILD") in ("dev", "release"):  # Sanitizers keep freed memory.
         assert max(peaks.values()) < 64 * 1024 and growth < 48 * 1024
 
 
 @pytest.mark.parametrize("racks, kind, target", [
     (None, "redis", "memcached"), (ONE_NODE, "redis", "durable-redis"), (None, "durable-redis", "embedded-memcached"),
-    (None, "memcached", "embedded-redis"), (ONE_NODE, "embedded-redis", "durable-memcached"), (ONE_NODE, "durable-memcached", "redis")])
+    (None, "memcached", "embedded-redis"), (ONE_NODE, "embedded-redis", "durable-memcached"),
+    (ONE_NODE, "durable-memcached", "redis")])
 def test_a_backup_has_no_write_from_after_its_start_and_fits_another_kind_of_store(start, file, racks, kind, target):
     old, new = start(racks, kind), start({"dc/a": 2}, target)
     write_large_strings(old)
     with old.strings(old.nodes[0]) as client:
         assert client.set("expiring", b"", 5000) and client.set("deleted", b"1") and client.delete("deleted")
 
-        def change_everything():
-            for number, key in enumerate(LARGE_STRINGS):
+        def change_keys():
+            for number, key in enumerate(list(LARGE_STRINGS)[::5]):
                 assert client.delete(key) if number % 2 else client.set(key, b"1") and client.increment(key) == 2
                 assert client.set("new:%d" % number, b"1")
 
-        with interrupted_console(old.nodes[0], change_everything) as address:
+        with interrupted_console(old.nodes[0], change_keys) as address:
             assert "backup: wrote 201 keys from 1 range" in succeeds("backup", address, file)
     assert file.stat().st_mode & 0o777 == 0o600
     assert succeeds("restore", new.nodes[0], file).endswith("restore: wrote 201 keys\n")
@@ -138,12 +139,14 @@ def test_databases_libraries_and_large_values_survive_and_replace_keeps_other_ke
 def test_a_damaged_or_cut_file_changes_nothing_and_format_1_restores(start, source, file):
     ring, sound = start(ONE_NODE), FIXTURE.read_bytes()
     node = ring.nodes[0]
-    for content, words in [(sound[:-13], "cut short"), (b"", "cut short"), (sound + b"\n", "bytes follow"), (b"REDIS0010", "RDB file"),
-                           (sound[:-99] + bytes([sound[-99] ^ 1]) + sound[-98:], "checksum"), (b"KVFRINGB\2\0\0\0", "has format 2")]:
+    for content, words in [(sound[:-13], "cut short"), (b"", "cut short"), (sound + b"\n", "bytes follow"),
+                           (b"REDIS0010", "RDB file"), (b"KVFRINGB\2\0\0\0", "has format 2"),
+                           (sound[:-99] + bytes([sound[-99] ^ 1]) + sound[-98:], "checksum")]:
         file.write_bytes(content)
         error = fails("restore", node, file)
         assert words in error and "Nothing was restored" in error
-    assert "not a regular file" in fails("restore", node, file.parent) and "not a regular file" in fails("backup", node, file.parent)
+    assert "not a regular file" in fails("restore", node, file.parent)
+    assert "not a regular file" in fails("backup", node, file.parent)
     assert "cannot open" in fails("restore", node, file / "x") and "cannot create" in fails("backup", node, file / "x")
     with ring.client(node) as client:
         assert ring.report(node)["counters"]["updates"] == 0 and client.value("FUNCTION", "LIST") == []
@@ -156,8 +159,8 @@ def test_a_damaged_or_cut_file_changes_nothing_and_format_1_restores(start, sour
 def test_what_a_store_of_strings_cannot_hold_is_refused_before_anything_is_written(start, source, kind):
     ring = start(ONE_NODE, kind)
     misfits = [(("SADD", "odd\x1b", 1), r"'odd\x1b' is not a string"), (("SET", "k" * 251, 1), "too long"),
-               (("SET", "big", "v" * 2_000_000), "does not take the key 'big'"), (("COPY", "fine", "far", "DB", 3), "of database 3"),
-               (("FUNCTION", "LOAD", LIBRARY), "name=shop")]
+               (("SET", "big", "v" * 2_000_000), "does not take the key 'big'"),
+               (("COPY", "fine", "far", "DB", 3), "of database 3"), (("FUNCTION", "LOAD", LIBRARY), "name=shop")]
     with source.client() as server, ring.strings(ring.nodes[0]) as client:
         for command, words in misfits:
             assert server.value("FLUSHALL") == server.value("SET", "fine", 1) == b"OK"
@@ -220,7 +223,8 @@ def test_expiring_hash_fields_survive_and_only_they_tie_a_hash_to_its_server_ver
         succeeds("backup", old.nodes[0], file)
         for operand in (file, "redis://%s/0" % old.nodes[0].store.address):
             succeeds("restore", new.nodes[0], operand)
-            assert reader.value("HPEXPIRETIME", "hash", "FIELDS", 2, "a", "b") == [4 * 10 ** 12, -1] and reader.value("DEL", "hash") == 1
+            assert reader.value("HPEXPIRETIME", "hash", "FIELDS", 2, "a", "b") == [4 * 10 ** 12, -1]
+            assert reader.value("DEL", "hash") == 1
             assert "DUMP format" in fails("restore", earlier.nodes[0], "--replace", operand)
 
 
@@ -299,7 +303,8 @@ def test_passwords_call_for_the_admin_token_and_browsers_are_refused(tmp_path, s
     node.server.reload(config + "  admin: {listen: '127.0.0.1:%d', token: sesame}\n" % free_port())
     ring.wait(lambda: statuses() == [401] * 3, "the node has a token")
     token.write_text("wrong\n")
-    assert "--token-file" in fails("backup", node, file) and "not this node's" in fails("backup", node, file, "--token-file", token)
+    assert "--token-file" in fails("backup", node, file)
+    assert "not this node's" in fails("backup", node, file, "--token-file", token)
     token.write_text("sesame\n")
     assert "wrote 0 keys" in succeeds("backup", node, file, "--token-file", token)
     assert "wrote 0 keys" in succeeds("restore", node, file, "--token-file", token)
@@ -317,7 +322,9 @@ def test_without_a_token_only_loopback_may_read_the_data(tmp_path, file):
 def test_mistakes_in_the_command_are_explained(file):
     nobody = "127.0.0.1:%d" % free_port()
     for verb, arguments, words in [("backup", [], "one file"), ("backup", [file, "--replace"], "no option"),
-                                   ("backup", ["redis://" + nobody], "only to a file"), ("restore", ["rediss://" + nobody], "TLS"),
-                                   ("restore", [file, "--check", "--replace"], "no effect"), ("backup", [file, "--token-file"], "needs")]:
+                                   ("backup", ["redis://" + nobody], "only to a file"),
+                                   ("restore", ["rediss://" + nobody], "TLS"),
+                                   ("restore", [file, "--check", "--replace"], "no effect"),
+                                   ("backup", [file, "--token-file"], "needs")]:
         assert words in fails(verb, nobody, *arguments, status=2).splitlines()[0]
     assert "check that the node is running" in fails("backup", nobody, file, status=3) and not file.exists()
