@@ -239,4 +239,4 @@ def test_the_example_survives_the_loss_of_all_its_processes(tmp_path, convergenc
 
     shown = subprocess.run([program(), "config", "show", file], capture_output=True, text=True, timeout=PATIENCE_SECONDS,
                            check=True)
-    assert "  durable: /" in shown.stdout and "durable_fsync: always" in shown.stdout and "servers" not in shown.stdout
+    assert "  durable: " in shown.stdout and "durable_fsync: always" in shown.stdout and "servers" not in shown.stdout

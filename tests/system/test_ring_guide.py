@@ -73,6 +73,7 @@ def test_the_guide_works_word_for_word(reader):
     start_and_write(reader)
     reader.follow(document_block(GUIDE, "guide-status"), without_figures)
     assert reader.type("ssh root@10.0.1.2 kvferry check --strict /etc/kvferry/kvferry.yml").count("\n") == 1
+    reader.follow(document_block(GUIDE, "guide-backup"))
     change_the_members(reader)
 
 
@@ -97,10 +98,12 @@ def test_a_ring_of_redis_servers_admits_only_its_own_clients_and_nodes(reader, t
         peer.recv(1)
 
 
-def test_hosts_can_have_names_and_do_without_tls(reader):
+def test_hosts_can_have_names_do_without_tls_and_upgrade_in_place(reader):
     reader.type("kvferry ring init --store memory --passwords host1:a:dc1 host2:b:dc1 host3:c:dc1")
     reader.follow(re.sub(r"10\.0\.(\d)\.2", r"host\1", document_block(GUIDE, "guide-start")))
     reader.follow(document_block(GUIDE, "guide-write"))
+    reader.type("ssh root@host1 kvferry upgrade /run/kvferry/takeover.sock && healthy host1")
+    assert reader.type("redis-cli -h 10.0.1.2 -p 8102 get order:1") == '"paid"\n'
 
 
 @pytest.mark.parametrize("store", ["memcached", "durable"])
@@ -111,7 +114,7 @@ def test_a_trial_of_two_datacenters_serves_memcached_clients_on_one_machine(read
             if store == "durable":
                 file.write_text(file.read_text().replace("  durable:", "  data_store: memcache\n  durable:"))
             else:
-                cleanup.add(Process(["memcached", "-u", "nobody", "-t", "1", "-l", file.parent.name], tmp_path / "memcached.log").kill)
+                cleanup.add(Process(["memcached", "-u", "nobody", "-t", "1", "-l", file.parent.name], tmp_path / "log").kill)
             cleanup.add(Process([program(), "-c", file], file.with_name("log")).kill)
         reader.type("for host in 1 2 3; do until kvferry ring status 127.0.0.$host:22222; do sleep 0.2; done; done")
         with Wire(8102) as client:

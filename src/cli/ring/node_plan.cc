@@ -90,7 +90,7 @@ base::Result<ring::RingNode> parse_planned_node(std::string_view text) {
     seed_text = fmt::format("{}:{}{}", host, kDefaultPeerPort, rest);
   }
   const base::Result<ring::Seed> seed = ring::parse_seed(has_tokens ? seed_text : seed_text + ":0");
-  if (!seed) {
+  if (!seed || fields < 2) {
     return has_tokens && rest.find("::") == std::string_view::npos
                ? seed.error()
                : planned_node_error(text,
