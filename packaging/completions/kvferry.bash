@@ -13,7 +13,7 @@ _kvferry() {
     config:*) options='-c' ;;
     explain:*) options='-c --pool --hex --tsv --keys' ;;
     memcached:*) options='--listen --port --unix-socket --user --memory-limit --conn-limit --threads --daemon --pidfile --extended' ;;
-    ring:) words='init backup restore status repair scrub leave join force remove' options='--add --remove' ;;
+    ring:) words='init backup restore status repair scrub leave join force remove failover' options='--add --remove' ;;
     ring:init)
       options='--out --store --tls --passwords --home --ordering-datacenter --from --remove'
       [[ $previous != --store ]] || words='durable memory redis memcached'
@@ -22,6 +22,7 @@ _kvferry() {
     ring:restore) options='--token-file --replace --check' ;;
     ring:status) options='--json' ;;
     ring:repair | ring:scrub | ring:leave | ring:join | ring:force | ring:remove) options='--no-wait' ;;
+    ring:failover) options='--force --no-wait' ;;
     ring:*) options='--add --remove' ;;
     upgrade:*) options='' ;;
     *)

@@ -8,6 +8,7 @@ _kvferry_ring() {
     'status:show each member and how far it is behind'
     'repair:copy every newer version from the peers'
     'scrub:compare the content of the keys with the other replicas'
+    'failover:move the ordering datacenter'
     'leave:hand the keys over and leave the ring'
     'join:become a member and wait until the node serves'
     'force:end a blocked recovery'
@@ -28,6 +29,7 @@ _kvferry_ring() {
       ;;
     status) _arguments '--json[print JSON]' '*:address:' ;;
     repair|scrub|leave|join|force|remove) _arguments '--no-wait[return without showing progress]' '*:address:' ;;
+    failover) _arguments '--force[go on without the unreachable datacenters]' '--no-wait[return without showing progress]' '*:address:' ;;
     *) _arguments '*--add[add a node]:seed:' '*--remove[remove a node]:node:' '*:file:_files' ;;
   esac
 }

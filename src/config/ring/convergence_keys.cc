@@ -37,7 +37,7 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
     {{.name = "ordering_lease",
       .type = ValueType::Duration,
       .most = kHourMillis,
-      .default_text = "0",
+      .default_text = "0s",
       .doc = "The ordering datacenter stops after this time without contact to another one, which "
              "makes a forced failover safe in a partition. At least 3s, and equal on all nodes; 0 "
              "lets it go on."},

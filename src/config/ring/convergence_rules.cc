@@ -76,7 +76,7 @@ void check_ordering_lease(const NodeDraft& draft, Reader& reader) {
   if (options.ordering_lease < kLeaseMin) {
     reader.fail(place_of(draft, kKey), "E-range", kKey,
                 "'ordering_lease' is too short for nodes that renew it once a second",
-                "write at least 3s, or 0 for no lease");
+                "write at least 3s, or 0s for no lease");
   } else if (options.ordering_datacenter.empty() ||
              options.ordering_datacenter == ring::kLocalOrdering) {
     reader.note(Severity::Warning, place_of(draft, kKey), kIdleKeyCode, kKey,
