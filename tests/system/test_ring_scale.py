@@ -9,7 +9,7 @@ from support.wide_ring import WideRing
 
 NODES = 24
 KEYS = ["%d:counter" % number for number in range(40)]
-# An idle node sends about half of this. One that asked every member each second would exceed it.
+# A node that asked every member each second would exceed this.
 IDLE_BYTES_PER_SECOND_MAX = 22_000
 
 
