@@ -39,7 +39,7 @@ def measure_real(nodes: int, options: argparse.Namespace) -> None:
         ring.load_script()
         time.sleep(SETTLING_SECONDS)
         samples = [ring.measure(options.seconds) for _ in range(options.repetitions)]
-    cells = [spread([sample[name] for sample in samples], digits) for name, digits in [("cpu_ms", 2), ("bytes", 0), ("packets", 0)]]
+    cells = [spread([one[name] for one in samples], digits) for name, digits in [("cpu_ms", 2), ("bytes", 0), ("packets", 0)]]
     print(f"| {nodes} real | {' | '.join(cells)} |", flush=True)
 
 

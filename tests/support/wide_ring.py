@@ -10,7 +10,7 @@ RACKS = ["east/a", "east/b", "east/c", "west/a", "west/b", "north/a"]
 
 
 class WideRing(FaultyRing):
-    """`count` is a multiple of six. All racks have the same tokens, so each node has five partners. The times are the defaults."""
+    """`count` is a multiple of six. All racks have the same tokens, so each node has five partners."""
 
     def __init__(self, folder, io, count: int):
         super().__init__(folder, io, dict.fromkeys(RACKS, count // len(RACKS)), has_network=True,
