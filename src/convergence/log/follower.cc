@@ -17,8 +17,11 @@ constexpr int kHandoverDelaysMax = 2;
 }  // namespace
 
 LeaderNews Follower::news() const {
+  // Before it joins, a follower can vouch only for entries that this leader has made.
+  const Position& own = context_.marks().position;
+  const Sequence known = own.term == context_.marks().term ? own.sequence : 0;
   return {.leader = hears_leader() ? context_.group.members[leader_].id : 0,
-          .position = {context_.marks().term, stage_ == Stage::Joining ? 0 : applied()}};
+          .position = {context_.marks().term, stage_ == Stage::Joining ? known : applied()}};
 }
 
 bool Follower::is_up_to_date() const {

@@ -123,7 +123,6 @@ class LargeRing {
   /// The time counts from the end of an election, if one takes place, because only partners take
   /// part in it, and chance decides its length.
   std::int64_t millis_to_write() {
-    run_for(Millis(10));  // The last messages of a failed leader arrive.
     base::SteadyTime began = run.now();
     std::uint64_t elections = count_elections();
     const Clients::Request* const request = simulation.clients().send(
