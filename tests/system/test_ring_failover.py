@@ -57,7 +57,8 @@ def test_planned_failovers_cause_no_anomaly(tmp_path):
             workload.wait_successes(40)
         print("%d operations; errors: %s" % (len(workload.lines), workload.errors()))
         workload.check()
-        ring.wait_equal()
+        keys = len(ring.wait_equal())
+        assert "wrote %d keys" % keys in ring.command(ring.east[0], "backup", tmp_path / "ring.kvb").stdout
 
         assert "overrides 'ordering_datacenter: east'" in ring.command(ring.east[0], "status").stdout
         ring.terminate(ring.west[0])

@@ -114,11 +114,12 @@ void RangeExport::list_segments() {
   node_.records.list(segments, [this, self = shared_from_this()](std::vector<Record>* records) {
     if (records == nullptr) {
       fail("its store has failed");
-    } else {
-      for (Record& record : *records) {
-        if (is_original(record.version) && places_.contains(node_.layout().place_of(record.key))) {
-          listed_.push_back(std::move(record.key));
-        }
+      walk();
+      return;
+    }
+    for (Record& record : *records) {
+      if (is_original(record.version) && places_.contains(node_.layout().place_of(record.key))) {
+        listed_.push_back(std::move(record.key));
       }
     }
     walk();
