@@ -100,7 +100,7 @@ std::shared_ptr<const Snapshot> Engine::snapshot() const {
 }
 
 template <typename Edit>
-void Engine::publish(Edit edit) {
+void Engine::publish(const Edit& edit) {
   std::shared_ptr<const Snapshot> replaced;  // It may free a buffer, and does so after the unlock.
   const std::lock_guard lock(mutex_);
   Layers layers = snapshot_->layers();

@@ -82,7 +82,7 @@ class Engine final : public Source {
   base::Result<void> status() const;
   base::Result<void> remember(base::Result<void> result);
   template <typename Edit>
-  void publish(Edit edit);
+  void publish(const Edit& edit);
   base::Result<void> prepare_write();
   base::Result<void> freeze();
   base::Result<void> await_flush(std::uint64_t sequence);

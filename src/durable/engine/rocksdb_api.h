@@ -37,6 +37,7 @@ namespace kvferry::durable {
 struct RocksApi {
 // NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is the name of a member
 #define KVF_ROCKSDB_MEMBER(name) decltype(&rocksdb_##name) name = nullptr;
+  // NOLINTNEXTLINE(readability-identifier-naming): the names are those of RocksDB
   KVF_ROCKSDB_FUNCTIONS(KVF_ROCKSDB_MEMBER)
 #undef KVF_ROCKSDB_MEMBER
   /// Discards RocksDB's diagnostics. Its own log file must not be used, because Debian's build
