@@ -130,7 +130,7 @@ def test_bash_completes_every_subcommand_and_option(prefix):
     assert offered("check", "") == set()  # bash then completes file names.
     assert offered("memcached", "-") <= long_options(run("memcached", "--help").stdout)
     contexts = [[], *([command] for command in subcommands()), ["ring", "init"], ["ring", "status"], ["ring", "join"],
-                ["ring", "restore"]]
+                ["ring", "restore"], ["ring", "failover"]]
     assert documented_words() <= {word for context in contexts for start in ("", "-") for word in offered(*context, start)}
 
 
