@@ -83,6 +83,8 @@ def test_an_update_without_effect_undoes_no_write_of_another_datacenter(tmp_path
         ring.kill(west)
         ring.start(east)
         ring.wait_serving()
+        assert ring.post(east, "forced_failover/east")[0] == 200
+        ring.wait(lambda: not ring.report(east)["ordering"]["moving"], "east goes on without west")
         with ring.client(east) as client:
             assert [client.value("SET", key, "refused", "NX") for key in old] == [None, None]
         assert ring.start_all([west]).wait_equal() == {"key:0": (b"new", -1)}

@@ -88,6 +88,7 @@ def test_the_old_datacenter_is_fenced_when_it_returns_with_its_old_files(tmp_pat
             ring.start(node)
         ring.wait(lambda: all(ring.report(node)["ordering"]["fenced"] for node in east), "east is fenced")
         assert "this datacenter is fenced" in str(ask(ring, east[0], "INCR", "n"))
+        assert ask(ring, east[1], "GET", "n") == b"3"
         assert "--force" in ring.command(east[0], "status").stdout
 
         ring.start_all(west)

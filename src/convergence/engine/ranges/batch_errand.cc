@@ -67,6 +67,8 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
       run_unordered();
     } else if (is_hopeless(false)) {
       fail(Outcome::NotExecuted);
+    } else if (is_fenced()) {
+      run_later();
     } else if (const NodeId proxy = find_proxy(); proxy != 0) {
       forward(proxy);
     } else if (others != 0 && node_.settings.has(Safeguard::UnorderedBarrier)) {
@@ -84,6 +86,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     return node_.settings.log.election_timeout * kTimeoutsPerFailover;
   }
   bool is_dc_one() const { return batch_.level == ring::Consistency::DcOne; }
+  bool is_fenced() const { return !batch_.is_read() && node_.fence.is_fenced(); }
 
   bool has_logged_request() const {
     using Kind = Operation::Kind;
@@ -139,7 +142,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
       return false;
     }
     const std::vector<NodeId>& voters = range_->voters;
-    if (voters.size() == 1 && !node_.fence.is_fenced() &&
+    if (voters.size() == 1 && !is_fenced() &&
         node_.failover.ordering().stage != Ordering::Stage::Moving) {
       // A sole replica that is recovering fetches each key before it uses it.
       const RangeStatus* const status = node_.logs.status_of(voters.front(), *range_);
@@ -279,6 +282,10 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
       may_have_run_ && !may_repeat() ? fail(Outcome::Unknown) : run();
       return;
     }
+    if (is_fenced()) {
+      fail(Outcome::Unknown);
+      return;
+    }
     std::size_t count = 0;
     std::string_view reply;
     const bool is_sound = for_each_in(outcome.replies, reply, [&] { ++count; });
@@ -297,7 +304,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
       const std::string& own = node_.state.figures().write_refusal;
       cause = "too many stores refuse writes" + (own.empty() ? "" : ": " + own);
     }
-    if (cause.empty() && node_.fence.is_fenced()) {
+    if (cause.empty() && is_fenced()) {
       cause = "this datacenter is fenced until it reaches another one";
     }
     results_.assign(batch_.size(), {outcome, cause});

@@ -77,7 +77,7 @@ void OrderingFence::step() {
       has_logs && !is_alone && node_.logs.layout()->is_local && !node_.layout().owned().empty();
   if (std::exchange(was_fenced_, is_fenced()) != was_fenced_) {
     node_.log(base::LogLevel::Notice,
-              was_fenced_ ? "the node orders no requests until it knows that there was no failover"
+              was_fenced_ ? "the node orders no writes until it knows that there was no failover"
                           : "the node knows which datacenter orders the ring");
     node_.announce();
   }

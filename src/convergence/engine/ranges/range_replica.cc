@@ -56,7 +56,7 @@ RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& ran
       executor_(node, charter_.ballot, slot_, waitlist_) {}
 
 bool RangeReplica::is_running() const {
-  return !is_stopped_ && node_.state.is_current(generation_) && !node_.fence.is_fenced();
+  return !is_stopped_ && node_.state.is_current(generation_);
 }
 
 void RangeReplica::stop() {
