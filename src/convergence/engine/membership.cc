@@ -25,6 +25,16 @@ bool has_persistent_store(NodeId id, const Status& status) {
   });
 }
 
+void report_mismatch(const Node& node, NodeId sender, bool has_same_rules) {
+  node.log(base::LogLevel::Error,
+           has_same_rules
+               ? "this node counts as down: the ring has switched to protocol 2, which its release "
+                 "lacks; upgrade it"
+               : "this node counts as down: its hash, hash_tag, distribution, ordering_datacenter "
+                 "or bucket types differ",
+           {{"node", node.name(sender)}});
+}
+
 }  // namespace
 
 Membership::Membership(Node& node) : node_(node), started_at_(node.environment.now()) {}
@@ -236,14 +246,7 @@ void Membership::absorb(NodeId sender, Status status) {
       return;  // Its next status shows whether a failover explains the difference.
     }
     if (!last.has_value() || last->rules_hash != status.rules_hash) {
-      node_.log(
-          base::LogLevel::Error,
-          has_same_rules
-              ? "this node counts as down: the ring has switched to protocol 2, which its release "
-                "lacks; upgrade it"
-              : "this node counts as down: its hash, hash_tag, distribution, ordering_datacenter "
-                "or bucket types differ",
-          {{"node", node_.name(sender)}});
+      report_mismatch(node_, sender, has_same_rules);
     }
     peer.status = std::move(status);
     return;

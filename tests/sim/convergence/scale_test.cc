@@ -148,6 +148,12 @@ class LargeRing {
   std::string finish() {
     run_for(kOutage);
     simulation.start_all();
+    // A link to a process that has died silently lasts until its timeout, and `status` says so.
+    simulation.await("a healthy status", [this] {
+      return std::ranges::all_of(cluster.members(), [](const Machine* machine) {
+        return machine->engine()->report().blocked_by.empty();
+      });
+    });
     simulation.settle();
     simulation.probe();
     return run.violation();
