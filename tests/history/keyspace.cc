@@ -27,7 +27,7 @@ std::string watches_of(const std::string& key) {
 }
 
 /// Returns `key`, which is about to be written, even if with the same value.
-const std::string& touch(Keyspace& keyspace, const std::string& key) {
+std::string touch(Keyspace& keyspace, const std::string& key) {
   keyspace.erase(watches_of(key));
   return key;
 }

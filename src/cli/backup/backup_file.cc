@@ -80,7 +80,8 @@ BackupWriter::BackupWriter(std::FILE* file, std::string name, std::int64_t unix_
 }
 
 void BackupWriter::write(std::string_view bytes) {
-  if (errno_ == 0 && !bytes.empty() && std::fwrite(bytes.data(), bytes.size(), 1, file_) != 1) {
+  if (errno_ == 0 && !bytes.empty() &&
+      std::fwrite(bytes.data(), 1, bytes.size(), file_) != bytes.size()) {
     errno_ = write_errno();
   }
   mark_.bytes += bytes.size();

@@ -64,10 +64,9 @@ DataWork profile_work(convergence::Hub& hub, bool is_redis) {
     runner.engine().profile([&hub, is_redis, answer](convergence::RingProfile&& profile) {
       profile.is_redis = is_redis;
       for (const convergence::Library& library : hub.scripts().libraries.all()) {
-        if (!library.code.empty()) {
-          profile.libraries.push_back(library.code);
-        }
+        profile.libraries.push_back(library.code);
       }
+      std::erase(profile.libraries, "");  // Those are deleted.
       answer->set_reply(profile);
     });
     return true;
@@ -105,11 +104,12 @@ DataWork import_work(bool is_redis) {
 
 void add_backup_routes(admin::AdminServer& server, const std::shared_ptr<convergence::Hub>& hub,
                        bool is_redis) {
-  const auto add = [&](const char* path, const DataWork& work, const char* help) {
+  const auto add = [&](const char* path, DataWork given, const char* help) {
+    const auto work = std::make_shared<const DataWork>(std::move(given));
     server.add_data_route(
         path,
         [hub, work](const http::Request& request) {
-          return run_on_engine(*hub, work, request.body);
+          return run_on_engine(*hub, *work, request.body);
         },
         help);
   };

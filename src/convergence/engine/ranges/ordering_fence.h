@@ -1,5 +1,5 @@
-// OrderingFence: keeps a node of the ordering datacenter out of its logs while the ring may have
-// failed over without it.
+// OrderingFence: keeps a node of the ordering datacenter from acknowledging logged writes while
+// the ring may have failed over without it.
 //
 // A failover needs a majority of each range in all datacenters that it does not abandon. So the
 // replies of half of a range's replicas in one other datacenter confirm that there has been none.
