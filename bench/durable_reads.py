@@ -96,7 +96,7 @@ def main() -> int:
         ratios = [run[name] / run["nothing"] for run in runs]
         worst = max(worst, statistics.median(ratios))
         print("%-20s %10.3f %9.2f  %.2f-%.2f" % (name, statistics.median(run[name] for run in runs) * 1000,
-                                                statistics.median(ratios), min(ratios), max(ratios)))
+                                                 statistics.median(ratios), min(ratios), max(ratios)))
     return 0 if worst <= RATIO_MAX else 1
 
 

@@ -1,7 +1,7 @@
 """Hosts that look as if the Debian package were installed, and a workstation whose shell reaches them.
 
-Each host has a network namespace and its own /etc, /run, /var/lib and /var/log. Short scripts stand in for ssh, scp and systemctl;
-the last one runs the unit's command as an unprivileged user, without the unit's sandbox.
+Each host has a network namespace and its own /etc, /run, /var/lib and /var/log. Short scripts stand in for ssh, scp and
+systemctl; the last one runs the unit's command as an unprivileged user, without the unit's sandbox.
 """
 
 import os
@@ -60,7 +60,8 @@ class PackagedHosts:
         (root / "etc/passwd").write_text(f"root:x:0:0::/:\nkvferry:x:{SERVICE_ID}:{SERVICE_ID}::/:\n")
         (root / "etc/group").write_text(f"root:x:0:\nkvferry:x:{SERVICE_ID}:\n")
         # As on Debian, a host's own name is a loopback address.
-        (root / "etc/hosts").write_text("".join(f"{'127.0.1.1' if each is host else each.address} {each.device}\n" for each in self.hosts))
+        names = (f"{'127.0.1.1' if each is host else each.address} {each.device}\n" for each in self.hosts)
+        (root / "etc/hosts").write_text("".join(names))
         shell = with_folders({"/" + parent: root / parent for parent in parents}, ["bash", "--norc", "-c"])
         write_script(root / "enter", f'cd /; exec nsenter --net={host.path} {shlex.join(shell)} "$1"')
         (self.folder / host.device).symlink_to(root)
