@@ -10,6 +10,7 @@
 //   versions    The version database.
 //   mark        kDatabaseMark.
 //   bytes_max   kScriptEffectBytesMax.
+//   key_max     kScriptKeyBytesMax.
 //   name        The function to call; nil for a script.
 #pragma once
 
@@ -69,7 +70,8 @@ local function check_keys(command, spec, words, ...)
 end)lua";
 
 /// Defines `api`, the client's `redis` table. An element of `calls` has the words of a write, its
-/// reply, the old expiry for each word, and the reply to each kind of probe.
+/// reply, the old expiry for each word, and the reply to each kind of probe. Once the calls are too
+/// large, `copies` is set, and `check_copy` refuses a write if followers could not copy a key.
 inline constexpr std::string_view kRecorderLua = R"lua(
 local calls, written, guessed, messages, bytes, message_bytes, strays = {}, {}, {}, {}, 0, 0, false
 local function copy(value)
@@ -82,22 +84,27 @@ local function copy(value)
   for i = 1, table.maxn(value) do result[i] = result[i] or copy end -- A function gives a null.
   return result
 end
+local sizes, copies, check_copy
 local function record(spec, words, ...)
   local first, last, step, probe, looks, guesses = unpack(spec or {2, -1, 1, -1, true, true})
-  local before, trims = {}, false
+  local before, trims, size = {}, false, 0
   last = last < 0 and #words + last + 1 or math.min(last, #words)
   for i = first, last, step do
     if not declared[words[i]] and words[i]:sub(1, #mark) == mark then
       return {err = 'ERR kvferry: the ring reserves the prefix of this key; choose another name'}
     end
   end
+  for i = 1, #words do size, trims = size + #words[i] + 16, trims or words[i] == '~' end
+  local refusal = bytes + size > bytes_max and check_copy(words, first, last, step, size)
+  if refusal then return refusal end
   for i = 1, looks and last or 0 do
     before[i] = i >= first and (i - first) % step == 0 and run('PEXPIRETIME', words[i]) or -1
   end
   local reply = run(...)
   if not words[2] or type(reply) == 'table' and reply.err then return reply end
-  for i = 1, #words do bytes, trims = bytes + #words[i] + 16, trims or words[i] == '~' end
-  if bytes <= bytes_max then
+  bytes = bytes + size
+  copies = bytes > bytes_max
+  if not copies then
     calls[#calls + 1] = {words, copy(reply) or {}, before,
       (probe == 1 or probe < 0) and run('PEXPIRETIME', words[2]) or 0,
       (probe == 2 or probe < 0) and trims and
@@ -112,6 +119,28 @@ local function record(spec, words, ...)
     end
   end
   return reply
+end
+function check_copy(words, first, last, step, size)
+  local added = {}
+  if not copies then
+    sizes = {}
+    for key in pairs(written) do added[key] = 0 end
+    for _, earlier in ipairs(guessed) do
+      for i = 2, #earlier do added[earlier[i]] = 0 end
+    end
+  end
+  for i = first, last, step do added[words[i]] = size end
+  for key, more in pairs(added) do
+    if not sizes[key] or sizes[key] + more > key_max then
+      sizes[key] = tonumber(run('MEMORY', 'USAGE', key, 'SAMPLES', 0)) or 0
+    end
+    sizes[key] = sizes[key] + more
+    if sizes[key] > key_max then
+      return {err = 'ERR kvferry: a script can write more than ' .. bytes_max .. ' bytes only ' ..
+        'to keys of up to ' .. key_max .. " bytes, and '" .. key:sub(1, 100):gsub('%c', '?') ..
+        "' would be larger; divide the script"}
+    end
+  end
 end
 local function refuse(words)
   return {err = 'ERR kvferry: a script on a ring cannot flush or leave its database, so it ' ..
@@ -221,7 +250,7 @@ end, function(problem)
   return {err = type(problem.err) == 'string' and problem.err or 'ERR unknown error'}
 end)
 if mode == 'unordered' then return result end
-if strays or bytes > bytes_max then
+if strays or copies then
   local pending = {prefix}
   local function defer(words)
     pending[#pending + 1] = '*' .. #words .. '\r\n'
@@ -232,10 +261,10 @@ if strays or bytes > bytes_max then
   if database ~= '0' then defer({'SELECT', database}) end
   for _, words in ipairs(guessed) do defer(words) end
   for key in pairs(written) do
-    if bytes > bytes_max or not declared[key] then defer({'DEL', key}) end
+    if copies or not declared[key] then defer({'DEL', key}) end
   end
   pending, strays = table.concat(pending), true
-  calls = bytes > bytes_max and pending or calls
+  calls = copies and pending or calls
   redis.call('SELECT', versions)
   run('DEL', 'kvf:staging')
   run('HSET', 'kvf:pending', field, pending)
