@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "cli/backup/backup_file.h"
-#include "cli/backup/redis_connection.h"
 #include "cli/backup/staged_file.h"
+#include "cli/redis_connection.h"
 #include "convergence/model/backup.h"
 #include "convergence/model/batch.h"
 #include "convergence/stores/values.h"

@@ -8,7 +8,7 @@ _kvferry() {
   ((COMP_CWORD < 3)) || action=${COMP_WORDS[2]}
 
   case $command:$action in
-    check:*) options='--json --strict' ;;
+    check:*) options='--json --strict --arg' ;;
     config:) words='show convert keys' options='' ;;
     config:*) options='-c' ;;
     explain:*) options='-c --pool --hex --tsv --keys' ;;
@@ -26,9 +26,9 @@ _kvferry() {
     ring:*) options='--add --remove' ;;
     upgrade:*) options='' ;;
     *)
-      options='--config --listen --memory --workers --io --test-conf --daemonize --output --verbose --pid-file
+      options='--config --listen --backend --admin --memory --workers --io --test-conf --daemonize --output --verbose --pid-file
         --stats-port --stats-addr --describe-stats --version'
-      [[ -n $command ]] || words='check config explain memcached ring upgrade'
+      [[ -n $command ]] || words='check config explain memcached ring upgrade help version'
       [[ $previous != --io ]] || words='auto uring epoll'
       ;;
   esac

@@ -36,7 +36,10 @@ _kvferry_ring() {
 
 _kvferry_command() {
   case $words[1] in
-    check) _arguments '--json[print JSON]' '--strict[fail if a secret or script is missing]' '*:file:_files' ;;
+    check)
+      _arguments '--json[print JSON]' '--strict[fail if a secret or script is missing]' '--arg[argument of Lua files]:text:' \
+        '*:file:_files'
+      ;;
     config) _arguments '1:action:(show convert keys)' '*-c[configuration]:file:_files' ;;
     explain)
       _arguments '*-c[configuration]:file:_files' '--pool[use this pool]:pool:' '--hex[keys are hexadecimal]' \
@@ -56,6 +59,8 @@ _kvferry() {
     "memcached:serve with memcached's command line"
     'ring:inspect or operate a ring'
     'upgrade:replace a running process and keep its clients connected'
+    'help:print a summary'
+    'version:print the version'
   )
   if (( CURRENT > 2 )) && [[ $words[2] != -* ]]; then
     shift words
@@ -67,6 +72,8 @@ _kvferry() {
   _arguments \
     '*'{-c,--config}'[configuration file or directory]:file:_files' \
     '--listen[address to listen on without a configuration]:address:' \
+    '*--backend[server of a proxy without a configuration]:address:' \
+    '--admin[address of the dashboard and metrics]:address:' \
     '--memory[memory of the embedded store]:size:' \
     '--workers[worker threads]:count:' \
     '--io[I/O engine]:engine:(auto uring epoll)' \

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdio>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@ struct CheckOptions {
   bool json = false;               // Print the problems as a JSON array on `out` instead.
   bool is_strict = false;          // A secret or script that is missing here is an error.
   std::string program = "kvferry";
+  bool is_lua = false;  // The paths are scripts, as for memcached's proxy_config.
+  std::optional<std::string> lua_argument{};
 };
 
 /// Prints the problems, and then the verdict in nutcracker's words, to `err`. Returns the exit

@@ -22,7 +22,7 @@ constexpr const char* kUsage =
     "       kvferry COMMAND ...\n"
     "\n"
     "Commands, each with its own --help:\n"
-    "  check FILE...                  check a configuration\n"
+    "  check FILE...                  check a configuration, or Lua routes\n"
     "  config show|convert -c FILE    print every setting, or the file in kvferry's own form\n"
     "  config keys                    print the reference of all keys\n"
     "  explain -c FILE KEY...         show where a key goes, and why\n"
@@ -35,11 +35,18 @@ constexpr const char* kUsage =
     "  ring backup|restore ADDRESS FILE\n"
     "                                 save the data of a running ring, or bring data in\n"
     "  upgrade SOCKET                 replace a running process and keep its clients connected\n"
+    "  help [COMMAND], version        the same as --help and --version\n"
     "\n"
-    "Without a configuration an in-memory cache is served on 127.0.0.1:11211.\n"
+    "Without a configuration an in-memory cache is served on 127.0.0.1:11211,\n"
+    "or with --backend a proxy on 127.0.0.1:22121.\n"
     "\n"
     "  -c, --config FILE      configuration file or folder of *.yml; may be repeated\n"
-    "      --listen ADDRESS   without a configuration: where to listen (127.0.0.1:11211)\n"
+    "      --listen ADDRESS   without a configuration: where to listen\n"
+    "      --backend ADDRESS...\n"
+    "                         HOST:PORT of memcached, or "
+    "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
+    "                         of Redis servers, cluster nodes or Sentinels\n"
+    "      --admin ADDRESS    serve the dashboard and metrics there, e.g. 127.0.0.1:9115\n"
     "      --memory SIZE      memory of the embedded store, e.g. 256mb (64mb)\n"
     "      --workers N        worker threads (one per CPU)\n"
     "      --io ENGINE        auto, uring or epoll (auto)\n"
@@ -63,12 +70,14 @@ constexpr const char* kUsage =
 constexpr std::uint64_t kStoreBytesMin = std::uint64_t{1} << 20;
 constexpr std::int64_t kStoreBytesMax = std::int64_t{1} << 50;
 
-enum LongOnly : int { kListen = 256, kMemory, kWorkers, kIo };
+enum LongOnly : int { kListen = 256, kMemory, kWorkers, kIo, kBackend, kAdmin };
 
 constexpr auto kOptions = std::to_array<option>({
     {"config", required_argument, nullptr, 'c'},
     {"conf-file", required_argument, nullptr, 'c'},
     {"listen", required_argument, nullptr, kListen},
+    {"backend", required_argument, nullptr, kBackend},
+    {"admin", required_argument, nullptr, kAdmin},
     {"memory", required_argument, nullptr, kMemory},
     {"workers", required_argument, nullptr, kWorkers},
     {"io", required_argument, nullptr, kIo},
@@ -174,6 +183,12 @@ std::optional<CommandLine> take_other(CommandLine& line, int option) {
   }
 }
 
+std::optional<CommandLine> take_endpoint(const char* flag, config::Endpoint& endpoint) {
+  return config::parse_endpoint(optarg, {.port_zero_allowed = true}, endpoint).is_set()
+             ? std::optional(refuse_option(flag, optarg, "host:port, [v6]:port or /path"))
+             : std::nullopt;
+}
+
 /// Takes one option over; a value is what to do instead of going on.
 std::optional<CommandLine> take(CommandLine& line, int option) {
   switch (option) {
@@ -200,14 +215,14 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
       line.server.log_level = to_level(*level);
       return std::nullopt;
     }
-    case kListen: {
+    case kListen:
       ++line.server.listen_count;
-      const auto error = config::parse_endpoint(
-          optarg, config::AddressRules{.port_zero_allowed = true}, line.server.listen);
-      return error.is_set()
-                 ? std::optional(refuse_option("--listen", optarg, "host:port, [v6]:port or /path"))
-                 : std::nullopt;
-    }
+      return take_endpoint("--listen", line.server.listen);
+    case kAdmin:
+      return take_endpoint("--admin", line.server.admin.emplace());
+    case kBackend:
+      line.server.backends.emplace_back(optarg);
+      return std::nullopt;
     case kMemory:
       line.server.store_memory_bytes = to_store_bytes(optarg);
       return line.server.store_memory_bytes
@@ -261,12 +276,21 @@ CommandLine parse_command_line(int argc, char** argv) {
       return is_theirs ? exit_with(1) : *other;
     }
   }
-  if (optind < argc) {
+  ServerFlags& flags = line.server;
+  if (!flags.backends.empty()) {
+    flags.backends.insert(flags.backends.end(), argv + optind, argv + argc);
+    flags.listen.port = flags.listen_count == 0 ? kDefaultProxyPort : flags.listen.port;
+  } else if (optind < argc) {
     static_cast<void>(std::fprintf(stderr, "kvferry: unknown command '%s'\nTry 'kvferry --help'.\n",
                                    argv[optind]));
     return exit_with(2);
   }
-  apply_defaults_of(line.program, line.server);
+  apply_defaults_of(line.program, flags);
+  if (!flags.backends.empty() && !flags.config_paths.empty()) {
+    static_cast<void>(std::fputs(
+        "kvferry: give either --backend or -c; a file lists its backends in 'servers'\n", stderr));
+    return exit_with(2);
+  }
   return line;
 }
 
@@ -279,6 +303,9 @@ runtime::ConfigSource config_source_of(const ServerFlags& flags) {
                                                                         : process.log.file);
     process.log.level = flags.log_level.value_or(process.log.level);
     process.store.memory_bytes = flags.store_memory_bytes.value_or(process.store.memory_bytes);
+    if (flags.admin) {
+      (process.admin ? *process.admin : process.admin.emplace()).endpoint = *flags.admin;
+    }
   };
   return {.paths = flags.config_paths,
           .model = runtime::make_store_model(

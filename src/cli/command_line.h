@@ -18,13 +18,16 @@
 namespace kvferry::cli {
 
 inline constexpr std::uint16_t kNutcrackerStatsPort = 22222;
+inline constexpr std::uint16_t kDefaultProxyPort = 22121;
 
 /// The flags for serving. A flag takes precedence over the same option in a file.
 struct ServerFlags {
-  std::vector<std::string> config_paths;  // If empty, the embedded store is served on `listen`.
+  std::vector<std::string> config_paths;  // If empty, one pool is served on `listen`.
+  std::vector<std::string> backends;  // That pool's servers. If empty, it is the embedded store.
   std::vector<std::string> replaced_config_paths;  // A later -c has taken their place.
   config::Endpoint listen{.host = "127.0.0.1", .port = 11211, .path = {}, .mode = {}};
   std::uint32_t listen_count = 0;  // How often --listen was given.
+  std::optional<config::Endpoint> admin;
   std::optional<std::uint64_t> store_memory_bytes;
   std::optional<std::uint32_t> workers;
   std::optional<config::IoEngine> io;
@@ -50,7 +53,7 @@ struct CommandLine {
 /// Takes the arguments of main(). It uses the global state of getopt_long(), so call it only once.
 CommandLine parse_command_line(int argc, char** argv);
 
-/// Returns the configuration that `flags` describe.
+/// Returns the configuration that `flags` describe, apart from `backends` (backend_flags.h).
 runtime::ConfigSource config_source_of(const ServerFlags& flags);
 
 /// Returns what serve() needs for `line`, with a warning for each flag that cannot take effect.

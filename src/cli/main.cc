@@ -1,11 +1,15 @@
 // Entry point: decides between serving and the subcommands.
+#include <algorithm>
+#include <array>
 #include <cstdio>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "cli/backend_flags.h"
 #include "cli/cli_check.h"
 #include "cli/cli_config.h"
 #include "cli/command_line.h"
@@ -42,6 +46,18 @@ std::optional<int> run_word(std::string_view word, const std::vector<std::string
   return std::nullopt;
 }
 
+/// Rewrites `help [COMMAND...]` and `version` as the options that do the same.
+void spell_as_options(std::span<char*> words) {
+  static auto help = std::to_array("--help");
+  static auto version = std::to_array("--version");
+  if (std::string_view(words.front()) == "help") {
+    std::ranges::rotate(words, words.begin() + 1);
+    words.back() = help.data();
+  } else if (std::string_view(words.front()) == "version") {
+    words.front() = version.data();
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -49,6 +65,7 @@ int main(int argc, char** argv) {
     return kvferry::cli::run_memcached(std::vector<std::string>(argv + 1, argv + argc));
   }
   if (argc > 1) {
+    spell_as_options({argv + 1, argv + argc});
     if (const auto status = run_word(argv[1], std::vector<std::string>(argv + 2, argv + argc))) {
       return *status;
     }
@@ -68,6 +85,13 @@ int main(int argc, char** argv) {
       break;
   }
   kvferry::cli::ServeOptions options = kvferry::cli::serve_options_of(line);
+  if (!line.server.backends.empty()) {
+    const auto text = kvferry::cli::describe_proxy(line.server.listen, line.server.backends);
+    if (!text) {
+      return kvferry::cli::fail_start(text.error().text());
+    }
+    options.server.config.text = *text;
+  }
   options.server.takeover.successor = std::move(successor);
   return kvferry::cli::serve(std::move(options));
 }

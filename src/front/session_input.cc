@@ -99,7 +99,12 @@ std::size_t Session::consume_one(std::string_view bytes) {
     return 0;
   }
   if (wire_ == Wire::Unknown) [[unlikely]] {
-    if (!begin_wire(bytes.front())) {
+    // redis-benchmark and health checks begin with an inline PING, which memcached does not have.
+    constexpr std::string_view kInlinePing = "PING";
+    if (bytes.size() < kInlinePing.size() && kInlinePing.starts_with(bytes)) {
+      return 0;
+    }
+    if (!begin_wire(bytes.starts_with(kInlinePing) ? '*' : bytes.front())) {
       return bytes.size();
     }
     if (holds_ != 0 || phase_ != Phase::Open) {

@@ -124,7 +124,7 @@ def test_bash_completes_every_subcommand_and_option(prefix):
     def offered(*words):
         script = 'source "$0"; COMP_WORDS=(kvferry "$@"); COMP_CWORD=$#; _kvferry; echo "${COMPREPLY[@]}"'
         return set(call("bash", "-c", script, prefix / "share/bash-completion/completions/kvferry", *words).split())
-    assert offered("") == set(subcommands())
+    assert offered("") == {*subcommands(), "help", "version"}
     assert offered("ring", "re") == {"repair", "remove", "restore"}
     assert offered("--io", "") == {"auto", "uring", "epoll"}
     assert offered("check", "") == set()  # bash then completes file names.

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "cli/backup/backup_file.h"
-#include "cli/backup/redis_connection.h"
+#include "cli/redis_connection.h"
 #include "cli/ring/terminal_text.h"
 
 namespace kvferry::cli {

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "cli/backup/redis_connection.h"
 #include "cli/backup/ring_client.h"
+#include "cli/redis_connection.h"
 #include "cli/ring/terminal_text.h"
 
 namespace kvferry::cli {

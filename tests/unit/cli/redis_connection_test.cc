@@ -1,4 +1,4 @@
-#include "cli/backup/redis_connection.h"
+#include "cli/redis_connection.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "cli/backup/redis_connection.h"
+#include "cli/redis_connection.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -64,8 +64,12 @@ base::Result<RedisUrl> parse_redis_url(std::string_view text) {
   return url;
 }
 
-RedisConnection::RedisConnection(const RedisUrl& url) {
-  connect(url);
+RedisConnection::RedisConnection(const RedisUrl& url, base::Seconds timeout) {
+  connect(url, timeout);
+  log_in(url);
+}
+
+void RedisConnection::log_in(const RedisUrl& url) {
   if (url.user.empty() && url.password.empty()) {
     return;
   }
@@ -76,7 +80,7 @@ RedisConnection::RedisConnection(const RedisUrl& url) {
   }
 }
 
-void RedisConnection::connect(const RedisUrl& url) {
+void RedisConnection::connect(const RedisUrl& url, base::Seconds silence_max) {
   addrinfo wanted{};
   wanted.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
@@ -86,7 +90,7 @@ void RedisConnection::connect(const RedisUrl& url) {
     fail(gai_strerror(error));
     return;
   }
-  const timeval timeout{.tv_sec = kRedisSourceTimeout.count(), .tv_usec = 0};
+  const timeval timeout{.tv_sec = silence_max.count(), .tv_usec = 0};
   int error = 0;
   for (const addrinfo* one = found; one != nullptr && !socket_.is_set(); one = one->ai_next) {
     base::Fd fd(socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));

@@ -1,4 +1,4 @@
-// RedisConnection: a blocking RESP2 connection to the server from which a restore reads.
+// RedisConnection: a blocking RESP2 connection, for commands that ask a server before they act.
 //
 // Errors:  After a failure the connection sends nothing, each reply is empty, and error() has the
 //          first cause. No text contains the password.
@@ -34,7 +34,10 @@ base::Result<RedisUrl> parse_redis_url(std::string_view text);
 class RedisConnection {
  public:
   /// Connects and logs in.
-  explicit RedisConnection(const RedisUrl& url);
+  explicit RedisConnection(const RedisUrl& url, base::Seconds timeout = kRedisSourceTimeout);
+
+  /// Does nothing if `url` has no login.
+  void log_in(const RedisUrl& url);
 
   /// Commands that are appended here are sent by the next receive().
   std::string& output() noexcept { return output_; }
@@ -48,7 +51,7 @@ class RedisConnection {
   bool is_sound() const noexcept { return error_.empty(); }
 
  private:
-  void connect(const RedisUrl& url);
+  void connect(const RedisUrl& url, base::Seconds silence_max);
   void flush();
   void fill();
   void fail_for(int error_number);

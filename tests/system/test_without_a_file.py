@@ -1,0 +1,165 @@
+"""kvferry as a store, a proxy and a dashboard from its command line alone."""
+
+import os
+import re
+import subprocess
+import urllib.error
+import urllib.request
+
+import pytest
+
+from support.kvferry import ROOT, program, run, store
+from support.ports import free_port
+from support.process import Process, wait_for, wait_idle
+from support.redis_cluster import RedisCluster
+from support.redis_sentinel import SentinelSetup
+
+KEYS = ["user:%d" % number for number in range(1, 101)]
+
+
+@pytest.fixture(name="serve")
+def fixture_serve(tmp_path, cleanup):
+    def serve(*args, **variables):
+        port = free_port()
+        process = Process([program(), "--listen", f"127.0.0.1:{port}", *args], tmp_path / f"{port}.log",
+                          env={**os.environ, **variables})
+        cleanup.add(process.kill)
+        process.wait_listening(port)
+        wait_for(lambda: "configuration applied" in process.output(), 20, "kvferry starts")
+        assert "warning config" not in process.output()
+        process.port = port
+        return process
+    return serve
+
+
+def url(server, login="", database=""):
+    return f"redis://{login}127.0.0.1:{server.port}{database}"
+
+
+def refusal(*backends):
+    done = run("--listen", "127.0.0.1:0", "--backend", *backends)
+    assert done.returncode == 1, done.stderr
+    return done.stderr
+
+
+def page(port, path="/"):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=10) as response:
+        return response.read().decode()
+
+
+def test_memcached_backends_share_the_keys_in_any_order(serve, memcached, wire):
+    servers = [memcached(), memcached()]
+    one, two = (f"127.0.0.1:{server.port}" for server in servers)
+    writer, reader = wire(serve("--backend", one, two).port), wire(serve("--backend", two, "--backend", one).port)
+    for key in map(str.encode, KEYS):
+        writer.ask(b"set %s 0 0 1\r\nx\r\n" % key, b"STORED\r\n")
+        reader.ask(b"mg %s\r\n" % key, b"HD\r\n")
+    direct = wire(servers[0].port)
+    assert 20 <= sum(direct.ask_line(b"mg %s\r\n" % key.encode()).startswith(b"HD") for key in KEYS) <= 80
+
+
+@pytest.mark.parametrize("login, variables", [(":p%40ss%22%20%23@", {}), ("", {"REDISCLI_AUTH": 'p@ss" #'})])
+def test_redis_backends_use_the_password_and_the_database(serve, redis_server, redis_wire, login, variables):
+    servers = [redis_server(), redis_server()]
+    direct = [redis_wire(server.port) for server in servers]
+    for connection in direct:
+        assert connection.value("SELECT", 3) == connection.value("CONFIG", "SET", "requirepass", 'p@ss" #') == b"OK"
+    proxy = serve("--backend", *(url(server, login, "/3") for server in servers), **variables)
+    client = redis_wire(proxy.port)
+    assert client.command("GET", "a").startswith(b"-NOAUTH")
+    assert client.value("AUTH", 'p@ss" #') == b"OK"
+    assert all(client.value("RPUSH", key, "x") == 1 for key in KEYS)
+    assert all(20 <= connection.value("DBSIZE") <= 80 for connection in direct)
+    assert "p@ss" not in proxy.output()
+
+
+def test_a_cluster_is_recognised_although_one_seed_is_down(serve, redis_wire, tmp_path):
+    with RedisCluster(tmp_path) as cluster:
+        client = redis_wire(serve("--backend", f"redis://127.0.0.1:{free_port()}", url(cluster.owner_of("a"))).port)
+        assert all(client.value("SET", key, key) == b"OK" for key in KEYS)
+        assert all(cluster.owner_of(key).run("EXISTS", key) == 1 for key in KEYS[:10])
+
+
+@pytest.mark.parametrize("sentinel_password", ["", "secret"])
+def test_a_sentinel_is_recognised(serve, redis_wire, tmp_path, sentinel_password):
+    with SentinelSetup(tmp_path, replicas=0, password="secret", sentinel_password=sentinel_password) as setup:
+        client = redis_wire(serve("--backend", url(setup.sentinels[0], ":secret@")).port)
+        assert client.value("AUTH", "secret") == client.value("SET", "a", 1) == b"OK"
+        assert setup.primary().run("EXISTS", "a") == 1
+
+
+def test_servers_that_do_not_make_one_pool_are_refused(tmp_path):
+    with SentinelSetup(tmp_path, masters=("one", "two")) as setup:
+        primary, replica = map(url, setup.servers["one"])
+        assert "choose with 'masters'" in refusal(url(setup.sentinels[0]))
+        assert "is a replica" in refusal(primary, replica)
+        assert "list one kind" in refusal(primary, url(setup.sentinels[0]))
+
+
+@pytest.mark.parametrize("backends, message", [
+    (["redis://:secret@ADDRESS", "ADDRESS"], "write address 2 as redis://"),
+    (["redis://:secret@ADDRESS", "redis://ADDRESS"], "the same user, password and database"),
+    (["rediss://:secret@ADDRESS"], "the key 'tls'"),
+    (["redis://:env:secret@ADDRESS"], "REDISCLI_AUTH"),
+    (["redis://:secret@ADDRESS"], "Connection refused"),
+    (["127.0.0.1:port"], "127.0.0.1:port")])
+def test_a_wrong_address_is_explained(backends, message):
+    text = refusal(*(backend.replace("ADDRESS", f"127.0.0.1:{free_port()}") for backend in backends))
+    assert message in text and "secret" not in text
+
+
+def test_backends_and_a_file_exclude_each_other():
+    done = run("-c", ROOT / "examples/pools.yml", "--backend", "127.0.0.1:1")
+    assert done.returncode == 2 and "either --backend or -c" in done.stderr
+
+
+def test_the_admin_flag_opens_the_dashboard(serve):
+    port = free_port()
+    serve("--admin", f"127.0.0.1:{port}")
+    assert "kvferry_" in page(port, "/metrics") and "kvferry" in page(port)
+
+
+def test_the_admin_flag_replaces_the_address_of_a_file_but_keeps_its_token(kvferry):
+    port = free_port()
+    server = kvferry(store() + "kvferry: {admin: {listen: '127.0.0.1:0', token: secret}}\n", "--admin", f"127.0.0.1:{port}")
+    server.wait_port(port)
+    with pytest.raises(urllib.error.HTTPError, match="401"):
+        page(port, "/metrics")
+
+
+def test_abbreviations_of_dynomites_flags_keep_their_meaning(serve):
+    assert "have no effect: -x -y" in serve("--admin-o", "1", "--admin-p", "2").output()
+
+
+def test_redis_benchmark_runs_on_the_shared_port(serve):
+    done = subprocess.run(["redis-benchmark", "-p", str(serve().port), "-t", "ping,set,get", "-n", "200", "--csv"],
+                          capture_output=True, text=True, timeout=60, check=True)
+    assert re.findall(r'^"([A-Z_]+)"', done.stdout, re.MULTILINE) == ["PING_INLINE", "PING_MBULK", "SET", "GET"]
+
+
+@pytest.mark.parametrize("rest, reply", [(b"NG\r\n", b"+PONG\r\n"), (b"E\r\n", b"ERROR\r\n")])
+def test_a_first_word_that_arrives_in_pieces_selects_the_protocol(kvferry, wire, rest, reply):
+    server = kvferry(store())
+    client = wire(server.port())
+    client.send(b"PI")
+    wait_idle(server)
+    client.ask(rest, reply)
+
+
+def test_help_and_version_are_commands_too():
+    for words, flags in ((["help"], ["--help"]), (["version"], ["-V"]), (["help", "check"], ["check", "--help"])):
+        done = run(*words)
+        assert done.returncode == 0 and done.stdout == run(*flags).stdout != ""
+
+
+def test_check_takes_lua_files(tmp_path):
+    timed, routes = ROOT / "examples/lua/migrate_by_time.lua", tmp_path / "routes.lua"
+    assert run("check", "--arg", "switch_1:done_2", timed).returncode == 0
+    assert "proxy_arg must say" in run("check", timed).stderr
+    assert run("check", routes).returncode == 1
+    for child, status in (("main", 0), ("other", 1)):
+        routes.write_text('pools{main = {backends = {"127.0.0.1:1"}}}\nroutes{default = route_direct{child = "%s"}}\n' % child)
+        assert run("check", routes).returncode == status
+    routes.write_text("function mcp_config_pools()\n  return = 1\nend\n")
+    assert "routes.lua:2" in run("check", routes).stderr
+    assert run("check", routes, ROOT / "examples/pools.yml").returncode == 2
