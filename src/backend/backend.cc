@@ -89,6 +89,7 @@ Link* Backend::free_upload_link() {
 }
 
 void Backend::start_upload(Call& call, std::string_view line) {
+  call.answerer = answerer_;
   Link* link = waiting_.empty() ? free_upload_link() : nullptr;
   if (link != nullptr) {
     if (admit_upload(*link, call)) {

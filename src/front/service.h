@@ -190,7 +190,10 @@ class Service final : public net::AcceptHandler {
   /// Sets the receiver of the keys that pipelined Redis requests are about to use. It may be empty.
   void set_prefetch(KeyPrefetch prefetch) { prefetch_ = prefetch; }
   /// Names the pool or route behind the listener. `stats slowlog` shows only requests to it.
-  void set_pool_name(std::string_view name) { pool_id_ = observe::hash_key(name) | 1; }
+  void set_pool_name(std::string_view name) {
+    pool_name_ = name;
+    pool_id_ = observe::hash_key(name) | 1;
+  }
   /// Sets what samples the requests for hot keys and traces. It is null while both are off.
   void set_sampler(std::unique_ptr<observe::Sampler> sampler) { sampler_ = std::move(sampler); }
   const observe::Sampler* sampler() const { return sampler_.get(); }
@@ -244,6 +247,7 @@ class Service final : public net::AcceptHandler {
   std::string resp_scratch_;
   redis::KeyPlaces resp_keys_;
   base::List<Session, SessionTag> sessions_;
+  std::string pool_name_;
   std::uint64_t pool_id_ = 1;  // Never 0, which Redis requests have in the slow log.
   std::size_t live_ = 0;
   call::ClientId next_client_id_ = call::reserve_client_ids();

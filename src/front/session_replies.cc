@@ -32,7 +32,7 @@ Flow Session::on_reply(Call& call, const ReplyPart& part) {
     const Console* const console = service_.context_.console;
     const base::Nanos taken = loop.now() - call.origin.started;
     if (console != nullptr && taken >= console->slow_log.threshold()) [[unlikely]] {
-      RequestLog(service_.context_, peer_, nullptr, 0)
+      RequestLog(service_.context_, peer_, nullptr, 0, service_.pool_name_)
           .record_memcached(call, taken, service_.pool_id_);
     }
     if (call.command == memcache::Command::LruCrawler &&

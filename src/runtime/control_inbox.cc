@@ -10,8 +10,13 @@ void ControlInbox::on_backend_down(const std::string& pool, const std::string& l
   to_.loop.post([this, pool, label] { to_.pools.on_backend_down(pool, label); });
 }
 
-void ControlInbox::on_backend_failed(const std::string& pool, const std::string& label) {
-  to_.loop.post([this, pool, label] { to_.pools.on_backend_failed(pool, label); });
+void ControlInbox::on_backend_failed(const std::string& pool, const std::string& label,
+                                     const backend::Failure& failure) {
+  backend::Failure kept = failure;
+  // The control thread must not read the worker's memory.
+  kept.evidence = {};
+  kept.detail = {};
+  to_.loop.post([this, pool, label, kept] { to_.pools.on_backend_failed(pool, label, kept); });
 }
 
 void ControlInbox::on_layout_outdated(const std::string& pool, const std::string& label,

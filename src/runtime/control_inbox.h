@@ -40,7 +40,8 @@ class ControlInbox final : public WorkerHost {
 
   // WorkerHost
   void on_backend_down(const std::string& pool, const std::string& label) override;
-  void on_backend_failed(const std::string& pool, const std::string& label) override;
+  void on_backend_failed(const std::string& pool, const std::string& label,
+                         const backend::Failure& failure) override;
   void on_layout_outdated(const std::string& pool, const std::string& label,
                           std::string error) override;
   bool compose_stats(std::string_view words, std::string& out) override;

@@ -276,6 +276,10 @@ MetricValue if_has_role(const BackendView& view, MetricValue value) {
   return view.entry().membership.role.empty() ? MetricValue() : std::move(value);
 }
 
+MetricValue if_down(const BackendView& view, MetricValue value) {
+  return view.ejections.down_since == 0 ? MetricValue() : std::move(value);
+}
+
 MetricValue role_info(const BackendView& view) {
   const StatsRegistry::Membership& member = view.entry().membership;
   return if_has_role(view, admin::info_value({member.role, member.shard, member.zone}));
@@ -325,6 +329,8 @@ constexpr auto kBackendMetrics = metric_table<BackendView>(
          "kvferry_backend_info", "Always 1", "address"},
         {[](const BackendView& b) { return backend_state(b); }, "state"},
         {backend_states, "", "kvferry_backend_state", "1 for `up`, `down` or `ejected`", "state"},
+        {[](const BackendView& b) { return if_down(b, b.ejections.down_reason); }, "down_reason"},
+        {[](const BackendView& b) { return if_down(b, b.ejections.down_since); }, "down_since"},
         {[](const BackendView& b) { return if_has_role(b, b.entry().membership.role); }, "role"},
         {[](const BackendView& b) { return if_has_role(b, b.entry().membership.shard); }, "shard"},
         {[](const BackendView& b) { return if_has_role(b, b.entry().membership.zone); }, "zone"},

@@ -35,10 +35,12 @@ struct ProcessState {
   std::uint64_t admin_connections_rejected = 0;
 };
 
-/// The control thread counts ejections, so they are not among a backend's counters.
+/// The control thread tracks ejections and outages, so they are not among a backend's counters.
 struct Ejections {
   std::uint64_t count = 0;
   std::uint64_t last_at_us = 0;  // Unix time, or 0.
+  std::uint64_t down_since = 0;  // Unix time in seconds, or 0 while the backend is up.
+  std::string down_reason{};
 };
 
 struct MetricSources {

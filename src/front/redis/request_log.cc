@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "call/answerer.h"
 #include "front/redis/console.h"
 #include "front/redis/shown_request.h"
 #include "protocol/redis_commands/block_requests.h"
@@ -14,6 +15,14 @@
 namespace kvferry::front {
 
 using redis::Command;
+
+namespace {
+
+std::string_view backend_label_of(const call::Call& call) {
+  return call.answerer == nullptr ? std::string_view() : call.answerer->label;
+}
+
+}  // namespace
 
 void RequestLog::monitor(const Command& command, Args args) const {
   if ((command.flags & redis::kAdmin) == 0 && worker_.console->is_sampled()) {
@@ -52,7 +61,8 @@ void RequestLog::record_memcached(const call::Call& call, base::Nanos taken,
                                 RawSlowRequest{.brief = call.brief,
                                                .peer = peer_,
                                                .memcached_command = call.command,
-                                               .pool_id = pool_id});
+                                               .pool_id = pool_id},
+                                {.pool = pool_, .backend = backend_label_of(call)});
 }
 
 void RequestLog::record_forwarded(const call::Call& call, base::Nanos taken) const {
@@ -61,18 +71,19 @@ void RequestLog::record_forwarded(const call::Call& call, base::Nanos taken) con
   request.at_server = time_at_server(call);
   record(command, std::move(request), taken,
          RawSlowRequest{
-             .brief = call.brief, .peer = peer_, .is_transaction = command.id == redis::Id::Exec});
+             .brief = call.brief, .peer = peer_, .is_transaction = command.id == redis::Id::Exec},
+         backend_label_of(call));
 }
 
 void RequestLog::record_local(const Command& command, Args args) const {
   SlowRequest request;
   request.words = slow_words(args, args.size());
   request.address = peer_text(peer_);
-  record(command, std::move(request), base::Nanos(0), std::nullopt);
+  record(command, std::move(request), base::Nanos(0), std::nullopt, {});
 }
 
 void RequestLog::record(const Command& command, SlowRequest request, base::Nanos taken,
-                        const std::optional<RawSlowRequest>& raw) const {
+                        const std::optional<RawSlowRequest>& raw, std::string_view backend) const {
   Console& console = *worker_.console;
   const std::int64_t time = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
   if (console.latency_events.includes(taken)) {
@@ -86,7 +97,7 @@ void RequestLog::record(const Command& command, SlowRequest request, base::Nanos
     if (card_ != nullptr) {
       request.client_name = card_->name();
     }
-    console.slow_log.add(std::move(request), raw);
+    console.slow_log.add(std::move(request), raw, {.pool = pool_, .backend = backend});
   }
 }
 

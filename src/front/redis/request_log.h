@@ -27,8 +27,8 @@ class RequestLog {
 
   /// `card`, the client's entry for CLIENT LIST, may be null. The arguments must outlive the log.
   RequestLog(const ServiceContext& worker, const PeerAddress& peer, const ClientCard* card,
-             std::uint32_t database)
-      : worker_(worker), peer_(peer), card_(card), database_(database) {}
+             std::uint32_t database, std::string_view pool)
+      : worker_(worker), peer_(peer), card_(card), database_(database), pool_(pool) {}
 
   // The monitor functions require that the worker has a watch hub.
 
@@ -50,12 +50,13 @@ class RequestLog {
  private:
   base::Millis time_at_server(const call::Call& call) const;
   void record(const redis::Command& command, SlowRequest request, base::Nanos taken,
-              const std::optional<RawSlowRequest>& raw) const;
+              const std::optional<RawSlowRequest>& raw, std::string_view backend) const;
 
   const ServiceContext& worker_;
   const PeerAddress& peer_;
   const ClientCard* card_;
   std::uint32_t database_;
+  std::string_view pool_;
 };
 
 }  // namespace kvferry::front

@@ -108,7 +108,9 @@ class RespConnection : public call::ReplySink {
   bool is_monitored() const {
     return worker().watch != nullptr && worker().watch->wants(watch::Stream::RedisCommands);
   }
-  RequestLog request_log() const { return {worker(), session_.peer(), card_.get(), database_}; }
+  RequestLog request_log() const {
+    return {worker(), session_.peer(), card_.get(), database_, service_.pool_name_};
+  }
 
   bool is_open() const { return session_.phase_ == Session::Phase::Open; }
   bool is_closed() const { return session_.phase_ == Session::Phase::Dead; }

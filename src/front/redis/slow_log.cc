@@ -117,14 +117,20 @@ std::size_t SlowLog::length_max() const {
   return length_max_;
 }
 
-void SlowLog::add(SlowRequest request, const std::optional<RawSlowRequest>& raw) {
+void SlowLog::add(SlowRequest request, const std::optional<RawSlowRequest>& raw,
+                  SlowDestination destination) {
   const std::lock_guard lock(mutex_);
   request.id = next_id_++;
   if (entries_.size() < length_max_) {
-    entries_.push_back({.request = std::move(request), .raw = raw});
+    entries_.push_back({.request = std::move(request),
+                        .raw = raw,
+                        .pool = std::string(destination.pool),
+                        .backend = std::string(destination.backend)});
   } else if (!entries_.empty()) {
     entries_[oldest_].request = std::move(request);
     entries_[oldest_].raw = raw;
+    entries_[oldest_].pool = destination.pool;
+    entries_[oldest_].backend = destination.backend;
     oldest_ = oldest_ + 1 == entries_.size() ? 0 : oldest_ + 1;
   }
 }
@@ -149,6 +155,8 @@ std::vector<SlowRequest> SlowLog::latest(std::size_t count,
     if (entry.raw) {
       format_raw(*entry.raw, entry.request);
     }
+    entry.request.pool = std::move(entry.pool);
+    entry.request.backend = std::move(entry.backend);
     requests.push_back(std::move(entry.request));
   }
   return requests;

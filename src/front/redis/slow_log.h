@@ -43,6 +43,14 @@ struct SlowRequest {
   std::string address;
   std::string client_name;
   bool is_memcached = false;
+  std::string pool{};     // Assigned by the log, from a SlowDestination.
+  std::string backend{};  // Assigned by the log, from a SlowDestination.
+};
+
+/// Where a slow request was sent.
+struct SlowDestination {
+  std::string_view pool{};     // The pool or route behind the client's listener.
+  std::string_view backend{};  // Empty unless the request went to a single backend.
 };
 
 /// The source of a SlowRequest's `words` and `address`, before they are formatted.
@@ -79,7 +87,8 @@ class SlowLog {
   std::size_t length_max() const;
 
   /// With `raw`, the `words` and `address` of `request` are ignored.
-  void add(SlowRequest request, const std::optional<RawSlowRequest>& raw = std::nullopt);
+  void add(SlowRequest request, const std::optional<RawSlowRequest>& raw = std::nullopt,
+           SlowDestination destination = {});
   /// Returns up to `count` entries, newest first. With `pool_id`, only the memcached requests of
   /// that pool are returned.
   std::vector<SlowRequest> latest(std::size_t count,
@@ -93,6 +102,9 @@ class SlowLog {
   struct Entry {
     SlowRequest request;
     std::optional<RawSlowRequest> raw;
+    // These keep their capacity when the entry is reused, so a full log does not allocate for them.
+    std::string pool;
+    std::string backend;
   };
 
   std::atomic<std::int64_t> threshold_ns_{kSlowLogMicrosDefault * 1000};

@@ -54,6 +54,7 @@ std::optional<call::FailureKind> RedisPin::take(PinUse use) {
 
 /// False: `call` is answered.
 bool RedisPin::can_write(Call& call) {
+  call.answerer = lane_.answerer();
   std::optional<call::FailureKind> refusal =
       call::FailureKind::Closed;  // It is not made anew behind a client.
   if (phase_ == Phase::Held && link_.phase() != backend::Link::Phase::Down) {

@@ -338,6 +338,7 @@ void RedisPool::dispatch(Call& call, const Block& block) {
       run.bytes = spelled.bytes;
     }
     backend::Backend& lane = backends()[index]->lane(block.version, block.database);
+    call.answerer = lane.answerer();
     reads_.send_to_primary(index, call, true, [&](Call& sent) {
       RedisBlock::start(context_, lane, Resp3Upgrader::over(context_, lane, sent, block), run);
     });

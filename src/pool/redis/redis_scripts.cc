@@ -137,6 +137,7 @@ void RedisScripts::send(RedisBackend& backend, backend::Backend& lane, Call& par
     lane.forward(parent, request.bytes);  // No script has such a name: the server says so.
     return;
   }
+  parent.answerer = lane.answerer();
   backend::Failure why;
   backend::Link* const link = lane.admit(parent, why);
   if (link == nullptr) {

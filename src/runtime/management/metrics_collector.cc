@@ -184,15 +184,18 @@ void MetricsCollector::add_process(admin::MetricsModel& model) const {
       .log_lines_lost = control.log->lost_lines(),
       .admin_connections_rejected =
           sources_.admin_port.rejected() + sources_.ring.console_rejections()};
-  const PoolSet::Keepers& keepers = sources_.pools.configured();
-  const auto ejections_of = [&keepers](const stats::StatsRegistry::BackendEntry& backend) {
-    const auto found = keepers.find(backend.pool);
-    if (found == keepers.end()) {
+  const auto ejections_of = [this](const stats::StatsRegistry::BackendEntry& backend) {
+    const PoolKeeper* const keeper = sources_.pools.find(backend.pool);
+    if (keeper == nullptr) {
       return stats::Ejections{};
     }
-    const auto last = found->second->ejected_at(backend.label).time_since_epoch();
-    return stats::Ejections{found->second->ejections(backend.label),
-                            static_cast<std::uint64_t>(last / base::Micros(1))};
+    const auto last = keeper->ejected_at(backend.label).time_since_epoch();
+    const Outage outage = keeper->outage(backend.label).value_or(Outage{});
+    return stats::Ejections{
+        .count = keeper->ejections(backend.label),
+        .last_at_us = static_cast<std::uint64_t>(last / base::Micros(1)),
+        .down_since = static_cast<std::uint64_t>(base::WallTime::clock::to_time_t(outage.since)),
+        .down_reason = outage.reason};
   };
   stats::add_metrics({.process = process,
                       .registry = sources_.registry,

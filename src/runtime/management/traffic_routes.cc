@@ -120,6 +120,8 @@ void write_slow_request(const front::SlowRequest& request, bool exposes_keys, Js
   json.close(']');
   json.field("client", request.address);
   json.field("client_name", request.client_name);
+  json.field("pool", request.pool);
+  json.field("backend", request.backend);
   json.close('}');
 }
 

@@ -381,9 +381,14 @@ std::uint64_t PoolKeeper::ejections(const std::string& label) const {
   return server == nullptr ? 0 : server->ejections();
 }
 
-void PoolKeeper::on_failed(const std::string& label) {
+std::optional<Outage> PoolKeeper::outage(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server == nullptr ? std::nullopt : server->outage();
+}
+
+void PoolKeeper::on_failed(const std::string& label, const backend::Failure& failure) {
   if (ServerKeeper* const server = find(label)) {
-    server->on_failed();
+    server->on_failed(failure);
     if (layouts_ != nullptr) {
       layouts_->on_server_failed(server->server());
     }

@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -64,6 +65,8 @@ class PoolKeeper {
   std::uint64_t ejections(const std::string& label) const;
   /// Returns when that backend was last ejected, or the epoch if it never was.
   base::WallTime ejected_at(const std::string& label) const;
+  /// Returns why and since when that backend is down, or nothing if it is up or unknown.
+  std::optional<Outage> outage(const std::string& label) const;
 
   /// Ejects the backend called `label` on an operator's command, whatever its health. It gets no
   /// new requests, and those in flight have `grace` to finish. Returns false if there is no such
@@ -75,7 +78,7 @@ class PoolKeeper {
   /// A worker saw the failure that took a backend down.
   void on_down(const std::string& label);
   /// A connection failed: its name may mean another address now, or its shard another primary.
-  void on_failed(const std::string& label);
+  void on_failed(const std::string& label, const backend::Failure& failure);
   /// A backend has replied with `error`, such as MOVED or READONLY. Without an error, a worker
   /// merely needs a recent layout.
   void on_layout_outdated(const std::string& label, std::string_view error);

@@ -111,9 +111,10 @@ void PoolSet::on_backend_down(const std::string& pool, const std::string& label)
   }
 }
 
-void PoolSet::on_backend_failed(const std::string& pool, const std::string& label) {
+void PoolSet::on_backend_failed(const std::string& pool, const std::string& label,
+                                const backend::Failure& failure) {
   if (PoolKeeper* const keeper = find(pool)) {
-    keeper->on_failed(label);
+    keeper->on_failed(label, failure);
   }
   if (const auto found = server_infos_.find(pool); found != server_infos_.end()) {
     found->second->on_failed(label);

@@ -54,7 +54,8 @@ class PoolSet {
 
   // Workers report these. A pool that no longer exists is ignored.
   void on_backend_down(const std::string& pool, const std::string& label);
-  void on_backend_failed(const std::string& pool, const std::string& label);
+  void on_backend_failed(const std::string& pool, const std::string& label,
+                         const backend::Failure& failure);
   void on_layout_outdated(const std::string& pool, const std::string& label,
                           const std::string& error);
 
@@ -69,9 +70,10 @@ class PoolSet {
   /// Returns those pools, and then the Redis pools of scripts.
   std::vector<const PoolKeeper*> all() const;
 
- private:
+  /// Returns the keeper of a configured pool or of a script's pool, or null.
   PoolKeeper* find(const std::string& pool) const;
 
+ private:
   PublishBatcher batcher_;
   PoolKeeper::Context context_;
   Keepers keepers_;

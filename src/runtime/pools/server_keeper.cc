@@ -1,9 +1,13 @@
 #include "runtime/pools/server_keeper.h"
 
 #include <algorithm>
+#include <cerrno>
+#include <fmt/format.h>
 #include <string>
+#include <system_error>
 #include <utility>
 
+#include "base/printable.h"
 #include "placement/address_pattern.h"
 
 namespace kvferry::runtime {
@@ -23,6 +27,42 @@ std::string_view failed_check_reason(const backend::Probe* probe) {
     return probe->refusal();
   }
   return probe->is_unreachable() ? "cannot connect" : "no reply to the health check";
+}
+
+/// Only the first word of a reply is shown, because the rest may repeat the login's password.
+std::string outage_reason(const backend::Probe& probe) {
+  constexpr std::size_t kWordBytesMax = 32;
+  const std::string_view reply = probe.refusal();
+  if (reply.empty()) {
+    return std::string(failed_check_reason(&probe));
+  }
+  return "the health check was answered with " +
+         base::printable(reply.substr(0, std::min(reply.find(' '), kWordBytesMax)));
+}
+
+/// Unlike the error that a client receives, this text does not depend on the pool's error style.
+std::string outage_reason(const backend::PoolOptions& options, const backend::Failure& failure) {
+  using Kind = backend::FailureKind;
+  switch (failure.kind) {
+    case Kind::ConnectRefused:
+      return failure.error == EPROTO
+                 ? "the TLS handshake failed"
+                 : "cannot connect: " + std::generic_category().message(
+                                            failure.error == 0 ? ECONNREFUSED : failure.error);
+    case Kind::ConnectTimeout:
+      return fmt::format("cannot connect within {} ms", options.connect_timeout.count());
+    case Kind::Timeout:
+      return options.timeout ? fmt::format("no reply within {} ms", options.timeout->count())
+                             : "no reply in time";
+    case Kind::Closed:
+      return "the connection was lost";
+    case Kind::BadReply:
+      return "its reply is not valid in the pool's protocol";
+    case Kind::Handshake:
+      return fmt::format("the handshake failed: {}", backend::refusal_text(failure.refusal));
+    default:
+      return std::string(backend::failure_name(failure.kind));
+  }
 }
 
 /// Fails for a host name that has to be resolved.
@@ -64,7 +104,8 @@ base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
     keeper->take_over(*before);
   }
   if (kept.host.empty()) {
-    keeper->health_->set_down();
+    keeper->outage_.reason = "the primary of its shard is unknown";
+    keeper->mark_down();
     return keeper;
   }
   auto address = fixed_address_of(kept);
@@ -92,6 +133,8 @@ void ServerKeeper::take_over(const ServerKeeper& before) {
   may_be_absent_ = before.may_be_absent_;
   ejections_ = before.ejections_;
   ejected_at_ = before.ejected_at_;
+  taken_out_at_ = before.taken_out_at_;
+  outage_ = before.outage_;
 }
 
 void ServerKeeper::start() {
@@ -129,6 +172,24 @@ bool ServerKeeper::has_fallen() const {
   return watch_.state() != backend::ServerWatch::State::In && !backend::returns_by_itself(options_);
 }
 
+std::optional<Outage> ServerKeeper::outage() const {
+  if (is_taken_out()) {
+    return Outage{.reason = "an operator has ejected it", .since = taken_out_at_};
+  }
+  // A worker marks the server down shortly before its report arrives here.
+  if (!health_->is_down() || outage_.since == base::WallTime()) {
+    return std::nullopt;
+  }
+  return outage_;
+}
+
+void ServerKeeper::mark_down() {
+  if (!health_->is_down()) {
+    outage_.since = base::WallTime::clock::now();
+  }
+  health_->set_down();
+}
+
 void ServerKeeper::await_check() {
   const base::SteadyTime now = context_.loop.now();
   const auto next = watch_.next_check(now);
@@ -153,8 +214,9 @@ void ServerKeeper::on_resolved(const base::Result<net::Resolution>& answer) {
           !std::exchange(may_be_absent_, true)) {
         context_.publish_soon();
       }
-      health_->set_down();
-      on_down();
+      outage_.reason = "cannot resolve its name: " + answer.error().text();
+      mark_down();
+      react_to_down();
     }
     return;
   }
@@ -211,7 +273,10 @@ void ServerKeeper::on_moved() {
   context_.publish_soon();
 }
 
-void ServerKeeper::on_failed() {
+void ServerKeeper::on_failed(const backend::Failure& failure) {
+  if (address_.is_set() && backend::speaks_against_server(options_, failure)) {
+    outage_.reason = outage_reason(options_, failure);
+  }
   if (dns_ != nullptr) {
     dns_->refresh();
     search_addresses();
@@ -223,6 +288,11 @@ void ServerKeeper::on_down() {
   if (!health_->is_down() || server_.host.empty()) {
     return;
   }
+  outage_.since = base::WallTime::clock::now();
+  react_to_down();
+}
+
+void ServerKeeper::react_to_down() {
   const bool returns_by_itself = backend::returns_by_itself(options_);
   if ((returns_by_itself && !has_replicas()) ||
       watch_.on_failures(context_.loop.now()) != WatchChange::Fallen) {
@@ -240,6 +310,8 @@ void ServerKeeper::take_out(base::Millis grace) {
                      {{"pool", options_.name},
                       {"backend", server_.label},
                       {"grace_ms", std::to_string(grace.count())}});
+  const std::optional<Outage> current = outage();
+  taken_out_at_ = current ? current->since : base::WallTime::clock::now();
   health_->set_order(backend::BackendHealth::Order::Drain);
   context_.publish();  // The change reaches the workers before the reply to the command does.
   context_.loop.timers().arm(grace_timer_, context_.loop.now() + grace);
@@ -299,13 +371,16 @@ void ServerKeeper::probe() {
 
 void ServerKeeper::on_probed(bool is_well) {
   if (!is_well) {
+    if (prober_ != nullptr) {
+      outage_.reason = outage_reason(*prober_);
+    }
     search_addresses();
   }
   switch (watch_.on_checked(is_well, context_.loop.now())) {
     case WatchChange::None:
       break;
     case WatchChange::Fallen:
-      health_->set_down();
+      mark_down();
       context_.log.write(base::LogLevel::Warning, "pool", "backend does not answer",
                          {{"pool", options_.name},
                           {"backend", server_.label},
@@ -341,6 +416,7 @@ void ServerKeeper::on_flushed(bool is_done) {
     bring_back();
     return;
   }
+  outage_.reason = "it could not be flushed, which on_return requires";
   report(base::LogLevel::Warning, "backend could not be flushed and stays ejected");
   await_check();
 }

@@ -17,10 +17,13 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "backend/address_search.h"
+#include "backend/failure_text.h"
 #include "backend/health.h"
 #include "backend/options.h"
 #include "backend/probe.h"
@@ -31,6 +34,12 @@
 #include "runtime/pools/keeper_context.h"
 
 namespace kvferry::runtime {
+
+/// Why and since when a server is down.
+struct Outage {
+  std::string reason{};  // The latest failure, for operators. It never contains a secret.
+  base::WallTime since{};
+};
 
 class ServerKeeper {
  public:
@@ -81,6 +90,8 @@ class ServerKeeper {
   std::uint64_t ejections() const { return ejections_; }
   /// Returns the epoch if the server was never ejected.
   base::WallTime ejected_at() const { return ejected_at_; }
+  /// Returns nothing while the server is up.
+  std::optional<Outage> outage() const;
 
   /// The server gets no new requests, and those that it has may end for `grace`.
   void take_out(base::Millis grace);
@@ -88,7 +99,7 @@ class ServerKeeper {
   /// A worker saw the failure that took the server down.
   void on_down();
   /// A connection failed, so the server's name may mean another address now.
-  void on_failed();
+  void on_failed(const backend::Failure& failure);
 
  private:
   ServerKeeper(const Pool& pool, placement::ServerOptions server);
@@ -100,6 +111,8 @@ class ServerKeeper {
   void search_addresses();
   void on_moved();
   void await_check();
+  void mark_down();
+  void react_to_down();
   void eject();
   void cut();
   void probe();
@@ -126,6 +139,8 @@ class ServerKeeper {
   bool may_be_absent_ = false;
   std::uint64_t ejections_ = 0;
   base::WallTime ejected_at_{};
+  base::WallTime taken_out_at_{};
+  Outage outage_;  // Outdated while the server is up.
 };
 
 }  // namespace kvferry::runtime

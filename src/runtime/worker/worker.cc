@@ -717,7 +717,7 @@ void Worker::on_layout_outdated(const backend::PoolOptions& pool,
 void Worker::on_backend_failure(const backend::PoolOptions& pool,
                                 const placement::ServerOptions& server,
                                 const backend::Failure& failure) {
-  setup_.host->on_backend_failed(pool.name, server.label);
+  setup_.host->on_backend_failed(pool.name, server.label, failure);
   if (room_->throttles.size() > kBackendThrottlesMax) {
     room_->throttles.clear();
   }

@@ -67,7 +67,8 @@ class WorkerPools;
 class WorkerHost {
  public:
   virtual void on_backend_down(const std::string& pool, const std::string& label) = 0;
-  virtual void on_backend_failed(const std::string& pool, const std::string& label) = 0;
+  virtual void on_backend_failed(const std::string& pool, const std::string& label,
+                                 const backend::Failure& failure) = 0;
   /// The backend `label` has replied with `error`, such as MOVED.
   virtual void on_layout_outdated(const std::string& pool, const std::string& label,
                                   std::string error) = 0;

@@ -86,6 +86,9 @@ TEST_F(PoolKeeperTest, ABackendThatIsDownLeavesThePlacementUntilAProbeFindsIt) {
   keeper->on_down("b");  // Told twice.
   EXPECT_EQ(published_, 1);
   EXPECT_EQ(keeper->ejections("b"), 1U);
+  keeper->on_failed("b", {.kind = backend::FailureKind::Closed});
+  EXPECT_EQ(keeper->outage("b").value_or(Outage{}).reason, "the connection was lost");
+  EXPECT_FALSE(keeper->outage("a").has_value());
   EXPECT_EQ(keeper->ejections("a"), 0U);
   EXPECT_EQ(used(*keeper), (std::vector<bool>{true, false}));
   rig_.run_for(base::Millis(100));  // Probes fail.
@@ -191,7 +194,7 @@ TEST_F(PoolKeeperTest, UnderKeepNobodyIsEjected) {
 TEST_F(PoolKeeperTest, UnknownLabelsAreIgnored) {
   const auto keeper = make();
   keeper->on_down("zzz");
-  keeper->on_failed("zzz");
+  keeper->on_failed("zzz", {});
   EXPECT_EQ(published_, 0);
 }
 
@@ -217,11 +220,11 @@ TEST_F(PoolKeeperTest, TheAddressInUseIsKeptWhileTheNameHasIt) {
   keeper->start();
   resolver_.answer(0, {"127.0.0.1", "127.0.0.2"});
   ASSERT_TRUE(rig_.run_until([&] {  // Failures ask again, a second after the last time at most.
-    keeper->on_failed("a");
+    keeper->on_failed("a", {});
     rig_.run_for(base::Millis(50));
     return resolver_.hosts.size() == 2;
   }));
-  keeper->on_failed("a");
+  keeper->on_failed("a", {});
   EXPECT_EQ(resolver_.hosts.size(), 2U) << "one look-up at a time";
   resolver_.answer(1, {"127.0.0.2", "127.0.0.1"});
   EXPECT_EQ(published_, 1);
@@ -238,7 +241,7 @@ TEST_F(PoolKeeperTest, AnEjectedBackendReturnsAtAnotherAddressOfItsName) {
   resolver_.answer(0, {"127.0.0.2", "127.0.0.3", "127.0.0.1"});
   const auto old_health = keeper->snapshot()->health[0];
   fail(*keeper, 0);
-  keeper->on_failed("a");
+  keeper->on_failed("a", {});
   keeper->on_down("a");
   EXPECT_EQ(used(*keeper), (std::vector<bool>{false, true}));
   ASSERT_TRUE(rig_.run_until([&] { return !keeper->snapshot()->health[0]->is_down(); }));
