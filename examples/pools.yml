@@ -1,6 +1,6 @@
 cache:
   listen: 127.0.0.1:22121
-  hash: fnv1a_64
+  hash: murmur
   distribution: ketama
   timeout: 400
   auto_eject_hosts: true

@@ -5,7 +5,7 @@
 -- The same file serves every zone, and proxy_arg names the local one. Writes go to all zones. The client gets the local
 -- zone's reply, or another zone's if the local one fails. A miss is a valid reply and causes no failover.
 
-local ZONES = { east = { 11311, 11312 }, west = { 11321, 11322 } }
+local ZONES = { east = { 11341, 11342 }, west = { 11321, 11322 } }
 local LOCAL_ZONE = mcp.start_arg or "east"
 local LOCAL_SECONDS = 0.2 -- How long a read waits for the local zone before it tries the others.
 local FAILOVERS = 1       -- Index of the counter that `stats proxy` shows as user_failovers.

@@ -84,7 +84,7 @@ def test_zone_failover(example):
     near = holder(run, (11321, 11322), b"k")
     assert near
     # The copy in the other zone arrives in the background.
-    far = wait_for(lambda: holder(run, (11311, 11312), b"k"), 5, "the write reaches the other zone")
+    far = wait_for(lambda: holder(run, (11341, 11342), b"k"), 5, "the write reaches the other zone")
     run.direct(near).ask(b"set k 0 0 4\r\nnear\r\n", b"STORED\r\n")
 
     def is_served_locally():

@@ -100,8 +100,17 @@ def test_the_proxy_of_the_example_stores_and_reads():
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
 
 
+def test_the_proxy_of_the_example_spreads_similar_keys_over_both_servers():
+    servers = start(document_block(README, "proxy"), "spread", 11212, 11213, 22121)
+    write = r"{ printf 'set %s 0 0 1\r\nx\r\n' user:{1..100}; printf 'quit\r\n'; } | nc 127.0.0.1 22121"
+    count = r"for port in 11212 11213; do printf 'stats\r\nquit\r\n' | nc 127.0.0.1 $port; done"
+    output = run_script(servers + once_connected(write) + count)
+    items = [int(number) for number in re.findall(r"STAT curr_items (\d+)", output)]
+    assert len(items) == 2 and sum(items) == 100 and min(items) >= 40, items
+
+
 def test_the_lua_example_stores_and_reads():
-    servers = start(document_block(README, "lua"), "lua", 11311, 11312, 11321, 11322, 22122)
+    servers = start(document_block(README, "lua"), "lua", 11341, 11342, 11321, 11322, 22122)
     output = run_script(servers + once_connected(set_and_get(22122)))
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
 
@@ -114,11 +123,11 @@ def test_the_ring_example_answers_what_it_says():
 
 
 def test_the_store_example_stores_and_reads():
-    output = run_script(start(document_block(README, "store"), "store", 11311) + set_and_get(11311))
+    output = run_script(start(document_block(README, "store"), "store", 11214) + set_and_get(11214))
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
 
 
 def test_check_and_explain_answer():
     output = run_script("set -e\n" + document_block(README, "explain"))
     assert "user:42" in output and "user:43" in output
-    assert "alpha" in output or "beta" in output
+    assert "alpha" in output and "beta" in output
