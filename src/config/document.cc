@@ -43,6 +43,21 @@ cache:
 
 `-c a.yml -c b.yml` combines files, and `-c DIRECTORY` reads its `*.yml` in name order. Each pool or process setting may appear in only one file.
 
+## Kinds of pool
+
+Every pool takes [twemproxy's keys](#keys-of-a-pool-that-twemproxy-has) and [the general keys](#keys-for-every-pool), although a store has no use
+for those about servers. A [ring node](#ring-node) has keys of its own.
+
+| kind | `protocol` | further keys |
+|---|---|---|
+| memcached servers | `memcache` | [servers](#keys-for-pools-of-servers) |
+| Redis servers | `redis` | [servers](#keys-for-pools-of-servers), [Redis clients](#keys-for-redis-clients), [Redis servers](#keys-for-redis-servers) |
+| Redis primaries with replicas | `redis` | as for Redis servers, and [replicas](#keys-for-pools-with-replicas), [groups](#keys-for-groups) |
+| Redis Cluster | `redis_cluster` | as for Redis servers, and [replicas](#keys-for-pools-with-replicas), [cluster](#keys-for-redis-cluster) |
+| Sentinel | `redis_sentinel` | as for Redis servers, and [replicas](#keys-for-pools-with-replicas), [Sentinel](#keys-for-sentinel) |
+| cache in kvferry | `store` | [Redis clients](#keys-for-redis-clients), and the process's [store](#store) and [flash tier](#flash-tier) |
+| durable store | `store` | [Redis clients](#keys-for-redis-clients), [durable stores](#keys-for-durable-stores) |
+
 ## Dialects
 
 A pool's dialect sets its defaults. Unless `dialect:` names it, it is
@@ -66,6 +81,7 @@ Empty lines around a secret in a file are ignored, but spaces on its line count.
 |---|---|
 | bool | `true` or `false`, also as `True` or `TRUE` |
 | number | decimal digits |
+| fraction | a decimal from 0 to 1: `0.01` |
 | ms | milliseconds (`400`), or a duration |
 | duration | `0`, or numbers with the units `us`, `ms`, `s`, `m`, `h` and `d`: `250ms`, `0.5s`, `1h30m` |
 | size | bytes, or a number with a unit: `16kb`, `512M`, `1Gi`, `1.5GiB`. Every unit is a power of 1024. |
@@ -178,6 +194,25 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | N04 | key that is accepted without effect |
 )";
 
+/// Some keys are read as text and parsed by their setters. Returns the type that a user writes.
+std::string_view text_form_of(std::string_view key) {
+  constexpr std::pair<std::string_view, std::string_view> kForms[] = {
+      {"batching", "duration, auto or off"},
+      {"max_fragmentation", "fraction"},
+      {"max_lag", "size or duration"},
+      {"sampling", "fraction"},
+      {"tokens", "numbers"},
+      {"traces_sampling", "fraction"},
+      {"workers", "number or auto"},
+  };
+  for (const auto& [name, form] : kForms) {
+    if (name == key) {
+      return form;
+    }
+  }
+  return "text";
+}
+
 std::string_view type_text(const KeyInfo& info) {
   switch (info.type) {
     case ValueType::Bool:
@@ -194,7 +229,7 @@ std::string_view type_text(const KeyInfo& info) {
     case ValueType::EnumOrMapping:
       return "one of";
     case ValueType::Text:
-      return "text";
+      return text_form_of(info.name);
     case ValueType::TwoBytes:
       return "two bytes";
     case ValueType::Secret:

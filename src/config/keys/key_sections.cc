@@ -48,21 +48,57 @@ std::vector<const KeyInfo*> own_pool_infos(Scope first, Scope last) {
   });
 }
 
+bool is_for_every_pool(const KeyInfo& info) {
+  constexpr std::string_view kNames[] = {
+      "dialect",      "protocol",        "body_timeout",        "client_idle_timeout",
+      "reply_buffer", "error_style",     "slow_client_timeout", "flush_delay_us",
+      "present_as",   "cluster_announce"};
+  return std::ranges::count(kNames, info.name) != 0;
+}
+
+bool is_for_durable_store(const KeyInfo& info) {
+  return info.name.starts_with("durable");
+}
+
+bool is_for_servers(const KeyInfo& info) {
+  return !is_for_every_pool(info) && !is_for_durable_store(info);
+}
+
+/// Selects among our own keys whose scope names no protocol. The scope cannot tell them apart,
+/// because a store accepts most keys about servers with only a warning.
+std::vector<const KeyInfo*> general_pool_infos(bool (*select)(const KeyInfo&)) {
+  std::vector<const KeyInfo*> infos = own_pool_infos(Scope::All, Scope::Hashed);
+  std::erase_if(infos, [select](const KeyInfo* info) { return !select(*info); });
+  return infos;
+}
+
 std::vector<KeySection> pool_sections() {
   const auto is_inherited = [](const KeyInfo& info) { return info.origin == Origin::Twemproxy; };
   return {
       {"Keys of a pool that twemproxy has", "in a pool",
        "They keep twemproxy's names and meanings.", infos_where(pool_keys(), is_inherited),
        KeyHome::Pool},
-      {"Keys of a pool that are ours", "in a pool", "They also work in nutcracker pools.",
-       own_pool_infos(Scope::All, Scope::Hashed), KeyHome::Pool},
+      {"Keys for every pool", "in a pool",
+       "Like the keys below, they also work in nutcracker pools, but twemproxy does not know them.",
+       general_pool_infos(is_for_every_pool), KeyHome::Pool},
+      {"Keys for pools of servers", "in a pool", "It must have memcached or Redis servers.",
+       general_pool_infos(is_for_servers), KeyHome::Pool},
+      {"Keys for durable stores", "in a pool", "It must have `protocol: store`.",
+       general_pool_infos(is_for_durable_store), KeyHome::Pool},
       {"Keys for Redis clients", "in a pool", "It must be a Redis pool or a store.",
        own_pool_infos(Scope::RedisClients, Scope::RedisClients), KeyHome::Pool},
       {"Keys for Redis servers", "in a pool", "It must be a Redis pool.",
        own_pool_infos(Scope::RedisServers, Scope::RedisServers), KeyHome::Pool},
-      {"Keys for clusters, Sentinel and groups", "in a pool",
-       "It must be a Redis pool [with replicas](redis.md).",
-       own_pool_infos(Scope::Replicated, Scope::Groups), KeyHome::Pool},
+      {"Keys for pools with replicas", "in a pool",
+       "It must follow a Redis Cluster or Sentinel, or have `groups`. Only the first two take "
+       "`rewrite` and `allow_nodes`.",
+       own_pool_infos(Scope::Replicated, Scope::Announcing), KeyHome::Pool},
+      {"Keys for Redis Cluster", "in a pool", "It must have `protocol: redis_cluster`.",
+       own_pool_infos(Scope::Cluster, Scope::Cluster), KeyHome::Pool},
+      {"Keys for Sentinel", "in a pool", "It must have `protocol: redis_sentinel`.",
+       own_pool_infos(Scope::Sentinel, Scope::Sentinel), KeyHome::Pool},
+      {"Keys for groups", "in a pool", "It must have `protocol: redis`.",
+       own_pool_infos(Scope::Groups, Scope::Groups), KeyHome::Pool},
       {"Groups and masters", "in an entry of `groups`",
        "An entry of `masters` may have the first two.", group_key_infos()},
       {"Read priorities", "under a pool's `read`", {}, read_key_infos()},

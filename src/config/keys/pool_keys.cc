@@ -76,7 +76,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "hash",
       .type = ValueType::Enum,
       .default_text = "fnv1a_64",
-      .doc = "Key hash function. The first twelve are twemproxy's.",
+      .doc = "Key hash function. The first twelve are twemproxy's. With `ketama`, the default puts "
+             "similar keys on one server, so choose `murmur` for a new pool.",
       .origin = Origin::Twemproxy,
       .choices = kHashWords,
       .scope = Scope::Hashed},
@@ -246,7 +247,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Duration,
       .most = kDayMillis,
       .default_text = "0s",
-      .doc = "Idle time after which a client is closed; 0s disables it."},
+      .doc = "Idle time after which a client is closed, rounded up to seconds; 0s disables it."},
      kPoolField<&PoolConfig::client_idle_timeout>},
     {{.name = "tls",
       .type = ValueType::Mapping,
