@@ -109,6 +109,19 @@ def test_the_proxy_of_the_example_spreads_similar_keys_over_both_servers():
     assert len(items) == 2 and sum(items) == 100 and min(items) >= 40, items
 
 
+def test_the_quick_start_has_a_dashboard_even_if_its_port_is_taken():
+    servers = "nc -lk 127.0.0.1 9115 >/dev/null 2>&1 &\n" + wait_port(9115)
+    servers += start(document_block(README, "quick-start"), "dashboard", 9116)
+    assert "200 OK" in run_script(servers + "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc 127.0.0.1 9116\n")
+    assert "http://127.0.0.1:9116/" in (ROOT / "build" / "readme-dashboard.log").read_text()
+
+
+def test_the_proxy_without_a_file_stores_and_reads():
+    servers = start(document_block(README, "backends"), "backends", 11212, 11213, 22121, 9116)
+    output = run_script(servers + once_connected("redis-cli -p 22121 set a x; redis-cli -p 22121 get a"))
+    assert output.split() == ["OK", "x"]
+
+
 def test_the_lua_example_stores_and_reads():
     servers = start(document_block(README, "lua"), "lua", 11341, 11342, 11321, 11322, 22122)
     output = run_script(servers + once_connected(set_and_get(22122)))
