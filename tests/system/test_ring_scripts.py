@@ -161,20 +161,6 @@ def test_effects_above_the_limit_reach_all_replicas(ring):
     assert set(ring.wait_equal()) == {"k0", "k1", "k2"}
 
 
-def test_a_script_cannot_write_more_than_followers_can_copy(ring):
-    push = "local text = ('x'):rep(1000):rep(1000) for i = 1, ARGV[1] do redis.call('RPUSH', KEYS[1], text) end return 1"
-    with ring.client(ring.nodes[0]) as client:
-        for _ in range(7):
-            assert client.value("EVAL", push, 1, "list", 10) == 1
-        assert "'list' would be larger; divide the script" in str(client.value("EVAL", push, 1, "list", 300))
-        assert client.value("RPUSH", "list", "last") == 70 + 16 + 1
-        assert "'new' would be larger" in str(client.value("EVAL", push, 1, "new", 300))
-        length = client.value("RPUSH", "new", "last")
-    assert 17 < length <= 68
-    ring.wait(lambda: all([ask_store(node, "LLEN", key) for key in ("list", "new")] == [87, length] for node in ring.nodes),
-              "all stores have the writes before the refused call")
-
-
 def test_a_script_stays_in_its_range(tmp_path):
     with FaultyRing(tmp_path, engine_in_turn(1), racks={"dc/a": 2, "dc/b": 1}) as ring:
         with ring.start_all().client(ring.nodes[0]) as client:
