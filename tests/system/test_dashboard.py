@@ -1,64 +1,15 @@
-"""The dashboard in headless Chromium, against live processes.
-
-With KVFERRY_SCREENSHOTS set to a folder, the tests save pictures of the page there.
-"""
+"""The dashboard in headless Chromium, against live processes."""
 
 import copy
-import os
-import re
-from pathlib import Path
-
-import pytest
 
 from support import flash
 from support.admin_port import AdministeredRing, AdminPort, traffic
-from support.browser import Browser
 from support.converging_ring import Strings
-from support.kvferry import Kvferry, pool, store
-from support.ring import engine_in_turn
+from support.dashboard import check_phone_layout, readout, save_screenshot
+from support.dashboard import fixture_chromium, fixture_engine, fixture_kvferry, fixture_page  # noqa: F401
+from support.kvferry import pool, store
 
 MARKUP_KEYS = ["<script>alert(1)</script>", "<img/src=x/onerror=alert(1)>"]
-
-
-@pytest.fixture(name="engine")
-def fixture_engine(request):
-    """The page does not depend on the I/O engine, so each test runs on one of them."""
-    return engine_in_turn(len(request.node.name))
-
-
-@pytest.fixture(name="kvferry")
-def fixture_kvferry(tmp_path_factory, cleanup, engine):
-    def start(config):
-        server = Kvferry(tmp_path_factory.mktemp("kvferry"), config, engine)
-        cleanup.add(server.stop)
-        return server
-    return start
-
-
-@pytest.fixture(name="chromium", scope="module")
-def fixture_chromium(tmp_path_factory):
-    browser = Browser(tmp_path_factory.mktemp("chromium"))
-    yield browser
-    browser.stop()
-
-
-@pytest.fixture(name="page")
-def fixture_page(chromium):
-    """No test may cause a script error or a violation of the Content-Security-Policy."""
-    chromium.emulate(1280, 900)
-    yield chromium
-    chromium.driver.get("about:blank")
-    assert chromium.problems() == []
-
-
-def save_screenshot(page, name: str):
-    if folder := os.environ.get("KVFERRY_SCREENSHOTS"):
-        page.find("body").screenshot(str(Path(folder) / (name + ".png")))
-
-
-def readout(page, chart: str) -> list:
-    """Returns the current values above a chart, without their units. A value that is missing counts as 0."""
-    return [float(re.match(r"[\d.]*", text)[0] or 0) for text in page.texts("#%s .readout b" % chart)]
 
 
 def seconds_of(text: str) -> float:
@@ -126,6 +77,7 @@ def test_a_durable_store_and_a_flash_tier_are_shown(page, kvferry, wire, tmp_pat
     assert [rows["orders"][title] for title in ("Kind", "State", "Items")] == ["durable", "serving", "2"]
     assert rows["Flash tier"]["State"] == "serving"
     save_screenshot(page, "stores")
+    check_phone_layout(page, "stores")
 
 
 def test_redis_hits_and_errors_are_counted(page, kvferry, redis_server, redis_wire):
@@ -166,6 +118,7 @@ def test_the_token_guards_the_data(page, kvferry):
     page.find("#sign-out").click()
     page.wait_text("#sign-in", "needs its admin token")
     assert "Embedded store" not in page.driver.page_source and "refused" not in page.text("#sign-in")
+    assert page.run("return Object.values(sessionStorage).join('')") == "", "the token and the history are gone"
 
 
 def test_markup_in_an_explained_key_and_a_reload_error_stays_text(page, kvferry, memcached):
@@ -197,6 +150,7 @@ def test_markup_in_the_keys_of_clients_stays_text(page, kvferry, memcached, wire
         clicked = page.run("const key = document.querySelector('#hot-keys button'); key.click(); return key.textContent")
         page.wait(lambda: page.text("#explanation code") == clicked, "the key that was clicked is explained")
         save_screenshot(page, "keys")
+        check_phone_layout(page, "keys")
     assert page.run("return document.querySelectorAll('main script, main img').length") == 0
 
 
@@ -253,6 +207,7 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
         page.submit("#key", "key:1")
         page.wait(lambda: page.texts("#explanation .badge") == ["serving", "serving", "down"], "the key has three replicas")
         save_screenshot(page, "ring")
+        check_phone_layout(page, "ring")
 
 
 def test_a_ring_without_convergence_shows_missed_writes(page, tmp_path, engine):
@@ -285,6 +240,7 @@ def test_a_ring_that_evicts_is_not_healthy(page, tmp_path, engine):
         assert "problem" in page.text("#verdict")
         assert page.rows("#stores")["Ring store"]["Evictions"] != "0"
         save_screenshot(page, "evicting")
+        check_phone_layout(page, "evicting")
 
 
 # Each row has a path in /stats.json, a value for it, and a part of the title of the problem that the page must then report.

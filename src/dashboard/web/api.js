@@ -1,5 +1,7 @@
 // Reads the admin server's routes, and keeps the admin token.
 
+import { load, save } from "./storage.js";
+
 const TOKEN_ITEM = "kvferry-admin-token";
 const TIMEOUT_MS = 10_000;
 
@@ -11,20 +13,7 @@ export class HttpError extends Error {
   }
 }
 
-/**
- * Returns the result of `use`, or null if the browser's settings forbid storage.
- * @template T
- * @param {(storage: Storage) => T} use
- */
-function withStorage(use) {
-  try {
-    return use(sessionStorage);
-  } catch {
-    return null;
-  }
-}
-
-let token = withStorage((storage) => storage.getItem(TOKEN_ITEM)) ?? "";
+let token = load(TOKEN_ITEM);
 
 export function hasToken() {
   return token !== "";
@@ -33,7 +22,7 @@ export function hasToken() {
 /** @param {string} value The new token. An empty one signs out. */
 export function setToken(value) {
   token = value;
-  withStorage((storage) => storage.setItem(TOKEN_ITEM, value));
+  save(TOKEN_ITEM, value);
 }
 
 /**

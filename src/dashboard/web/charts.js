@@ -1,28 +1,47 @@
-// Draws the charts of request rate, hit rate, latency and errors, and keeps their history.
+// Draws the charts of request rate, hit rate, latency, errors, memory and evictions.
 
 import { element, find, render } from "./dom.js";
-import { count, microseconds, percent, timeOfDay } from "./format.js";
+import { bytes, count, microseconds, percent, timeOfDay } from "./format.js";
+import { HISTORY_MS, extendHistory, history } from "./history.js";
+import { note } from "./widgets.js";
 
 /** @import { Chart as ChartClass, ChartOptions } from "chart.js" */
 /** @import { Value } from "./format.js" */
 /** @import { Rates } from "./rates.js" */
+/** @import { Stats } from "./types.js" */
 
 /**
+ * @typedef {object} Series
+ * @property {string} label
+ * @property {string} color A name in style.css.
+ * @property {(rates: Rates, stats: Stats) => Value} of
+ * @property {boolean} [isOptional] The series is shown only if the history has a value for it.
+ *
  * @typedef {object} Panel
  * @property {string} id
  * @property {(value: Value) => string} format
- * @property {{label: string, color: string, of: (rates: Rates) => number | null}[]} series The colors are names in style.css.
+ * @property {Series[]} series
+ * @property {string} [emptyText] It is shown while no series is.
  */
 
 /** chart.min.js defines this global. */
 const { Chart } = /** @type {{Chart: typeof ChartClass}} */ (/** @type {unknown} */ (globalThis));
 
 const WINDOW_MS_MIN = 60_000;
-const WINDOW_MS_MAX = 15 * 60_000;
 const TICK_STEPS_MS = [30_000, 60_000, 120_000, 300_000];
 const TICKS_MAX = 3;
 /** A label in this part of the time axis would be cut off by the right edge. */
 const UNLABELLED_FRACTION = 0.13;
+
+/**
+ * @param {string} label
+ * @param {string} color
+ * @param {(stats: Stats) => number | undefined} read
+ * @returns {Series}
+ */
+function evictionSeries(label, color, read) {
+  return { label, color, isOptional: true, of: (rates) => rates.perSecond(read) };
+}
 
 /** @type {Panel[]} */
 const PANELS = [
@@ -34,12 +53,28 @@ const PANELS = [
   { id: "errors", format: count, series: [
     { label: "error replies/s", color: "bad", of: (rates) => rates.clients.errors },
     { label: "backend failures/s", color: "warn", of: (rates) => rates.backendFailures }] },
+  { id: "memory", format: bytes, series: [
+    { label: "process", color: "accent", of: (_, stats) => stats.process.resident_memory_bytes },
+    { label: "embedded store", color: "violet", isOptional: true, of: (_, stats) => stats.store.bytes },
+    { label: "near caches", color: "good", isOptional: true, of: (_, stats) => stats.near_caches?.bytes }] },
+  { id: "evictions", format: count, emptyText: "No store or near cache is in use. Backends count their own evictions.", series: [
+    evictionSeries("embedded store", "violet", (stats) => stats.store.evictions),
+    evictionSeries("flash tier", "warn", (stats) => stats.store.extstore_objects_evicted),
+    evictionSeries("near caches", "good", (stats) => stats.near_caches?.evictions),
+    evictionSeries("ring store", "bad", (stats) => stats.ring_store?.evictions)] },
 ];
 
-/** @type {{atMs: number, values: (number | null)[][]}[]} The values are indexed by panel, then by series. */
-let history = [];
 /** @type {ChartClass<"line">[]} */
 const charts = [];
+
+/**
+ * Returns the name of a series in the history.
+ * @param {Panel} panel
+ * @param {string} label
+ */
+function nameOf(panel, label) {
+  return `${panel.id}/${label}`;
+}
 
 /** @param {string} name */
 function colorOf(name) {
@@ -52,10 +87,19 @@ function colorOf(name) {
  * @param {number} toMs
  */
 function timeTicks(fromMs, toMs) {
-  const step = TICK_STEPS_MS.find((size) => toMs - fromMs <= size * TICKS_MAX) ?? WINDOW_MS_MAX;
+  const step = TICK_STEPS_MS.find((size) => toMs - fromMs <= size * TICKS_MAX) ?? HISTORY_MS;
   const first = Math.ceil(fromMs / step) * step;
   const last = toMs - (toMs - fromMs) * UNLABELLED_FRACTION;
   return Array.from({ length: Math.floor((last - first) / step) + 1 }, (_, index) => ({ value: first + index * step }));
+}
+
+/**
+ * Returns a power of two as the distance between the labels of sizes, so that they are round in binary units.
+ * @param {Panel} panel
+ */
+function byteStep(panel) {
+  const sizes = panel.series.flatMap(({ label }) => history.map(({ values }) => values[nameOf(panel, label)] ?? 0));
+  return 2 ** Math.ceil(Math.log2(Math.max(TICKS_MAX, ...sizes) / TICKS_MAX));
 }
 
 /**
@@ -81,7 +125,8 @@ function optionsOf(panel) {
       },
       y: {
         min: 0, suggestedMax: 1, grid: { color: colorOf("line"), drawBorder: false, drawTicks: false },
-        ticks: { ...ticks, padding: 6, maxTicksLimit: 4, callback: (value) => panel.format(Number(value)) },
+        ticks: { ...ticks, padding: 6, maxTicksLimit: TICKS_MAX + 1, stepSize: panel.format === bytes ? byteStep(panel) : undefined,
+          callback: (value) => panel.format(Number(value)) },
       },
     },
     plugins: {
@@ -99,19 +144,24 @@ function optionsOf(panel) {
  * @param {number} index
  */
 function drawPanel(panel, index) {
-  const latest = history.at(-1)?.values[index];
-  render(`#${panel.id} .readout`, ...panel.series.map(({ label, color }, series) => element("div", "",
-    element("b", "", panel.format(latest?.[series])),
+  const valuesOf = (/** @type {string} */ label) => history.map(({ atMs, values }) => ({ x: atMs, y: values[nameOf(panel, label)] ?? null }));
+  const shown = panel.series.map((series) => ({ ...series, data: valuesOf(series.label) }))
+    .filter(({ isOptional, data }) => !isOptional || data.some(({ y }) => y !== null));
+  const isEmpty = shown.length === 0 && history.some(({ values }) => Object.keys(values).length > 0);
+  render(`#${panel.id} .readout`, isEmpty && note(panel.emptyText), ...shown.map(({ label, color, data }) => element("div", "",
+    element("b", "", panel.format(data.at(-1)?.y)),
     element("small", "", element("span", `swatch ${color}`), label))));
 
   charts[index] ??= new Chart(find(`#${panel.id} canvas`, HTMLCanvasElement),
     { type: "line", data: { datasets: [] }, options: optionsOf(panel) });
   const chart = charts[index];
   chart.options = optionsOf(panel);
-  panel.series.forEach(({ label, color }, series) => {
-    chart.data.datasets[series] ??= { label, data: [], fill: series === 0 };
+  chart.data.datasets.splice(shown.length);
+  shown.forEach(({ label, color, data }, series) => {
+    chart.data.datasets[series] ??= { data: [], fill: series === 0 };
     Object.assign(chart.data.datasets[series], {
-      data: history.map(({ atMs, values }) => ({ x: atMs, y: values[index][series] })),
+      label,
+      data,
       borderColor: colorOf(color),
       backgroundColor: `${colorOf(color)}1f`,
     });
@@ -122,11 +172,11 @@ function drawPanel(panel, index) {
 /**
  * Adds a point to each chart.
  * @param {Rates | null} rates Null leaves a gap.
+ * @param {Stats | null} stats
  */
-export function extendCharts(rates) {
-  const atMs = Date.now();
-  history = history.filter((point) => point.atMs < atMs && point.atMs >= atMs - WINDOW_MS_MAX);
-  history.push({ atMs, values: PANELS.map((panel) => panel.series.map((series) => rates && series.of(rates))) });
+export function extendCharts(rates, stats) {
+  extendHistory(Object.fromEntries(rates && stats ?
+    PANELS.flatMap((panel) => panel.series.map(({ label, of }) => [nameOf(panel, label), of(rates, stats) ?? undefined])) : []));
   PANELS.forEach(drawPanel);
 }
 

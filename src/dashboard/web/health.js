@@ -114,7 +114,7 @@ function backendFindings({ backends, failing_script_backends: scripted = [] }, g
     backend.state === "up" && !backend.circuit_open && failures > FAILED_SHARE_MAX * requests).length;
   return [
     failed > 0 && problem("bad", `${failed} of ${plural(backends.length, "backend")} ${failed === 1 ? "is" : "are"} not healthy.`,
-      "Check the servers that are marked below; kvferry uses them again once they answer."),
+      "The table of backends says why. kvferry uses a failed server again once it answers."),
     failing > 0 && problem("warn", `Requests to ${plural(failing, "healthy backend")} fail.`, "The table below shows how."),
     scripted.length > 0 && problem("bad", "Backends of Lua scripts are marked bad:", scripted.map(({ label }) => label).join(", ")),
     grows(({ pubsub }) => pubsub.reduce((sum, { gaps }) => sum + gaps, 0)) &&

@@ -40,7 +40,8 @@ function showKeys(selector, list, emptyText, columns) {
     render(selector, note(`${emptyText} kvferry samples ${percent(list.sampling)} of requests; to find more keys, raise `, code("sampling"), "."));
   } else {
     render(selector,
-      table([{ title: "Key", classes: "text", cell: keyCell }, { title: "Pool", cell: (row) => muted(row.pool) }, ...columns], list.keys),
+      table([{ title: "Key", classes: "text", cell: keyCell },
+        { title: "Pool", classes: "text", cell: (row) => muted(row.pool) }, ...columns], list.keys),
       note(`From a sample of ${percent(list.sampling)} of requests.`),
       !list.expose_keys && note("Keys appear as hashes. To see their names, set ", code("expose_keys: true"), " under ", code("kvferry:"), "."));
   }

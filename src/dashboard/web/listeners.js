@@ -18,7 +18,7 @@ export function showListeners(listeners, rates) {
   }
   const ratesOf = (/** @type {Listener} */ listener) => rates?.listeners.get(listener);
   render("#listeners", table([
-    { title: "Name", cell: (row) => element("b", "", row.name) },
+    { title: "Name", classes: "text", cell: (row) => element("b", "", row.name) },
     { title: "Address", classes: "detail", cell: (row) => muted(row.address) },
     { title: "Clients", classes: "number", cell: (row) => count(row.connections) },
     { title: "Requests/s", classes: "number", cell: (row) => count(ratesOf(row)?.requests) },

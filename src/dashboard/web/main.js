@@ -2,9 +2,11 @@
 
 import { HttpError, hasToken, read, setToken } from "./api.js";
 import { extendCharts } from "./charts.js";
+import { showCommands } from "./commands.js";
 import { find, render } from "./dom.js";
 import { refreshExplanation } from "./explain.js";
 import { findProblems } from "./health.js";
+import { forgetHistory } from "./history.js";
 import { showBigKeys, showHotKeys } from "./keys.js";
 import { showListeners } from "./listeners.js";
 import { showPools } from "./pools.js";
@@ -58,7 +60,8 @@ async function refresh() {
   data.hidden = false;
   signOut.hidden = !hasToken();
   showLive(reading.stats, problems);
-  extendCharts(rates);
+  extendCharts(rates, reading.stats);
+  showCommands(rates);
   showPools(reading.stats, rates);
   showStores(reading.stats);
   showListeners(reading.stats.listeners, rates);
@@ -74,6 +77,7 @@ async function refresh() {
 function askForToken() {
   find("#token-refused", HTMLElement).hidden = !hasToken();
   setToken("");
+  forgetHistory();
   showSignedOut();
   data.hidden = signOut.hidden = true;
   signIn.hidden = false;
@@ -92,7 +96,7 @@ async function poll() {
       return;
     }
     showDisconnected(error);
-    extendCharts(null);
+    extendCharts(null, null);
   }
   setTimeout(poll, isFirst && previous ? FIRST_POLL_MS : POLL_MS);
 }

@@ -1,7 +1,7 @@
 // Shows the backends of each pool with their health.
 
 import { element, render } from "./dom.js";
-import { count, microseconds, percent, plural } from "./format.js";
+import { count, instant, microseconds, percent, plural, seconds } from "./format.js";
 import { SLOT_COUNT } from "./health.js";
 import { hitRateOf } from "./rates.js";
 import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets.js";
@@ -15,6 +15,19 @@ const POOL_ROWS_MAX = 200;
 /** @param {Backend} backend */
 function isHealthy(backend) {
   return backend.state === "up" && !backend.circuit_open;
+}
+
+/**
+ * Says why a backend is not healthy, and since when.
+ * @param {Backend} backend
+ */
+function outageText({ down_reason: reason, down_since: since, circuit_open: isOpen }) {
+  if (since === undefined) {
+    return isOpen && "The circuit breaker is open, because too many requests timed out or got an invalid reply.";
+  }
+  // The browser's clock may be behind the server's.
+  const age = Math.max(0, Math.floor(Date.now() / 1000 - since));
+  return `Down since ${instant(since)} (${seconds(age)})${reason ? ` – ${reason}` : ""}`;
 }
 
 /** @param {BackendRates | undefined} rates */
@@ -36,7 +49,7 @@ function roleText({ label, role = "", shard, zone }) {
 function backendColumns(rates, hasRoles) {
   const ratesOf = (/** @type {Backend} */ backend) => rates?.backends.get(backend);
   return [
-    { title: "Backend", cell: (row) => row.label },
+    { title: "Backend", classes: "text", cell: (row) => row.label },
     { title: "State", cell: (row) => stateBadge(row.state === "up" && row.circuit_open ? "circuit_open" : row.state) },
     ...hasRoles ? [{ title: "Role", classes: "detail", cell: roleText }] : [],
     { title: "Address", classes: "detail", cell: (row) => muted(row.address) },
@@ -86,7 +99,7 @@ function topologyNote({ pool, source, shards, slots_covered: slots, age_seconds:
 export function showPools({ backends, script_backends: scripted, topologies = [] }, rates) {
   const hasRoles = topologies.some(({ source }) => source !== "dns");
   render("#pools",
-    backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends)),
+    backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends), outageText),
     ...topologies.map(topologyNote),
     backends.length === 0 && topologies.length === 0 && !scripted &&
       note("No pool has backends. To proxy memcached or Redis, list them under a pool's ", code("servers"), " and reload."),

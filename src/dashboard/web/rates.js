@@ -22,12 +22,20 @@
  * @property {number} misses
  * @property {number | null} meanUs
  *
+ * @typedef {object} CommandRates The sum of all listeners.
+ * @property {string} name
+ * @property {number} total
+ * @property {number} requests Per second.
+ * @property {number | null} meanUs
+ *
  * @typedef {object} Rates
  * @property {ListenerRates} clients The sum of all listeners.
  * @property {number | null} hitRate
  * @property {number} backendFailures
  * @property {Map<Listener, ListenerRates>} listeners
  * @property {Map<Backend, BackendRates>} backends
+ * @property {CommandRates[]} commands
+ * @property {(read: (stats: Stats) => number | undefined) => number | null} perSecond The rate of any counter, or null if it is absent.
  */
 
 /** Each error reply has exactly one of these kinds. The other kinds count its cause, or closed connections. */
@@ -90,6 +98,25 @@ function listenerRates(pairs, seconds) {
 }
 
 /**
+ * @param {[Listener, Listener | undefined][]} pairs Listeners, each with its previous reading.
+ * @param {number} seconds
+ * @returns {CommandRates[]}
+ */
+function commandRates(pairs, seconds) {
+  return Array.from(new Set(pairs.flatMap(([now]) => Object.keys(now.commands))), (name) => {
+    /** @param {(command: Listener["commands"][string] | undefined) => number | undefined} read */
+    const grown = (read) => sum(pairs.map(([now, before]) => increase(read(now.commands[name]), read(before?.commands[name]))));
+    const replies = grown((command) => command?.latency_us.count);
+    return {
+      name,
+      total: sum(pairs.map(([now]) => now.commands[name]?.requests ?? 0)),
+      requests: grown((command) => command?.requests) / seconds,
+      meanUs: replies > 0 ? grown((command) => command?.latency_us.sum) / replies : null,
+    };
+  });
+}
+
+/**
  * @param {Backend} now
  * @param {Backend | undefined} before
  * @param {number} seconds
@@ -147,5 +174,8 @@ export function ratesBetween(before, now) {
     backendFailures: ofBackends("failures"),
     listeners: new Map(listeners.map((pair) => [pair[0], listenerRates([pair], seconds)])),
     backends,
+    commands: commandRates(listeners, seconds),
+    perSecond: (read) => [now, before].some(({ stats }) => read(stats) === undefined) ? null :
+      increase(read(now.stats), read(before.stats)) / seconds,
   };
 }

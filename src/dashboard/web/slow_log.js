@@ -1,10 +1,18 @@
 // Shows the most recent slow requests.
 
-import { render } from "./dom.js";
-import { count, instant, microseconds } from "./format.js";
+import { element, render } from "./dom.js";
+import { NO_VALUE, count, instant, microseconds } from "./format.js";
 import { code, muted, note, table } from "./widgets.js";
 
-/** @import { SlowLog } from "./types.js" */
+/** @import { SlowLog, SlowRequest } from "./types.js" */
+
+/**
+ * A narrow screen has no room for the columns of pool and backend, so it shows them below the command.
+ * @param {SlowRequest} request
+ */
+function commandCell({ command, pool, backend }) {
+  return [code(command.join(" ")), element("div", "muted narrow", backend ? `${pool} → ${backend}` : pool)];
+}
 
 /** @param {SlowLog} log */
 export function showSlowLog(log) {
@@ -17,8 +25,11 @@ export function showSlowLog(log) {
   }
   render("#slow-log",
     table([
-      { title: "Time", cell: (row) => muted(instant(row.time)) },
-      { title: "Command", classes: "text", cell: (row) => code(row.command.join(" ")) },
+      { title: "Time", classes: "unbroken", cell: (row) => muted(instant(row.time)) },
+      { title: "Command", classes: "text", cell: commandCell },
+      { title: "Pool", classes: "text detail", cell: (row) => row.pool, help: "The pool or route of the listener that received the request." },
+      { title: "Backend", classes: "text detail", cell: (row) => row.backend || NO_VALUE,
+        help: "It is known for a request that went directly to one backend." },
       { title: "Protocol", classes: "detail", cell: (row) => muted(row.protocol) },
       { title: "Client", classes: "detail", cell: (row) => muted(`${row.client} ${row.client_name}`) },
       { title: "Duration", classes: "number", cell: (row) => microseconds(row.duration_us) },

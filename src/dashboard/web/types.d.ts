@@ -7,7 +7,7 @@ export interface Listener {
   address: string;
   connections: number;
   connections_rejected: number;
-  commands: Record<string, { requests: number }>;
+  commands: Record<string, { requests: number; latency_us: { count: number; sum: number } }>;
   errors: Counts;
   redis_errors: Counts;
   /** The number of requests in each bucket, under the bucket's upper bound. */
@@ -19,6 +19,9 @@ export interface Backend {
   label: string;
   address: string;
   state: string;
+  /** Only a backend that is not up has these two: its latest failure, and the Unix time at which it went down. */
+  down_reason?: string;
+  down_since?: number;
   /** Only backends of a pool with a topology source have these three. */
   role?: string;
   shard?: string;
@@ -118,6 +121,7 @@ export interface Stats {
   /** The expiry of each certificate, as Unix time. */
   certificates: Counts;
   store: Counts;
+  near_caches?: Counts;
   durable_stores?: DurableStore[];
   /** Only a ring node has the remaining members. */
   ring?: Counts;
@@ -204,10 +208,22 @@ export type HotKeys = KeyList<SampledKey & { requests_per_second: number; share:
 /** /bigkeys */
 export type BigKeys = KeyList<SampledKey & { bytes: number; command: string; seen_at: number }>;
 
+export interface SlowRequest {
+  time: number;
+  duration_us: number;
+  protocol: string;
+  command: string[];
+  client: string;
+  client_name: string;
+  pool: string;
+  /** It is empty unless the request went to a single backend. */
+  backend: string;
+}
+
 /** /slowlog */
 export interface SlowLog {
   threshold_us: number;
   total: number;
   expose_keys: boolean;
-  entries: { time: number; duration_us: number; protocol: string; command: string[]; client: string; client_name: string }[];
+  entries: SlowRequest[];
 }

@@ -11,7 +11,8 @@ import { count, percent } from "./format.js";
  * @typedef {object} Column
  * @property {string} title
  * @property {(row: Row) => Child | Child[]} cell
- * @property {string} [classes] "number" aligns right, "text" wraps, and "detail" hides the column on a narrow screen.
+ * @property {string} [classes] "number" aligns right, "text" always wraps, "unbroken" never does,
+ *   and "detail" hides the column on a narrow screen.
  * @property {string} [help]
  */
 
@@ -76,14 +77,19 @@ export function share(fraction) {
  * @template Row
  * @param {Column<Row>[]} columns
  * @param {{heading?: Child[], rows: Row[]}[]} groups
+ * @param {(row: Row) => Child} [remarkOf] Returns what is shown below a row, across all columns.
  */
-export function groupedTable(columns, groups) {
+export function groupedTable(columns, groups, remarkOf) {
   const titles = columns.map(({ title, classes = "", help = "" }) =>
     Object.assign(element("th", classes, title), { title: help }));
+  const spanning = (/** @type {HTMLTableCellElement} */ cell) => Object.assign(cell, { colSpan: columns.length });
+  const linesOf = (/** @type {Row} */ row) => {
+    const remark = remarkOf?.(row);
+    return [element("tr", "", ...columns.map(({ cell, classes = "" }) => element("td", classes, ...[cell(row)].flat()))),
+      remark && element("tr", "remark", spanning(element("td", "", remark)))];
+  };
   const bodies = groups.map(({ heading, rows }) => element("tbody", "",
-    heading && element("tr", "", Object.assign(element("th", "", ...heading), { colSpan: columns.length })),
-    ...rows.map((row) => element("tr", "",
-      ...columns.map(({ cell, classes = "" }) => element("td", classes, ...[cell(row)].flat()))))));
+    heading && element("tr", "", spanning(element("th", "", ...heading))), ...rows.flatMap(linesOf)));
   return element("div", "scroll", element("table", "", element("thead", "", element("tr", "", ...titles)), ...bodies));
 }
 
