@@ -68,6 +68,7 @@ constexpr std::string_view kFullNode = R"(ring:
   peer_tls_profiles: {west: {cert: w.crt, key: w.key}}
   mbuf_size: 1024
   ordering_datacenter: west
+  ordering_lease: 7s
   version_db: 3
   version_memory_limit: 5mb
   read_repairs_enabled: false
