@@ -185,7 +185,7 @@ void MetricsCollector::add_process(admin::MetricsModel& model) const {
       .admin_connections_rejected =
           sources_.admin_port.rejected() + sources_.ring.console_rejections()};
   const auto ejections_of = [this](const stats::StatsRegistry::BackendEntry& backend) {
-    const PoolKeeper* const keeper = sources_.pools.find(backend.pool);
+    const PoolKeeper* const keeper = sources_.pools.keeper_of(backend.pool);
     if (keeper == nullptr) {
       return stats::Ejections{};
     }

@@ -71,9 +71,11 @@ class PoolSet {
   std::vector<const PoolKeeper*> all() const;
 
   /// Returns the keeper of a configured pool or of a script's pool, or null.
-  PoolKeeper* find(const std::string& pool) const;
+  const PoolKeeper* keeper_of(const std::string& pool) const { return find(pool); }
 
  private:
+  PoolKeeper* find(const std::string& pool) const;
+
   PublishBatcher batcher_;
   PoolKeeper::Context context_;
   Keepers keepers_;
