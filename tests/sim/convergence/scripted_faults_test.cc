@@ -8,6 +8,7 @@
 
 #include "convergence/model/codec.h"
 #include "convergence/model/messages.h"
+#include "tests/sim/convergence/log_stage.h"
 #include "tests/sim/convergence/stage.h"
 
 namespace kvferry::convergence::sim::scripted_faults_test {
@@ -294,6 +295,22 @@ TEST_P(ConvergenceScript, OnlyOverwritesThatCrossEachOtherCountAsConflicts) {
   }
   EXPECT_GE(conflicts(), 1U);
   EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(ConvergenceScript, ALoggedWriteThatAnUnorderedOneOvertakesCountsAsAConflict) {
+  LogStage stage(GetParam(), real_layout(1, 1));
+  const auto write_in_both_datacenters = [&] {
+    for (const Seat seat : {0U, 1U}) {
+      stage.ask(seat, Kind::Set);
+      stage.run_for(Millis(300));
+    }
+    stage.heal(0, 1);
+    stage.run_for(Millis(1'000));
+    return stage.report(0).counters.conflicts + stage.report(1).counters.conflicts;
+  };
+  EXPECT_EQ(write_in_both_datacenters(), 0U);
+  stage.cut(0, 1);
+  EXPECT_EQ(write_in_both_datacenters(), 1U);
 }
 
 TEST_P(ConvergenceScript, AnOverwriteWithoutAQuorumCountsAsAWrite) {

@@ -115,6 +115,7 @@ void Applier::on_inspected(const Inspection& found) {
       installs_.emplace_back(std::move(record), std::move(item));
     }
     work_->discarded = plan_.discarded;
+    node_.counters.conflicts += plan_.conflicts;
     forget_fetched();
     steps_.clear();
     installs_.empty() ? apply_effects() : store(false, &Applier::install);

@@ -82,8 +82,9 @@ class ReplayPlanner {
     for (const EffectKey& key : effect_.keys) {
       if (key.is_written && !contains(key)) {
         plan_.missing.emplace(key.name);
-      } else if (key.is_written && is_unordered_update(local_version(key))) {
-        plan_.discarded = sequence_;
+      } else if (const Version local = local_version(key); key.is_written && !local.is_logged()) {
+        plan_.conflicts += local.is_zero() ? 0U : 1U;
+        plan_.discarded = is_unordered_update(local) ? sequence_ : plan_.discarded;
       }
     }
   }

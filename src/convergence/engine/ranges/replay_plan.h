@@ -54,6 +54,7 @@ struct ReplayPlan {
   std::vector<std::string> effects{};
   std::set<std::string> missing{};  // If there are any, nothing may run until they are fetched.
   log::Sequence discarded = 0;      // As in log::Work.
+  std::uint64_t conflicts = 0;      // Writes that an unordered write has overtaken.
 };
 
 /// A key that is not in `facts` counts as equal to the leader's. The entries are well-formed.
