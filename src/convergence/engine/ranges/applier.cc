@@ -30,23 +30,23 @@ ReplayRules Applier::rules() const {
           .soon = node_.clock.unix_ms() + kExpiryMargin.count()};
 }
 
-void Applier::run(log::Work& work, bool is_forced, base::Callback<void()> done) {
+void Applier::run(std::weak_ptr<void> owner, log::Work& work, bool is_forced,
+                  base::Callback<void()> done) {
+  owner_ = std::move(owner);
   work_ = &work;
   done_ = std::move(done);
   is_forced_ = is_forced;
   has_installed_ = false;
   if (!work.entries.empty() && (is_fetching_ || !fetch_retry_.is_due(node_.environment.now()))) {
-    node_.environment.after(base::Millis(0),
-                            [self = shared_from_this()] { self->finish(Outcome::Later); });
+    node_.environment.after(base::Millis(0), [self = share()] { self->finish(Outcome::Later); });
     return;
   }
   find_doubtful_keys();
   if (doubtful_.empty()) {
     apply_effects();
   } else {
-    node_.store.inspect(
-        doubtful_, Detail::VersionOnly,
-        [self = shared_from_this()](Inspection&& found) { self->on_inspected(found); });
+    node_.store.inspect(doubtful_, Detail::VersionOnly,
+                        [self = share()](Inspection&& found) { self->on_inspected(found); });
   }
 }
 
@@ -135,7 +135,7 @@ void Applier::fetch(const std::set<std::string>& keys) {
   }
   is_fetching_ = true;
   node_.messenger.call(work_->leader, request,
-                       [this, self = shared_from_this(), request, id = fetch_id_,
+                       [this, self = share(), request, id = fetch_id_,
                         covers = work_->entries.back().position.sequence](FetchReply* reply) {
                          if (id == fetch_id_) {
                            on_fetch_reply(request, reply, covers);
@@ -167,7 +167,7 @@ void Applier::on_fetch_reply(const Fetch& request, FetchReply* reply, log::Seque
 
 void Applier::install(const LogApplied& /*marked*/) {
   has_installed_ = true;
-  const auto join = Join::start([this, self = shared_from_this()](bool is_done) {
+  const auto join = Join::start([this, self = share()](bool is_done) {
     is_done&& node_.state.is_current(generation_) ? apply_effects() : on_rejected();
   });
   for (const auto& [local, item] : installs_) {
@@ -198,7 +198,7 @@ void Applier::store(bool is_exact, Next next) {
   Encoder(marks_bytes_).put(marks_);
   node_.store.apply(
       {.slot = slot_, .marks = marks_bytes_, .steps = steps_, .is_forced = is_forced_ || !is_exact},
-      [this, self = shared_from_this(), next](LogApplied&& applied) {
+      [this, self = share(), next](LogApplied&& applied) {
         if (applied.outcome == StoreOutcome::Done) {
           note_versions(applied);
         } else if (applied.outcome == StoreOutcome::Rejected) {
@@ -242,7 +242,7 @@ void Applier::on_applied(const LogApplied& applied) {
 void Applier::repair(const Damage& damage) {
   if (damage.is_eviction || damage.keys.empty()) {
     const auto join =
-        Join::start([self = shared_from_this()](bool /*is_done*/) { self->finish(Outcome::Done); });
+        Join::start([self = share()](bool /*is_done*/) { self->finish(Outcome::Done); });
     for (const auto& [key, version] : damage.keys) {
       node_.replica.install(key, version, {.version = version},
                             [step = join->branch()](StoreOutcome) { step(true); });

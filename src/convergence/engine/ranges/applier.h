@@ -28,14 +28,15 @@ struct Node;
 /// A current replica that needs more fetches in a row than this starts to copy.
 inline constexpr unsigned kFetchesWhileCurrentMax = 4;
 
-class Applier : public std::enable_shared_from_this<Applier> {
+class Applier {
  public:
   /// `on_fetched` runs when entries that were put off may succeed.
   Applier(Node& node, const Stamp& ballot, std::uint64_t slot, std::function<void()> on_fetched);
 
   /// Sets the outcome of `work`, which has no jobs, and calls `done` after this has returned. The
   /// outcome means nothing if the store has closed. The caller is inside the turnstile.
-  void run(log::Work& work, bool is_forced, base::Callback<void()> done);
+  /// Pending calls keep `owner` alive, which contains this object; `done` must not share it.
+  void run(std::weak_ptr<void> owner, log::Work& work, bool is_forced, base::Callback<void()> done);
   void forget_fetched();
 
  private:
@@ -47,6 +48,7 @@ class Applier : public std::enable_shared_from_this<Applier> {
     log::Sequence covers = 0;  // As in KeyFacts.
   };
 
+  std::shared_ptr<Applier> share() { return {owner_.lock(), this}; }
   bool is_current() const { return work_->marks.standing == log::Standing::Current; }
   ReplayRules rules() const;
   void find_doubtful_keys();
@@ -72,6 +74,7 @@ class Applier : public std::enable_shared_from_this<Applier> {
   std::function<void()> on_fetched_;
 
   // Of the present work.
+  std::weak_ptr<void> owner_;
   log::Work* work_ = nullptr;
   base::Callback<void()> done_;
   bool is_forced_ = false;

@@ -36,14 +36,13 @@ RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& ran
             .marks = parse_marks(tenure.marks),
             .seed = node.environment.random()},
            *this, *this, node.counters, node.environment.now()),
-      applier_(std::make_shared<Applier>(node, charter_.ballot, slot_,
-                                         [&node, ballot = charter_.ballot] {
-                                           if (RangeReplica* const replica =
-                                                   node.logs.find(ballot)) {
-                                             replica->log().on_fetched();
-                                             replica->touch();
-                                           }
-                                         })),
+      applier_(node, charter_.ballot, slot_,
+               [&node, ballot = charter_.ballot] {
+                 if (RangeReplica* const replica = node.logs.find(ballot)) {
+                   replica->log().on_fetched();
+                   replica->touch();
+                 }
+               }),
       waitlist_(
           [this](NodeId coordinator, std::uint64_t ticket) {
             send(coordinator, log::Turn{ticket});
@@ -173,7 +172,7 @@ void RangeReplica::store(log::Work& work) {
   if (!node_.state.is_current(generation_)) {
     node_.turnstile.leave();
   } else if (work.jobs.empty()) {
-    applier_->run(work, is_forced_, [self = shared_from_this(), &work] { self->on_applied(work); });
+    applier_.run(weak_from_this(), work, is_forced_, [this, &work] { on_applied(work); });
   } else {
     execute(work);
   }
@@ -199,7 +198,7 @@ void RangeReplica::on_applied(log::Work& work) {
   }
   // The work may have asked its leader for keys after the term had ended.
   if (work.marks.term != log_.marks().term) {
-    applier_->forget_fetched();
+    applier_.forget_fetched();
   }
   is_checked_ = is_checked_ || work.outcome == Outcome::Ahead;
   end(work);
@@ -273,7 +272,7 @@ void RangeReplica::forget_leader() {
   }
   copy_source_ = 0;
   is_checked_ = false;
-  applier_->forget_fetched();
+  applier_.forget_fetched();
   for (const log::SubmissionId& id : waitlist_.clear()) {
     send(id.coordinator, log::Answer{.number = id.number, .kind = log::Answer::Kind::Refused});
   }

@@ -69,7 +69,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   std::uint64_t slot_;
   std::uint64_t generation_;
   log::Replica log_;
-  std::shared_ptr<Applier> applier_;
+  Applier applier_;
   Waitlist waitlist_;
   Executor executor_;
 
