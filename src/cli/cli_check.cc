@@ -72,7 +72,9 @@ std::string read_check_arguments(const std::vector<std::string>& arguments, Chec
     }
   }
   const auto is_script = [](const std::string& path) { return path.ends_with(".lua"); };
-  options.is_lua = options.lua_argument || std::ranges::any_of(options.paths, is_script);
+  // A valid configuration is one whatever its files are called.
+  options.is_lua = options.lua_argument || (std::ranges::any_of(options.paths, is_script) &&
+                                            !config::load_server(options.paths).loaded.model);
   if (options.is_lua && !std::ranges::all_of(options.paths, is_script)) {
     return "check YAML files without Lua files and --arg; they name their scripts under 'lua'";
   }

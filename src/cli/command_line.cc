@@ -291,6 +291,11 @@ CommandLine parse_command_line(int argc, char** argv) {
         "kvferry: give either --backend or -c; a file lists its backends in 'servers'\n", stderr));
     return exit_with(2);
   }
+  if (!flags.backends.empty() && line.action == CommandLine::Action::Check) {
+    static_cast<void>(
+        std::fputs("kvferry: -t checks only files; leave it out to try --backend\n", stderr));
+    return exit_with(2);
+  }
   return line;
 }
 

@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import subprocess
 import urllib.error
 import urllib.request
@@ -111,6 +112,24 @@ def test_a_wrong_address_is_explained(backends, message):
 def test_backends_and_a_file_exclude_each_other():
     done = run("-c", ROOT / "examples/pools.yml", "--backend", "127.0.0.1:1")
     assert done.returncode == 2 and "either --backend or -c" in done.stderr
+
+
+def test_a_check_does_not_pass_backends_unseen():
+    done = run("-t", "--backend", "127.0.0.1:port")
+    assert done.returncode == 2 and "-t checks only files" in done.stderr
+
+
+def test_a_configuration_may_have_the_name_of_a_script(tmp_path):
+    (tmp_path / "pools.lua").write_text(store())
+    assert run("check", tmp_path / "pools.lua").returncode == 0
+
+
+def test_a_reload_keeps_the_backends(serve, redis_server, redis_wire):
+    proxy = serve("--backend", url(redis_server()))
+    assert redis_wire(proxy.port).value("RPUSH", "a", "x") == 1
+    os.kill(proxy.pid, signal.SIGHUP)
+    wait_for(lambda: "configuration applied version=2" in proxy.output(), 20, "kvferry reloads")
+    assert redis_wire(proxy.port).value("RPUSH", "a", "x") == 2
 
 
 def test_the_admin_flag_opens_the_dashboard(serve):
