@@ -53,6 +53,17 @@ def test_a_change_through_another_node_aborts_the_transaction(ring, before, chan
         assert other.value("EXISTS", "aborted") == 0
 
 
+@pytest.mark.parametrize("before, commands", [
+    ("DEL w none", "GETDEL w; GETEX w EX 9; EXPIRE w 9; PERSIST w; SET w 1 XX; SET w 1 XX GET; COPY none w; RENAME none w; MSETNX w 1 v 1"),
+    ("SET w x", "SETNX w 1; SET w 1 NX; SET w 1 NX GET; GETEX w; PERSIST w; EXPIRE w 9 XX; INCR w; COPY v w; COPY w v REPLACE;"
+                "RENAMENX v w; RENAME w w")], ids=["missing", "present"])
+def test_a_write_that_changes_nothing_aborts_no_transaction(ring, before, commands):
+    with ring.client(ring.nodes[0]) as client:
+        pipeline(client, "SET v 1", before)
+        assert [command for command in commands.split(";") if pipeline(client, "WATCH w", command, "MULTI", "PING", "EXEC")[-1]
+                != b"*1\r\n+PONG\r\n"] == []
+
+
 def test_the_expiry_of_a_watched_key_aborts_the_transaction(ring):
     with ring.client(ring.nodes[0]) as client:
         ring.wait(lambda: pipeline(client, "UNWATCH", "SET brief 1 PX 300", "WATCH brief", "EXISTS brief")[-1] == b":1\r\n",

@@ -60,6 +60,7 @@ void plan_redis_change(std::span<const std::string_view> words, CommandPlan& pla
     case Id::Unlink:
     case Id::Getdel:
       plan.change = Deletes;
+      plan.proof = id == Id::Getdel ? CommandPlan::Proof::NotNull : CommandPlan::Proof::Any;
       break;
     case Id::Append:
     case Id::Setbit:
