@@ -1,32 +1,81 @@
-# Libraries we link, each with its reason in docs/dependencies.md.
+# Finds the libraries. docs/dependencies.md gives the reason for each.
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
-find_package(OpenSSL REQUIRED COMPONENTS Crypto SSL)
-find_package(fmt REQUIRED)
+find_package(OpenSSL 3 REQUIRED COMPONENTS Crypto SSL)
+find_package(fmt 9 REQUIRED)
 find_package(nlohmann_json REQUIRED)
-pkg_check_modules(uring REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(yaml REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(cares REQUIRED IMPORTED_TARGET libcares)
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
-# A script calls some twenty functions of Lua a request. Linked into the program they are reached without the jump through
-# a table that each call into a shared library takes.
-pkg_check_modules(lua REQUIRED lua5.4)
-find_library(KVFERRY_LUA_ARCHIVE NAMES liblua5.4.a REQUIRED)
-add_library(kvf_liblua INTERFACE)
-target_include_directories(kvf_liblua SYSTEM INTERFACE ${lua_INCLUDE_DIRS})
-# Modules of scripts that are written in C expect these functions from whoever loads them.
-target_link_options(kvf_liblua INTERFACE "LINKER:--export-dynamic-symbol=lua_*" "LINKER:--export-dynamic-symbol=luaL_*")
-target_link_libraries(kvf_liblua INTERFACE ${KVFERRY_LUA_ARCHIVE} m ${CMAKE_DL_LIBS})
-# RocksDB is loaded when a durable store is opened, so only its header and its library's name are needed here.
-pkg_check_modules(rocksdb REQUIRED rocksdb)
-string(REGEX MATCH "^[0-9]+\\.[0-9]+" KVFERRY_ROCKSDB_SOVERSION "${rocksdb_VERSION}")
-add_library(kvf_rocksdb_api INTERFACE)
-target_include_directories(kvf_rocksdb_api SYSTEM INTERFACE ${rocksdb_INCLUDE_DIRS})
-target_link_libraries(kvf_rocksdb_api INTERFACE ${CMAKE_DL_LIBS})
-target_compile_definitions(kvf_rocksdb_api INTERFACE KVF_ROCKSDB_LIBRARY="librocksdb.so.${KVFERRY_ROCKSDB_SOVERSION}")
 if(KVFERRY_TESTS)
   find_package(GTest REQUIRED)
 endif()
 if(KVFERRY_BENCH)
   find_package(benchmark REQUIRED)
 endif()
+
+pkg_search_module(lua REQUIRED lua5.4 lua-5.4 lua54 lua<5.5)
+if(lua_VERSION VERSION_LESS 5.4)
+  unset(lua_FOUND CACHE)
+  message(FATAL_ERROR "kvferry needs the development files of Lua 5.4, but pkg-config finds only Lua ${lua_VERSION}.")
+endif()
+# A script calls some twenty functions of Lua a request, and a call into a shared library costs one more jump.
+list(GET lua_LIBRARIES 0 lua_library)
+find_library(KVFERRY_LUA_ARCHIVE lib${lua_library}.a PATHS ${lua_LIBRARY_DIRS} ${lua_LIBDIR} NO_DEFAULT_PATH)
+add_library(kvf_liblua INTERFACE)
+target_include_directories(kvf_liblua SYSTEM INTERFACE ${lua_INCLUDE_DIRS})
+if(KVFERRY_LUA_ARCHIVE)
+  # Modules of scripts that are written in C expect these functions from whoever loads them.
+  target_link_options(kvf_liblua INTERFACE "LINKER:--export-dynamic-symbol=lua_*" "LINKER:--export-dynamic-symbol=luaL_*")
+  target_link_libraries(kvf_liblua INTERFACE ${KVFERRY_LUA_ARCHIVE} m ${CMAKE_DL_LIBS})
+else()
+  target_link_libraries(kvf_liblua INTERFACE ${lua_LINK_LIBRARIES})
+endif()
+
+# A program that embeds kvferry links these pkg-config modules.
+string(REGEX REPLACE "<.*" "" lua_module "${lua_MODULE_NAME}")
+set(KVFERRY_PKG_MODULES yaml-0.1 libcares libxxhash ${lua_module})
+
+# Defines the option KVFERRY_<part>, and sets KVFERRY_HAS_<part> from it and from the variable <found>.
+function(kvferry_optional part found library purpose)
+  set(KVFERRY_${part} AUTO CACHE STRING "Whether to use ${library} for ${purpose}: AUTO, ON or OFF")
+  if(KVFERRY_${part} AND ${found})
+    set(KVFERRY_HAS_${part} ON PARENT_SCOPE)
+  elseif(KVFERRY_${part} AND NOT KVFERRY_${part} STREQUAL "AUTO")
+    message(FATAL_ERROR "${library} was not found. Install it, or build without ${purpose}: -DKVFERRY_${part}=OFF.")
+  else()
+    message(STATUS "Building without ${purpose} (${library})")
+  endif()
+endfunction()
+
+pkg_check_modules(uring IMPORTED_TARGET liburing>=2.0)  # Version 2.1 calls itself 2.0.
+kvferry_optional(URING uring_FOUND "liburing 2.1 or later" "io_uring")
+add_library(kvf_liburing INTERFACE)
+if(KVFERRY_HAS_URING)
+  target_link_libraries(kvf_liburing INTERFACE PkgConfig::uring)
+  list(APPEND KVFERRY_PKG_MODULES liburing)
+else()
+  target_compile_definitions(kvf_liburing INTERFACE KVF_WITHOUT_URING)
+endif()
+
+# RocksDB is loaded when a durable store is opened, so only its header and its library's name are needed here.
+pkg_check_modules(rocksdb rocksdb>=7)
+if(rocksdb_FOUND)
+  find_library(KVFERRY_ROCKSDB_LIBRARY librocksdb.so HINTS ${rocksdb_LIBRARY_DIRS})
+endif()
+kvferry_optional(ROCKSDB KVFERRY_ROCKSDB_LIBRARY "RocksDB 7 or later" "durable stores")
+add_library(kvf_rocksdb_api INTERFACE)
+if(KVFERRY_HAS_ROCKSDB)
+  execute_process(COMMAND "${CMAKE_OBJDUMP}" -p "${KVFERRY_ROCKSDB_LIBRARY}" OUTPUT_VARIABLE rocksdb_tags COMMAND_ERROR_IS_FATAL ANY)
+  string(REGEX REPLACE ".*SONAME +([^\n]+).*" "\\1" rocksdb_soname "${rocksdb_tags}")
+  cmake_path(GET KVFERRY_ROCKSDB_LIBRARY PARENT_PATH rocksdb_folder)
+  target_include_directories(kvf_rocksdb_api SYSTEM INTERFACE ${rocksdb_INCLUDE_DIRS})
+  target_link_libraries(kvf_rocksdb_api INTERFACE ${CMAKE_DL_LIBS})
+  target_compile_definitions(kvf_rocksdb_api INTERFACE KVF_ROCKSDB_LIBRARY="${rocksdb_soname}" KVF_ROCKSDB_FOLDER="${rocksdb_folder}")
+else()
+  target_compile_definitions(kvf_rocksdb_api INTERFACE KVF_WITHOUT_ROCKSDB)
+endif()
+
+find_file(KVFERRY_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js /usr/local/share/javascript/chart.js
+  NO_DEFAULT_PATH DOC "The minified script of Chart.js 3, which the dashboard embeds")
+kvferry_optional(CHARTS KVFERRY_CHART_JS "Chart.js 3" "the dashboard's charts")

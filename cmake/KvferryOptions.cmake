@@ -6,6 +6,15 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # All of it goes into programs. With -fPIC, which CMake would give to libraries, g++ inlines no public function.
 add_compile_options(-fPIE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 add_link_options(-pie)
+include(CheckSymbolExists)
+check_symbol_exists(__GLIBC__ features.h KVFERRY_HAS_GLIBC)
+if(NOT KVFERRY_HAS_GLIBC)
+  add_link_options(LINKER:-z,stack-size=8388608)  # musl would give each thread only 128 KiB.
+endif()
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  # Nodes on different processors must place each key alike, so characters and floats behave as on x86-64.
+  add_compile_options(-fsigned-char -ffp-contract=off)
+endif()
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
@@ -27,8 +36,9 @@ if(KVFERRY_CCACHE)
     "CCACHE_SLOPPINESS=pch_defines,time_macros;${KVFERRY_CCACHE}")
   set(CMAKE_C_COMPILER_LAUNCHER "${CMAKE_CXX_COMPILER_LAUNCHER}")
 endif()
-find_program(KVFERRY_MOLD mold)
-if(KVFERRY_MOLD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=mold KVFERRY_HAS_MOLD)
+if(KVFERRY_HAS_MOLD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_link_options(-fuse-ld=mold)
 endif()
 

@@ -7,7 +7,8 @@ set(KVFERRY_REQUEST_PATH_MODULES
 
 set(KVFERRY_REQUEST_PATH_OPTIONS "")
 if(KVFERRY_LTO)
-  list(APPEND KVFERRY_REQUEST_PATH_OPTIONS -flto=auto)
+  # The objects also hold machine code, so that any compiler can link the installed library.
+  list(APPEND KVFERRY_REQUEST_PATH_OPTIONS -flto=auto -ffat-lto-objects)
   add_link_options(-flto=auto)
 endif()
 if(KVFERRY_PROFILE STREQUAL "generate")

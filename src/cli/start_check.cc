@@ -17,9 +17,11 @@
 #include "config/advice/idle_keys.h"
 #include "config/syntax/secret.h"
 #include "durable/directory.h"
+#include "durable/engine/tables.h"
 #include "lua/routelib.h"
 #include "net/listen_address.h"
 #include "net/loop.h"
+#include "net/uring_support.h"
 #include "protocol/dnode/session_key.h"
 #include "ring/discovery/provider.h"
 #include "ring/node/peer_tls.h"
@@ -71,6 +73,9 @@ class StartCheck {
   void check_settings() {
     for (const std::string& sentence : config::find_idle_store_keys(model_)) {
       add(Severity::Warning, config::kIdleCode, {"store"}, sentence);
+    }
+    if (model_.process.io == config::IoEngine::Uring) {
+      expect_here(net::probe_uring(0), {"io"});
     }
     const std::string& user = model_.process.run_as;
     // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet.
@@ -213,6 +218,7 @@ class StartCheck {
     const std::filesystem::path path(pool.durable.path);
     check_directory_of((path.has_filename() ? path : path.parent_path()).string(), place);
     claim_path(pool.durable.path, place);
+    expect_here(durable::Tables::load_library(), place);
     if (const base::Result<void> checked = durable::Directory::check(path); !checked) {
       predict_failure(place, pool.durable.path + ": " + checked.error().text());
     }

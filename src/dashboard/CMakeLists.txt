@@ -1,10 +1,3 @@
-find_file(KVFERRY_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js /usr/local/share/javascript/chart.js
-  NO_DEFAULT_PATH DOC "The minified script of Chart.js 3, which the dashboard embeds")
-if(NOT EXISTS "${KVFERRY_CHART_JS}")
-  message(FATAL_ERROR "The dashboard needs Chart.js 3. Install the package libjs-chart.js, "
-    "or name the library's dist/chart.min.js with -DKVFERRY_CHART_JS=FILE.")
-endif()
-
 # Each file becomes a raw string literal in one generated source. A change to a file runs CMake again.
 set(embedded_entries "")
 function(kvferry_embed name path)
@@ -13,7 +6,11 @@ function(kvferry_embed name path)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${path}")
 endfunction()
 
-kvferry_embed(chart.min.js "${KVFERRY_CHART_JS}")
+if(KVFERRY_HAS_CHARTS)
+  kvferry_embed(chart.min.js "${KVFERRY_CHART_JS}")
+else()
+  set(embedded_entries "    {\"chart.min.js\", \"// This build has no charts.\"sv},\n")
+endif()
 file(GLOB web_files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}/web" web/*.css web/*.html web/*.js web/*.svg)
 foreach(name IN LISTS web_files)
   kvferry_embed("${name}" "${CMAKE_CURRENT_SOURCE_DIR}/web/${name}")

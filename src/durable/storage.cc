@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "durable/engine/rocksdb_api.h"
+#include "durable/engine/tables.h"
 
 namespace kvferry::durable {
 namespace {
@@ -34,7 +34,7 @@ void note_damage(Shared& shared, std::string_view error_text) {
 }
 
 base::Result<std::unique_ptr<Storage>> Storage::open(Shared& shared) {
-  if (auto loaded = load_rocksdb(); !loaded) {
+  if (auto loaded = Tables::load_library(); !loaded) {
     return std::move(loaded).error();
   }
   auto directory = Directory::open(shared.options.path);

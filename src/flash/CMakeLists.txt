@@ -1,3 +1,7 @@
+if(NOT KVFERRY_HAS_URING)
+  set(unused read_ring.cc)
+endif()
 kvferry_library(flash
+  EXCLUDE ${unused}
   DEPS base
-  LIBS PkgConfig::uring PkgConfig::xxhash Threads::Threads)
+  LIBS kvf_liburing PkgConfig::xxhash Threads::Threads)

@@ -75,10 +75,12 @@ base::Result<std::unique_ptr<Reader>> Reader::create(Log& log, const ReaderOptio
     return base::Error::from_errno("cannot create an eventfd for reads from flash", errno);
   }
   auto state = std::make_unique<State>(*log.parts_, descriptor);
+#ifndef KVF_WITHOUT_URING
   if (options.may_use_uring) {
     state->engine = make_ring_engine(descriptor);
     state->uses_uring = state->engine != nullptr;
   }
+#endif
   if (!state->uses_uring) {
     state->engine = state->parts.read_threads.make_engine(descriptor);
   }

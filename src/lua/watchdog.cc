@@ -34,7 +34,11 @@ bool Watchdog::open() noexcept {
   event.sigev_notify = SIGEV_THREAD_ID;
   event.sigev_signo = kSignal;
   event.sigev_value.sival_ptr = this;
+#ifdef sigev_notify_thread_id
+  event.sigev_notify_thread_id = gettid();
+#else
   event._sigev_un._tid = gettid();
+#endif
   // The handler is that of the process, and always the same one.
   is_open_ = kCanWatch && receives_watchdog_signal() && sigaction(kSignal, &action, nullptr) == 0 &&
              timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer_) == 0;

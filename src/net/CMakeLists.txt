@@ -1,3 +1,7 @@
+if(NOT KVFERRY_HAS_URING)
+  set(unused uring_engine.cc uring_probe.cc uring_ring.cc uring_sources.cc)
+endif()
 kvferry_library(net
+  EXCLUDE ${unused}
   DEPS base
-  LIBS OpenSSL::SSL PkgConfig::uring PkgConfig::cares Threads::Threads)
+  LIBS OpenSSL::SSL kvf_liburing PkgConfig::cares Threads::Threads)

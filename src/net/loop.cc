@@ -10,7 +10,7 @@
 
 #include "net/epoll_engine.h"
 #include "net/tls_filter.h"
-#include "net/uring_engine.h"
+#include "net/uring_support.h"
 
 namespace kvferry::net {
 namespace {
@@ -40,7 +40,7 @@ base::Result<std::unique_ptr<Loop>> Loop::open(const LoopOptions& options,
   if (options.io == Io::Epoll) {
     return EpollEngine::open(budget);
   }
-  auto uring = UringEngine::open(options, budget);
+  auto uring = open_uring_loop(options, budget);
   if (uring.has_value() || options.io == Io::Uring) {
     return uring;
   }

@@ -91,6 +91,24 @@ void cache_extensions(X509_STORE* store) {
   }
 }
 
+/// A program that contains OpenSSL knows only where the system that built it keeps certificates.
+void trust_system_authorities(SSL_CTX* context) {
+  SSL_CTX_set_default_verify_paths(context);
+  if (secure_getenv(X509_get_default_cert_file_env()) != nullptr ||
+      secure_getenv(X509_get_default_cert_dir_env()) != nullptr ||
+      access(X509_get_default_cert_file(), F_OK) == 0 ||
+      access(X509_get_default_cert_dir(), F_OK) == 0) {
+    return;
+  }
+  for (const char* bundle :
+       {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+        "/etc/ssl/ca-bundle.pem"}) {
+    if (access(bundle, R_OK) == 0 && SSL_CTX_load_verify_file(context, bundle) == 1) {
+      return;
+    }
+  }
+}
+
 }  // namespace
 
 std::string_view tls_failure_name(TlsFailureKind kind) noexcept {
@@ -240,7 +258,7 @@ TlsContext::Outcome TlsContext::load_authorities() {
   const bool is_server = options_.role == TlsRole::Server;
   if (options_.ca.empty()) {
     if (!is_server && options_.verify != TlsVerify::None) {
-      SSL_CTX_set_default_verify_paths(context_);
+      trust_system_authorities(context_);
     }
     return std::nullopt;
   }

@@ -14,6 +14,7 @@ namespace {
 
 using base::Result;
 
+constexpr std::size_t kPageBytesMax = std::size_t{64} << 10;  // As some arm64 kernels have.
 constexpr unsigned kProbeEntries = 8;
 constexpr unsigned kProbeBuffers = 2;
 constexpr std::size_t kProbeBufferBytes = 64;
@@ -51,7 +52,7 @@ class Probe {
   Completion send_quietly(const char* bytes, std::size_t size) noexcept;
 
   // The kernel reads the buffer ring; it has to be aligned like a page.
-  alignas(4096) std::array<char, 4096> buffer_ring_{};
+  alignas(kPageBytesMax) std::array<char, 4096> buffer_ring_{};
   io_uring ring_{};
   bool is_set_up_ = false;
   Fd near_;

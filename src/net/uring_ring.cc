@@ -5,7 +5,6 @@
 #include <cerrno>
 #include <string>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -14,9 +13,6 @@
 
 namespace kvferry::net {
 namespace {
-
-using base::Error;
-using base::ErrorCode;
 
 // Modest sizes: ring memory counts against the limit of locked memory of ordinary users.
 constexpr unsigned kSubmissions = 512;
@@ -27,21 +23,6 @@ constexpr int kSubmitTriesMax = 1000;
 constexpr std::size_t kBufferRingMax = 32768;  // The kernel's.
 
 }  // namespace
-
-Error uring_setup_error(std::string_view what, int error) {
-  std::string detail = "io_uring: " + Error::from_errno(what, error).text();
-  if (error == ENOMEM) {
-    rlimit limit{};
-    getrlimit(RLIMIT_MEMLOCK, &limit);
-    detail += " (the limit of locked memory, RLIMIT_MEMLOCK or LimitMEMLOCK, is " +
-              std::to_string(limit.rlim_cur / 1024) + " KiB; raise it or use epoll)";
-  } else if (error == EPERM || error == ENOSYS || error == EACCES) {
-    detail +=
-        " (a container's filter or kernel.io_uring_disabled forbids it, or the kernel is too"
-        " old)";
-  }
-  return {ErrorCode::Unsupported, std::move(detail)};
-}
 
 base::Result<std::unique_ptr<UringRing>> UringRing::open(std::size_t receive_buffers,
                                                          const UringFeatures& features,

@@ -8,29 +8,15 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <liburing.h>
 #include <memory>
-#include <string_view>
 
 #include "base/clock.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
+#include "net/uring_library.h"
+#include "net/uring_support.h"
 
 namespace kvferry::net {
-
-/// The features that the probe found. Linux 6.1 and later have all of them.
-struct UringFeatures {
-  bool defer_taskrun = false;
-  bool multishot_accept = false;
-  bool multishot_receive = false;
-  bool quiet_send = false;  // README.md, "Sends in io_uring".
-};
-
-/// Tries io_uring on a socket pair; `features_off` are UringFeature bits that count as missing.
-base::Result<UringFeatures> probe_uring(std::uint32_t features_off);
-
-/// Returns an error that names the resource limit or the filter that is the likely cause.
-base::Error uring_setup_error(std::string_view what, int error);
 
 class UringRing {
  public:

@@ -1,6 +1,8 @@
 #include "takeover/successor_process.h"
 
 #include <csignal>
+#include <fcntl.h>
+#include <filesystem>
 #include <spawn.h>
 #include <string_view>
 #include <sys/auxv.h>
@@ -24,14 +26,29 @@ std::vector<char*> successor_environment() {
   return variables;
 }
 
+/// Lets the new process inherit only the three standard descriptors.
+bool close_other_descriptors([[maybe_unused]] posix_spawn_file_actions_t& actions) {
+#if defined(__GLIBC__) && __GLIBC_MINOR__ >= 34
+  return posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1) == 0;
+#else
+  std::error_code error;
+  for (std::filesystem::directory_iterator each("/proc/self/fd", error), end; each != end;
+       each.increment(error)) {
+    if (const int descriptor = std::stoi(each->path().filename()); descriptor > STDERR_FILENO) {
+      static_cast<void>(fcntl(descriptor, F_SETFD, FD_CLOEXEC));
+    }
+  }
+  return true;
+#endif
+}
+
 /// Returns 0 or an errno value.
 int spawn(pid_t& pid, const std::string& path, const std::vector<char*>& arguments) {
   posix_spawn_file_actions_t actions{};
   posix_spawnattr_t attributes{};
   sigset_t unblocked{};
   KVF_CHECK(sigemptyset(&unblocked) == 0 && posix_spawn_file_actions_init(&actions) == 0 &&
-            posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1) == 0 &&
-            posix_spawnattr_init(&attributes) == 0 &&
+            close_other_descriptors(actions) && posix_spawnattr_init(&attributes) == 0 &&
             posix_spawnattr_setsigmask(&attributes, &unblocked) == 0 &&
             posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0);
   const int error_number = posix_spawn(&pid, path.c_str(), &actions, &attributes, arguments.data(),

@@ -15,6 +15,7 @@
 #include "net/address.h"
 #include "net/loop.h"
 #include "net/timer.h"
+#include "tests/support/usable_engines.h"
 
 namespace kvferry::test {
 
@@ -26,7 +27,8 @@ inline void PrintTo(const Engine& engine, std::ostream* out) {
   *out << engine.name;
 }
 inline const Engine kEpoll{"epoll", net::Io::Epoll};
-inline const Engine kEngines[] = {kEpoll, {"uring", net::Io::Uring}};
+inline const std::vector<Engine> kEngines =
+    net::usable_engines<Engine>({kEpoll, {"uring", net::Io::Uring}});
 inline std::string name_of(const testing::TestParamInfo<Engine>& info) {
   return info.param.name;
 }

@@ -24,8 +24,8 @@ import { note } from "./widgets.js";
  * @property {string} [emptyText] It is shown while no series is.
  */
 
-/** chart.min.js defines this global. */
-const { Chart } = /** @type {{Chart: typeof ChartClass}} */ (/** @type {unknown} */ (globalThis));
+/** chart.min.js defines this global, unless the build had no Chart.js. */
+const { Chart } = /** @type {{Chart?: typeof ChartClass}} */ (/** @type {unknown} */ (globalThis));
 
 const WINDOW_MS_MIN = 60_000;
 const TICK_STEPS_MS = [30_000, 60_000, 120_000, 300_000];
@@ -152,6 +152,10 @@ function drawPanel(panel, index) {
     element("b", "", panel.format(data.at(-1)?.y)),
     element("small", "", element("span", `swatch ${color}`), label))));
 
+  if (!Chart) {
+    render(`#${panel.id} .plot`, note("This kvferry was built without Chart.js, so it draws no charts."));
+    return;
+  }
   charts[index] ??= new Chart(find(`#${panel.id} canvas`, HTMLCanvasElement),
     { type: "line", data: { datasets: [] }, options: optionsOf(panel) });
   const chart = charts[index];

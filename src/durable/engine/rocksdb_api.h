@@ -21,7 +21,7 @@
   X(ingestexternalfileoptions_create) X(ingestexternalfileoptions_destroy)                        \
   X(ingestexternalfileoptions_set_move_files) X(iter_destroy) X(iter_get_error) X(iter_key)       \
   X(iter_next) X(iter_seek) X(iter_valid) X(iter_value) X(open) X(open_for_read_only)             \
-  X(options_create) X(options_destroy) X(options_set_info_log) X(pinnableslice_destroy)           \
+  X(options_create) X(options_destroy) X(options_set_db_log_dir) X(pinnableslice_destroy)         \
   X(pinnableslice_value) X(property_value) X(readoptions_create) X(readoptions_destroy)           \
   X(readoptions_set_fill_cache) X(readoptions_set_iterate_upper_bound)                            \
   X(readoptions_set_read_tier) X(readoptions_set_snapshot) X(release_snapshot) X(set_perf_level)  \
@@ -40,9 +40,6 @@ struct RocksApi {
   // NOLINTNEXTLINE(readability-identifier-naming): the names are those of RocksDB
   KVF_ROCKSDB_FUNCTIONS(KVF_ROCKSDB_MEMBER)
 #undef KVF_ROCKSDB_MEMBER
-  /// Discards RocksDB's diagnostics. Its own log file must not be used, because Debian's build
-  /// aborts at the second line that cannot be written to a full disk.
-  rocksdb_logger_t* null_logger = nullptr;
 };
 
 /// Loads the library unless it is loaded. The pointer is never null.

@@ -10,18 +10,12 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "base/result.h"
 #include "durable/engine/batch.h"
 #include "durable/engine/source.h"
 
-struct rocksdb_t;
-struct rocksdb_options_t;
-
 namespace kvferry::durable {
-
-struct RocksApi;
 
 /// RocksDB keeps at most this many files open.
 inline constexpr std::size_t kOpenFilesMax = 200;
@@ -53,42 +47,34 @@ class Tables {
   /// Passes removed ranges, and then at least one key outside them, in key order and once each.
   using SortedChanges = std::function<void(const ChangeVisitor& visit)>;
 
+  /// Fails if this build or this machine lacks RocksDB.
+  static base::Result<void> load_library();
   static base::Result<std::unique_ptr<Tables>> open(const Options& options);
-  ~Tables();
+  virtual ~Tables() = default;
   Tables(const Tables&) = delete;
   Tables& operator=(const Tables&) = delete;
 
   /// Returns the present data, which only drop_files() changes. It must not outlive the tables.
-  std::shared_ptr<const Source> view() const;
+  virtual std::shared_ptr<const Source> view() const = 0;
   /// Brings the changes to the disk atomically. It may call `changes` twice.
-  base::Result<void> add(const SortedChanges& changes);
+  virtual base::Result<void> add(const SortedChanges& changes) = 0;
   /// Waits while compactions lag far behind, and fails if a failed one has stopped all writes.
-  base::Result<void> check_writable();
+  virtual base::Result<void> check_writable() = 0;
   /// Deletes the compacted files that lie wholly within the range.
-  base::Result<void> drop_files(const KeyRange& range);
-  base::Result<void> checkpoint(const std::string& path);
+  virtual base::Result<void> drop_files(const KeyRange& range) = 0;
+  virtual base::Result<void> checkpoint(const std::string& path) = 0;
   /// Rewrites all files without their dead data.
-  void compact();
+  virtual void compact() = 0;
   /// Ends compact() and all other background work for good.
-  void cancel_compactions();
+  virtual void cancel_compactions() = 0;
 
   std::uint64_t background_failures() const { return property("rocksdb.background-errors"); }
   std::uint64_t bytes() const { return property("rocksdb.live-sst-files-size"); }
   std::uint64_t unmerged_count() const { return property("rocksdb.num-files-at-level0"); }
 
- private:
-  Tables(const RocksApi& api, rocksdb_t* handle, rocksdb_options_t* file_options, std::string path)
-      : api_(api), handle_(handle), file_options_(file_options), new_file_path_(std::move(path)) {}
-
-  base::Result<void> write_new_file(const SortedChanges& changes) const;
-  base::Result<void> ingest_new_file();
-  base::Result<void> write_through_log(const SortedChanges& changes);
-  std::uint64_t property(const char* name) const;
-
-  const RocksApi& api_;
-  rocksdb_t* handle_;
-  rocksdb_options_t* file_options_;
-  const std::string new_file_path_;
+ protected:
+  Tables() = default;
+  virtual std::uint64_t property(const char* name) const = 0;
 };
 
 }  // namespace kvferry::durable

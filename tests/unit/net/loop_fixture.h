@@ -13,6 +13,7 @@
 
 #include "base/memory_budget.h"
 #include "net/loop.h"
+#include "tests/support/usable_engines.h"
 
 namespace kvferry::net {
 
@@ -25,12 +26,12 @@ inline void PrintTo(const Engine& engine, std::ostream* out) {
   *out << engine.name;
 }
 
-inline const Engine kEngines[] = {
+inline const std::vector<Engine> kEngines = usable_engines<Engine>({
     {"epoll", Io::Epoll},
     {"uring", Io::Uring},
     {"uring_loud", Io::Uring, kUringQuietSend},
     {"uring_old", Io::Uring, kUringAllOptional},
-};
+});
 inline std::string engine_name_of(const testing::TestParamInfo<Engine>& info) {
   return info.param.name;
 }

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "net/socket.h"
-#include "net/uring_ring.h"
+#include "net/uring_support.h"
 #include "tests/unit/net/loop_fixture.h"
 
 namespace kvferry::net::loop_test {
@@ -249,6 +249,9 @@ void forbid_io_uring(int error) {
 }
 
 TEST(LoopOpen, AutoTakesEpollWhenAFilterForbidsIoUring) {
+  if (const auto found = probe_uring(0); !found) {
+    GTEST_SKIP() << found.error().text();
+  }
   for (const int error : {EPERM, ENOSYS}) {
     std::thread confined([error] {
       forbid_io_uring(error);
