@@ -18,6 +18,22 @@ else()
   message(FATAL_ERROR "Set KVFERRY_PROGRAM to the absolute path of a built kvferry, or configure the parent folder.")
 endif()
 
+# The unit names the program's path, which `cmake --install --prefix` can still change.
+set(KVFERRY_SYSTEMD_UNITS lib/systemd/system CACHE STRING "Where the systemd unit is installed")
+string(CONFIGURE [[
+  get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
+  cmake_path(APPEND prefix "@CMAKE_INSTALL_BINDIR@" kvferry OUTPUT_VARIABLE program)
+  cmake_path(APPEND prefix "@KVFERRY_SYSTEMD_UNITS@" OUTPUT_VARIABLE units)
+  file(INSTALL "@CMAKE_CURRENT_SOURCE_DIR@/service/kvferry.service" DESTINATION "${units}")
+  file(READ "@CMAKE_CURRENT_SOURCE_DIR@/service/kvferry.service" unit)
+  string(REGEX REPLACE "(.* .*)" "\"\\1\"" program "${program}")
+  string(REPLACE /usr/bin/kvferry "${program}" unit "${unit}")
+  file(WRITE "$ENV{DESTDIR}${units}/kvferry.service" "${unit}")
+]] install_unit @ONLY)
+install(CODE "${install_unit}")
+install(FILES service/sysusers.conf DESTINATION lib/sysusers.d RENAME kvferry.conf)
+install(FILES service/kvferry.yml DESTINATION "${CMAKE_INSTALL_DATADIR}/kvferry")
+
 install(FILES man/kvferry.1 DESTINATION "${CMAKE_INSTALL_MANDIR}/man1")
 install(FILES man/kvferry.yml.5 DESTINATION "${CMAKE_INSTALL_MANDIR}/man5")
 install(FILES completions/kvferry.bash DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion/completions" RENAME kvferry)

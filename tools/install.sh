@@ -3,8 +3,15 @@
 #
 # Usage: tools/install.sh GROUP...      groups: run build package lint test guest
 #
-# Says nothing when all is there. Needs root or sudo only when something is missing.
+# Says nothing when all is there. Needs root or sudo only when something is missing. Without apt, it only checks the group run.
 set -eu
+
+if ! command -v apt-get >/dev/null 2>&1; then
+  [ "$*" != run ] || exec "$(dirname "$0")/check_requirements.sh"
+  echo "tools/install.sh: the packaging and test tools come from Debian, and this system has no apt." >&2
+  echo "docs/testing.md shows how to test a build on other systems." >&2
+  exit 1
+fi
 
 # What building and trying the program takes. netcat is for the quick start of README.md.
 run="g++ cmake ninja-build pkg-config liburing-dev libssl-dev libxxhash-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev
@@ -12,7 +19,7 @@ run="g++ cmake ninja-build pkg-config liburing-dev libssl-dev libxxhash-dev liby
 # Unit tests and benchmarks; ccache and mold make rebuilding quick.
 build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python3-pytest"
 # What tools/package needs beyond that.
-packaging="dpkg-dev"
+packaging="dpkg-dev python3 ca-certificates libsnappy-dev liblz4-dev libzstd-dev libbz2-dev zlib1g-dev"
 # Second compiler, sanitizer runtimes for fuzzing, formatter and linter, all of one version.
 # flake8 and mypy check Python.
 lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 python3-mypy"
@@ -22,7 +29,7 @@ test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemc
   php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib
   python3-celery python3-rq python3-django-redis ruby-sidekiq haproxy
   chromium chromium-driver python3-selenium
-  dpkg-dev lintian systemd logrotate man-db zsh python3-yaml"
+  $packaging skopeo umoci lintian systemd logrotate man-db zsh python3-yaml"
 # What tests/systemd/run needs beyond that. Debian has user-mode Linux only for x86.
 guest="adduser kmod"
 [ "$(uname -m)" != x86_64 ] || guest="$guest user-mode-linux"

@@ -8,3 +8,5 @@ target_link_libraries(kvferry PRIVATE kvf_cli)
 add_dependencies(kvferry kvferry_archive)  # Building the program builds all that can be installed.
 kvferry_precompiled(kvferry kvf_common_headers)
 set_target_properties(kvferry PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
+
+include(KvferryStandalone)

@@ -5,3 +5,5 @@ kvferry_library(net
   EXCLUDE ${unused}
   DEPS base
   LIBS OpenSSL::SSL kvf_liburing PkgConfig::cares Threads::Threads)
+# The replacements of the deprecated functions are missing in c-ares 1.18.
+target_compile_definitions(kvf_net PRIVATE CARES_NO_DEPRECATED)

@@ -43,7 +43,7 @@ class PackagedHosts:
         tools = folder / "bin"
         tools.mkdir()
         (tools / "kvferry").touch()
-        command = re.search("ExecStart=/usr/bin/(.*)", (ROOT / "packaging/debian/kvferry.service").read_text())[1]
+        command = re.search("ExecStart=/usr/bin/(.*)", (ROOT / "packaging/service/kvferry.service").read_text())[1]
         for name, text in {"ssh": SSH, "scp": SCP, "systemctl": SYSTEMCTL % (command, io),
                            "redis-cli": 'exec /usr/bin/redis-cli --no-raw "$@"'}.items():
             write_script(tools / name, text)

@@ -8,18 +8,12 @@ import subprocess
 
 import pytest
 
+from support.commands import call
 from support.kvferry import ROOT, program, run
 from support.ports import free_port
 from support.process import IS_SANITIZED, Process
 
 PACKAGING = ROOT / "packaging"
-
-
-def call(*argv, **options) -> str:
-    assert shutil.which(argv[0]), f"{argv[0]} is missing; run tools/install.sh test"
-    done = subprocess.run([str(word) for word in argv], capture_output=True, text=True, timeout=600, check=False, **options)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout + done.stderr
 
 
 def subcommands() -> list:
@@ -95,6 +89,13 @@ def test_installed_examples_work_from_their_own_folder(prefix):
     call(prefix / "bin/kvferry", "check", "--strict", "examples/ring/embedded.yml", cwd=documents)
     assert os.access(documents / "examples/ring/demo", os.X_OK) and (documents / "docs/operations.md").exists()
     assert (prefix / "share/kvferry/monitoring/alerts.yml").exists()
+
+
+def test_the_installed_unit_names_the_installed_program_and_has_a_user(prefix, tmp_path):
+    unit = prefix / "lib/systemd/system/kvferry.service"
+    assert set(re.findall(r"=(\S+/bin/kvferry) ", unit.read_text())) == {str(prefix / "bin/kvferry")}
+    assert "kvferry.service" not in call("systemd-analyze", "verify", "--man=no", "--recursive-errors=no", unit)
+    assert "Creating user 'kvferry'" in call("systemd-sysusers", "--dry-run", "--root", tmp_path, prefix / "lib/sysusers.d/kvferry.conf")
 
 
 def test_help_names_every_subcommand_and_action():
