@@ -12,8 +12,8 @@ namespace kvferry::cli {
 namespace {
 
 /// In the order of Program.
-constexpr std::array<std::string_view, 4> kProgramNames = {"kvferry", "memcached", "nutcracker",
-                                                           "dynomite"};
+constexpr std::array<std::string_view, 5> kProgramNames = {"kvferry", "memcached", "nutcracker",
+                                                           "dynomite", "mcrouter"};
 
 /// Packages read /etc/NAME/NAME.yml, and builds from source read conf/NAME.yml. If neither exists,
 /// the error names the first.

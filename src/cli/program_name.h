@@ -11,7 +11,7 @@ namespace kvferry::cli {
 
 struct ServerFlags;
 
-enum class Program : std::uint8_t { Kvferry, Memcached, Nutcracker, Dynomite };
+enum class Program : std::uint8_t { Kvferry, Memcached, Nutcracker, Dynomite, Mcrouter };
 
 /// Returns the program that the last component of `path` names. Any other name means kvferry.
 Program program_called(std::string_view path);

@@ -11,8 +11,8 @@ namespace kvferry::config {
 inline constexpr std::array<std::string_view, 16> kHashWords = {
     "one_at_a_time", "md5",   "crc16",  "crc32",   "crc32a",  "fnv1_64", "fnv1a_64",   "fnv1_32",
     "fnv1a_32",      "hsieh", "murmur", "jenkins", "murmur3", "xxh3",    "crc16_slot", "atol"};
-inline constexpr std::array<std::string_view, 6> kDistributionWords = {
-    "ketama", "modula", "random", "jump", "rendezvous", "ring_memcached"};
+inline constexpr std::array<std::string_view, 8> kDistributionWords = {
+    "ketama", "modula", "random", "jump", "rendezvous", "ring_memcached", "ch3", "mcrouter_crc32"};
 inline constexpr std::array<std::string_view, 2> kNamingWords = {"twemproxy", "libmemcached"};
 inline constexpr std::array<std::string_view, 4> kOnDownWords = {"keep", "rehash", "next", "pool"};
 inline constexpr std::array<std::string_view, 2> kInfoKeyspaceWords = {"none", "sum"};

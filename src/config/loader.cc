@@ -47,9 +47,13 @@ class Loading {
     }
     Source source(file.name, file.text);
     if (const std::optional<Tree> tree = read_document(source, state_.problems)) {
-      Reader reader(source, state_);
-      read_root(*tree, source, reader);
+      read(tree->root(), source);
     }
+  }
+
+  void read(const Node* root, const Source& source) {
+    Reader reader(source, state_);
+    read_root(root, source, reader);
   }
 
   void fail_file(const std::string& path, std::string message) {
@@ -119,9 +123,8 @@ class Loading {
     state_.problems.add(std::move(problem));
   }
 
-  void read_root(const Tree& tree, const Source& source, Reader& reader) {
+  void read_root(const Node* root, const Source& source, Reader& reader) {
     reader.leave_pool();
-    const Node* root = tree.root();
     if (root == nullptr || root->is_absent()) {
       state_.problems.add({.code = "E-root",
                            .where = {source.name(), 1, 1},
@@ -436,6 +439,12 @@ Loaded load_text(std::string name, std::string text) {
 
 Loaded load(const std::vector<std::string>& paths) {
   return load_files(paths, Loading());
+}
+
+Loaded load_tree(const Node& root, const Source& source) {
+  Loading loading;
+  loading.read(&root, source);
+  return finish_with_files(loading);
 }
 
 Loaded load_as_file(const NamedText& text, std::optional<PoolConfig> ring) {

@@ -45,6 +45,9 @@ Loaded load(const std::vector<std::string>& paths);
 /// `ring` represents that node, and becomes the first pool of the model.
 Loaded load_beside_ring(const std::vector<std::string>& paths, PoolConfig ring);
 
+/// Reads a tree that was translated from another format. Its positions refer to `source`.
+Loaded load_tree(const Node& root, const Source& source);
+
 /// Does for `text` what load() does for a file, or what load_beside_ring() does if `ring` is set.
 Loaded load_as_file(const NamedText& text, std::optional<PoolConfig> ring);
 

@@ -26,6 +26,10 @@ inline std::uint32_t load_little32(const char* bytes) noexcept {
   return word;
 }
 
+inline std::uint64_t load_little64(const char* bytes) noexcept {
+  return load_little32(bytes) | (std::uint64_t{load_little32(bytes + 4)} << 32);
+}
+
 /// Reads 0 to 3 bytes as one little-endian number.
 inline std::uint32_t load_little_tail(const char* bytes, std::size_t size) noexcept {
   std::uint32_t word = 0;

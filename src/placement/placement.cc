@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "placement/key_hash.h"
+#include "placement/mcrouter_hash.h"
 #include "placement/ring_points.h"
 #include "placement/server_label.h"
 
@@ -28,6 +29,7 @@ bool keeps_file_order(const PlacementOptions& options) {
   }
   // Libmemcached and memcached's proxy do not sort; equal points fall to the first in the file.
   return options.distribution == DistributionKind::Jump ||
+         is_mcrouter_distribution(options.distribution) ||
          options.distribution == DistributionKind::RingMemcached ||
          (options.distribution == DistributionKind::Ketama &&
           options.naming == KetamaNaming::Libmemcached);
@@ -51,6 +53,9 @@ base::Result<void> check_options(const PlacementOptions& options,
                                  const std::vector<ServerOptions>& servers) {
   if (auto filter = check_filter(options); !filter) {
     return filter;
+  }
+  if (!options.ch3_weights.empty() && options.ch3_weights.size() != servers.size()) {
+    return invalid("ch3 needs one weight for each server");
   }
   for (const ServerOptions& server : servers) {
     if (server.weight == 0) {
@@ -118,7 +123,8 @@ base::Result<std::shared_ptr<const Placement>> Placement::make(
       live.push_back(
           {.options = &server,
            .name = server.point_label.empty() ? point_label_of(server) : server.point_label,
-           .index = is_live[at] || is_succeeded ? static_cast<std::uint32_t>(at) : kNoServer});
+           .index = is_live[at] || is_succeeded ? static_cast<std::uint32_t>(at) : kNoServer,
+           .ch3_weight = options.ch3_weights.empty() ? 1 : options.ch3_weights[at]});
     }
   }
   if (!keeps_file_order(options)) {
@@ -180,6 +186,9 @@ void Placement::build(const std::vector<LiveServer>& live) {
   for (const LiveServer& server : live) {
     order_.push_back(server.index);
     weights_.push_back(server.options->weight);
+    if (!options_.ch3_weights.empty()) {
+      ch3_weights_.push_back(server.ch3_weight);
+    }
   }
   if (live.empty()) {
     rule_ = Rule::Nothing;
@@ -204,6 +213,10 @@ void Placement::build(const std::vector<LiveServer>& live) {
     case DistributionKind::Rendezvous:
       build_rendezvous(live);
       rule_ = Rule::Rendezvous;
+      break;
+    case DistributionKind::Ch3:
+    case DistributionKind::McrouterCrc32:
+      rule_ = Rule::Mcrouter;
       break;
   }
   if (live.size() == 1) {
@@ -258,6 +271,19 @@ std::string_view Placement::part_of(std::string_view key) const noexcept {
   return placement::hashed_part(key, options_.filter, options_.hash_tag);
 }
 
+std::string_view Placement::hashed_part(std::string_view key) const noexcept {
+  return part_of(is_mcrouter_distribution(options_.distribution) ? routing_key_of(key) : key);
+}
+
+std::uint32_t Placement::mcrouter_position(std::string_view part) const noexcept {
+  const auto count = static_cast<std::uint32_t>(order_.size());
+  if (options_.distribution == DistributionKind::McrouterCrc32) {
+    return crc32_bucket(part, options_.salt, count);
+  }
+  return ch3_weights_.empty() ? ch3_bucket(part, options_.salt, count)
+                              : weighted_ch3_bucket(part, options_.salt, ch3_weights_);
+}
+
 std::uint64_t Placement::hash_of(std::string_view part) const noexcept {
   if (is_unhashed(part)) {
     return 0;
@@ -287,6 +313,8 @@ std::uint32_t Placement::index_of(std::uint64_t hash) const noexcept {
       return rendezvous_.index_of(hash);
     case Rule::Cluster:
       return shard_of_slot(static_cast<std::uint32_t>(hash));
+    case Rule::Mcrouter:
+      return order_[hash];
     case Rule::OnlyOne:
       return order_.front();
     case Rule::Random:
@@ -316,6 +344,9 @@ std::uint32_t Placement::select(std::string_view key, std::uint64_t& random_stat
   if (rule_ == Rule::OnlyOne || rule_ == Rule::Nothing) {
     return index_of(0);
   }
+  if (rule_ == Rule::Mcrouter) {
+    return order_[mcrouter_position(hashed_part(key))];
+  }
   return rule_ == Rule::Random ? draw(random_state) : index_of(hash_of(part_of(key)));
 }
 
@@ -323,7 +354,7 @@ void Placement::select_each(std::span<const std::string_view> words, std::size_t
                             std::span<std::uint32_t> indexes,
                             std::uint64_t& random_state) const noexcept {
   const bool is_hashed = rule_ != Rule::Nothing && rule_ != Rule::OnlyOne && rule_ != Rule::Random;
-  if (!is_hashed || !has_lanes(options_.hash)) {
+  if (!is_hashed || rule_ == Rule::Mcrouter || !has_lanes(options_.hash)) {
     for (std::size_t i = 0; i < indexes.size(); ++i) {
       indexes[i] = select(words[i * stride], random_state);
     }
@@ -346,8 +377,9 @@ void Placement::select_each(std::span<const std::string_view> words, std::size_t
 
 Placement::Explained Placement::explain(std::string_view key) const {
   Explained explained;
-  explained.hashed_part = part_of(key);
-  explained.hash = hash_of(explained.hashed_part);
+  explained.hashed_part = hashed_part(key);
+  explained.hash = rule_ == Rule::Mcrouter ? mcrouter_position(explained.hashed_part)
+                                           : hash_of(explained.hashed_part);
   explained.index = index_of(explained.hash);
   if (rule_ == Rule::Ring) {
     explained.ring_point = ring_.point_at(static_cast<std::uint32_t>(explained.hash)).value;
@@ -374,6 +406,10 @@ std::string Placement::reason_of(std::uint64_t hash) const {
       return "rendezvous: highest score of " + std::to_string(order_.size()) + " servers";
     case Rule::Cluster:
       return "cluster: slot " + std::to_string(hash);
+    case Rule::Mcrouter:
+      return (options_.distribution == DistributionKind::Ch3 ? "ch3: bucket "
+                                                             : "mcrouter_crc32: bucket ") +
+             rank_text(hash, order_.size());
     case Rule::Ring:
       break;
   }
@@ -394,7 +430,12 @@ std::vector<Placement::Share> Placement::shares() const {
   const bool ignores_weights =
       rule_ == Rule::Random || options_.distribution == DistributionKind::RingMemcached ||
       (options_.distribution == DistributionKind::Ketama && !options_.weights_given);
-  const auto weight_at = [&](std::size_t at) { return ignores_weights ? 1.0 : weights_[at]; };
+  const auto weight_at = [&](std::size_t at) {
+    if (!ch3_weights_.empty()) {
+      return ch3_weights_[at];
+    }
+    return ignores_weights ? 1.0 : weights_[at];
+  };
   double total = 0;
   for (std::size_t at = 0; at < order_.size(); ++at) {
     total += weight_at(at);
@@ -404,7 +445,7 @@ std::vector<Placement::Share> Placement::shares() const {
       continue;
     }
     Share& share = shares[order_[at]];
-    share.expected = weight_at(at) / total;
+    share.expected = total == 0 ? 1 / static_cast<double>(order_.size()) : weight_at(at) / total;
     share.actual = share.expected;
     share.points = slot_count_ == 0 ? 0 : weights_[at];
   }

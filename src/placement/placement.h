@@ -7,7 +7,7 @@
 //   key --filter--> hashed part --hash--> number --distribution--> server
 //
 // key_hash.h has the filters and hashes, hash_ring.h has ketama, and spread_hash.h has jump and
-// rendezvous. Modula and random are implemented here.
+// rendezvous. mcrouter_hash.h has mcrouter's distributions. Modula and random are implemented here.
 //
 // Every option that twemproxy 0.5.0 has gives the same placement as there, which explains these
 // rules:
@@ -100,7 +100,7 @@ class Placement {
   bool is_stable() const noexcept { return rule_ != Rule::Random; }
 
   /// Returns the part of `key` that is hashed.
-  std::string_view hashed_part(std::string_view key) const noexcept { return part_of(key); }
+  std::string_view hashed_part(std::string_view key) const noexcept;
 
   Explained explain(std::string_view key) const;
 
@@ -117,7 +117,8 @@ class Placement {
     Random,
     Jump,
     Rendezvous,
-    Cluster
+    Cluster,
+    Mcrouter,  // The hash is a position in order_.
   };
   static constexpr std::uint16_t kUnassigned = 0xffff;
 
@@ -125,6 +126,7 @@ class Placement {
     const ServerOptions* options = nullptr;
     std::string name;  // The sort key.
     std::uint32_t index = 0;
+    double ch3_weight = 1;
   };
 
   Placement(PlacementOptions options, std::size_t server_count);
@@ -141,6 +143,7 @@ class Placement {
     return part.empty() && options_.filter == KeyFilter::HashTag;
   }
   std::uint64_t hash_of(std::string_view part) const noexcept;
+  std::uint32_t mcrouter_position(std::string_view part) const noexcept;
   std::uint32_t index_of(std::uint64_t hash) const noexcept;
   std::uint32_t slot_owner(std::uint64_t slot) const noexcept;
   std::uint32_t draw(std::uint64_t& random_state) const noexcept;
@@ -153,6 +156,7 @@ class Placement {
   // Live servers: in the order of the file for jump and predixy's modula, else by name.
   std::vector<std::uint32_t> order_;
   std::vector<std::uint32_t> weights_;  // Parallel to order_.
+  std::vector<double> ch3_weights_;     // Parallel to order_, or empty.
   std::vector<std::uint64_t>
       slots_end_;                     // Parallel to order_: the end of each server's modula slots.
   std::vector<std::uint32_t> slots_;  // Owner of each slot when there are few; else empty.

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace kvferry::placement {
 
@@ -33,8 +34,15 @@ enum class DistributionKind : std::uint8_t {
   Random,
   Jump,
   Rendezvous,
-  RingMemcached
+  RingMemcached,
+  Ch3,
+  McrouterCrc32,
 };
+
+/// Returns whether `kind` is one of mcrouter's, which have their own hash and key filter.
+constexpr bool is_mcrouter_distribution(DistributionKind kind) noexcept {
+  return kind == DistributionKind::Ch3 || kind == DistributionKind::McrouterCrc32;
+}
 
 /// Selects the text from which an unnamed server's ketama points are computed.
 enum class KetamaNaming : std::uint8_t {
@@ -60,6 +68,8 @@ struct PlacementOptions {
   std::uint64_t hash_seed = 0;                   // Only for HashKind::Xxh3.
   RingNaming ring_naming = RingNaming::Default;  // Only for RingMemcached.
   std::uint32_t ring_points = 160;               // Per server, only for RingMemcached.
+  std::string salt{};                            // mcrouter's distributions append it to the key.
+  std::vector<double> ch3_weights{};             // Empty, or a number from 0 to 1 for each server.
 
   friend bool operator==(const PlacementOptions&, const PlacementOptions&) = default;
 };

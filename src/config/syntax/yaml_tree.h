@@ -21,7 +21,7 @@
 namespace kvferry::config {
 
 inline constexpr std::size_t kFileBytesMax = std::size_t{1} << 20;
-inline constexpr std::uint32_t kDepthMax = 16;
+inline constexpr std::uint32_t kDepthMax = 64;
 /// The limit on nodes after aliases are expanded. No file without aliases can reach it.
 inline constexpr std::size_t kExpandedNodesMax = std::size_t{1} << 20;
 

@@ -19,7 +19,13 @@ void log_warnings(const std::vector<config::Problem>& warnings, base::Log& log) 
 
 base::Result<Configuration> ConfigSource::load() const {
   Configuration configuration{.model = model};
-  if (text || !paths.empty()) {
+  if (read) {
+    auto translated = read();
+    if (!translated) {
+      return translated;
+    }
+    configuration = std::move(translated).value();
+  } else if (text || !paths.empty()) {
     config::LoadedServer server =
         text ? config::load_server_text({"configuration", *text}) : config::load_server(paths);
     if (!server.loaded.model) {

@@ -38,6 +38,8 @@ struct ConfigSource {
   std::optional<std::string> text{};  // If set, this YAML text takes the place of the files.
   /// If set, this runs last. It may edit the configuration, or refuse it with an error.
   std::function<base::Result<void>(Configuration&)> adapt{};
+  /// If set, this reads the configuration, which is not YAML. `paths` are then only watched.
+  std::function<base::Result<Configuration>()> read{};
 };
 
 /// Returns a model with one pool, the embedded store, which is served on `listeners`.
