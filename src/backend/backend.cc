@@ -415,6 +415,10 @@ void Backend::on_link_lost(Link& /*link*/) {
   awaited_until_ = loop_.now() + options().restart_wait;
 }
 
+bool Backend::is_withheld() const {
+  return false;
+}
+
 bool Backend::secure(net::Stream& stream) {
   return setup_.tls == nullptr || stream.start_tls(setup_.tls, setup_.server.host);
 }

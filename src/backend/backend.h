@@ -33,6 +33,7 @@
 namespace kvferry::backend {
 
 class Backend;
+class DeleteLog;
 
 /// Receives, on the worker, the events that the control thread or the log needs.
 class PoolEvents {
@@ -87,6 +88,7 @@ class Backend final : public LinkHost, public call::BodySink {
     std::shared_ptr<BackendStats> stats{};        // Null: the backend creates its own.
     std::shared_ptr<ConnectRate> connect_rate{};  // Null: no limit.
     RedirectHandler* redirects = nullptr;         // Outlives the backend. May be null.
+    std::shared_ptr<DeleteLog> delete_log{};      // Null: missed deletes are not logged.
   };
   /// `loop` and `events` must outlive the backend.
   Backend(Setup setup, net::Loop& loop, PoolEvents& events, std::uint64_t random_seed);
@@ -157,6 +159,7 @@ class Backend final : public LinkHost, public call::BodySink {
                                           : setup_.connect_rate->reserve(loop_.now());
   }
   bool may_pass() override { return breaker_.is_closed() || breaker_.admit(); }
+  bool is_withheld() const override;
   bool secure(net::Stream& stream) override;
   const Greeting& greeting() const override { return setup_.greeting; }
   void on_version_told(bool has_version) override {

@@ -27,7 +27,7 @@ struct Failure {
   std::string_view evidence{};  // The backend's bytes, for BadReply and Handshake. They are
                                 // for the log, and valid only during the call.
   std::string_view detail{};    // A constant: the refused step of a Handshake (greeting.h), or
-                                // an unusual cause of Overload or Draining.
+                                // an unusual cause of Overload, Down or Draining.
   bool is_of_request = false;   // The server has refused a request, and may have lost the framing.
   GreetingRefusal refusal = GreetingRefusal::None;  // Of Handshake: why the server refused.
   bool is_backend_behind = false;  // Of Overload: the cause is a backend that answers too slowly.
@@ -41,6 +41,10 @@ struct Failure {
     return {.kind = cause, .may_have_run = may_have_run};
   }
 };
+
+/// The failure of a request to a server that awaits the replay of its delete log.
+inline constexpr Failure kWithheld{.kind = FailureKind::Down,
+                                   .detail = "the backend has missed deletes"};
 
 /// Returns the failure of a connection whose greeting the server answered with `reply`.
 inline Failure handshake_failure(GreetingRefusal refusal, std::string_view reply) noexcept {

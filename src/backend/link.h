@@ -78,6 +78,8 @@ class LinkHost {
   virtual base::Nanos reserve_connection() { return base::Nanos(0); }
   /// Whether the circuit breaker lets one more call through.
   virtual bool may_pass() { return true; }
+  /// Whether the server has missed deletes, and must receive no other request until their replay.
+  virtual bool is_withheld() const { return false; }
   /// Starts TLS on a new connection if the pool uses it. Returns false if that fails.
   virtual bool secure(net::Stream& stream) = 0;
   virtual const Greeting& greeting() const = 0;

@@ -105,6 +105,20 @@ struct GutterOptions {
   friend bool operator==(const GutterOptions&, const GutterOptions&) = default;
 };
 
+/// What happens to a server whose delete log has lost records: it is flushed, or it serves nothing
+/// until the log file is removed. Auto flushes memcached servers, and those under OnReturn::Flush.
+enum class OnOverflow : std::uint8_t { Auto, Flush, Hold };
+
+/// The logs of the deletes that the pool's servers have missed (deletes/README.md).
+struct DeleteLogOptions {
+  std::string directory;                              // Empty: missed deletes are not logged.
+  std::uint64_t bytes_max = std::uint64_t{16} << 20;  // Per server.
+  OnOverflow overflow = OnOverflow::Auto;
+
+  bool is_on() const noexcept { return !directory.empty(); }
+  friend bool operator==(const DeleteLogOptions&, const DeleteLogOptions&) = default;
+};
+
 /// The default number of links for streamed requests, per backend and worker. Further streamed
 /// requests wait for a free link.
 inline constexpr std::uint32_t kUploadLinksMax = 8;
@@ -164,6 +178,7 @@ struct PoolOptions {
   RedisOptions redis;  // Only for Protocol::Redis.
   TopologyOptions topology;
   ReadOptions reads;
+  DeleteLogOptions delete_log;
 
   friend bool operator==(const PoolOptions&, const PoolOptions&) = default;
 };

@@ -197,6 +197,8 @@ struct Origin {
   bool is_tracked : 1 = false;
   /// A route has sent the call or one of its ancestors, so the client's order may have changed.
   bool is_routed : 1 = false;
+  /// The request only deletes keys, so a server that has missed deletes may receive it.
+  bool is_delete : 1 = false;
   /// The number of a traced request on its worker, or 0. See tracer.h.
   std::uint16_t trace = 0;
 };

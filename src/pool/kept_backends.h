@@ -158,6 +158,9 @@ class KeptBackends {
     if (index < snapshot_->stats.size()) {
       setup.stats = snapshot_->stats[index];
     }
+    if (index < snapshot_->delete_logs.size()) {
+      setup.delete_log = snapshot_->delete_logs[index];
+    }
     const auto is_kept = [&](const auto& backend) {
       return backend && is_same_server(backend->server(), server);
     };

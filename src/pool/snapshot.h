@@ -21,6 +21,10 @@
 #include "placement/placement.h"
 #include "pool/redis/redis_shared.h"
 
+namespace kvferry::backend {
+class DeleteLog;
+}
+
 namespace kvferry::topology {
 struct Layout;
 }
@@ -48,6 +52,9 @@ struct PoolSnapshot {
   std::vector<std::uint32_t> spares;  // The indexes of a cluster's primaries without slots.
   /// Selects a shard.
   std::shared_ptr<const placement::Placement> placement;
+  /// The placement while no server is ejected. It is null unless the pool has a `delete_log`.
+  std::shared_ptr<const placement::Placement> home_placement;
+  std::vector<std::shared_ptr<backend::DeleteLog>> delete_logs;  // Then one per server.
   std::vector<net::Address> addresses;  // One per server; unset while a name has no address.
   std::vector<std::shared_ptr<backend::BackendHealth>> health;  // One per server.
   net::TlsContextPtr tls;                                       // Null: no TLS.

@@ -6,9 +6,11 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "admin/metrics_model.h"
+#include "backend/deletes/delete_figures.h"
 #include "base/clock.h"
 #include "base/process_usage.h"
 #include "local/near_stores.h"
@@ -41,6 +43,7 @@ struct Ejections {
   std::uint64_t last_at_us = 0;  // Unix time, or 0.
   std::uint64_t down_since = 0;  // Unix time in seconds, or 0 while the backend is up.
   std::string down_reason{};
+  std::optional<backend::DeleteFigures> deletes{};  // Only with a `delete_log`.
 };
 
 struct MetricSources {

@@ -16,6 +16,16 @@ YamlValue write_if_durable(const PoolConfig& pool, const Writer& writer) {
   return pool.durable.is_on() ? writer.value(pool.durable.*Member) : YamlValue();
 }
 
+constexpr std::array<std::string_view, 3> kOnOverflowWords = {"auto", "flush", "hold"};
+
+template <auto Member>
+constexpr Binding<Pool> kDeleteLogField{
+    read_field<Pool, &PoolConfig::options, &backend::PoolOptions::delete_log, Member>,
+    [](const PoolConfig& pool, const Writer& writer) {
+      const backend::DeleteLogOptions& log = pool.options.delete_log;
+      return log.is_on() ? writer.value(log.*Member) : YamlValue();
+    }};
+
 constexpr Key<Pool> kGuardKeys[] = {
     {{.name = "gutter",
       .type = ValueType::Text,
@@ -29,6 +39,27 @@ constexpr Key<Pool> kGuardKeys[] = {
       .default_text = "10s",
       .doc = "Maximum lifetime of items written to the gutter."},
      kOptionField<&backend::PoolOptions::gutter, &backend::GutterOptions::ttl>},
+    {{.name = "delete_log",
+      .type = ValueType::Text,
+      .doc = "Directory for the deletes that a server has missed, which are replayed before it "
+             "serves again. Use it only for caches."},
+     kDeleteLogField<&backend::DeleteLogOptions::directory>},
+    {{.name = "delete_log_size",
+      .type = ValueType::Bytes,
+      .least = 4096,
+      .most = std::int64_t{1} << 36,
+      .default_text = "16mb",
+      .doc = "Maximum size of each server's delete log."},
+     kDeleteLogField<&backend::DeleteLogOptions::bytes_max>},
+    {{.name = "delete_log_overflow",
+      .type = ValueType::Enum,
+      .default_text = "auto",
+      .doc =
+          "If a delete log overflows or is damaged, `flush` empties the server, and `hold` keeps "
+          "it out until the log file is removed. `auto` is `hold` for Redis without "
+          "`on_return: flush`, and otherwise `flush`.",
+      .choices = kOnOverflowWords},
+     kDeleteLogField<&backend::DeleteLogOptions::overflow>},
     {{.name = "auth_mode",
       .type = ValueType::Enum,
       .default_text = "proxy",

@@ -27,6 +27,7 @@ constexpr std::string_view kPoolKeyOrder[] = {
     "breaker", "connect_rate", "flush_delay_us", "server_failure_limit", "check_interval",
     "check_timeout", "rise", "fall", "on_return", "return_hold", "max_inflight", "bulk_lanes",
     "reply_buffer", "max_queue_bytes", "on_partial", "error_style",
+    "delete_log", "delete_log_size", "delete_log_overflow",
     // Redis servers.
     "redis_auth", "redis_user", "databases", "db_base", "same_slot", "error_detail",
     "broadcast_timeout", "max_merge_bytes", "max_pins", "max_blocked", "on_gap", "subscribe_on",

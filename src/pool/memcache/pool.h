@@ -26,6 +26,7 @@
 #include "pool/memcache/pool_dump.h"
 #include "pool/memcache/pool_gets.h"
 #include "pool/pool_context.h"
+#include "pool/reliable_deletes.h"
 #include "pool/snapshot.h"
 
 namespace kvferry::pool {
@@ -55,6 +56,7 @@ class Pool final : public call::Target {
   const std::vector<std::unique_ptr<backend::Backend>>& backends() const { return kept_.list(); }
 
  private:
+  void send_to(std::uint32_t index, call::Call& call, const memcache::Request& request);
   void send_to_one(backend::Backend& backend, call::Call& call, const memcache::Request& request);
   void broadcast(call::Call& call, const memcache::Request& request);
   void forget_dump(PoolDump& dump);
@@ -63,6 +65,7 @@ class Pool final : public call::Target {
   KeptBackends<backend::Backend> kept_;
   Gutter gutter_;
   PoolGets gets_;
+  ReliableDeletes deletes_;
   std::vector<std::unique_ptr<PoolDump>> dumps_;
   std::string scratch_;  // Holds a request that has to be rewritten.
 };

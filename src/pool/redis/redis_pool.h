@@ -46,6 +46,7 @@
 #include "pool/redis/redis_scripts.h"
 #include "pool/redis/redis_shared.h"
 #include "pool/redis/redis_splits.h"
+#include "pool/reliable_deletes.h"
 #include "pool/snapshot.h"
 #include "protocol/redis_commands/request.h"
 
@@ -120,6 +121,8 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   std::uint32_t place(std::string_view key) { return placer_.place(key); }
   void dispatch(call::Call& call, const redis::Request& request) override;
   void dispatch(call::Call& call, const redis::Block& block) override;
+  void execute_on(std::uint32_t index, call::Call& call, const redis::Block& block);
+  ReliableDeletes::Path<redis::Request> delete_path();
   void send_translated(call::Call& call, const redis::Request& request);
   void route(call::Call& call, const redis::Request& request);
   void send_single(call::Call& call, const redis::Request& request);
@@ -162,6 +165,7 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   RedisScripts scripts_;
   ReplicaReads reads_;
   FleetPins fleet_pins_;
+  ReliableDeletes deletes_;
   std::unique_ptr<RedisPool> slow_lane_;
   std::unique_ptr<RedisLogins> logins_;  // Created when passthrough is first enabled.
 };

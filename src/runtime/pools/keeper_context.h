@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 
 #include "base/log.h"
 #include "net/loop.h"
@@ -12,6 +13,8 @@
 #include "net/tls_context.h"
 
 namespace kvferry::runtime {
+
+class DeleteLogs;
 
 /// Everything here outlives the keepers. `publish` sends the snapshots of all pools to the workers,
 /// and `publish_soon` does so once for a batch of changes.
@@ -22,6 +25,7 @@ struct KeeperContext {
   std::function<void()> publish;
   std::function<void()> publish_soon;
   net::TlsMonitor* tls_monitor = nullptr;
+  std::shared_ptr<DeleteLogs> delete_logs{};  // Only pools with a `delete_log` need it.
 };
 
 }  // namespace kvferry::runtime

@@ -67,6 +67,8 @@ class PoolKeeper {
   base::WallTime ejected_at(const std::string& label) const;
   /// Returns why and since when that backend is down, or nothing if it is up or unknown.
   std::optional<Outage> outage(const std::string& label) const;
+  /// Returns that backend's delete log, or null.
+  std::shared_ptr<backend::DeleteLog> delete_log(const std::string& label) const;
 
   /// Ejects the backend called `label` on an operator's command, whatever its health. It gets no
   /// new requests, and those in flight have `grace` to finish. Returns false if there is no such
@@ -94,6 +96,7 @@ class PoolKeeper {
   base::Result<void> fill_servers(const PoolKeeper* before, const PoolKeeper* sibling);
   void follow_layout(bool is_urgent);
   base::Result<void> make_snapshot() const;
+  base::Result<void> add_delete_logs(pool::PoolSnapshot& snapshot) const;
   std::vector<pool::SnapshotShard> make_shards() const;
   std::vector<bool> find_live_shards(std::size_t shard_count) const;
   void log_hint(const std::string& label, std::string_view hint);

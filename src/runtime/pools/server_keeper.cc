@@ -85,6 +85,10 @@ std::string name_to_resolve(const placement::ServerOptions& server) {
 
 }  // namespace
 
+class DeleteKeeper {};
+
+ServerKeeper::~ServerKeeper() = default;
+
 ServerKeeper::ServerKeeper(const Pool& pool, placement::ServerOptions server)
     : context_(pool.context),
       options_(pool.options),

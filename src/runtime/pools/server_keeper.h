@@ -3,7 +3,7 @@
 //   worker: failure limit reached --> on_down() -----+
 //   checks every check_interval --fall bad ones------+--> out of use
 //                                                              |
-//   in use <-- (flushed, where that is wanted) <-- healthy for long enough (backend::ServerWatch)
+//   in use <-- (deletes replayed) <-- (flushed) <-- healthy for long enough (backend::ServerWatch)
 //
 // Under `on_down: keep` and `on_return: serve` workers find out by themselves when a server is
 // back; checks only tell them earlier. In a pool with replicas, some servers get no requests that
@@ -33,7 +33,13 @@
 #include "net/timer.h"
 #include "runtime/pools/keeper_context.h"
 
+namespace kvferry::backend {
+class DeleteLog;
+}
+
 namespace kvferry::runtime {
+
+class DeleteKeeper;
 
 /// Why and since when a server is down.
 struct Outage {
@@ -63,6 +69,7 @@ class ServerKeeper {
                                                           const ServerKeeper* before);
   ServerKeeper(const ServerKeeper&) = delete;
   ServerKeeper& operator=(const ServerKeeper&) = delete;
+  ~ServerKeeper();
 
   /// Uses the address of `other`, the same server in another pool, until its own lookup ends.
   void take_address(const ServerKeeper& other);
@@ -79,6 +86,8 @@ class ServerKeeper {
   /// The address is unset while the server's name has none.
   const net::Address& address() const { return address_; }
   const std::shared_ptr<backend::BackendHealth>& health() const { return health_; }
+  /// Returns null unless the pool has a `delete_log`.
+  std::shared_ptr<backend::DeleteLog> delete_log() const;
   /// Returns true while the first lookup of the server's name has no outcome.
   bool is_resolving() const;
   /// Returns true if the server has no address, and either is new to a running pool or has a name
@@ -119,6 +128,10 @@ class ServerKeeper {
   void on_probed(bool is_well);
   void flush();
   void on_flushed(bool is_done);
+  base::Result<void> open_delete_log();
+  void replay_deletes();
+  std::optional<backend::Endpoint> replay_endpoint() const;
+  void on_replayed(const base::Result<void>& outcome);
   void bring_back();
   void report(base::LogLevel level, std::string_view what) const;
 
@@ -136,6 +149,8 @@ class ServerKeeper {
   std::unique_ptr<backend::AddressSearch> search_;
   std::unique_ptr<backend::Probe> prober_;
   std::unique_ptr<backend::Probe> flusher_;
+  std::unique_ptr<DeleteKeeper> deletes_;  // Null unless the pool has a `delete_log`.
+  bool awaits_replay_ = false;  // The server is healthy again, and returns after the replay.
   bool may_be_absent_ = false;
   std::uint64_t ejections_ = 0;
   base::WallTime ejected_at_{};
