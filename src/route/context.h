@@ -128,6 +128,7 @@ class Context final : public call::ReplySink {
   /// Keeps the sub-requests of the current request away from the replicas of Redis pools.
   void require_primary() { origin_.needs_primary = true; }
   int client_fd() const { return origin_.client_fd; }
+  const call::Origin& origin() const { return origin_; }
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
