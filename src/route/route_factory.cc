@@ -56,6 +56,13 @@ std::unique_ptr<NativeRoute> make_near_cache(const RouteSpec& spec, const RouteS
 std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup& setup,
                                         const RouteResources& resources) {
   switch (spec.kind) {
+    case RouteKind::AllFirst:
+    case RouteKind::AllMajority:
+    case RouteKind::WarmUp:
+    case RouteKind::Levels:
+    case RouteKind::Migrate:
+    case RouteKind::Hash:
+    case RouteKind::Regions:
     case RouteKind::Pool:
       return nullptr;
     case RouteKind::Direct:
@@ -106,6 +113,8 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup&
       return std::make_unique<BridgeRoute>(
           setup,
           BridgeOptions{.keeps_flags = spec.keeps_flags, .now = &std::chrono::system_clock::now});
+    case RouteKind::Chunks:
+      return nullptr;
   }
   return nullptr;
 }

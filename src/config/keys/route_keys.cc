@@ -8,6 +8,7 @@
 #include "config/keys/key_table.h"
 #include "config/pools/pool_reader.h"
 #include "config/pools/pool_writer.h"
+#include "config/routes/route_arguments.h"
 #include "config/routes/route_reader.h"
 #include "config/routes/route_writer.h"
 
@@ -98,64 +99,6 @@ constexpr Key<Entry> kEntryKeys[] = {
 
 // Arguments of routes.
 
-void set_child(Draft& draft, const Value& value, Reader& reader) {
-  if (auto child = read_route(*value.node, draft, reader)) {
-    draft.spec.children.push_back(*std::move(child));
-  }
-}
-
-template <auto Member>
-void set_named_child(Draft& draft, const Value& value, Reader& reader) {
-  draft.*Member = read_route(*value.node, draft, reader);
-}
-
-template <std::size_t Index>
-YamlValue write_child(const RouteSpec& spec, const Writer& writer) {
-  return write_route(spec.children[Index], writer);
-}
-
-/// The keys that use this are required, so an empty text is written too.
-YamlValue write_spec_text(const RouteSpec& spec, const Writer& /*writer*/) {
-  return yaml_scalar(spec.text);
-}
-
-/// A list of routes, or a mapping that names them by zone.
-void set_children(Draft& draft, const Value& value, Reader& reader) {
-  const Node& node = *value.node;
-  const std::size_t count = node.is_sequence() ? node.items.size() : node.entries.size();
-  if (node.is_scalar() || count == 0 || count > kRouteChildrenMax) {
-    reader.fail(node, "E-list", "children",
-                fmt::format("'children' must be a list of 1 to {} routes, or a mapping of routes "
-                            "by zone",
-                            kRouteChildrenMax),
-                "such as children: [pool_a, pool_b]");
-    return;
-  }
-  for (std::size_t i = 0; i < count; ++i) {
-    const Node& each = node.is_sequence() ? *node.items[i] : *node.entries[i].value;
-    if (node.is_mapping()) {
-      const std::string& zone = node.entries[i].key->text;
-      if (std::find(draft.spec.zones.begin(), draft.spec.zones.end(), zone) !=
-          draft.spec.zones.end()) {
-        reader.fail(*node.entries[i].key, "E-dup", "children",
-                    fmt::format("zone '{}' is given twice", zone));
-        return;
-      }
-      draft.spec.zones.push_back(zone);
-    }
-    if (auto child = read_route(each, draft, reader)) {
-      draft.spec.children.push_back(*std::move(child));
-    }
-  }
-}
-
-constexpr Key<Draft> kChild = {
-    {.name = "child", .type = ValueType::Route, .doc = "The destination. Required."},
-    {set_child, write_child<0>}};
-constexpr Key<Draft> kChildren = {{.name = "children",
-                                   .type = ValueType::Routes,
-                                   .doc = "A list, or a mapping by zone. Required."},
-                                  {set_children, write_children}};
 constexpr Key<Draft> kMiss = {{.name = "miss",
                                .type = ValueType::Bool,
                                .default_text = "false",
@@ -183,21 +126,21 @@ constexpr Key<Draft> kZone = {
        const bool has_zone = spec.kind == RouteKind::ZoneFailover || spec.fixed_children != 0;
        return has_zone ? yaml_scalar(spec.zones.front()) : YamlValue();
      }}};
-constexpr Key<Draft> kStats = {
-    {.name = "stats",
-     .type = ValueType::Bool,
-     .default_text = "true",
-     .doc = "Whether the route keeps counters."},
-    {read_to_draft<&Draft::counts>, [](const RouteSpec& spec, const Writer& writer) {
-       return spec.counter.empty() ? writer.value(false) : YamlValue();
-     }}};
-constexpr Key<Draft> kStatsName = {
-    {.name = "stats_name", .type = ValueType::Text, .doc = "Counter name."},
-    kField<Draft, &RouteSpec::counter>};
-
 constexpr Key<Draft> kDirectKeys[] = {kChild};
 constexpr Key<Draft> kChildrenKeys[] = {kChildren};
 constexpr Key<Draft> kFastestKeys[] = {kChildren, kMiss, kWait};
+constexpr std::array<std::string_view, 2> kSyncReplyWords = {"last", "worst"};
+constexpr Key<Draft> kSyncKeys[] = {
+    kChildren,
+    {{.name = "reply",
+      .type = ValueType::Enum,
+      .default_text = "last",
+      .doc = "With `worst`, a miss, `NOT_FOUND` or `NOT_STORED` of any child takes precedence over "
+             "a success.",
+      .choices = kSyncReplyWords},
+     kRareField<&RouteSpec::returns_worst>},
+};
+constexpr std::array<std::string_view, 3> kStickyWords = {"none", "host", "worker"};
 constexpr Key<Draft> kFailoverKeys[] = {
     kChildren,
     kMiss,
@@ -212,6 +155,45 @@ constexpr Key<Draft> kFailoverKeys[] = {
       .default_text = "false",
       .doc = "Each request tries the children in random order, the local zone first."},
      kField<Draft, &RouteSpec::shuffles>},
+    {{.name = "sticky",
+      .type = ValueType::Enum,
+      .default_text = "none",
+      .doc = "Each host, or each worker, draws one random order of the children by their "
+             "`weights`, and keeps it.",
+      .choices = kStickyWords},
+     kRareField<&RouteSpec::sticky>},
+    {{.name = "salt",
+      .type = ValueType::Text,
+      .doc = "Changes the order that `sticky: host` derives from the host name."},
+     kRareField<&RouteSpec::text>},
+    kWeights,
+    {{.name = "miss_deletes",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Whether a delete goes on until a child has the key."},
+     kRareField<&RouteSpec::deletes_until_found>},
+    {{.name = "errors",
+      .type = ValueType::List,
+      .doc = "The errors that fail over, of `reply` (from the server), `timeout` and `connection`; "
+             "all by default."},
+     {set_error_classes, write_error_classes}},
+    {{.name = "budget",
+      .type = ValueType::Text,
+      .default_text = "1",
+      .doc = "Fraction of the requests that may fail over."},
+     {[](Draft& draft, const Value& value, Reader& reader) {
+        reader.read_fraction(value, draft.spec.budget);
+      },
+      [](const RouteSpec& spec, const Writer&) {
+        return spec.budget < 1 ? yaml_plain(fmt::format("{}", spec.budget)) : YamlValue();
+      }}},
+    {{.name = "budget_burst",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kInt32Max,
+      .default_text = "1000",
+      .doc = "Failovers that each worker can save from its `budget`."},
+     kRareField<&RouteSpec::budget_burst>},
     kWait,
     kZone,
     kStats,
@@ -235,6 +217,16 @@ constexpr Key<Draft> kSplitKeys[] = {
       .default_text = "false",
       .doc = "Whether only writes are mirrored."},
      kField<Draft, &RouteSpec::writes_only>},
+    {{.name = "key_range",
+      .type = ValueType::List,
+      .doc = "Mirrors only keys whose hash is between two fractions, such as `[0.1, 0.25]`."},
+     {set_key_range,
+      [](const RouteSpec& spec, const Writer&) {
+        const std::array range{spec.sample.from, spec.sample.to};
+        return range[0] > 0 || range[1] < 1 ? write_fractions(range) : YamlValue();
+      }}},
+    {{.name = "keys", .type = ValueType::List, .doc = "Mirrors only these keys."},
+     {set_sample_keys, write_field<Draft, &RouteSpec::sample, &route::KeySample::keys>}},
 };
 constexpr Key<Draft> kReadWriteKeys[] = {
     {{.name = "read", .type = ValueType::Route, .doc = "Route for reads. Required."},
@@ -244,20 +236,7 @@ constexpr Key<Draft> kReadWriteKeys[] = {
       .doc = "Route for other commands and transactions. Required."},
      {set_named_child<&Draft::child_b>, write_child<1>}},
 };
-constexpr Key<Draft> kRenameKeys[] = {
-    kChild,
-    {{.name = "to",
-      .type = ValueType::Text,
-      .most = static_cast<std::int64_t>(kRoutePrefixBytesMax),
-      .doc = "New prefix, which may be `\"\"`. Required."},
-     {read_field<Draft, &RouteSpec::text>, write_spec_text}},
-    {{.name = "from",
-      .type = ValueType::Text,
-      .most = static_cast<std::int64_t>(kRoutePrefixBytesMax),
-      .doc = "Old prefix; by default that of the `map` entry."},
-     {[](Draft& draft, const Value& value, Reader&) { draft.spec.prefixes = {value.text}; },
-      [](const RouteSpec& spec, const Writer&) { return yaml_scalar(spec.prefixes.front()); }}},
-};
+constexpr std::array<std::string_view, 3> kTtlModeWords = {"strict", "set", "max"};
 constexpr Key<Draft> kTtlKeys[] = {
     kChild,
     {{.name = "ttl",
@@ -267,6 +246,13 @@ constexpr Key<Draft> kTtlKeys[] = {
       .doc = "Seconds or a Unix time, as in memcached. Required."},
      {[](Draft& draft, const Value& value, Reader&) { draft.spec.text = value.text; },
       [](const RouteSpec& spec, const Writer&) { return yaml_plain(spec.text); }}},
+    {{.name = "mode",
+      .type = ValueType::Enum,
+      .default_text = "strict",
+      .doc = "`set` replaces every TTL, and `max` only longer ones. `strict` replaces that of "
+             "`ms`, `set`, `add` and `cas`, and refuses other commands. Redis has only `max`.",
+      .choices = kTtlModeWords},
+     kRareField<&RouteSpec::ttl_mode>},
 };
 constexpr Key<Draft> kRateLimitKeys[] = {
     kChild,
@@ -363,6 +349,16 @@ constexpr Key<Draft> kBridgeKeys[] = {
       .choices = kFlagPolicyWords},
      kField<Draft, &RouteSpec::keeps_flags>},
 };
+constexpr Key<Draft> kChunksKeys[] = {
+    kChild,
+    {{.name = "size",
+      .type = ValueType::Bytes,
+      .least = 1,
+      .most = kGigabyte,
+      .default_text = "512kb",
+      .doc = "Larger values are stored in chunks of this size."},
+     kField<Draft, &RouteSpec::chunk_bytes>},
+};
 constexpr Key<Draft> kCoalesceKeys[] = {kChild, kStats, kStatsName};
 constexpr Key<Draft> kErrorKeys[] = {
     {{.name = "text",
@@ -371,15 +367,12 @@ constexpr Key<Draft> kErrorKeys[] = {
      {read_field<Draft, &RouteSpec::text>, write_spec_text}},
 };
 
-constexpr std::string_view kNeedsChild[] = {"child"};
-constexpr std::string_view kNeedsChildren[] = {"children"};
 constexpr std::string_view kNeedsZone[] = {"children", "local_zone"};
 constexpr std::string_view kNeedsBoth[] = {"child_a", "child_b"};
 constexpr std::string_view kNeedsTtl[] = {"child", "ttl"};
 constexpr std::string_view kNeedsLimit[] = {"child", "limit"};
 constexpr std::string_view kNeedsText[] = {"text"};
 constexpr std::string_view kNeedsReadWrite[] = {"read", "write"};
-constexpr std::string_view kNeedsTo[] = {"child", "to"};
 
 constexpr RouteKindInfo kKinds[] = {
     {"direct", RouteKind::Direct, kDirectKeys, kNeedsChild, "The route forwards to its child."},
@@ -390,28 +383,30 @@ constexpr RouteKindInfo kKinds[] = {
      "The route tries the local zone, and then all other children concurrently."},
     {"allfastest", RouteKind::AllFastest, kFastestKeys, kNeedsChildren,
      "The route sends to all children and returns the first good reply."},
-    {"allsync", RouteKind::AllSync, kChildrenKeys, kNeedsChildren,
+    {"allsync", RouteKind::AllSync, kSyncKeys, kNeedsChildren,
      "The route waits for all children, and returns the first error in their order, or else the "
      "last child's reply."},
     {"allasync", RouteKind::AllAsync, kChildrenKeys, kNeedsChildren,
      "The route sends to all children and replies at once, as `null` does."},
+    {"allfirst", RouteKind::AllFirst, kChildrenKeys, kNeedsChildren,
+     "The route sends to all children and returns the first child's reply."},
+    {"allmajority", RouteKind::AllMajority, kChildrenKeys, kNeedsChildren,
+     "The route sends to all children and replies once a majority has the same outcome."},
     {"split", RouteKind::Split, kSplitKeys, kNeedsBoth,
      "The route returns the first child's reply and mirrors requests to the second."},
     {"readwrite", RouteKind::ReadWrite, kReadWriteKeys, kNeedsReadWrite,
      "The route separates reads from writes."},
-    {"rename", RouteKind::Rename, kRenameKeys, kNeedsTo,
-     "The route replaces the key prefix. Key names in replies stay the server's.",
-     RouteClients::Redis},
     {"random", RouteKind::Random, kChildrenKeys, kNeedsChildren, "The route picks a random child."},
     {"ttl", RouteKind::Ttl, kTtlKeys, kNeedsTtl,
-     "The route overrides the TTL of `ms`, `set`, `add` and `cas`, and refuses other commands.",
-     RouteClients::Memcached},
+     "The route [overrides or limits](routes.md#expiry-limits) the TTL of items."},
     {"ratelim", RouteKind::RateLimit, kRateLimitKeys, kNeedsLimit,
      "A token bucket limits the rate. Excess requests get the reply of `null`, or a Redis error."},
     {"nearcache", RouteKind::NearCache, kNearKeys, kNeedsTtl,
      "The route caches its child's replies to reads. Writes through it invalidate them."},
     {"coalesce", RouteKind::Coalesce, kCoalesceKeys, kNeedsChild,
      "The route merges identical concurrent reads into one.", RouteClients::Memcached},
+    {"chunks", RouteKind::Chunks, kChunksKeys, kNeedsChild,
+     "The route stores large values in chunks.", RouteClients::Memcached},
     {"bridge", RouteKind::Bridge, kBridgeKeys, kNeedsChild,
      "The route [translates](lua.md#bridges) between the memcached and Redis protocols."},
     {"null", RouteKind::Null, {}, {}, "The route replies as an empty server would."},
@@ -427,11 +422,16 @@ constexpr RouteKindInfo kKinds[] = {
 }  // namespace
 
 std::span<const RouteKindInfo> route_kinds() {
-  return kKinds;
+  static const std::vector<RouteKindInfo> kAll = [] {
+    std::vector<RouteKindInfo> all(std::begin(kKinds), std::end(kKinds));
+    std::ranges::copy(data_route_kinds(), std::back_inserter(all));
+    return all;
+  }();
+  return kAll;
 }
 
 std::string_view route_kind_word(RouteKind kind) {
-  for (const RouteKindInfo& info : kKinds) {
+  for (const RouteKindInfo& info : route_kinds()) {
     if (info.kind == kind) {
       return info.word;
     }

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "config/advice/idle_keys.h"
+#include "config/routes/route_rules.h"
 #include "config/syntax/suggest.h"
 #include "route/command_choice.h"
 #include "route/tracking/varying_routes.h"
@@ -79,7 +80,8 @@ void settle(RouteDraft& draft, Reader& reader) {
   const bool has_counter =
       draft.spec.kind == RouteKind::Failover || draft.spec.kind == RouteKind::ZoneFailover ||
       draft.spec.kind == RouteKind::RateLimit || draft.spec.kind == RouteKind::NearCache ||
-      draft.spec.kind == RouteKind::Coalesce;
+      draft.spec.kind == RouteKind::Coalesce || draft.spec.kind == RouteKind::WarmUp ||
+      draft.spec.kind == RouteKind::Levels;
   if (!has_counter || !draft.counts) {
     draft.spec.counter.clear();
   } else if (draft.spec.counter.empty()) {
@@ -197,10 +199,28 @@ void check_near_mode(const RouteDraft& draft, const Node& node, Reader& reader) 
                 "only Redis servers report changed keys; use mode: ttl");
   } else if (route::has_varying_route(draft.spec)) {
     reader.fail(node, "E-range", "mode",
-                "'mode: tracked' does not work above failover, zfailover, allfastest or random, "
+                "'mode: tracked' does not work above failover, zfailover, allfastest, allmajority, "
+                "random, warmup, levels or migrate, "
                 "because no server reports that another child answers",
                 "put a near cache around each child of that route, or use mode: ttl");
   }
+}
+
+std::optional<RouteSpec> read_map(const RouteEntryDraft& entry, RouteDraft& draft, Reader& reader);
+
+/// Reads the children of a `prefixes` route, whose arguments have passed their checks.
+void read_nested_map(RouteDraft& draft, Reader& reader) {
+  RouteEntryDraft entry;
+  entry.map = draft.node->find("map")->value;
+  if (const Node::Entry* const fallback = draft.node->find("default")) {
+    entry.fallback = fallback->value;
+  }
+  const std::string label = *draft.label;
+  if (auto spec = read_map(entry, draft, reader)) {
+    draft.spec.prefixes = std::move(spec->prefixes);
+    draft.spec.children = std::move(spec->children);
+  }
+  *draft.label = label;
 }
 
 std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& outer,
@@ -239,6 +259,12 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
   settle(draft, reader);
   settle_rename(draft, *entry.key, reader);
   check_near_mode(draft, *entry.key, reader);
+  if (reader.error_count() == errors_before) {
+    if (kind->kind == RouteKind::Prefixes) {
+      read_nested_map(draft, reader);
+    }
+    check_route_rules(draft, reader);
+  }
   if (reader.error_count() != errors_before) {
     return std::nullopt;
   }

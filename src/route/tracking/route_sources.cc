@@ -12,7 +12,8 @@ namespace kvferry::route {
 namespace {
 
 constexpr std::string_view kVaryingRouteError =
-    "ERR kvferry: CLIENT TRACKING does not work through failover, zfailover, allfastest and random "
+    "ERR kvferry: CLIENT TRACKING does not work through failover, zfailover, allfastest, "
+    "allmajority, random, warmup, levels and migrate "
     "routes, because no server reports that another child answers; use a listener without them";
 
 /// Adds the step by which a route of kind Prefixes, where the longest prefix wins, selects `child`.

@@ -1,7 +1,7 @@
 // The routes below which changed keys cannot be tracked.
 //
-// A route that chooses the answering child by health, speed or chance can begin to return another
-// child's value although no key has changed on any server, so no server would report it.
+// A route that chooses the answering child by health, speed, time or chance can begin to return
+// another child's value although no key has changed on any server, so no server would report it.
 //
 // Threads: pure functions.
 #pragma once
@@ -16,7 +16,9 @@ inline bool has_varying_route(const RouteSpec& spec) {
   bool is_found = false;
   for_each_route(spec, [&is_found](const RouteSpec& each) {
     const bool chooses = each.kind == RouteKind::Failover || each.kind == RouteKind::ZoneFailover ||
-                         each.kind == RouteKind::AllFastest || each.kind == RouteKind::Random;
+                         each.kind == RouteKind::AllFastest || each.kind == RouteKind::Random ||
+                         each.kind == RouteKind::AllMajority || each.kind == RouteKind::WarmUp ||
+                         each.kind == RouteKind::Levels || each.kind == RouteKind::Migrate;
     is_found = is_found || (chooses && each.children.size() > 1);
   });
   return is_found;

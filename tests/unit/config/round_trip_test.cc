@@ -32,15 +32,21 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"allow", "[keys]"},
     {"allow_nodes", "[10.0.0.0/8, \"[::1]:7\"]"},
     {"batching", "150us"},
+    {"budget", "0.25"},
+    {"children", "{\"/a/b/ /c/d/\": other}"},
     {"client_output_limit", "normal 2mb 1mb 3"},
     {"commands", "{m.get: {}}"},
     {"deny", "[eval]"},
     {"emulate", "{server: valkey}"},
+    {"errors", "[timeout]"},
     {"flash", "{path: f, size: 1gb}"},
     {"groups", "[{name: g, weight: 2, zone: z, servers: [i:1, \"j:1 name\"]}]"},
     {"gutter", "other"},
     {"hot_keys", "{sampling: 0.5}"},
+    {"key_range", "[0.1, 0.5]"},
+    {"keys", "[b, a]"},
     {"latency_monitors", "{m: {commands: [get], buckets_us: [1]}}"},
+    {"local", "/c/d/"},
     {"local_zone", "west"},
     {"log", "{level: debug}"},
     {"lua", "{file: a.lua, listen: h:8}"},
@@ -54,6 +60,7 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"read", "{primary: 1, zones: {a: 0}}"},
     {"rewrite", R"({"fd00::/8": "h:1"})"},
     {"routes", "[{listen: h:8, default: store}]"},
+    {"routing_prefix", "\"\""},
     {"sampling", "0.25"},
     {"sentinels", "[i:1, \"[::1]:2:3 name\"]"},
     {"servers", "[dns+i:1:2, dnssrv+j]"},
@@ -62,6 +69,7 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"tls", "{cert: c, key: k}"},
     {"users", "[user a on >secret]"},
     {"version", "7.2"},
+    {"weights", "[1, 0.5]"},
     {"workers", "3"},
     {"zones", "{10.0.0.0/8: a}"}};
 
@@ -236,6 +244,11 @@ TEST(RoundTrip, ArgumentsOfEachKindOfRoute) {
   const Entries required = {{"children", "{east: store, west: other}"},
                             {"local_zone", "east"},
                             {"limit", "5"},
+                            {"local", "/a/b/"},
+                            {"map", "{k: store}"},
+                            {"start", "5"},
+                            {"warm", "{null: {}}"},
+                            {"l2", "{null: {}}"},
                             {"ttl", "5"}};
   for (const RouteKindInfo& kind : route_kinds()) {
     SCOPED_TRACE(kind.word);
@@ -246,6 +259,8 @@ TEST(RoundTrip, ArgumentsOfEachKindOfRoute) {
     }
     if (kind.kind == route::RouteKind::NearCache) {
       arguments["ttl"] = "5s";
+    } else if (kind.kind == route::RouteKind::Regions) {
+      arguments["children"] = "{/a/b/: store, /c/d/: other}";
     }
     const std::string head =
         fmt::format("kvferry: {{routes: [{{listen: h:1, protocol: {}, map: {{k: {{{}: ",

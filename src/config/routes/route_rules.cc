@@ -1,0 +1,154 @@
+#include "config/routes/route_rules.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+
+#include "base/number_text.h"
+#include "config/advice/idle_keys.h"
+#include "route/keys/child_placement.h"
+#include "route/keys/routing_prefix.h"
+
+namespace kvferry::config {
+namespace {
+
+class RouteRules {
+ public:
+  RouteRules(const RouteDraft& draft, Reader& reader)
+      : draft_(draft), spec_(draft.spec), reader_(reader) {}
+
+  void check_failover() {
+    const bool is_sticky = spec_.sticky != route::Sticky::Off;
+    check_weights();
+    require(!is_sticky || !spec_.shuffles, "shuffle", "contradicts 'sticky'; remove one of them");
+    warn_unless(is_sticky, "weights", "'sticky'");
+    warn_unless(is_sticky, "salt", "'sticky'");
+    warn_unless(spec_.budget < 1, "budget_burst", "a 'budget' below 1");
+    require_memcache(spec_.deletes_until_found, "miss_deletes");
+  }
+
+  void check_hash() {
+    check_weights();
+    require(spec_.placement.distribution != placement::DistributionKind::Random, "distribution",
+            "cannot be random here; use the route 'random'");
+    const placement::DistributionKind distribution = spec_.placement.distribution;
+    const bool is_mcrouter = placement::is_mcrouter_distribution(distribution);
+    warn_unless(is_mcrouter, "hash_salt", "the distribution ch3 or mcrouter_crc32");
+    warn_unless(!is_mcrouter, "hash", "a distribution other than ch3 and mcrouter_crc32");
+    warn_unless(distribution != placement::DistributionKind::McrouterCrc32 &&
+                    distribution != placement::DistributionKind::RingMemcached,
+                "weights", "a weighted distribution");
+    if (const auto placed = route::place_children(spec_); !placed) {
+      require(false, "children", "cannot be placed: " + placed.error().text());
+    }
+  }
+
+  void check_ttl() {
+    const bool is_limit = spec_.ttl_mode == route::TtlMode::Max;
+    std::int64_t ttl = 0;
+    require(spec_.ttl_mode == route::TtlMode::Strict || base::read_number(spec_.text, ttl), "ttl",
+            "must be a plain decimal number");
+    require(is_limit || !draft_.is_redis, "ttl",
+            "needs 'mode: max' in entries with protocol: redis");
+    require(!is_limit || ttl > 0 || (ttl < 0 && !draft_.is_redis), "ttl",
+            "must be at least 1 with 'mode: max'");
+  }
+
+  void check_rename() {
+    require_memcache(spec_.other_keys != route::OtherKeys::Keep, "otherwise");
+    require_memcache(!spec_.suffix.empty(), "suffix");
+    require_memcache(spec_.knows_routing_prefix, "routing_prefix");
+    const std::string& prefix = spec_.routing_prefix;
+    require(
+        prefix.empty() || prefix == route::kKeepRoutingPrefix || route::is_routing_prefix(prefix),
+        "routing_prefix", R"(must be "", keep, or of the form /region/cluster/)");
+    require_key_text(spec_.text, "to");
+    require_key_text(spec_.suffix, "suffix");
+    require_key_text(prefix, "routing_prefix");
+  }
+
+  void check_regions() {
+    const auto has_local = [this](const std::string& names) {
+      return std::ranges::count(route::split_aliases(names), spec_.text) != 0;
+    };
+    require(std::ranges::any_of(spec_.prefixes, has_local), "local",
+            "must be one of the routing prefixes in 'children'");
+  }
+
+  void check_fill(std::string_view second_child) {
+    require_memcache(spec_.fill.miss_ttl.has_value(), "miss_ttl");
+    warn_unless(spec_.fill.miss_ttl.has_value(), "miss_refresh", "'miss_ttl'");
+    require(!spec_.fill.invalidates || spec_.children.size() != 2 ||
+                spec_.children[0] != spec_.children[1],
+            second_child,
+            "must differ from the other child, or each write would delete its own key");
+  }
+
+ private:
+  void check_weights() {
+    require(
+        draft_.node->find("weights") == nullptr || spec_.weights.size() == spec_.children.size(),
+        "weights", "must have one number for each child");
+  }
+
+  void require(bool is_met, std::string_view key, std::string_view predicate) {
+    if (!is_met) {
+      const Node::Entry* const entry = draft_.node->find(key);
+      reader_.fail(entry != nullptr ? *entry->key : *draft_.node, "E-range", key,
+                   fmt::format("'{}' {}", key, predicate));
+    }
+  }
+
+  void require_memcache(bool is_used, std::string_view key) {
+    require(!is_used || !draft_.is_redis, key, "is for entries with protocol: memcache");
+  }
+
+  void require_key_text(std::string_view text, std::string_view key) {
+    const auto is_visible = [](unsigned char byte) { return byte > ' ' && byte != '\x7f'; };
+    require(draft_.is_redis || std::ranges::all_of(text, is_visible), key,
+            "becomes part of a memcached key, so it cannot have spaces or control characters");
+  }
+
+  void warn_unless(bool has_effect, std::string_view key, std::string_view needed) {
+    if (const Node::Entry* const entry = has_effect ? nullptr : draft_.node->find(key)) {
+      reader_.note(Severity::Warning, *entry->key, kIdleCode, key,
+                   fmt::format("'{}' has no effect without {}", key, needed));
+    }
+  }
+
+  const RouteDraft& draft_;
+  const route::RouteSpec& spec_;
+  Reader& reader_;
+};
+
+}  // namespace
+
+void check_route_rules(const RouteDraft& draft, Reader& reader) {
+  RouteRules rules(draft, reader);
+  switch (draft.spec.kind) {
+    case route::RouteKind::Failover:
+      rules.check_failover();
+      break;
+    case route::RouteKind::Hash:
+      rules.check_hash();
+      break;
+    case route::RouteKind::Ttl:
+      rules.check_ttl();
+      break;
+    case route::RouteKind::Rename:
+      rules.check_rename();
+      break;
+    case route::RouteKind::Regions:
+      rules.check_regions();
+      break;
+    case route::RouteKind::WarmUp:
+      rules.check_fill("warm");
+      break;
+    case route::RouteKind::Levels:
+      rules.check_fill("l2");
+      break;
+    default:
+      break;
+  }
+}
+
+}  // namespace kvferry::config
