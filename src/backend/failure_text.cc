@@ -99,6 +99,10 @@ std::string reason(const PoolOptions& options, const Failure& failure) {
     case FailureKind::Draining:
       return failure.detail.empty() ? "backend was removed" : std::string(failure.detail);
     case FailureKind::Handshake:
+      if (failure.refusal == GreetingRefusal::Database &&
+          options.topology.kind == TopologyKind::Cluster) {
+        return "the cluster lacks this database; it needs Valkey 9 with enough cluster-databases";
+      }
       return "could not connect to backend: " + std::string(failure.detail);
     case FailureKind::Rejected:
     case FailureKind::None:

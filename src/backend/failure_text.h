@@ -55,10 +55,14 @@ inline Failure handshake_failure(GreetingRefusal refusal, std::string_view reply
 }
 
 /// Whether `failure` counts against the server's health. A refused request, a client's refused
-/// login, a replica without data and a lack of descriptors do not.
+/// login, a replica without data and a lack of descriptors do not. Nor does a missing database,
+/// unless it may be the pool's first and no periodic health check would notice that.
 inline bool speaks_against_server(const PoolOptions& options, const Failure& failure) {
   const bool is_of_login = options.redis.is_of_client && failure.kind == FailureKind::Handshake;
-  return !is_of_login && !failure.is_of_request && failure.error != EMFILE &&
+  const bool is_of_database =
+      failure.refusal == GreetingRefusal::Database &&
+      (options.redis.db_base == 0 || options.topology.kind == TopologyKind::Cluster);
+  return !is_of_login && !is_of_database && !failure.is_of_request && failure.error != EMFILE &&
          failure.refusal != GreetingRefusal::NotInSync;
 }
 

@@ -74,9 +74,10 @@ GreetingRefusal connection_refusal(std::string_view error) noexcept;
 /// Returns the words for `refusal` in errors and logs.
 std::string_view refusal_text(GreetingRefusal refusal) noexcept;
 
-/// Whether the server will keep refusing until its users or our credentials change.
+/// Whether the server will keep refusing until its configuration or ours changes.
 constexpr bool is_lockout(GreetingRefusal refusal) noexcept {
-  return refusal == GreetingRefusal::Credentials || refusal == GreetingRefusal::Permission;
+  return refusal == GreetingRefusal::Credentials || refusal == GreetingRefusal::Permission ||
+         refusal == GreetingRefusal::Database;
 }
 
 }  // namespace kvferry::backend

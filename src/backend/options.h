@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -17,6 +18,10 @@
 #include "net/tls_options.h"
 #include "placement/placement_options.h"
 #include "placement/server_options.h"
+
+namespace kvferry::net {
+class TlsContext;
+}
 
 namespace kvferry::backend {
 
@@ -97,6 +102,17 @@ struct RedisOptions {
   friend bool operator==(const RedisOptions&, const RedisOptions&) = default;
 };
 
+/// The login and TLS settings of some servers. The pool's apply in place of empty members.
+struct ServerCredentials {
+  std::string match{};  // See placement::matches_server().
+  std::string user{};
+  std::string password{};  // Never printed.
+  std::optional<net::TlsOptions> tls{};
+  std::shared_ptr<const net::TlsContext> tls_context{};  // Opened from `tls` at each reload.
+
+  friend bool operator==(const ServerCredentials&, const ServerCredentials&) = default;
+};
+
 /// The pool that serves the keys of failed backends under OnDown::Pool.
 struct GutterOptions {
   std::string pool;         // Empty: no gutter.
@@ -172,6 +188,7 @@ struct PoolOptions {
   base::Millis body_timeout{30000};
 
   std::optional<net::TlsOptions> tls;  // For connections to the servers; none: plain text.
+  std::vector<ServerCredentials> credentials{};  // See server_credentials.h.
 
   OnPartial on_partial = OnPartial::Error;
   ErrorStyle error_style = ErrorStyle::Kvferry;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backend/server_credentials.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::backend {
@@ -13,7 +14,7 @@ constexpr std::size_t kProbeReplyBytesMax = std::size_t{64} * 1024;
 
 }  // namespace
 
-ProbeQuestion probe_question(const PoolOptions& options) {
+ProbeQuestion probe_question(const PoolOptions& options, const placement::ServerOptions& server) {
   if (options.protocol != Protocol::Redis) {
     return {};
   }
@@ -27,11 +28,12 @@ ProbeQuestion probe_question(const PoolOptions& options) {
     // These checks only look for dead servers. SCRIPT KILL skips a replica that counts as down.
     question.answers.emplace_back("-BUSY ");
   }
-  if (options.redis.auth_mode == AuthMode::Passthrough && options.redis.password.empty()) {
+  const RedisOptions login = login_of(options, server);
+  if (login.auth_mode == AuthMode::Passthrough && login.password.empty()) {
     // We may have no login of our own there; a server that says so is up.
     question.answers.emplace_back("-NOAUTH");
   } else {
-    question.greeting = redis_greeting(options.redis, resp::Version::Two, options.redis.db_base);
+    question.greeting = redis_greeting(login, resp::Version::Two, options.redis.db_base);
   }
   return question;
 }
@@ -40,11 +42,11 @@ ProbeQuestion connection_question() {
   return {.bytes = "", .reply_count = 0};
 }
 
-ProbeQuestion flush_question(const PoolOptions& options) {
+ProbeQuestion flush_question(const PoolOptions& options, const placement::ServerOptions& server) {
   if (options.protocol != Protocol::Redis) {
     return {.bytes = "flush_all\r\n", .answers = {"OK\r\n"}};
   }
-  ProbeQuestion question = probe_question(options);
+  ProbeQuestion question = probe_question(options, server);
   question.bytes.clear();
   question.answers = {"+OK\r\n"};
   question.reply_count = 2 * options.redis.databases;

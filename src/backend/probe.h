@@ -29,12 +29,12 @@ struct ProbeQuestion {
   Greeting greeting{};
 };
 
-/// Returns the health check for the servers of a pool. It may hold the password.
-ProbeQuestion probe_question(const PoolOptions& options);
+/// Returns the health check for a server of a pool. It may hold the password.
+ProbeQuestion probe_question(const PoolOptions& options, const placement::ServerOptions& server);
 /// Sends nothing: a server is healthy if it accepts the connection and completes any TLS handshake.
 ProbeQuestion connection_question();
 /// Returns the commands that empty a pool's databases. The verdict says whether they have run.
-ProbeQuestion flush_question(const PoolOptions& options);
+ProbeQuestion flush_question(const PoolOptions& options, const placement::ServerOptions& server);
 
 class Probe {
  public:

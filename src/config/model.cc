@@ -63,9 +63,10 @@ std::string_view PoolConfig::protocol_word() const noexcept {
 
 bool operator==(const PoolConfig& left, const PoolConfig& right) {
   const auto members = [](const PoolConfig& one) {
-    return std::tie(one.name, one.protocol, one.listeners, one.client_idle_timeout, one.redis_auth,
-                    one.redis_clients, one.client_output_limits, one.is_cluster,
-                    one.cluster_announce, one.transactions, one.sentinel_auth, one.durable);
+    return std::tie(one.name, one.protocol, one.listeners, one.client_idle_timeout,
+                    one.client_max_age, one.redis_auth, one.redis_clients, one.client_output_limits,
+                    one.is_cluster, one.cluster_announce, one.transactions, one.sentinel_auth,
+                    one.server_auth, one.credentials, one.durable);
   };
   return members(left) == members(right) &&
          without_positions(left.options) == without_positions(right.options);
@@ -73,8 +74,8 @@ bool operator==(const PoolConfig& left, const PoolConfig& right) {
 
 bool operator==(const RouteConfig& left, const RouteConfig& right) {
   const auto members = [](const RouteConfig& one) {
-    return std::tie(one.name, one.listeners, one.is_redis, one.client_idle_timeout, one.redis_auth,
-                    one.spec);
+    return std::tie(one.name, one.listeners, one.is_redis, one.client_idle_timeout,
+                    one.client_max_age, one.redis_auth, one.spec);
   };
   return members(left) == members(right);
 }

@@ -153,6 +153,16 @@ struct DurableOptions {
   friend bool operator==(const DurableOptions&, const DurableOptions&) = default;
 };
 
+/// An entry of `server_credentials`. With its secret read, it becomes backend::ServerCredentials.
+struct CredentialsConfig {
+  std::string match{};
+  std::string user{};
+  Secret password{};
+  std::optional<net::TlsOptions> tls{};
+
+  friend bool operator==(const CredentialsConfig&, const CredentialsConfig&) = default;
+};
+
 struct PoolConfig {
   std::string name;
   Position where;
@@ -161,9 +171,12 @@ struct PoolConfig {
   std::vector<ListenerOptions> listeners;
   backend::PoolOptions options;
   base::Millis client_idle_timeout{0};  // 0: never.
+  base::Millis client_max_age{0};       // 0: no limit.
   ClientOutputLimits client_output_limits;
   Secret redis_auth;
   Secret sentinel_auth{};
+  Secret server_auth{};
+  std::vector<CredentialsConfig> credentials{};
   TransactionConfig transactions;
   RedisClientOptions redis_clients;
   bool is_cluster = false;                      // The pool presents itself as a Redis Cluster.
@@ -171,6 +184,9 @@ struct PoolConfig {
   DurableOptions durable{};
 
   bool is_redis() const noexcept { return protocol == PoolProtocol::Redis; }
+  const Secret& server_password() const noexcept {
+    return server_auth.is_set() ? server_auth : redis_auth;
+  }
   /// Returns false for the embedded store, and for a ring node whose store is another pool.
   bool has_servers() const noexcept {
     return protocol != PoolProtocol::Store && (!options.servers.empty() || has_topology());
@@ -195,6 +211,7 @@ struct RouteConfig {
   std::vector<ListenerOptions> listeners;
   bool is_redis = false;                // Its clients, and the pools behind it, speak Redis.
   base::Millis client_idle_timeout{0};  // 0: never.
+  base::Millis client_max_age{0};       // 0: no limit.
   Secret redis_auth;                    // The password of Redis clients.
   route::RouteSpec spec;
 

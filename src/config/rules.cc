@@ -9,6 +9,7 @@
 #include "config/advice/server_advice.h"
 #include "config/choices.h"
 #include "config/keys/key_table.h"
+#include "config/pools/credentials_reader.h"
 #include "config/pools/topology_rules.h"
 #include "config/syntax/address_text.h"
 #include "placement/server_label.h"
@@ -394,6 +395,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_required_of_pool(pool, reader);
   check_tls(pool, reader);
   check_server_names(pool, reader);
+  read_server_credentials(pool, reader);
   check_addresses(pool.listeners, fmt::format("pool '{}'", pool.config.name), reader, taken);
   check_protocols(pool.listeners, pool.config.protocol, reader);
   check_store_password(pool, reader);

@@ -161,6 +161,7 @@ void read_tls(const Value& value, net::TlsRole role, Reader& reader,
   TlsOptions tls;
   tls.role = role;
   tls.verify = is_server ? TlsVerify::None : TlsVerify::Full;
+  tls = out.value_or(tls);
   const Node& mapping = *value.node;
   const std::size_t errors_before = reader.error_count();
   reader.read_mapping(mapping, is_server ? listener_tls_keys() : server_tls_keys(),
@@ -179,7 +180,7 @@ void read_tls(const Value& value, net::TlsRole role, Reader& reader,
     require(*value.key_node, !tls.ca.empty(), "ca", ", without which no client could be verified",
             reader);
   }
-  if (!tls.ca.empty() && tls.verify == TlsVerify::None) {
+  if (mapping.find("ca") != nullptr && tls.verify == TlsVerify::None) {
     reader.note(
         Severity::Warning, *value.key_node, kIdleCode, "ca",
         "'ca' has no effect while 'verify' is none, so no certificate is checked",

@@ -23,7 +23,8 @@ struct TlsUse {
 };
 
 /// Reads the `tls` of a listener (role Server) or of a pool (role Client).
-/// `value` must be a mapping. Errors go to `reader`, and a success replaces `out`.
+/// `value` must be a mapping. Errors go to `reader`, and a success replaces `out`. If `out` is set,
+/// it supplies the keys that the mapping omits.
 void read_tls(const Value& value, net::TlsRole role, Reader& reader,
               std::optional<net::TlsOptions>& out);
 

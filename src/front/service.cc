@@ -107,6 +107,9 @@ void Service::configure(const ServiceOptions& options, call::Target& target) {
       session->check_again();
     }
   }
+  if (options.max_age != options_.max_age) {
+    ages_from_ = context_.loop.now();
+  }
   options_ = options;
   target_ = &target;
 }
@@ -184,6 +187,9 @@ void Service::keep_house() {
     if (text->capacity() > kScratchBytesKept) {
       std::string().swap(*text);
     }
+  }
+  if (options_.max_age.count() != 0) {
+    for_each_session(&Session::end_if_aged);
   }
   if (options_.idle_timeout.count() == 0) {
     return;

@@ -140,6 +140,8 @@ struct ServiceOptions {
   base::Millis body_timeout{30000};
   /// A client that sends no request for this long is closed. 0 disables the timeout.
   base::Seconds idle_timeout{0};
+  /// A client of about this age is closed between two requests. 0 sets no limit.
+  base::Millis max_age{0};
   /// TCP keepalive is enabled on client connections.
   bool has_keepalive = false;
   /// Null disables TLS. A change applies to new clients only.
@@ -203,8 +205,8 @@ class Service final : public net::AcceptHandler {
   void close_all();
   bool is_drained() const { return live_ == 0; }
   bool is_draining() const { return is_draining_; }
-  /// Closes clients that have exceeded the idle timeout, and frees spare memory. Call it about once
-  /// a second.
+  /// Closes clients that have exceeded the idle timeout or the maximum age, and frees spare memory.
+  /// Call it about once a second.
   void keep_house();
   /// `visit` may end the session that it is given, but no other.
   void for_each_session(const std::function<void(Session&)>& visit);
@@ -252,6 +254,8 @@ class Service final : public net::AcceptHandler {
   std::size_t live_ = 0;
   call::ClientId next_client_id_ = call::reserve_client_ids();
   base::SteadyTime reads_until_{};  // A drain stops reading from busy clients at this time.
+  /// When `max_age` last changed. Ages count from then, so a reload does not close all at once.
+  base::SteadyTime ages_from_{};
   bool is_draining_ = false;
 };
 

@@ -42,6 +42,7 @@ struct ServiceStats {
   base::Counter connections_rejected;  // Refused by a limit on the number of clients.
   base::Counter connections_ended;     // The client closed them, or asked for that.
   base::Counter connections_aborted;   // An error, a limit or the shutdown closed them.
+  base::Counter connections_aged;      // Closed at their maximum age.
   base::Counter forward_errors;        // Requests that got an error in place of a backend's reply.
   base::Counter clients_stalled;       // Closed because they did not read.
   base::Counter clients_over_limit;    // Closed because their unread replies exceeded the limit.

@@ -24,6 +24,7 @@ Session::Session(Service& service, net::StreamPtr stream, call::ClientId client_
       task_(net::Task::Callback::to<&Session::continue_parsing>(this)),
       client_id_(client_id),
       listed_(stream_->fd(), service.context_.loop.now()),
+      opened_at_(service.context_.loop.now()),
       is_counted_(is_counted) {
   is_locked_ = service.options_.credentials != nullptr;
   stream_->set_handler(*this);
@@ -114,7 +115,8 @@ void Session::after_input() {
     release_if_done();
     return;
   }
-  if (end_if_ready() || !guard_unfinished()) {
+  if (end_if_ready() || !guard_unfinished() ||
+      (service_.options_.max_age.count() != 0 && end_if_aged())) {
     return;
   }
   if (room_.bytes() > kOutputWindowBytes && is_memory_above(kRoomMemoryPercent)) [[unlikely]] {

@@ -57,6 +57,9 @@ class Session final : public net::StreamHandler,
   void drain();
   /// Closes the connection at once. `reason` appears in `watch connevents`.
   void abort(std::string_view reason = "error");
+  /// Ends the session, and returns true, if it has reached the maximum age and has no request,
+  /// reply, transaction or subscription open. The listener must have a maximum age.
+  bool end_if_aged();
   void set_peer(const PeerAddress& peer) { peer_ = peer; }
   /// Starts the handshake timeout of a Redis client, if it has to log in.
   void await_first_login();
@@ -234,6 +237,7 @@ class Session final : public net::StreamHandler,
   bool is_listening() const;
   bool is_mid_exchange() const;
   bool is_answered() const;
+  bool is_past_max_age() const;
   bool is_movable() const;
   bool import_protocol(const takeover::ClientState& state);
 
@@ -260,6 +264,7 @@ class Session final : public net::StreamHandler,
   PeerAddress peer_;
   call::ClientId client_id_;
   ConnectionEntry listed_;
+  base::SteadyTime opened_at_;
   OutputRoom room_{kOutputWindowBytes};
   std::uint32_t inflight_ = 0;
   std::uint32_t turn_requests_ = 0;

@@ -267,6 +267,10 @@ void Session::on_answered() {
     unhold(kBarrier);
     pass_watched();
   }
+  if (service_.options_.max_age.count() != 0 && phase_ == Phase::Open && is_past_max_age())
+      [[unlikely]] {
+    service_.context_.loop.defer(task_);  // The task ends in end_if_aged().
+  }
   release_if_done();
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace kvferry::placement {
@@ -20,7 +21,9 @@ struct ServerOptions {
   std::uint32_t line = 0;   // Its line in the configuration file.
   bool is_unix = false;
   Discovery discovery = Discovery::None;
-  std::string zone{};  // Empty if it is unknown.
+  std::string zone{};   // Empty if it is unknown.
+  std::string group{};  // The name of its group or Sentinel master, if it has one.
+  std::optional<std::uint32_t> credentials{};  // See backend::assign_credentials().
 
   friend bool operator==(const ServerOptions&, const ServerOptions&) = default;
 };

@@ -152,7 +152,7 @@ class KeptBackends {
                                   .server = server,
                                   .address = snapshot_->addresses[index],
                                   .health = snapshot_->health[index],
-                                  .tls = snapshot_->tls,
+                                  .tls = snapshot_->tls_of(index),
                                   .connect_rate = snapshot_->connect_rate,
                                   .redirects = redirects_};
     if (index < snapshot_->stats.size()) {

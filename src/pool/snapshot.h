@@ -14,6 +14,7 @@
 #include "backend/connect_rate.h"
 #include "backend/health.h"
 #include "backend/options.h"
+#include "backend/server_credentials.h"
 #include "backend/stats.h"
 #include "base/clock.h"
 #include "net/address.h"
@@ -57,7 +58,7 @@ struct PoolSnapshot {
   std::vector<std::shared_ptr<backend::DeleteLog>> delete_logs;  // Then one per server.
   std::vector<net::Address> addresses;  // One per server; unset while a name has no address.
   std::vector<std::shared_ptr<backend::BackendHealth>> health;  // One per server.
-  net::TlsContextPtr tls;                                       // Null: no TLS.
+  net::TlsContextPtr tls;                                       // Connect with tls_of().
   std::shared_ptr<RedisShared> redis;  // Redis only; if null, workers share nothing.
   /// Redis only: the subscriptions of all workers. If null, each worker counts its own.
   std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions;
@@ -67,6 +68,13 @@ struct PoolSnapshot {
   std::shared_ptr<backend::ConnectRate>
       connect_rate;  // Null: the rate of new connections is not limited.
 
+  /// Returns null if the server at `index` is reached without TLS.
+  net::TlsContextPtr tls_of(std::size_t index) const {
+    return backend::tls_of(options, options.servers[index], tls);
+  }
+  backend::RedisOptions login_of(std::size_t index) const {
+    return backend::login_of(options, options.servers[index]);
+  }
   std::size_t shard_count() const {
     return shards.empty() ? options.servers.size() : shards.size();
   }

@@ -211,6 +211,8 @@ constexpr auto kListenerMetrics = metric_table<Listener>(
          "kvferry_connections_total", "Accepted connections"},
         {summed<&ServiceStats::connections_rejected>, "connections_rejected",
          "kvferry_connections_rejected_total", "Connections above a limit"},
+        {summed<&ServiceStats::connections_aged>, "connections_aged",
+         "kvferry_connections_aged_total", "Connections closed at `client_max_age`"},
         {summed<&ServiceStats::bytes_received>, "received_bytes", "kvferry_received_bytes_total",
          "Bytes from clients"},
         {summed<&ServiceStats::bytes_sent>, "sent_bytes", "kvferry_sent_bytes_total",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backend/server_credentials.h"
 #include "base/check.h"
 #include "protocol/resp/request_writer.h"
 
@@ -75,13 +76,17 @@ void NodeConnection::connect(const base::Result<net::Address>& address, std::str
   }
   address_ = *address;
   has_moved_ = false;
-  backend::RedisOptions login = context_.options.redis;
+  placement::ServerOptions server = server_;
+  if (kind_ == NodeKind::Server) {
+    backend::assign_credentials(context_.options, server);
+  }
+  backend::RedisOptions login = backend::login_of(context_.options, server);
   if (kind_ == NodeKind::Sentinel) {
     login.user = context_.options.topology.sentinel_user;
     login.password = context_.options.topology.sentinel_password;
   }
-  connection_->connect({address_, context_.tls, server_.host,
-                        backend::redis_greeting(login, resp::Version::Two, 0)});
+  connection_->connect({address_, backend::tls_of(context_.options, server, context_.tls),
+                        server_.host, backend::redis_greeting(login, resp::Version::Two, 0)});
   connection_->send(requests);
 }
 
@@ -116,8 +121,9 @@ void NodeConnection::on_failure(const base::Error& error) {
   base::ErrorCode code = error.code();
   std::string text = error.text();
   if (code == base::ErrorCode::Refused) {
-    text += kind_ == NodeKind::Sentinel ? "; check sentinel_auth and sentinel_user"
-                                        : "; check redis_auth and redis_user";
+    text += kind_ == NodeKind::Sentinel
+                ? "; check sentinel_auth and sentinel_user"
+                : "; check redis_auth and redis_user, or server_auth and server_credentials";
   } else if (code == base::ErrorCode::TimedOut) {
     text += connection_->has_connected() ? " (check_timeout)" : " (connect_timeout)";
   }

@@ -45,6 +45,7 @@ void SentinelMaster::switch_to(const ReportedAddress& primary) {
     shard_.primary = unknown_primary(shard_.name);
   }
   if (server) {
+    server->group = shard_.name;
     connection_ = std::make_unique<NodeConnection>(context_, std::move(*server), NodeKind::Server);
     check();
   }
@@ -64,6 +65,7 @@ void SentinelMaster::take_replicas(const std::vector<ReportedReplica>& replicas)
     if (!server) {
       warnings_.write("leaving out a replica", server.error().text());
     } else if (labels.insert(server->label).second) {
+      server->group = shard_.name;
       shard_.replicas.push_back({std::move(*server), replica.problem, replica.suspicion});
     }
   }

@@ -29,7 +29,7 @@ constexpr IdleRule kIdleRules[] = {
      is_store_draft, "in a pool with protocol: store, which has no servers"},
     {"client_connections backlog reuseport client_idle_timeout allow deny handshake_timeout resp3 "
      "hello_reject present_as cluster_announce client_output_limit transactions txn_max_commands "
-     "txn_max_bytes txn_timeout",
+     "txn_max_bytes txn_timeout client_max_age",
      [](const PoolDraft& pool) { return pool.listeners.empty(); },
      "in a pool without 'listen', because it applies only to the pool's own clients",
      "an entry of 'listen' in a route or a script may have max_clients, backlog, allow and deny"},
@@ -38,8 +38,20 @@ constexpr IdleRule kIdleRules[] = {
      "in a store without 'listen'", "set the password where the clients connect"},
     {"redis_db", [](const PoolDraft& pool) { return !pool.config.is_redis(); },
      "in a memcached pool"},
-    {"redis_user", [](const PoolDraft& pool) { return !pool.config.redis_auth.is_set(); },
-     "without 'redis_auth'"},
+    {"redis_user",
+     [](const PoolDraft& pool) {
+       return !pool.config.server_password().is_set() &&
+              std::ranges::none_of(pool.config.credentials, &Secret::is_set,
+                                   &CredentialsConfig::password);
+     },
+     "without 'redis_auth' or 'server_auth'"},
+    {"redis_auth",
+     [](const PoolDraft& pool) {
+       return pool.config.server_auth.is_set() &&
+              (pool.listeners.empty() ||
+               pool.config.options.redis.auth_mode == backend::AuthMode::Passthrough);
+     },
+     "beside 'server_auth' in a pool that checks no client's password"},
     {"gutter_ttl", [](const PoolDraft& pool) { return pool.config.options.gutter.pool.empty(); },
      "without 'gutter'"},
     {"auto_eject_hosts",

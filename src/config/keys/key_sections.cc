@@ -5,6 +5,7 @@
 
 #include "config/keys/flash_keys.h"
 #include "config/keys/observation_keys.h"
+#include "config/pools/credentials_reader.h"
 #include "config/pools/redis_command_reader.h"
 #include "config/pools/redis_reader.h"
 #include "config/ring/dynomite_reader.h"
@@ -50,9 +51,9 @@ std::vector<const KeyInfo*> own_pool_infos(Scope first, Scope last) {
 
 bool is_for_every_pool(const KeyInfo& info) {
   constexpr std::string_view kNames[] = {
-      "dialect",      "protocol",        "body_timeout",        "client_idle_timeout",
-      "reply_buffer", "error_style",     "slow_client_timeout", "flush_delay_us",
-      "present_as",   "cluster_announce"};
+      "dialect",        "protocol",     "body_timeout",    "client_idle_timeout",
+      "client_max_age", "reply_buffer", "error_style",     "slow_client_timeout",
+      "flush_delay_us", "present_as",   "cluster_announce"};
   return std::ranges::count(kNames, info.name) != 0;
 }
 
@@ -101,6 +102,10 @@ std::vector<KeySection> pool_sections() {
        own_pool_infos(Scope::Groups, Scope::Groups), KeyHome::Pool},
       {"Groups and masters", "in an entry of `groups`",
        "An entry of `masters` may have the first two.", group_key_infos()},
+      {"Server credentials", "in an entry of `server_credentials`",
+       "A server uses the first entry that matches it; see "
+       "[redis.md](redis.md#logging-in-to-the-servers).",
+       infos_of(credentials_keys())},
       {"Read priorities", "under a pool's `read`", {}, read_key_infos()},
       {"Commands", "in an entry of `commands`",
        "An example is `commands: {json.get: {first: 1, readonly: true}}`.",

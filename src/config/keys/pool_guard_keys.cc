@@ -4,6 +4,7 @@
 #include "config/field.h"
 #include "config/keys/durable_keys.h"
 #include "config/keys/key_table.h"
+#include "config/pools/credentials_reader.h"
 #include "config/pools/pool_draft.h"
 
 namespace kvferry::config {
@@ -60,6 +61,27 @@ constexpr Key<Pool> kGuardKeys[] = {
           "`on_return: flush`, and otherwise `flush`.",
       .choices = kOnOverflowWords},
      kDeleteLogField<&backend::DeleteLogOptions::overflow>},
+    {{.name = "client_max_age",
+      .type = ValueType::Duration,
+      .most = 30 * kDayMillis,
+      .default_text = "0s",
+      .doc = "[Age](redis.md#rebalancing-clients) at which a client is closed between two "
+             "requests, less up to 20% of jitter; 0s disables it."},
+     kPoolField<&PoolConfig::client_max_age>},
+    {{.name = "server_auth",
+      .type = ValueType::Secret,
+      .least = 1,
+      .most = 512,
+      .doc = "Password for the servers, which clients need not send. `redis_auth` then applies "
+             "only to clients.",
+      .scope = Scope::RedisServers},
+     kPoolField<&PoolConfig::server_auth>},
+    {{.name = "server_credentials",
+      .type = ValueType::List,
+      .hint = "write a list of mappings, each with 'match' and 'password' or 'tls'",
+      .doc = "[Logins and certificates](#server-credentials) for individual servers.",
+      .scope = Scope::RedisServers},
+     {kNotStored, write_server_credentials}},
     {{.name = "auth_mode",
       .type = ValueType::Enum,
       .default_text = "proxy",

@@ -324,7 +324,7 @@ constexpr Key<Pool> kOurKeys[] = {
     {{.name = "redis_user",
       .type = ValueType::Text,
       .most = 256,
-      .doc = "User name for `redis_auth` on the servers.",
+      .doc = "User name for `server_auth` or `redis_auth` on the servers.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::user>},
     {{.name = "databases",
@@ -333,11 +333,17 @@ constexpr Key<Pool> kOurKeys[] = {
       .most = 1024,
       .default_text = "16",
       .nutcracker_default_text = "1",
-      .doc = "Number of databases that clients may `SELECT`.",
+      .doc = "Number of databases that clients may `SELECT`. A "
+             "[cluster](redis.md#databases-in-a-cluster) defaults to 1.",
       .scope = Scope::RedisServers,
       .lua = InLua::Accepted,
       .lua_most = 65536},
-     kRedisField<&backend::RedisOptions::databases>},
+     {kRedisField<&backend::RedisOptions::databases>.read,
+      [](const PoolConfig& pool, const Writer& writer) {
+        YamlValue written = writer.value(pool.options.redis.databases);
+        written.is_required = pool.options.topology.kind == backend::TopologyKind::Cluster;
+        return written;
+      }}},
     {{.name = "db_base",
       .type = ValueType::Int,
       .most = kInt32Max,

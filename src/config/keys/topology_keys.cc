@@ -152,6 +152,7 @@ ServerGroup read_shard(const Node& node, std::string_view key, Reader& reader) {
                       {.noun = is_master ? "a master" : "a group"}, draft);
   for (ServerOptions& server : draft.group.servers) {
     server.zone = draft.zone;
+    server.group = draft.group.name;
   }
   return std::move(draft.group);
 }

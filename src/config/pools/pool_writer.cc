@@ -15,7 +15,7 @@ namespace {
 /// here only if it is not to come last.
 // clang-format off
 constexpr std::string_view kPoolKeyOrder[] = {
-    "dialect", "protocol", "listen", "reuseport", "client_idle_timeout",
+    "dialect", "protocol", "listen", "reuseport", "client_idle_timeout", "client_max_age",
     // Placement.
     "hash", "hash_tag", "distribution", "ketama_naming",
     // Timeouts and retries.
@@ -29,7 +29,8 @@ constexpr std::string_view kPoolKeyOrder[] = {
     "reply_buffer", "max_queue_bytes", "on_partial", "error_style",
     "delete_log", "delete_log_size", "delete_log_overflow",
     // Redis servers.
-    "redis_auth", "redis_user", "databases", "db_base", "same_slot", "error_detail",
+    "redis_auth", "server_auth", "redis_user", "server_credentials",
+    "databases", "db_base", "same_slot", "error_detail",
     "broadcast_timeout", "max_merge_bytes", "max_pins", "max_blocked", "on_gap", "subscribe_on",
     "subscriber_connections", "auth_mode",
     "max_user_lanes", "slow_lane", "info_keyspace", "commands", "unknown_commands", "emulate",

@@ -103,14 +103,6 @@ void TopologyRules::settle_cluster() {
   if (has("hash_tag") && options_.placement.hash_tag != "{}") {
     refuse("hash_tag", "cannot be changed: a Redis Cluster always uses \"{}\"", "remove the key");
   }
-  constexpr std::string_view kOneDatabase =
-      "cannot be changed: a Redis Cluster has only database 0";
-  if (has("databases") && options_.redis.databases != 1) {
-    refuse("databases", kOneDatabase, "remove the key");
-  }
-  if (options_.redis.db_base != 0) {
-    refuse(has("redis_db") ? "redis_db" : "db_base", kOneDatabase, "remove the key");
-  }
   if (options_.on_down != backend::OnDown::Keep) {
     refuse(has("on_down") ? "on_down" : "auto_eject_hosts",
            "cannot move keys in a Redis Cluster, which fails over by itself", "remove the key");
@@ -121,7 +113,9 @@ void TopologyRules::settle_cluster() {
   }
   options_.placement.hash = placement::HashKind::Crc16Slot;
   options_.placement.hash_tag = "{}";
-  options_.redis.databases = 1;
+  if (!has("databases")) {
+    options_.redis.databases = 1;
+  }
 }
 
 void TopologyRules::settle_sentinel() {

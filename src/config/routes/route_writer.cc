@@ -11,7 +11,8 @@ namespace {
 
 // These keys are written ahead of their place in the tables.
 constexpr std::string_view kEntryKeyOrder[] = {
-    "name", "protocol", "listen", "reuseport", "client_idle_timeout", "redis_auth"};
+    "name",           "protocol",  "listen", "reuseport", "client_idle_timeout",
+    "client_max_age", "redis_auth"};
 constexpr std::string_view kArgumentOrder[] = {"child", "from"};
 
 /// The keys of a `commands` route are names of commands, so it has no table.

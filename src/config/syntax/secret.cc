@@ -116,6 +116,14 @@ std::vector<SecretUse> secrets_of(const Model& model) {
                     .pool = pool.name,
                     .key = "sentinel_auth",
                     .where = pool.where});
+    uses.push_back(
+        {.secret = pool.server_auth, .pool = pool.name, .key = "server_auth", .where = pool.where});
+    for (const CredentialsConfig& entry : pool.credentials) {
+      uses.push_back({.secret = entry.password,
+                      .pool = pool.name,
+                      .key = "server_credentials",
+                      .where = pool.where});
+    }
   }
   for (const RouteConfig& entry : model.process.routes) {
     uses.push_back({.secret = entry.redis_auth, .key = "redis_auth", .where = entry.where});

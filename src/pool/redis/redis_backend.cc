@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backend/backoff.h"
+#include "backend/server_credentials.h"
 
 namespace kvferry::pool {
 
@@ -23,7 +24,7 @@ RedisBackend::RedisBackend(backend::Backend::Setup setup, net::Loop& loop,
 backend::Backend::Setup RedisBackend::setup_of(resp::Version version,
                                                std::uint32_t database) const {
   backend::Backend::Setup setup = setup_;
-  const backend::RedisOptions& redis = setup_.options->redis;
+  const backend::RedisOptions redis = backend::login_of(*setup_.options, setup_.server);
   setup.greeting = backend::redis_greeting(
       redis, version, database == kNoDatabase ? 0 : redis.db_base + (database & ~kReplicaReads));
   if ((database & kReplicaReads) != 0) {

@@ -97,7 +97,8 @@ void RedisPool::dispatch(Call& call, const Request& request) {
 /// Only the bytes are translated. A gutter pool gets the client's own numbers, because it has a
 /// `db_base` of its own.
 void RedisPool::send_translated(Call& call, const Request& request) {
-  if (placer_.is_cluster() && request.command.id == redis::Id::Move) {
+  if (placer_.is_cluster() && options().redis.databases == 1 &&
+      request.command.id == redis::Id::Move) {
     answer_error(call, "ERR MOVE is not allowed in cluster mode");
     return;
   }
@@ -136,7 +137,7 @@ void RedisPool::route(Call& call, const Request& request) {
 
 /// A reload may have left fewer; lanes are made for no others. False: `call` is answered.
 bool RedisPool::has_database(Call& call, std::uint32_t database) const {
-  if (database == 0 || (database < options().redis.databases && !placer_.is_cluster())) [[likely]] {
+  if (database == 0 || database < options().redis.databases) [[likely]] {
     return true;
   }
   answer_error(call, "ERR DB index is out of range");

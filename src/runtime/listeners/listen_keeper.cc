@@ -183,6 +183,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.stall_timeout = pool.options.slow_client_timeout;
   options.body_timeout = pool.options.body_timeout;
   options.reply_buffer_bytes = pool.options.reply_buffer;
+  options.max_age = pool.client_max_age;
   options.idle_timeout = std::chrono::ceil<base::Seconds>(pool.client_idle_timeout);
   options.resp.idle_timeout = options.idle_timeout;
   if (model.process.memcached) {
@@ -215,6 +216,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   // A route may send a value several times, so it needs the whole of it.
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
   options.parser.close_on_long_line = false;
+  options.max_age = routes.client_max_age;
   options.idle_timeout = std::chrono::ceil<base::Seconds>(routes.client_idle_timeout);
   options.resp.idle_timeout = options.idle_timeout;
   if (routes.is_redis) {

@@ -213,6 +213,9 @@ void MetricsCollector::add_tls(admin::MetricsModel& model) const {
   }
   for (const auto& [name, keeper] : sources_.pools.configured()) {
     contexts.insert(keeper->snapshot()->tls);
+    for (const backend::ServerCredentials& entry : keeper->options().credentials) {
+      contexts.insert(entry.tls_context);
+    }
   }
   contexts.erase(nullptr);
   if (contexts.empty()) {

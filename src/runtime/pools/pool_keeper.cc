@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "backend/server_credentials.h"
 #include "placement/placement.h"
 #include "runtime/pools/layout_text.h"
 #include "topology/dns_servers.h"
@@ -40,6 +41,20 @@ std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout,
     }
   }
   return servers;
+}
+
+base::Result<void> open_server_tls(const std::optional<net::TlsOptions>& options,
+                                   const std::string& label, const KeeperContext& context,
+                                   net::TlsContextPtr& out) {
+  if (!options) {
+    return {};
+  }
+  auto opened = net::TlsContext::open(*options, label, context.tls_monitor);
+  if (auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
+    return base::Error(base::ErrorCode::InvalidInput, "tls: " + problem->text);
+  }
+  out = std::get<net::TlsContextPtr>(std::move(opened));
+  return {};
 }
 
 std::vector<std::uint32_t> spare_indexes(const topology::Layout& layout) {
@@ -175,15 +190,13 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
 
 /// Reads the files anew for each configuration, so that a reload is what brings new certificates.
 base::Result<void> PoolKeeper::open_tls() {
-  if (!options_.tls) {
-    return {};
+  for (backend::ServerCredentials& entry : options_.credentials) {
+    const std::string label = "pool " + options_.name + ", server " + entry.match;
+    if (auto opened = open_server_tls(entry.tls, label, context_, entry.tls_context); !opened) {
+      return opened;
+    }
   }
-  auto opened = net::TlsContext::open(*options_.tls, "pool " + options_.name, context_.tls_monitor);
-  if (auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
-    return base::Error(base::ErrorCode::InvalidInput, "tls: " + problem->text);
-  }
-  tls_ = std::get<net::TlsContextPtr>(std::move(opened));
-  return {};
+  return open_server_tls(options_.tls, "pool " + options_.name, context_, tls_);
 }
 
 base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const PoolKeeper* sibling) {
@@ -199,6 +212,7 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const Pool
     wanted = before->snapshot()->options.servers;
   }
   for (placement::ServerOptions& server : wanted) {
+    backend::assign_credentials(options_, server);
     const ServerKeeper* const old = before == nullptr ? nullptr : before->find_same(server);
     const ServerKeeper* const twin = sibling == nullptr ? nullptr : sibling->find_same(server);
     auto made = ServerKeeper::make({context_, options_, tls_}, std::move(server), old);
@@ -227,6 +241,7 @@ void PoolKeeper::follow_layout(bool is_urgent) {
   Servers before = std::exchange(servers_, {});
   std::vector<ServerKeeper*> added;
   for (placement::ServerOptions& server : servers_of(*layouts_->layout(), options_)) {
+    backend::assign_credentials(options_, server);
     const auto found = std::ranges::find_if(
         before, [&server](const auto& kept) { return kept != nullptr && kept->is_same(server); });
     if (found != before.end()) {

@@ -6,6 +6,33 @@
 #include "config/syntax/secret.h"
 
 namespace kvferry::runtime {
+namespace {
+
+base::Result<void> read_pool_secrets(const config::PoolConfig& pool,
+                                     backend::PoolOptions& options) {
+  base::Result<void> result;
+  const auto read = [&](const config::Secret& secret, const std::string& key) {
+    auto text = config::read_secret(secret);
+    if (!text) {
+      result = base::Error(text.error().code(),
+                           "pool '" + pool.name + "': " + key + ": " + text.error().text());
+      return std::string();
+    }
+    return std::move(text).value();
+  };
+  options.redis.password =
+      read(pool.server_password(), pool.server_auth.is_set() ? "server_auth" : "redis_auth");
+  options.topology.sentinel_password = read(pool.sentinel_auth, "sentinel_auth");
+  for (const config::CredentialsConfig& entry : pool.credentials) {
+    options.credentials.push_back({.match = entry.match,
+                                   .user = entry.user,
+                                   .password = read(entry.password, "server_credentials"),
+                                   .tls = entry.tls});
+  }
+  return result;
+}
+
+}  // namespace
 
 PoolSet::PoolSet(const ControlContext& control, std::function<void()> publish)
     : batcher_(*control.loop, std::move(publish)),
@@ -23,20 +50,10 @@ base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) cons
     if (!pool.has_servers()) {
       continue;
     }
-    auto password = config::read_secret(pool.redis_auth);
-    if (!password) {
-      return base::Error(password.error().code(),
-                         "pool '" + pool.name + "': redis_auth: " + password.error().text());
-    }
     backend::PoolOptions options = pool.options;
-    options.redis.password = std::move(password).value();
-    auto sentinel_password = config::read_secret(pool.sentinel_auth);
-    if (!sentinel_password) {
-      return base::Error(
-          sentinel_password.error().code(),
-          "pool '" + pool.name + "': sentinel_auth: " + sentinel_password.error().text());
+    if (auto read = read_pool_secrets(pool, options); !read) {
+      return std::move(read).error();
     }
-    options.topology.sentinel_password = std::move(sentinel_password).value();
     const auto before = keepers_.find(pool.name);
     auto keeper = PoolKeeper::make(context_, options,
                                    before == keepers_.end() ? nullptr : before->second.get());

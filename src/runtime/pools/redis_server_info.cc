@@ -163,9 +163,10 @@ void RedisServerInfo::ask(Server& server, const Server& target,
           .on_failure = CommandConnection::OnFailure::to<&Server::on_failure>(&server),
           .timeout = kAnswerTimeMax,
           .input_bytes_max = kServerReplyBytesMax});
-  server.inquiry->connect(
-      {target.address, snapshot_->tls, options.servers[target.index].host,
-       backend::redis_greeting(options.redis, resp::Version::Two, options.redis.db_base)});
+  server.inquiry->connect({target.address, snapshot_->tls_of(target.index),
+                           options.servers[target.index].host,
+                           backend::redis_greeting(snapshot_->login_of(target.index),
+                                                   resp::Version::Two, options.redis.db_base)});
   server.inquiry->send(request);
   server.inquiry->expect(commands.size(), {}, [&server](backend::Replies replies) {
     std::string bytes;

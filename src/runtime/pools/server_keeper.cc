@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include "backend/server_credentials.h"
 #include "base/printable.h"
 #include "placement/address_pattern.h"
 
@@ -251,8 +252,8 @@ void ServerKeeper::search_addresses() {
     search_ = std::make_unique<backend::AddressSearch>(
         backend::AddressSearch::Setup{.loop = context_.loop,
                                       .timeout = options_.check_timeout,
-                                      .question = backend::probe_question(options_),
-                                      .tls = tls_,
+                                      .question = backend::probe_question(options_, server_),
+                                      .tls = backend::tls_of(options_, server_, tls_),
                                       .host = server_.host,
                                       .on_found = on_found});
   }
@@ -368,9 +369,9 @@ void ServerKeeper::probe() {
             on_probed(is_well);
           }
         },
-        backend::probe_question(options_));
+        backend::probe_question(options_, server_));
   }
-  prober_->start(address_, tls_, server_.host);
+  prober_->start(address_, backend::tls_of(options_, server_, tls_), server_.host);
 }
 
 void ServerKeeper::on_probed(bool is_well) {
@@ -410,9 +411,9 @@ void ServerKeeper::flush() {
   if (flusher_ == nullptr) {
     flusher_ = std::make_unique<backend::Probe>(
         context_.loop, kFlushTimeout, [this](bool is_done) { on_flushed(is_done); },
-        backend::flush_question(options_));
+        backend::flush_question(options_, server_));
   }
-  flusher_->start(address_, tls_, server_.host);
+  flusher_->start(address_, backend::tls_of(options_, server_, tls_), server_.host);
 }
 
 void ServerKeeper::on_flushed(bool is_done) {

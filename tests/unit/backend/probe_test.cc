@@ -135,7 +135,7 @@ class RedisProbeTest : public ProbeTest {
           ++verdicts_;
           is_well_ = is_well;
         },
-        probe_question(options));
+        probe_question(options, {}));
     probe_->start(backend_.address());
   }
   static constexpr std::string_view kSelectAndPing =
@@ -173,7 +173,7 @@ TEST_P(RedisProbeTest, EmptiesTheDatabasesOfItsPool) {
   options.protocol = Protocol::Redis;
   options.redis.db_base = 3;
   options.redis.databases = 2;
-  const ProbeQuestion question = flush_question(options);
+  const ProbeQuestion question = flush_question(options, {});
   EXPECT_EQ(question.bytes,
             "*2\r\n$6\r\nSELECT\r\n$1\r\n3\r\n*1\r\n$7\r\nFLUSHDB\r\n"
             "*2\r\n$6\r\nSELECT\r\n$1\r\n4\r\n*1\r\n$7\r\nFLUSHDB\r\n");
@@ -207,7 +207,7 @@ TEST(ProbeQuestion, ABusyServerPassesOnlyTheImplicitCheckOfAPoolWithReplicas) {
   PoolOptions options;
   options.protocol = Protocol::Redis;
   const auto accepts_busy = [&] {
-    return std::ranges::count(probe_question(options).answers, std::string("-BUSY ")) != 0;
+    return std::ranges::count(probe_question(options, {}).answers, std::string("-BUSY ")) != 0;
   };
   EXPECT_FALSE(accepts_busy());
   options.topology.kind = TopologyKind::Cluster;

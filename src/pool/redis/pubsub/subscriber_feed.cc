@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "backend/server_credentials.h"
 #include "base/check.h"
 #include "net/tls_context.h"
 #include "pool/redis/fleet/displacement.h"
@@ -48,7 +49,8 @@ SubscriberFeed::~SubscriberFeed() {
 }
 
 backend::Greeting SubscriberFeed::greeting() const {
-  return backend::redis_greeting(options().redis, resp::Version::Two, 0);
+  return backend::redis_greeting(backend::login_of(options(), backend_.server()),
+                                 resp::Version::Two, 0);
 }
 
 bool SubscriberFeed::wants_connection() {

@@ -66,7 +66,7 @@ TrackedCall& RedirectedClient::track(Call& call, backend::UnansweredRequests& re
     entry->is_script = redis::command(call.redis_command).key_rule == redis::KeyRule::Script;
     entry->node = &place.node;
     entry->version = place.version;
-    entry->database = home_.routes_.is_cluster() ? 0 : place.database;
+    entry->database = place.database;
     entry->replies_left = entry->replies_unseen = call.reply_count;
     ++in_flight_;
     if (requests.is_paused()) {

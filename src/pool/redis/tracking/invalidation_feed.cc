@@ -27,8 +27,8 @@ bool is_lasting_error(std::string_view reply) {
 backend::SessionSetup feed_setup(const PoolSnapshot& pool, std::size_t index) {
   const backend::PoolOptions& options = pool.options;
   // The feed sends HELLO itself, because the login would also accept a server without RESP3.
-  return {.endpoint = {pool.addresses[index], pool.tls, options.servers[index].host,
-                       backend::redis_greeting(options.redis, resp::Version::Two, 0)},
+  return {.endpoint = {pool.addresses[index], pool.tls_of(index), options.servers[index].host,
+                       backend::redis_greeting(pool.login_of(index), resp::Version::Two, 0)},
           .opening_timeout = options.connect_timeout,
           .timeout = kFeedSilenceMax,
           .backoff_min = options.backoff_min,
