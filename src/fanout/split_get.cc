@@ -24,6 +24,12 @@ std::string_view head_of_get(const memcache::Request& request) {
                              static_cast<std::size_t>(request.keys.data() - request.line.data()));
 }
 
+/// Returns how much of a waiting reply counts against the memory limit. Small replies are spared
+/// the cost of the shared counter.
+std::size_t charge_for_part(std::string_view reply) {
+  return reply.size() < call::kStreamBytesMin ? 0 : reply.size();
+}
+
 }  // namespace
 
 void SplitGet::start(call::CallPool& calls, Call& call, const memcache::Request& request,
@@ -110,6 +116,9 @@ Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
   }
   part.failure = reply.failure;
   if (reply.is_last) {
+    if (const std::size_t charge = charge_for_part(part.bytes); charge != 0) [[unlikely]] {
+      calls_.budget().charge(charge);
+    }
     calls_.release(call);
     --inflight_;
     advance();
@@ -129,12 +138,16 @@ void SplitGet::finish() {
   const call::Failure failure = merged_failure(kind, parts_, &Part::failure);
   std::string whole;
   whole.reserve(bytes);
-  for (const Part& part : parts_) {
+  for (Part& part : parts_) {
     std::string_view text = part.bytes;
     if (text.ends_with(memcache::kEndLine)) {
       text.remove_suffix(memcache::kEndLine.size());
     }
     whole.append(text);
+    if (const std::size_t charge = charge_for_part(part.bytes); charge != 0) [[unlikely]] {
+      std::string().swap(part.bytes);
+      calls_.budget().release(charge);
+    }
   }
   whole.append(memcache::kEndLine);
   const ReplyCode code =
