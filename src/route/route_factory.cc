@@ -5,6 +5,7 @@
 
 #include "base/printable.h"
 #include "route/bridge/bridge_route.h"
+#include "route/chunks/chunks_route.h"
 #include "route/coalesce_route.h"
 #include "route/failover_routes.h"
 #include "route/near_route.h"
@@ -114,7 +115,7 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup&
           setup,
           BridgeOptions{.keeps_flags = spec.keeps_flags, .now = &std::chrono::system_clock::now});
     case RouteKind::Chunks:
-      return nullptr;
+      return std::make_unique<ChunksRoute>(setup, spec.chunk_bytes, resources.seed);
   }
   return nullptr;
 }
