@@ -95,6 +95,7 @@ Empty lines around a secret in a file are ignored, but spaces on its line count.
 | for | write |
 |---|---|
 | a Redis pool whose servers have a password | `redis_auth: PASSWORD` in the pool; its clients use the same one |
+| only the servers of a Redis pool | `server_auth: PASSWORD`, or [`server_credentials`](#server-credentials) for each server |
 | a store | `redis_auth: PASSWORD`, and `protocol: redis` in each entry of `listen` |
 | the Redis server of a ring node | `redis_requirepass: PASSWORD` in the node |
 | all Redis clients, also those of a ring node | `kvferry: {users: ["user default on >PASSWORD ~* &* +@all"]}` |

@@ -17,7 +17,7 @@ ON_BOTH_ENGINES = {
     # Back-pressure
     "test_big_values", "test_clients_behave_badly", "test_redis_slow_reader", "test_stalled_uploads",
     # Upgrades and restarts
-    "test_restart", "test_takeover",
+    "test_restart", "test_takeover", "test_client_max_age",
 }
 # These files take longest. They start first, so that no process is left with one of them at the end.
 LONGEST = [

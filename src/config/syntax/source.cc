@@ -9,9 +9,9 @@ namespace kvferry::config {
 namespace {
 
 // Keys of every dialect, so that a file of a later version does not print its secrets either.
-constexpr std::array<std::string_view, 7> kSecretKeys = {
-    "redis_auth",    "redis_requirepass", "password", "token",
-    "sentinel_auth", "server_auth",       "users"};
+constexpr std::array<std::string_view, 8> kSecretKeys = {
+    "redis_auth",    "redis_requirepass", "password",           "token",
+    "sentinel_auth", "server_auth",       "server_credentials", "users"};
 
 /// Other programs' names for a password, which people write here by mistake.
 constexpr std::array<std::string_view, 3> kForeignSecretKeys = {"requirepass", "masterauth",

@@ -119,7 +119,8 @@ TEST(Show, LeavesOutNoKey) {
       "c: {protocol: redis_cluster, listen: h:2, servers: [h:1], rewrite: {a: b}, zones: {a: z},\n"
       "    allow_nodes: [a], read: zone, zone: z, max_lag: 1s}\n"
       "d: {protocol: redis_sentinel, listen: h:3, sentinels: [h:1], masters: [m],\n"
-      "    sentinel_user: u, sentinel_auth: x}\n"
+      "    sentinel_user: u, sentinel_auth: x, server_auth: y,\n"
+      "    server_credentials: [{match: m, password: z}]}\n"
       "e: {protocol: redis, listen: h:4, groups: [{name: g, servers: [h:1]}]}\n"
       "f: {protocol: store, listen: h:5, durable: /data}\n");
   ASSERT_TRUE(loaded.model) << loaded.text();

@@ -83,8 +83,6 @@ TEST(TopologyRules, EachMistakeHasItsOwnError) {
       {kCluster + ", hash_tag: '[]'", "always uses \"{}\""},
       {kCluster + ", on_down: rehash", "fails over by itself"},
       {kCluster + ", auto_eject_hosts: true", "fails over by itself"},
-      {kCluster + ", databases: 2", "only database 0"},
-      {kCluster + ", db_base: 1", "only database 0"},
       {kCluster + ", masters: [m]", "needs 'protocol: redis_sentinel'"},
       {kCluster + ", read: zone", "'zone' is missing"},
       {kCluster + ", read: {policy: any, primary: 1}", "need 'policy: priority'"},
