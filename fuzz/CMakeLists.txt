@@ -43,6 +43,7 @@ kvferry_fuzz_target(convergence_requests SOURCES convergence_requests_fuzz.cc ${
 kvferry_batched(convergence_requests_fuzz)
 # The reader needs nothing else of the runtime module.
 kvferry_fuzz_target(cpu_quota SOURCES cpu_quota_fuzz.cc "${PROJECT_SOURCE_DIR}/src/runtime/worker/cpu_quota.cc" DEPS base)
+kvferry_fuzz_target(delete_log SOURCES delete_log_fuzz.cc DEPS backend)
 kvferry_fuzz_target(dnode_frames SOURCES dnode_frames_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(dnode_gossip SOURCES dnode_gossip_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(flash_file SOURCES flash_file_fuzz.cc DEPS flash)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backend/deletes/delete_log.h"
 #include "backend/redirect.h"
 #include "net/tls_context.h"
 
@@ -42,6 +43,10 @@ Link& Backend::link_for(const Call& call) {
 }
 
 Link* Backend::admit(const Call& call, Failure& why) {
+  if (is_withheld() && !call.origin.is_delete) [[unlikely]] {
+    why = kWithheld;
+    return nullptr;
+  }
   Link& link = link_for(call);
   if (const auto refusal = link.admit()) {
     // A backend that an operator has taken out of use has no address either.
@@ -108,6 +113,11 @@ void Backend::start_upload(Call& call, std::string_view line) {
 }
 
 bool Backend::admit_upload(Link& link, Call& call) {
+  if (is_withheld() && !call.origin.is_delete) {
+    call.body_sink = nullptr;
+    refuse(call, kWithheld);
+    return false;
+  }
   if (const auto refusal = link.admit()) {
     call.body_sink = nullptr;
     refuse(call, link.explain(*refusal));
@@ -416,7 +426,7 @@ void Backend::on_link_lost(Link& /*link*/) {
 }
 
 bool Backend::is_withheld() const {
-  return false;
+  return setup_.delete_log != nullptr && setup_.delete_log->is_pending();
 }
 
 bool Backend::secure(net::Stream& stream) {

@@ -93,6 +93,9 @@ std::string reason(const PoolOptions& options, const Failure& failure) {
     case FailureKind::Overload:
       return failure.detail.empty() ? "backend queue is full" : std::string(failure.detail);
     case FailureKind::Down:
+      if (!failure.detail.empty()) {
+        return std::string(failure.detail);
+      }
       return options.servers.empty() && options.topology.kind != TopologyKind::Fixed
                  ? "the pool has not found its servers yet"
                  : "no usable backend";

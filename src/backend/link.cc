@@ -343,6 +343,15 @@ void Link::on_connected() {
 }
 
 void Link::on_up() {
+  // A read that has waited for this connection may follow a delete that has failed meanwhile.
+  for (const Call* call = host_.is_withheld() ? calls_.front() : nullptr; call != nullptr;
+       call = call->next_at_target) {
+    if (!call->origin.is_delete) {
+      backoff_.on_success();
+      fail(Failure{.kind = FailureKind::Draining, .detail = kWithheld.detail});
+      return;
+    }
+  }
   obstacles_ &= static_cast<std::uint8_t>(~kGreet);
   stream_->output().splice(stream_->blocks(), held_);
   stream_->mark_dirty();

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "backend/server_credentials.h"
+#include "base/printable.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::backend {
@@ -58,6 +59,11 @@ ProbeQuestion flush_question(const PoolOptions& options, const placement::Server
     resp::append_request(flush, question.bytes);
   }
   return question;
+}
+
+std::string reply_word(std::string_view reply) {
+  constexpr std::size_t kWordBytesMax = 32;
+  return base::printable(reply.substr(0, std::min(reply.find_first_of(" \r"), kWordBytesMax)));
 }
 
 void Probe::start(const net::Address& address, const net::TlsContextPtr& tls,

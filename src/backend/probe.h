@@ -36,6 +36,12 @@ ProbeQuestion connection_question();
 /// Returns the commands that empty a pool's databases. The verdict says whether they have run.
 ProbeQuestion flush_question(const PoolOptions& options, const placement::ServerOptions& server);
 
+/// Emptying a server may take it a while.
+inline constexpr base::Millis kFlushTimeout{30'000};
+
+/// Returns the first word of `reply` for a report. The rest may repeat the login's password.
+std::string reply_word(std::string_view reply);
+
 class Probe {
  public:
   using Verdict = std::function<void(bool is_healthy)>;

@@ -38,6 +38,7 @@ void warn_of_private_tmp(const config::Model& model, std::vector<std::string>& w
   std::vector<std::string> paths{model.process.store.snapshot};
   for (const config::PoolConfig& pool : model.pools) {
     paths.push_back(pool.durable.path);
+    paths.push_back(pool.options.delete_log.directory);
   }
   for (const std::string& path : paths) {
     if (!path.empty() && is_in_private_tmp(path)) {

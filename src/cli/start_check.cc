@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "backend/deletes/delete_log.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
@@ -90,6 +91,9 @@ class StartCheck {
     const config::ProcessOptions& process = model_.process;
     for (const config::PoolConfig& pool : model_.pools) {
       check_listeners(pool.listeners, pool.name);
+      if (pool.options.delete_log.is_on()) {
+        check_delete_logs(pool);
+      }
       if (pool.durable.is_on()) {
         check_durable(pool);
       }
@@ -210,6 +214,17 @@ class StartCheck {
                        const std::string& pool) {
     for (const config::ListenerOptions& listener : listeners) {
       check_address(listener.endpoint, {"listen", listener.where, pool});
+    }
+  }
+
+  void check_delete_logs(const config::PoolConfig& pool) {
+    for (const placement::ServerOptions& server : pool.options.servers) {
+      const auto checked =
+          backend::DeleteLog::check(backend::delete_log_path(pool.options, server));
+      if (!checked) {
+        predict_failure({"delete_log", pool.where, pool.name}, checked.error().text());
+        return;  // The other servers most likely have the same problem.
+      }
     }
   }
 

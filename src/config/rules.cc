@@ -143,6 +143,31 @@ bool may_name_directory(std::string_view path) {
   return std::ranges::find(kWords, path) == kWords.end();
 }
 
+void check_delete_log(const PoolDraft& pool, Reader& reader) {
+  if (pool.node->find("delete_log") == nullptr) {
+    return;
+  }
+  const backend::PoolOptions& options = pool.config.options;
+  const auto refuse = [&](std::string_view predicate, std::string_view hint) {
+    reader.fail(key_or_name(pool, "delete_log"), "E-range", "delete_log",
+                fmt::format("'delete_log' {}", predicate), hint);
+  };
+  if (!may_name_directory(options.delete_log.directory)) {
+    refuse("must name a directory", "write a path such as /var/lib/kvferry/deletes");
+  } else if (options.topology.kind != backend::TopologyKind::Fixed) {
+    refuse("needs a fixed list of servers, so that each key has a lasting owner",
+           "list the servers, or remove the key");
+  } else if (options.placement.distribution == placement::DistributionKind::Random) {
+    refuse("cannot be used with 'distribution: random', where any server may hold a key",
+           "choose another distribution");
+  } else if (options.redis.auth_mode == backend::AuthMode::Passthrough) {
+    refuse(
+        "cannot be used with 'auth_mode: passthrough': a replay would bypass the user's "
+        "permissions",
+        "write auth_mode: proxy");
+  }
+}
+
 void check_durable(const PoolDraft& pool, Reader& reader, TakenNames& taken) {
   if (pool.node->find("durable") == nullptr) {
     for (const std::string_view key : {"durable_fsync", "durable_memory"}) {
@@ -402,6 +427,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_backoff(pool, reader);
   check_gutter(pool, reader);
   check_durable(pool, reader, taken);
+  check_delete_log(pool, reader);
   check_slow_lane(pool, reader);
   check_jump(pool, reader);
   // Advice about a pool that is broken would only hide what is broken.

@@ -27,10 +27,12 @@ class ReliableDeletes {
   /// How one delete reaches the pool's servers. It is used only during send().
   template <typename Request>
   struct Path {
+    using Send = base::Delegate<void(std::uint32_t, call::Call&, const Request&)>;
+
     call::CallPool& calls;
     const std::shared_ptr<const PoolSnapshot>& snapshot;
     /// Sends a request to the server with that index, or to the gutter for placement::kNoServer.
-    base::Delegate<void(std::uint32_t, call::Call&, const Request&)> send;
+    Send send;
   };
 
   /// These return false, and do nothing, unless the request is a delete: `delete`, `md`, DEL,
@@ -40,7 +42,7 @@ class ReliableDeletes {
   bool send(const Path<redis::Request>& path, call::Call& call, const redis::Request& request);
   /// All keys of `block` must be placed on one server, to which `execute` sends it.
   bool send(const Path<redis::Request>& path, call::Call& call, const redis::Block& block,
-            base::Delegate<void(std::uint32_t, call::Call&, const redis::Block&)> execute);
+            Path<redis::Block>::Send execute);
 
  private:
   class Operation;

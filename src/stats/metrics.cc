@@ -282,6 +282,12 @@ MetricValue if_down(const BackendView& view, MetricValue value) {
   return view.ejections.down_since == 0 ? MetricValue() : std::move(value);
 }
 
+template <auto Member>
+MetricValue delete_figure(const BackendView& view) {
+  const std::optional<backend::DeleteFigures>& figures = view.ejections.deletes;
+  return figures ? MetricValue((*figures).*Member) : MetricValue();
+}
+
 MetricValue role_info(const BackendView& view) {
   const StatsRegistry::Membership& member = view.entry().membership;
   return if_has_role(view, admin::info_value({member.role, member.shard, member.zone}));
@@ -360,6 +366,18 @@ constexpr auto kBackendMetrics = metric_table<BackendView>(
          "Connections opened"},
         {field<&BackendView::ejections, &Ejections::count>, "ejections",
          "kvferry_backend_ejections_total", "Ejections"},
+        {delete_figure<&backend::DeleteFigures::missed>, "deletes_missed",
+         "kvferry_backend_deletes_missed_total",
+         "Keys whose delete the server has missed; only with `delete_log`"},
+        {delete_figure<&backend::DeleteFigures::replayed>, "deletes_replayed",
+         "kvferry_backend_deletes_replayed_total", "Missed deletes that were replayed"},
+        {delete_figure<&backend::DeleteFigures::bytes>, "delete_log_bytes",
+         "kvferry_backend_delete_log_bytes", "Size of the deletes that await their replay"},
+        {delete_figure<&backend::DeleteFigures::losses>, "delete_log_losses",
+         "kvferry_backend_delete_log_losses_total",
+         "Times that the delete log overflowed, or was damaged or unwritable"},
+        {delete_figure<&backend::DeleteFigures::is_pending>, "withheld", "kvferry_backend_withheld",
+         "1 while missed deletes keep the server from serving"},
         {summed<&BackendStats::repeats>, "repeats", "kvferry_backend_repeats_total",
          "Retries after a lost connection"},
         {summed<&BackendStats::late_replies>, "late_replies", "kvferry_backend_late_replies_total",

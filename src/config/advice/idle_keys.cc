@@ -25,7 +25,7 @@ constexpr IdleRule kIdleRules[] = {
      "auto_eject_hosts server_retry_timeout server_failure_limit connect_timeout on_down "
      "backoff_min backoff_max max_inflight bulk_lanes max_queue_bytes queue_timeout stall_timeout "
      "restart_wait idle_check retries retry_reads retry_writes retry_budget check_interval "
-     "check_timeout fall rise return_hold on_return breaker connect_rate",
+     "check_timeout fall rise return_hold on_return breaker connect_rate delete_log",
      is_store_draft, "in a pool with protocol: store, which has no servers"},
     {"client_connections backlog reuseport client_idle_timeout allow deny handshake_timeout resp3 "
      "hello_reject present_as cluster_announce client_output_limit transactions txn_max_commands "
@@ -52,6 +52,9 @@ constexpr IdleRule kIdleRules[] = {
                pool.config.options.redis.auth_mode == backend::AuthMode::Passthrough);
      },
      "beside 'server_auth' in a pool that checks no client's password"},
+    {"delete_log_size delete_log_overflow",
+     [](const PoolDraft& pool) { return !pool.config.options.delete_log.is_on(); },
+     "without 'delete_log'"},
     {"gutter_ttl", [](const PoolDraft& pool) { return pool.config.options.gutter.pool.empty(); },
      "without 'gutter'"},
     {"auto_eject_hosts",

@@ -162,6 +162,8 @@ void warn_of_path_mistakes(const Model& model, LoadState& state) {
   for (const PoolConfig& pool : model.pools) {
     if (!pool.is_ring()) {  // The server loader checks the paths of a node.
       check(pool.durable.path, {.where = pool.where, .pool = pool.name, .key = "durable"});
+      check(pool.options.delete_log.directory,
+            {.where = pool.where, .pool = pool.name, .key = "delete_log"});
     }
   }
 }

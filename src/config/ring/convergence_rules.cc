@@ -142,6 +142,14 @@ void check_store_failover(const PoolConfig& store, StoreFindings& findings) {
                   "write on_down: keep in that pool, and remove its gutter if it has one; the "
                   "other racks answer while a server is down");
   }
+  if (store.options.delete_log.is_on()) {
+    findings.fail(
+        "store",
+        fmt::format(
+            "'convergence: on' repairs missed deletes itself, but pool '{}' has a 'delete_log'",
+            store.name),
+        "remove delete_log from that pool");
+  }
   if (store.options.on_return != backend::OnReturn::Serve) {
     findings.fail("store",
                   fmt::format("'convergence: on' repairs a server that returns, but pool '{}' "

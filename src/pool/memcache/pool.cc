@@ -110,7 +110,17 @@ void Pool::send(Call& call, const memcache::Request& request) {
     broadcast(call, request);
     return;
   }
-  const std::uint32_t index = kept_.snapshot().placement->select(request.key, kept_.random_state());
+  if (kept_.snapshot().home_placement != nullptr) [[unlikely]] {
+    using Path = ReliableDeletes::Path<memcache::Request>;
+    const Path path{context_.calls, kept_.shared_snapshot(), Path::Send::to<&Pool::send_to>(this)};
+    if (deletes_.send(path, call, request)) {
+      return;
+    }
+  }
+  send_to(kept_.snapshot().placement->select(request.key, kept_.random_state()), call, request);
+}
+
+inline void Pool::send_to(std::uint32_t index, Call& call, const memcache::Request& request) {
   if (index == placement::kNoServer) [[unlikely]] {
     if (gutter_.is_there()) {
       gutter_.send(call, request);

@@ -55,6 +55,11 @@ std::optional<call::FailureKind> RedisPin::take(PinUse use) {
 /// False: `call` is answered.
 bool RedisPin::can_write(Call& call) {
   call.answerer = lane_.answerer();
+  if (phase_ == Phase::Held && lane_.is_withheld()) {
+    drop(backend::kWithheld.detail);  // A transaction must not go on without a refused WATCH.
+    lane_.refuse(call, backend::kWithheld);
+    return false;
+  }
   std::optional<call::FailureKind> refusal =
       call::FailureKind::Closed;  // It is not made anew behind a client.
   if (phase_ == Phase::Held && link_.phase() != backend::Link::Phase::Down) {

@@ -153,7 +153,15 @@ void RedisPool::send_single(Call& call, const Request& request) {
   send_together(call, request);
 }
 
+ReliableDeletes::Path<Request> RedisPool::delete_path() {
+  return {context_.calls, kept_.shared_snapshot(),
+          ReliableDeletes::Path<Request>::Send::to<&RedisPool::send_to>(this)};
+}
+
 void RedisPool::send_split(Call& call, const Request& request) {
+  if (kept_.snapshot().home_placement != nullptr && deletes_.send(delete_path(), call, request)) {
+    return;
+  }
   const std::size_t stride = RedisSplits::stride_of(request.command);
   if (has_one_shard() && options().redis.split_batch == 0) {
     send_to(place({}), call, request);
@@ -327,7 +335,15 @@ void RedisPool::dispatch(Call& call, const Block& block) {
   std::uint32_t index = placement::kNoServer;
   if (const std::string_view error = placer_.place_block(block, index); !error.empty()) {
     answer_error(call, "EXECABORT Transaction discarded because of: " + std::string(error));
-  } else if (index == placement::kNoServer && gutter_.is_there()) {
+  } else if (kept_.snapshot().home_placement == nullptr ||
+             !deletes_.send(delete_path(), call, block,
+                            ReliableDeletes::Path<Block>::Send::to<&RedisPool::execute_on>(this))) {
+    execute_on(index, call, block);
+  }
+}
+
+void RedisPool::execute_on(std::uint32_t index, Call& call, const Block& block) {
+  if (index == placement::kNoServer && gutter_.is_there()) {
     gutter_.execute(call, block);
   } else if (index == placement::kNoServer) {
     backend::answer_no_backend(call, options());

@@ -36,6 +36,7 @@ std::size_t needed_descriptors(const Configuration& configuration, std::size_t w
   for (const config::PoolConfig& pool : configuration.model.pools) {
     files += pool.durable.is_on() ? durable::kOpenFilesMax : 0;
     const std::size_t servers = expected_servers(pool.options);
+    files += pool.options.delete_log.is_on() ? 2 * servers : 0;  // A log and its replay.
     per_worker += pool.listeners.size() + servers * pool.options.server_connections;
     const bool has_replicas =
         pool.has_topology() && pool.options.topology.kind != backend::TopologyKind::Dns;

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "backend/deletes/delete_log.h"
 #include "durable/database.h"
 #include "ring/node/ring_metrics.h"
 #include "runtime/management/topology_report.h"
@@ -191,11 +192,13 @@ void MetricsCollector::add_process(admin::MetricsModel& model) const {
     }
     const auto last = keeper->ejected_at(backend.label).time_since_epoch();
     const Outage outage = keeper->outage(backend.label).value_or(Outage{});
+    const auto deletes = keeper->delete_log(backend.label);
     return stats::Ejections{
         .count = keeper->ejections(backend.label),
         .last_at_us = static_cast<std::uint64_t>(last / base::Micros(1)),
         .down_since = static_cast<std::uint64_t>(base::WallTime::clock::to_time_t(outage.since)),
-        .down_reason = outage.reason};
+        .down_reason = outage.reason,
+        .deletes = deletes == nullptr ? std::nullopt : std::optional(deletes->figures())};
   };
   stats::add_metrics({.process = process,
                       .registry = sources_.registry,

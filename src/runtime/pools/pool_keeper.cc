@@ -336,8 +336,32 @@ base::Result<void> PoolKeeper::make_snapshot() const {
     }
     snapshot->placement = std::move(placement).value();
   }
+  if (auto added = add_delete_logs(*snapshot); !added) {
+    return added;
+  }
   snapshot_ = std::move(snapshot);
   is_live_ = std::move(is_live);
+  return {};
+}
+
+base::Result<void> PoolKeeper::add_delete_logs(pool::PoolSnapshot& snapshot) const {
+  if (!options_.delete_log.is_on()) {
+    return {};
+  }
+  for (const auto& server : servers_) {
+    snapshot.delete_logs.push_back(server->delete_log());
+  }
+  const std::vector<bool> all_live(servers_.size(), true);
+  if (find_live_shards(servers_.size()) == all_live) {
+    snapshot.home_placement = snapshot.placement;
+    return {};
+  }
+  PlacementResult home =
+      snapshot_ != nullptr ? snapshot_->home_placement : place_shards(snapshot, all_live);
+  if (!home) {
+    return std::move(home).error();
+  }
+  snapshot.home_placement = std::move(home).value();
   return {};
 }
 
@@ -399,6 +423,11 @@ std::uint64_t PoolKeeper::ejections(const std::string& label) const {
 std::optional<Outage> PoolKeeper::outage(const std::string& label) const {
   const ServerKeeper* const server = find(label);
   return server == nullptr ? std::nullopt : server->outage();
+}
+
+std::shared_ptr<backend::DeleteLog> PoolKeeper::delete_log(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server == nullptr ? nullptr : server->delete_log();
 }
 
 void PoolKeeper::on_failed(const std::string& label, const backend::Failure& failure) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "config/syntax/secret.h"
+#include "runtime/pools/delete_keeper.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -41,7 +42,8 @@ PoolSet::PoolSet(const ControlContext& control, std::function<void()> publish)
                .log = *control.log,
                .publish = [this] { batcher_.publish_now(); },
                .publish_soon = [this] { batcher_.publish_soon(); },
-               .tls_monitor = control.tls.get()},
+               .tls_monitor = control.tls.get(),
+               .delete_logs = std::make_shared<DeleteLogs>(*control.loop)},
       script_pools_(context_) {}
 
 base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) const {

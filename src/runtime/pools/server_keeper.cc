@@ -8,16 +8,13 @@
 #include <utility>
 
 #include "backend/server_credentials.h"
-#include "base/printable.h"
 #include "placement/address_pattern.h"
+#include "runtime/pools/delete_keeper.h"
 
 namespace kvferry::runtime {
 namespace {
 
 using WatchChange = backend::ServerWatch::Change;
-
-/// Emptying a server may take it a while.
-constexpr base::Millis kFlushTimeout{30'000};
 
 /// `probe` has just failed. It is null for a server that has never had an address.
 std::string_view failed_check_reason(const backend::Probe* probe) {
@@ -30,15 +27,12 @@ std::string_view failed_check_reason(const backend::Probe* probe) {
   return probe->is_unreachable() ? "cannot connect" : "no reply to the health check";
 }
 
-/// Only the first word of a reply is shown, because the rest may repeat the login's password.
 std::string outage_reason(const backend::Probe& probe) {
-  constexpr std::size_t kWordBytesMax = 32;
   const std::string_view reply = probe.refusal();
   if (reply.empty()) {
     return std::string(failed_check_reason(&probe));
   }
-  return "the health check was answered with " +
-         base::printable(reply.substr(0, std::min(reply.find(' '), kWordBytesMax)));
+  return "the health check was answered with " + backend::reply_word(reply);
 }
 
 /// Unlike the error that a client receives, this text does not depend on the pool's error style.
@@ -86,8 +80,6 @@ std::string name_to_resolve(const placement::ServerOptions& server) {
 
 }  // namespace
 
-class DeleteKeeper {};
-
 ServerKeeper::~ServerKeeper() = default;
 
 ServerKeeper::ServerKeeper(const Pool& pool, placement::ServerOptions server)
@@ -112,6 +104,9 @@ base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
     keeper->outage_.reason = "the primary of its shard is unknown";
     keeper->mark_down();
     return keeper;
+  }
+  if (auto opened = keeper->open_delete_log(); !opened) {
+    return std::move(opened).error();
   }
   auto address = fixed_address_of(kept);
   if (address) {
@@ -147,6 +142,9 @@ void ServerKeeper::start() {
   watch_.set_rules(rules());
   if (dns_ != nullptr) {
     dns_->start();
+  }
+  if (deletes_ != nullptr) {
+    deletes_->start();
   }
   await_check();
 }
@@ -266,6 +264,10 @@ void ServerKeeper::on_moved() {
   const backend::BackendHealth::Order order = health_->order();
   health_ = std::make_shared<backend::BackendHealth>(options_.failure_limit);
   health_->set_order(order);
+  awaits_replay_ = false;
+  if (deletes_ != nullptr) {
+    deletes_->start_over();
+  }
   if (watch_.state() != backend::ServerWatch::State::In) {
     health_->set_down();
     // A check or a flush that is under way concerns the old address.
@@ -330,6 +332,10 @@ void ServerKeeper::cut() {
 void ServerKeeper::let_in() {
   report(base::LogLevel::Notice, "backend readmitted by an operator");
   grace_timer_.cancel();
+  awaits_replay_ = false;
+  if (deletes_ != nullptr) {
+    deletes_->wake();
+  }
   timer_.cancel();
   watch_.on_returned(context_.loop.now());
   health_->set_order(backend::BackendHealth::Order::None);
@@ -400,7 +406,7 @@ void ServerKeeper::on_probed(bool is_well) {
         flush();
         return;
       }
-      bring_back();
+      replay_deletes();
       return;
   }
   await_check();
@@ -410,7 +416,7 @@ void ServerKeeper::on_probed(bool is_well) {
 void ServerKeeper::flush() {
   if (flusher_ == nullptr) {
     flusher_ = std::make_unique<backend::Probe>(
-        context_.loop, kFlushTimeout, [this](bool is_done) { on_flushed(is_done); },
+        context_.loop, backend::kFlushTimeout, [this](bool is_done) { on_flushed(is_done); },
         backend::flush_question(options_, server_));
   }
   flusher_->start(address_, backend::tls_of(options_, server_, tls_), server_.host);
@@ -418,12 +424,77 @@ void ServerKeeper::flush() {
 
 void ServerKeeper::on_flushed(bool is_done) {
   if (is_done) {
-    bring_back();
+    replay_deletes();
     return;
   }
   outage_.reason = "it could not be flushed, which on_return requires";
   report(base::LogLevel::Warning, "backend could not be flushed and stays ejected");
   await_check();
+}
+
+base::Result<void> ServerKeeper::open_delete_log() {
+  if (!options_.delete_log.is_on()) {
+    return {};
+  }
+  auto log = context_.delete_logs->open(backend::delete_log_path(options_, server_));
+  if (!log) {
+    return base::Error(log.error().code(), "delete_log: " + log.error().text());
+  }
+  deletes_ = std::make_unique<DeleteKeeper>(
+      DeleteKeeper::Setup{context_, options_, server_,
+                          DeleteKeeper::FindEndpoint::to<&ServerKeeper::replay_endpoint>(this),
+                          DeleteKeeper::OnReplayed::to<&ServerKeeper::on_replayed>(this)},
+      std::move(log).value());
+  return {};
+}
+
+std::shared_ptr<backend::DeleteLog> ServerKeeper::delete_log() const {
+  return deletes_ == nullptr ? nullptr : deletes_->log();
+}
+
+/// The workers would refuse the server's requests during the replay, so its keys stay elsewhere.
+void ServerKeeper::replay_deletes() {
+  awaits_replay_ = deletes_ != nullptr && deletes_->start_over();
+  if (!awaits_replay_) {
+    bring_back();
+  }
+}
+
+std::optional<backend::Endpoint> ServerKeeper::replay_endpoint() const {
+  if (!address_.is_set() || is_taken_out() || (has_fallen() && !awaits_replay_)) {
+    return std::nullopt;
+  }
+  backend::Endpoint endpoint{.address = address_,
+                             .tls = backend::tls_of(options_, server_, tls_),
+                             .host = server_.host,
+                             .protocol = options_.protocol};
+  if (options_.protocol == backend::Protocol::Redis) {
+    endpoint.greeting =
+        backend::redis_greeting(backend::login_of(options_, server_), resp::Version::Two, 0);
+  }
+  return endpoint;
+}
+
+void ServerKeeper::on_replayed(const base::Result<void>& outcome) {
+  const bool was_awaited = std::exchange(awaits_replay_, false);
+  if (outcome && was_awaited) {
+    bring_back();
+  } else if (outcome && !has_fallen()) {
+    backend::returns_by_itself(options_) ? health_->on_probed() : health_->on_reply();
+    context_.publish_soon();  // It ends the back-off of the workers, whose deletes would fail.
+  } else if (!outcome) {
+    outage_.reason = "its missed deletes cannot be replayed: " + outcome.error().text();
+    if (dns_ != nullptr) {
+      dns_->refresh();
+      search_addresses();
+    }
+    // The workers send the server no reads, so they may never see it fail.
+    if (was_awaited) {
+      await_check();
+    } else if (health_->on_failure()) {
+      on_down();
+    }
+  }
 }
 
 void ServerKeeper::bring_back() {

@@ -58,6 +58,7 @@ constexpr const char* kFiles[] = {
     "a:\n  protocol: store\n  listen: h:1\nkvferry:\n  acl_file: \"a b.acl\"\n",
     "a:\n  protocol: redis\n  listen: h:1\n  servers: [h:2]\n  on_down: pool\n  gutter: \"b #\"\n"
     "  gutter_ttl: 70s\n  breaker: true\n  connect_rate: 200\n  flush_delay_us: 50\n"
+    "  delete_log: /a b\n  delete_log_size: 1mb\n  delete_log_overflow: flush\n"
     "  slow_lane: [eval, \"@slow\"]\n  info_keyspace: sum\n\"b #\":\n  protocol: redis\n"
     "  listen: h:3\n  servers: [h:4]\n"
     "c:\n  protocol: redis\n  listen: h:5\n  servers: [h:6]\n  auth_mode: passthrough\n"
