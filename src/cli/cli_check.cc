@@ -10,6 +10,7 @@
 #include "cli/start_check.h"
 #include "config/problem.h"
 #include "config/server_loader.h"
+#include "mcrouter/loader.h"
 
 namespace kvferry::cli {
 namespace {
@@ -84,6 +85,9 @@ std::string read_check_arguments(const std::vector<std::string>& arguments, Chec
 
 /// The result has a model only if no problem is an error.
 config::Loaded load_and_check(const CheckOptions& options) {
+  if (mcrouter::is_mcrouter_file(options.paths)) {
+    return mcrouter::load_file(options.paths.front());
+  }
   config::LoadedServer server =
       options.is_lua ? server_for_scripts(options) : config::load_server(options.paths);
   config::Loaded& loaded = server.loaded;

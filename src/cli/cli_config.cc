@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "cli/exit_status.h"
+#include "cli/mcrouter_mode.h"
 #include "config/document.h"
 #include "config/loader.h"
 #include "config/ring/dynomite_writer.h"
@@ -26,7 +27,7 @@ int config_usage_error(std::string_view what) {
 }  // namespace
 
 int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err) {
-  const auto [loaded, node] = config::load_server_files(paths);
+  const auto [loaded, node] = load_any_format(paths);
   if (!loaded.model) {
     fmt::print(err, "{}", loaded.text());
     return 1;
@@ -38,7 +39,7 @@ int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::
 }
 
 int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err) {
-  const auto [loaded, node] = config::load_server_files(paths);
+  const auto [loaded, node] = load_any_format(paths);
   if (!loaded.model) {
     fmt::print(err, "{}", loaded.text());
     return 1;

@@ -26,6 +26,7 @@ constexpr const char* kUsage =
     "  config show|convert -c FILE    print every setting, or the file in kvferry's own form\n"
     "  config keys                    print the reference of all keys\n"
     "  explain -c FILE KEY...         show where a key goes, and why\n"
+    "  mcrouter [options]             serve with mcrouter's command line and JSON\n"
     "  memcached [options]            serve with memcached's command line\n"
     "  ring init HOST:RACK:DC...      write the files of a new ring\n"
     "  ring FILE...                   show the ring that the files of its nodes describe\n"
@@ -65,7 +66,8 @@ constexpr const char* kUsage =
     "Accepted for twemproxy's and Dynomite's service files, without effect:\n"
     "-m, --mbuf-size, -i, --stats-interval, -g, --gossip, -M, --max-msgs, -x, --admin-operation,\n"
     "-y, --admin-param.\n"
-    "Through a link named nutcracker, dynomite or memcached, that program's defaults apply.\n";
+    "Through a link named nutcracker, dynomite, mcrouter or memcached, that program's defaults "
+    "apply.\n";
 
 constexpr std::uint64_t kStoreBytesMin = std::uint64_t{1} << 20;
 constexpr std::int64_t kStoreBytesMax = std::int64_t{1} << 50;

@@ -14,11 +14,13 @@
 #include "cli/cli_config.h"
 #include "cli/command_line.h"
 #include "cli/explain/cli_explain.h"
+#include "cli/mcrouter_mode.h"
 #include "cli/memcached/memcached_mode.h"
 #include "cli/program_name.h"
 #include "cli/ring/ring_command.h"
 #include "cli/serve.h"
 #include "cli/upgrade_command.h"
+#include "mcrouter/loader.h"
 #include "takeover/successor_process.h"
 
 namespace {
@@ -33,6 +35,9 @@ std::optional<int> run_word(std::string_view word, const std::vector<std::string
   }
   if (word == "explain") {
     return kvferry::cli::run_explain(arguments);
+  }
+  if (word == "mcrouter") {
+    return kvferry::cli::run_mcrouter(arguments);
   }
   if (word == "memcached") {
     return kvferry::cli::run_memcached(arguments);
@@ -64,6 +69,9 @@ int main(int argc, char** argv) {
   if (argc > 0 && kvferry::cli::program_called(argv[0]) == kvferry::cli::Program::Memcached) {
     return kvferry::cli::run_memcached(std::vector<std::string>(argv + 1, argv + argc));
   }
+  if (argc > 0 && kvferry::cli::program_called(argv[0]) == kvferry::cli::Program::Mcrouter) {
+    return kvferry::cli::run_mcrouter(std::vector<std::string>(argv + 1, argv + argc));
+  }
   if (argc > 1) {
     spell_as_options({argv + 1, argv + argc});
     if (const auto status = run_word(argv[1], std::vector<std::string>(argv + 2, argv + argc))) {
@@ -73,6 +81,12 @@ int main(int argc, char** argv) {
   // Parsing may reorder the arguments.
   auto successor = kvferry::takeover::own_command(argc, argv);
   const kvferry::cli::CommandLine line = kvferry::cli::parse_command_line(argc, argv);
+  if (line.action != kvferry::cli::CommandLine::Action::Exit &&
+      kvferry::mcrouter::is_mcrouter_file(line.server.config_paths)) {
+    return kvferry::cli::fail_start(
+        "this is a file for mcrouter; run 'kvferry mcrouter -p PORT -f FILE', or convert it with "
+        "'kvferry config convert -c FILE'");
+  }
   switch (line.action) {
     case kvferry::cli::CommandLine::Action::Exit:
       return line.exit_status;

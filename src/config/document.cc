@@ -71,7 +71,7 @@ number that twemproxy accepts, with a warning.
 
 ## Values
 
-A file is one YAML 1.2 document of at most 1 MiB and 16 levels. Anchors and aliases work; tags, merge keys and indentation by tabs do not.
+A file is one YAML 1.2 document of at most 1 MiB and 64 levels. Anchors and aliases work; tags, merge keys and indentation by tabs do not.
 `yes` is not a boolean, and `1e3` is not a number. Duplicate, empty and unknown keys are errors.
 
 Configuration, password, user, seed and script files may be UTF-8, or UTF-16 with a byte order mark, with LF, CRLF or CR line ends.

@@ -271,6 +271,30 @@ void check_jump(const PoolDraft& pool, Reader& reader) {
   }
 }
 
+void check_mcrouter_placement(const PoolDraft& pool, Reader& reader) {
+  const placement::PlacementOptions& rules = pool.config.options.placement;
+  const std::vector<placement::ServerOptions>& servers = pool.config.options.servers;
+  const auto refuse = [&](std::string_view key, std::string_view need) {
+    reader.fail(key_or_name(pool, key), "E-range", key,
+                fmt::format("this '{}' needs {}", key, need));
+  };
+  if (!rules.ch3_weights.empty() && (rules.distribution != placement::DistributionKind::Ch3 ||
+                                     rules.ch3_weights.size() != servers.size())) {
+    refuse("ch3_weights", "'distribution: ch3', and one fraction for each server");
+  }
+  if (!placement::is_mcrouter_distribution(rules.distribution)) {
+    if (!rules.salt.empty()) {
+      refuse("hash_salt", "the distribution ch3 or mcrouter_crc32");
+    }
+  } else if (pool.config.is_redis() || pool.config.has_topology()) {
+    refuse("distribution", "a fixed list of memcached servers");
+  } else if (std::ranges::count(servers, 1U, &placement::ServerOptions::weight) !=
+             std::ssize(servers)) {
+    refuse("distribution",
+           "the weight 1 for each server; ch3 takes its weights from 'ch3_weights'");
+  }
+}
+
 void note_missing_timeout(const PoolDraft& pool, Reader& reader) {
   if (pool.config.options.timeout || pool.config.protocol == PoolProtocol::Store) {
     return;
@@ -430,6 +454,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_delete_log(pool, reader);
   check_slow_lane(pool, reader);
   check_jump(pool, reader);
+  check_mcrouter_placement(pool, reader);
   // Advice about a pool that is broken would only hide what is broken.
   if (reader.error_count() == pool.errors_before) {
     check_server_entries(pool, reader);

@@ -13,6 +13,7 @@
 #include "cli/exit_status.h"
 #include "cli/explain/key_explainer.h"
 #include "cli/explain/model_explainer.h"
+#include "cli/mcrouter_mode.h"
 #include "cli/ring/ring_command.h"
 #include "config/loader.h"
 #include "config/model.h"
@@ -172,7 +173,7 @@ bool needs_pools(const ExplainOptions& options, const config::Model& model) {
 std::unique_ptr<KeyExplainer> make_explainer(const ExplainOptions& options, config::Loaded& loaded,
                                              std::FILE* out, std::FILE* err) {
   const config::LoadedNodes nodes = config::load_nodes(options.paths);
-  loaded = config::load_server_files(options.paths).loaded;
+  loaded = load_any_format(options.paths).loaded;
   std::unique_ptr<KeyExplainer> ring;
   if (nodes.has_ring) {
     fmt::print(err, "{}", nodes.errors_text());

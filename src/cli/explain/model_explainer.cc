@@ -137,10 +137,15 @@ class PoolExplainer final : public KeyExplainer {
     const placement::PlacementOptions& options = pool_.options.placement;
     const placement::Placement::Explained found = placement_->explain(key);
     const bool is_whole = found.hashed_part.size() == key.size();
-    fmt::print(out_, "  hashed   {}{}\n", shown(found.hashed_part),
-               is_whole ? ", the whole key"
-                        : fmt::format(", the part inside {}", shown(options.hash_tag)));
-    fmt::print(out_, "  hash     {} ({})\n", found.hash, placement::name_of(options.hash));
+    if (placement::is_mcrouter_distribution(options.distribution)) {
+      fmt::print(out_, "  hashed   {}{}\n", shown(found.hashed_part),
+                 options.salt.empty() ? "" : ", with the salt " + shown(options.salt));
+    } else {
+      fmt::print(out_, "  hashed   {}{}\n", shown(found.hashed_part),
+                 is_whole ? ", the whole key"
+                          : fmt::format(", the part inside {}", shown(options.hash_tag)));
+      fmt::print(out_, "  hash     {} ({})\n", found.hash, placement::name_of(options.hash));
+    }
     if (found.ring_point) {
       fmt::print(out_, "  point    {}\n", *found.ring_point);
     }

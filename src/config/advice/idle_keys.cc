@@ -68,6 +68,11 @@ constexpr IdleRule kIdleRules[] = {
               kind == placement::DistributionKind::Jump;
      },
      "with this 'distribution'"},
+    {"hash ketama_naming",
+     [](const PoolDraft& pool) {
+       return placement::is_mcrouter_distribution(pool.config.options.placement.distribution);
+     },
+     "with this 'distribution'"},
     {"retry_reads retry_writes retry_budget",
      [](const PoolDraft& pool) { return pool.config.options.retries == 0; }, "with 'retries: 0'"},
     {"wait_max", [](const PoolDraft& pool) { return !pool.config.options.redis.serves_wait; },

@@ -14,8 +14,10 @@
 #include "config/pools/pool_writer.h"
 #include "config/pools/redis_reader.h"
 #include "config/reader.h"
+#include "config/routes/route_arguments.h"
 #include "config/syntax/output_limit_text.h"
 #include "config/tls_reader.h"
+#include "placement/mcrouter_hash.h"
 
 namespace kvferry::config {
 namespace {
@@ -92,7 +94,9 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "distribution",
       .type = ValueType::Enum,
       .default_text = "ketama",
-      .doc = "Mapping from hashes to servers. `ring_memcached` matches memcached's proxy.",
+      .doc = "Mapping from hashes to servers. `ring_memcached` matches memcached's proxy. `ch3` "
+             "and `mcrouter_crc32` match mcrouter: they follow the order of `servers`, have their "
+             "own hash, and skip a key's routing prefix and hash stop.",
       .origin = Origin::Twemproxy,
       .choices = kDistributionWords,
       .scope = Scope::Hashed},
@@ -227,6 +231,22 @@ constexpr Key<Pool> kOurKeys[] = {
       .choices = kNamingWords,
       .scope = Scope::Hashed},
      kPlacementField<&placement::PlacementOptions::naming>},
+    {{.name = "hash_salt",
+      .type = ValueType::Text,
+      .most = static_cast<std::int64_t>(placement::kSaltBytesMax),
+      .doc = "Text that `ch3` and `mcrouter_crc32` append to a key before they hash it.",
+      .scope = Scope::Hashed},
+     kPlacementField<&placement::PlacementOptions::salt>},
+    {{.name = "ch3_weights",
+      .type = ValueType::List,
+      .doc = "For each server, the fraction of its keys that it keeps with `ch3`.",
+      .scope = Scope::Hashed},
+     {[](Pool& pool, const Value& value, Reader& reader) {
+        options(pool).placement.ch3_weights = read_fraction_list(value, reader);
+      },
+      [](const PoolConfig& pool, const Writer&) {
+        return write_fractions(pool.options.placement.ch3_weights);
+      }}},
     {{.name = "connect_timeout",
       .type = ValueType::Duration,
       .least = 1,

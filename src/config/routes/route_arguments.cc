@@ -27,6 +27,8 @@ void for_each_element(const Value& value, std::span<const std::string_view> choi
   }
 }
 
+}  // namespace
+
 std::vector<double> read_fraction_list(const Value& value, Reader& reader) {
   std::vector<double> fractions;
   for_each_element(value, {}, reader, [&](const Value& element) {
@@ -34,8 +36,6 @@ std::vector<double> read_fraction_list(const Value& value, Reader& reader) {
   });
   return fractions;
 }
-
-}  // namespace
 
 void set_child(RouteDraft& draft, const Value& value, Reader& reader) {
   if (auto child = read_route(*value.node, draft, reader)) {

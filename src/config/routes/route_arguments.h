@@ -15,6 +15,8 @@ namespace kvferry::config {
 /// Returns the kinds of data_route_keys.cc, which route_kinds() includes.
 std::span<const RouteKindInfo> data_route_kinds();
 
+std::vector<double> read_fraction_list(const Value& value, Reader& reader);
+
 void set_child(RouteDraft& draft, const Value& value, Reader& reader);
 /// Reads a list of routes, or a mapping that names them by zone.
 void set_children(RouteDraft& draft, const Value& value, Reader& reader);

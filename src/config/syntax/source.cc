@@ -175,7 +175,9 @@ std::string_view Source::raw_line(std::uint32_t number) const {
 }
 
 std::string Source::line(std::uint32_t number) const {
-  const std::string_view whole = raw_line(number);
+  // Each use of a pool keeps its line for a later message, and a generated file may be one line.
+  constexpr std::size_t kLineBytesMax = 1024;
+  const std::string_view whole = raw_line(number).substr(0, kLineBytesMax);
   if (whole.empty() || secret_starts_[number - 1] == kNowhere) {
     return std::string(whole);
   }

@@ -1,5 +1,6 @@
 #include "convergence/stores/key_layout.h"
 
+#include <bit>
 #include <vector>
 
 #include "convergence/model/codec.h"
@@ -32,6 +33,12 @@ void encode_placement(Encoder& out, const backend::PoolOptions& pool) {
       [&out](const auto&... field) { (out.put(field), ...); },
       std::tie(rules.hash, rules.distribution, rules.naming, rules.hash_tag, rules.weights_given,
                rules.filter, rules.hash_seed, rules.ring_naming, rules.ring_points));
+  if (placement::is_mcrouter_distribution(rules.distribution)) {
+    out.put(rules.salt);
+    for (const double weight : rules.ch3_weights) {
+      out.put(std::bit_cast<std::uint64_t>(weight));
+    }
+  }
   // These two rings make their points from addresses, even if the servers have names.
   const bool uses_addresses = rules.distribution == placement::DistributionKind::RingMemcached ||
                               rules.naming == placement::KetamaNaming::Libmemcached;

@@ -78,21 +78,21 @@ TEST(YamlTree, RefusesWhatIsNotUnderstood) {
             "begins with * in quotes");
 }
 
-TEST(YamlTree, AcceptsADepthOf16AndRefusesOneMore) {
+TEST(YamlTree, AcceptsADepthOf64AndRefusesOneMore) {
   const auto nested = [](std::size_t depth) {
     return std::string(depth, '[') + std::string(depth, ']');
   };
   EXPECT_EQ(problem_of(nested(kDepthMax - 1)), "none");
   EXPECT_EQ(problem_of(nested(kDepthMax)), "none");
-  EXPECT_EQ(problem_of(nested(kDepthMax + 1)), "cannot read YAML: nested deeper than 16 levels");
+  EXPECT_EQ(problem_of(nested(kDepthMax + 1)), "cannot read YAML: nested deeper than 64 levels");
 }
 
 TEST(YamlTree, CountsTheDepthThatAliasesAdd) {
-  // The anchor is 10 deep; 6 more around its alias make 16, 7 make 17.
-  const std::string anchor = "- &x [[[[[[[[[[]]]]]]]]]]\n- ";
+  // The anchor is 58 deep; 6 more around its alias make 64, 7 make 65.
+  const std::string anchor = "- &x " + std::string(58, '[') + std::string(58, ']') + "\n- ";
   EXPECT_EQ(problem_of(anchor + "[[[[[*x]]]]]\n"), "none");
   EXPECT_EQ(problem_of(anchor + "[[[[[[*x]]]]]]\n"),
-            "cannot read YAML: nested deeper than 16 levels");
+            "cannot read YAML: nested deeper than 64 levels");
 }
 
 TEST(YamlTree, BoundsWhatAliasesExpandTo) {
