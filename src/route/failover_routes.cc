@@ -11,15 +11,27 @@ std::uint32_t child_of_try(const RouteRun& run, std::uint32_t number) {
   return run.order.empty() ? number : run.order[number];
 }
 
+ErrorClass error_class_of(const request::RouteReply& reply) {
+  if (!reply.failure()) {
+    return ErrorClass::Reply;
+  }
+  return reply.failure().kind == call::FailureKind::Timeout ? ErrorClass::Timeout
+                                                            : ErrorClass::Connection;
+}
+
 }  // namespace
 
 FailoverRoute::FailoverRoute(const RouteSetup& setup, const FailoverOptions& options)
-    : WaitingRoute(setup), options_(options), random_state_(options.seed | 1U) {
+    : WaitingRoute(setup),
+      options_(options),
+      random_state_(options.seed | 1U),
+      saved_failovers_(options.budget_burst) {
   const auto count = static_cast<std::uint32_t>(children().size());
   tries_max_ = options.tries_max == 0 ? count : std::min(count, options.tries_max);
 }
 
 void FailoverRoute::start(RouteRun& run) {
+  saved_failovers_ = std::min(saved_failovers_ + options_.budget, options_.budget_burst);
   if (options_.shuffles) {
     shuffle(run);
   }
@@ -42,7 +54,7 @@ void FailoverRoute::shuffle(RouteRun& run) {
 
 void FailoverRoute::go_on(RouteRun& run) {
   for (;;) {
-    if (run.tries == tries_max_) {
+    if (run.tries == tries_max_ || (run.tries == 1 && !spend_budget())) {
       answer_without_good(run);
       return;
     }
@@ -69,7 +81,20 @@ void FailoverRoute::on_wait_over(RouteRun& run) {
   go_on(run);
 }
 
-bool FailoverRoute::is_good(const RouteRun& run, std::uint32_t child) const {
+bool FailoverRoute::spend_budget() {
+  if (saved_failovers_ < 1) {
+    return options_.budget >= 1;
+  }
+  saved_failovers_ -= 1;
+  return true;
+}
+
+bool FailoverRoute::is_good(RouteRun& run, std::uint32_t child) const {
+  if (options_.deletes_until_found &&
+      run.context().reply(child).code() == request::AnswerCode::NotFound) {
+    const memcache::Command command = run.request().command();
+    return command != memcache::Command::Delete && command != memcache::Command::Md;
+  }
   return options_.goes_on_after_miss ? run.is_hit(child) : run.is_ok(child);
 }
 
@@ -79,6 +104,12 @@ std::optional<std::uint32_t> FailoverRoute::find_answer(RouteRun& run) const {
     if (is_good(run, child)) {
       return child;
     }
+  }
+  const std::uint32_t last = child_of_try(run, run.tries - 1);
+  const auto bit = static_cast<unsigned>(error_class_of(run.context().reply(last)));
+  if (run.context().class_of(last) == request::ResultClass::Any &&
+      (options_.error_classes & (1U << bit)) == 0) {
+    return last;
   }
   return find_final_error(run.context(), options_.final_errors);
 }

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "route/final_error.h"
+#include "route/route_spec.h"
 #include "route/waiting_route.h"
 
 namespace kvferry::route {
@@ -24,6 +25,13 @@ struct FailoverOptions {
   std::optional<base::Micros> wait{};
   std::uint64_t seed = 1;
   FinalErrors final_errors = FinalErrors::Ignore;
+  /// A memcached delete also fails over after NOT_FOUND.
+  bool deletes_until_found = false;
+  /// An error whose ErrorClass has no bit here is final.
+  std::uint8_t error_classes = kAllErrorClasses;
+  /// Each request earns `budget` failovers, of which at most `budget_burst` are saved.
+  double budget = 1;
+  double budget_burst = 1;
 };
 
 /// Tries its children in turn until one gives a good reply. If none does, it returns the last miss,
@@ -37,7 +45,8 @@ class FailoverRoute final : public WaitingRoute {
   void on_wait_over(RouteRun& run) override;
 
   void go_on(RouteRun& run);
-  bool is_good(const RouteRun& run, std::uint32_t child) const;
+  bool spend_budget();
+  bool is_good(RouteRun& run, std::uint32_t child) const;
   /// Returns a child that has given a good answer or a final error, even a late one.
   std::optional<std::uint32_t> find_answer(RouteRun& run) const;
   void answer_without_good(RouteRun& run);
@@ -46,6 +55,7 @@ class FailoverRoute final : public WaitingRoute {
   FailoverOptions options_;
   std::uint32_t tries_max_;
   std::uint64_t random_state_;
+  double saved_failovers_;
 };
 
 /// Asks its first child, which is in the local zone. Without a good reply it asks all others at

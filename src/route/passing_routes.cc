@@ -1,5 +1,9 @@
 #include "route/passing_routes.h"
 
+#include <ctime>
+#include <optional>
+
+#include "base/number_text.h"
 #include "request/redis_answers.h"
 
 namespace kvferry::route {
@@ -10,13 +14,35 @@ using memcache::Request;
 
 namespace {
 
-constexpr std::size_t kExptimeToken = 4;
 constexpr std::string_view kWrongCommandLine = "SERVER_ERROR invalid command for route_ttl\r\n";
 constexpr std::string_view kTooLongLine = "SERVER_ERROR request too long for route_ttl\r\n";
 
 constexpr std::string_view kLimitError = "OVERLOAD kvferry: rate limit of this route reached";
 constexpr std::string_view kNoTtlError =
     "ERR kvferry: a ttl route supports only memcached commands";
+
+/// Returns the number of the token that has the exptime of a classic command, or 0.
+std::size_t exptime_token_of(Command command) {
+  if (command == Command::Gat || command == Command::Gats) {
+    return 2;
+  }
+  if (command == Command::Touch) {
+    return 3;
+  }
+  return memcache::is_storage(command) ? 4 : 0;
+}
+
+/// Returns the seconds for which an item with `exptime` lives.
+std::optional<std::int64_t> lifetime_of(std::string_view exptime) {
+  std::int64_t number = 0;
+  if (!base::read_number(exptime.substr(exptime.starts_with('+') ? 1 : 0), number)) {
+    return std::nullopt;
+  }
+  if (number == 0) {
+    return INT64_MAX;
+  }
+  return number > kRelativeTtlMax ? number - std::time(nullptr) : number;
+}
 
 }  // namespace
 
@@ -83,18 +109,49 @@ void RateLimitRoute::serve(Call& call, const request::RedisAsk& ask) {
   }
 }
 
+bool TtlRoute::replaces(std::string_view exptime, bool only_shortens) const {
+  // A malformed exptime is left for the server to refuse.
+  const std::optional<std::int64_t> asked = lifetime_of(exptime);
+  return mode_ == TtlMode::Strict || (asked && (!only_shortens || asked > lifetime_of(ttl_)));
+}
+
+request::EditError TtlRoute::edit_flag(char letter, bool only_shortens) {
+  const request::FlagToken flag = edited_.find_flag(letter);
+  return flag.is_found && replaces(flag.text, only_shortens)
+             ? edited_.replace_flag(letter, letter, ttl_)
+             : request::EditError::None;
+}
+
 request::EditError TtlRoute::edit(Command command) {
-  if (command != Command::Ms) {
-    return edited_.set_token(kExptimeToken, ttl_);
+  const bool is_limit = mode_ == TtlMode::Max;
+  if (!memcache::is_meta(command)) {
+    const std::size_t token = exptime_token_of(command);
+    return replaces(edited_.token(token), is_limit) ? edited_.set_token(token, ttl_)
+                                                    : request::EditError::None;
   }
-  const request::EditError error = edited_.replace_flag_token('T', flag_);
-  return error == request::EditError::NoSuchToken ? edited_.add_flag('T', ttl_) : error;
+  // The lifetimes of a stale item (md T) and of a lease (mg N) are never extended.
+  const request::EditError error = command == Command::Ms && !edited_.find_flag('T').is_found
+                                       ? edited_.add_flag('T', ttl_)
+                                       : edit_flag('T', is_limit || command == Command::Md);
+  return error != request::EditError::None || mode_ == TtlMode::Strict
+             ? error
+             : edit_flag('N', is_limit || command == Command::Mg);
+}
+
+const RouteChild* TtlRoute::select(Command command, std::string_view /*key*/) const {
+  const bool is_unchanged =
+      mode_ != TtlMode::Strict && !memcache::is_meta(command) && exptime_token_of(command) == 0;
+  return is_unchanged ? children().data() : nullptr;
 }
 
 void TtlRoute::send(Call& call, const Request& request) {
   const Command command = request.command;
-  if (command != Command::Ms && command != Command::Set && command != Command::Add &&
-      command != Command::Cas) {
+  if (const RouteChild* const unchanged = select(command, request.key)) {
+    pass(call, request, *unchanged);
+    return;
+  }
+  if (mode_ == TtlMode::Strict && command != Command::Ms && command != Command::Set &&
+      command != Command::Add && command != Command::Cas) {
     refuse(call, request, kWrongCommandLine);
     return;
   }

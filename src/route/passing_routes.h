@@ -12,6 +12,7 @@
 #include <variant>
 
 #include "route/native_route.h"
+#include "route/route_spec.h"
 #include "route/token_bucket.h"
 
 namespace kvferry::route {
@@ -84,22 +85,25 @@ class RateLimitRoute final : public NativeRoute {
   bool fails_until_limit_;
 };
 
-/// Overrides the TTL of every stored item: flag T of ms, and the exptime of set, add and cas. It
-/// refuses other commands, and all Redis commands.
+/// Overrides or limits each TTL in a memcached request. In strict mode it overrides flag T of ms
+/// and the exptime of set, add and cas, and refuses other commands. It refuses all Redis commands.
 class TtlRoute final : public NativeRoute {
  public:
   /// `ttl` is in the form that a client would send.
-  TtlRoute(const RouteSetup& setup, std::string ttl)
-      : NativeRoute(setup), ttl_(std::move(ttl)), flag_("T" + ttl_) {}
+  TtlRoute(const RouteSetup& setup, std::string ttl, TtlMode mode = TtlMode::Strict)
+      : NativeRoute(setup), ttl_(std::move(ttl)), mode_(mode) {}
+  const RouteChild* select(memcache::Command command, std::string_view key) const override;
   using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
   void serve(call::Call& call, const request::RedisAsk& ask) override;
   request::EditError edit(memcache::Command command);
+  request::EditError edit_flag(char letter, bool only_shortens);
+  bool replaces(std::string_view exptime, bool only_shortens) const;
 
   std::string ttl_;
-  std::string flag_;
+  TtlMode mode_;
   request::RouteRequest edited_;  // Used within send() only.
 };
 

@@ -27,7 +27,7 @@ class RenameRoute final : public NativeRoute {
   ~RenameRoute() override;
 
   using RoutingTarget::send;
-  /// Refuses memcached requests, because their replies contain the key.
+  /// Refuses memcached requests, which need a MemcacheRenameRoute.
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:

@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "call/target.h"
+#include "placement/hash_spooky.h"
+#include "placement/mcrouter_hash.h"
 #include "request/redis_answers.h"
 #include "request/redis_ask.h"
 #include "request/route_command.h"
@@ -178,13 +180,25 @@ class ReplicatedPin final : public call::RedisPin {
   ~ReplicatedPin() = default;
 
   const RouteSetup& setup_;
-  Replication replication_;
+  const Replication& replication_;
   call::RedisPinPtr pin_;
 };
 
 }  // namespace
 
 bool Replication::covers(std::string_view key) const noexcept {
+  if (!sample.keys.empty() &&
+      !std::ranges::binary_search(sample.keys, placement::routing_key_of(key))) {
+    return false;
+  }
+  if (sample.from > 0 || sample.to < 1) {
+    // The hash and the rounding select the same keys as a shadow of mcrouter.
+    const std::uint32_t hash = placement::hash_spooky32(placement::routing_key_of(key), 0);
+    if (hash < static_cast<std::uint32_t>(sample.from * UINT32_MAX) ||
+        hash > static_cast<std::uint32_t>(sample.to * UINT32_MAX)) {
+      return false;
+    }
+  }
   return percent >= kAllKeysPercent || store::hash_of(key) % kAllKeysPercent < percent;
 }
 

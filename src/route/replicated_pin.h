@@ -21,6 +21,7 @@
 #include "call/redis_pin.h"
 #include "protocol/redis_commands/request.h"
 #include "route/native_route.h"
+#include "route/route_spec.h"
 
 namespace kvferry::route {
 
@@ -29,13 +30,15 @@ struct Replication {
   std::uint32_t percent = 100;  // Of keys.
   bool is_awaited = false;      // The first error of a child then replaces the reply.
   bool is_mirror = false;  // Only the first child answers clients, so the others may fall behind.
+  KeySample sample{};
 
-  /// Returns whether `key` is among the replicated keys. The choice depends only on its hash.
+  /// Returns whether `key` is among the replicated keys.
   bool covers(std::string_view key) const noexcept;
 };
 
 /// Reserves a connection through the first child in `setup`, for `request` and the commands after
-/// it. On failure it answers `call` with the reason and returns null.
+/// it. On failure it answers `call` with the reason and returns null. `setup` and `replication`
+/// must belong to the route.
 call::RedisPinPtr pin_replicated(const RouteSetup& setup, const Replication& replication,
                                  call::Call& call, const redis::Request& request, call::PinUse use);
 

@@ -16,8 +16,8 @@ namespace kvferry::route {
 /// The base of routes that send a write to more than one child.
 class ReplicatingRoute : public WaitingRoute {
  public:
-  ReplicatingRoute(const RouteSetup& setup, const Replication& replication)
-      : WaitingRoute(setup), replication_(replication) {}
+  ReplicatingRoute(const RouteSetup& setup, Replication replication)
+      : WaitingRoute(setup), replication_(std::move(replication)) {}
 
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) final {
     return pin_replicated(setup(), replication_, call, request, use);
@@ -53,7 +53,22 @@ class AllFastestRoute final : public ReplicatingRoute {
 /// Waits for all children. Returns the first error in their order, or else the last child's reply.
 class AllSyncRoute final : public ReplicatingRoute {
  public:
-  explicit AllSyncRoute(const RouteSetup& setup) : ReplicatingRoute(setup, {.is_awaited = true}) {}
+  /// With `returns_worst`, a miss or a refused write takes precedence over a success.
+  explicit AllSyncRoute(const RouteSetup& setup, bool returns_worst = false)
+      : ReplicatingRoute(setup, {.is_awaited = true}), returns_worst_(returns_worst) {}
+
+ private:
+  void start(RouteRun& run) override;
+  void on_wait_over(RouteRun& run) override;
+
+  bool returns_worst_;
+};
+
+/// Replies once more than half of its children have the same outcome, such as a hit, NOT_STORED or
+/// an error. Without a majority it returns the most frequent outcome, and the worst among equals.
+class AllMajorityRoute final : public ReplicatingRoute {
+ public:
+  explicit AllMajorityRoute(const RouteSetup& setup) : ReplicatingRoute(setup, {}) {}
 
  private:
   void start(RouteRun& run) override;
@@ -74,6 +89,7 @@ class AllAsyncRoute final : public ReplicatingRoute {
 struct SplitOptions {
   std::uint32_t percent = 100;  // The share of keys; all requests for one key are treated alike.
   bool writes_only = false;     // Only transactions and commands that may change an item.
+  KeySample sample{};
 };
 
 /// Returns the reply of its first child, and mirrors the request to the others. With one child it
@@ -81,7 +97,8 @@ struct SplitOptions {
 class SplitRoute final : public ReplicatingRoute {
  public:
   explicit SplitRoute(const RouteSetup& setup, const SplitOptions& options = {})
-      : ReplicatingRoute(setup, {.percent = options.percent, .is_mirror = true}),
+      : ReplicatingRoute(setup,
+                         {.percent = options.percent, .is_mirror = true, .sample = options.sample}),
         writes_only_(options.writes_only) {}
 
  private:

@@ -28,7 +28,7 @@ using SharedBucket = std::shared_ptr<SharedTokenBucket>;
 /// points to must outlive the route.
 struct RouteResources {
   std::uint64_t seed = 1;  // Seeds the random choices of Random and Failover.
-  bool is_redis = false;   // Commands and NearCache serve Redis commands, not those of memcached.
+  bool is_redis = false;   // The route serves Redis commands, not those of memcached.
   SharedBucket bucket{};   // The bucket that all workers share. Null gives RateLimit its own.
   local::NearSpace near_space{};              // Near caches with equal spaces share their copies.
   local::NearStores* near_stores = nullptr;   // NearCache requires this.
@@ -38,8 +38,9 @@ struct RouteResources {
   FinalErrors final_errors = FinalErrors::Ignore;  // For Failover, ZoneFailover and AllFastest.
 };
 
-/// Builds the route that `spec` describes on the children in `setup`; `spec.children` is not read.
-/// Returns null if `spec` names a pool, or if a resource that the route requires is missing.
+/// Builds the route that `spec` describes on the children in `setup`; only the kinds that scripts
+/// lack read `spec.children`. Returns null if `spec` names a pool, or if a resource that the route
+/// requires is missing.
 std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup& setup,
                                         const RouteResources& resources);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "placement/mcrouter_hash.h"
 #include "protocol/redis_commands/command_table.h"
 #include "request/key_effect.h"
 #include "route/command_choice.h"
@@ -44,8 +45,9 @@ call::Target* SelectingRoute::next_target(const redis::Command& command, std::st
   return child != nullptr && child->serves_redis() ? child->target : nullptr;
 }
 
-PrefixRoute::PrefixRoute(const RouteSetup& setup, const std::vector<std::string>& prefixes)
-    : SelectingRoute(setup) {
+PrefixRoute::PrefixRoute(const RouteSetup& setup, const std::vector<std::string>& prefixes,
+                         bool skips_routing_prefix)
+    : SelectingRoute(setup), skips_routing_prefix_(skips_routing_prefix) {
   for (std::size_t i = 0; i < prefixes.size(); ++i) {
     by_prefix_.emplace(prefixes[i], &children()[i]);
     sizes_.push_back(prefixes[i].size());
@@ -58,6 +60,9 @@ PrefixRoute::PrefixRoute(const RouteSetup& setup, const std::vector<std::string>
 }
 
 const RouteChild* PrefixRoute::find(std::string_view key) const {
+  if (skips_routing_prefix_) {
+    key.remove_prefix(placement::routing_prefix_of(key).size());
+  }
   for (const std::size_t size : sizes_) {
     if (key.size() < size) {
       continue;

@@ -41,7 +41,8 @@ class SelectingRoute : public NativeRoute {
 class PrefixRoute final : public SelectingRoute {
  public:
   /// Child i gets the keys with `prefixes[i]`. An optional extra child gets all other keys.
-  PrefixRoute(const RouteSetup& setup, const std::vector<std::string>& prefixes);
+  PrefixRoute(const RouteSetup& setup, const std::vector<std::string>& prefixes,
+              bool skips_routing_prefix = false);
 
   const RouteChild* select(memcache::Command /*command*/, std::string_view key) const override {
     return find(key);
@@ -64,6 +65,7 @@ class PrefixRoute final : public SelectingRoute {
   std::unordered_map<std::string, const RouteChild*, TextHash, std::equal_to<>> by_prefix_;
   std::vector<std::size_t> sizes_;  // The distinct prefix lengths, longest first.
   const RouteChild* fallback_ = nullptr;
+  bool skips_routing_prefix_;
 };
 
 /// Selects by the memcached command.

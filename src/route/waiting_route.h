@@ -110,7 +110,7 @@ class WaitingRoute : public NativeRoute {
   ~WaitingRoute() override;
 
   using RoutingTarget::send;
-  void send(call::Call& call, const memcache::Request& request) final;
+  void send(call::Call& call, const memcache::Request& request) override;
   std::size_t free_runs_for_test() const { return free_.size(); }
 
  protected:

@@ -22,7 +22,7 @@ A reload runs the scripts again, but changing `file` or `arg` needs a restart.)"
 
 constexpr std::string_view kRoutesNote =
     R"(Each entry is a listener that routes requests among pools, which then need no listener of their own. Routes can be
-nested; see [examples/routes.yml](../examples/routes.yml) and, for Redis, [redis.md](redis.md#routes). The embedded store serves both protocols.
+nested; see [routes.md](routes.md), [examples/routes.yml](../examples/routes.yml) and, for Redis, [redis.md](redis.md#routes). The embedded store serves both protocols.
 
 A multi-key `get` stays batched if one pool has all its keys, and is otherwise sent key by key. Routes buffer whole values, and refuse
 keyless commands such as `flush_all`. Their counters appear in `stats routes` and `kvferry_route_events_total`, by default under the entry's

@@ -328,7 +328,8 @@ constexpr Key<Draft> kNearKeys[] = {
       .default_text = "ttl",
       .doc = "`ttl` sees other writers after `ttl`, and `tracked` at once. `tracked` needs Redis "
              "clients and Redis 6 or later, and is refused above a `failover`, `zfailover`, "
-             "`allfastest` or `random` route. Both send `PTTL` before each Redis miss, so that no "
+             "`allfastest`, `allmajority`, `random`, `warmup`, `levels` or `migrate` route. Both "
+             "send `PTTL` before each Redis miss, so that no "
              "reply outlives its key. If the server refuses `PTTL`, `tracked` caches nothing. A "
              "memcached reply can outlive its item by up to `ttl`.",
       .choices = kNearModeWords},

@@ -7,6 +7,7 @@
 #include "config/advice/idle_keys.h"
 #include "route/keys/child_placement.h"
 #include "route/keys/routing_prefix.h"
+#include "route/tiers/tier_depth.h"
 
 namespace kvferry::config {
 namespace {
@@ -75,6 +76,9 @@ class RouteRules {
   }
 
   void check_fill(std::string_view second_child) {
+    require(route::tier_depth(spec_) <= route::kTierDepthMax, second_child,
+            fmt::format("is part of more than {} nested warmup and levels routes",
+                        route::kTierDepthMax));
     require_memcache(spec_.fill.miss_ttl.has_value(), "miss_ttl");
     warn_unless(spec_.fill.miss_ttl.has_value(), "miss_refresh", "'miss_ttl'");
     require(!spec_.fill.invalidates || spec_.children.size() != 2 ||

@@ -3,13 +3,17 @@
 #include <cstddef>
 #include <cstdint>
 #include <fmt/format.h>
+#include <numeric>
 #include <optional>
 #include <utility>
 
 #include "base/json_text.h"
 #include "config/routes/route_reader.h"
 #include "protocol/memcache/command.h"
-#include "store/key.h"
+#include "route/keys/child_placement.h"
+#include "route/keys/key_rewrite.h"
+#include "route/keys/region_table.h"
+#include "route/replicated_pin.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -24,20 +28,13 @@ RoutePath with_step(RoutePath path, std::string_view step) {
   return path;
 }
 
-/// The longest matching prefix wins, as in route::PrefixRoute.
 void follow_prefix(const RouteSpec& spec, const RoutePath& path, std::vector<RoutePath>& paths) {
-  std::optional<std::size_t> best;
-  for (std::size_t at = 0; at < spec.prefixes.size(); ++at) {
-    if (path.key.starts_with(spec.prefixes[at]) &&
-        (!best || spec.prefixes[at].size() > spec.prefixes[*best].size())) {
-      best = at;
-    }
-  }
-  if (best) {
+  const std::optional<std::size_t> best = route::child_by_prefix(spec, path.key);
+  if (best && *best < spec.prefixes.size()) {
     std::string step = "map ";
     base::append_json_string(step, spec.prefixes[*best]);
     follow_route(spec.children[*best], with_step(path, step), paths);
-  } else if (spec.children.size() > spec.prefixes.size()) {
+  } else if (best) {
     follow_route(spec.children.back(), with_step(path, "default"), paths);
   } else {
     paths.push_back(with_step(path, "no prefix matches, and there is no default"));
@@ -58,18 +55,29 @@ std::string role_of_child(const RouteSpec& spec, std::size_t at) {
   if (spec.kind == RouteKind::Split && at != 0) {
     return spec.writes_only ? " copy of writes" : " copy";
   }
+  if (spec.kind == RouteKind::WarmUp) {
+    return at == 0 ? " cold" : " warm";
+  }
+  if (spec.kind == RouteKind::Migrate) {
+    return at == 0 ? " from" : " to";
+  }
   if (at < spec.zones.size()) {
     return " zone " + spec.zones[at];
   }
   return spec.children.size() == 1 ? "" : fmt::format(" child {}", at + 1);
 }
 
-/// A split copies the requests for a fixed part of the keys, as in route::SplitRoute.
-std::size_t children_reached(const RouteSpec& spec, std::string_view key) {
-  constexpr std::uint64_t kHundred = 100;
-  const bool is_left_out =
-      spec.kind == RouteKind::Split && store::hash_of(key) % kHundred >= spec.percent;
-  return is_left_out ? 1 : spec.children.size();
+std::vector<std::uint32_t> children_reached(const RouteSpec& spec, std::string_view key) {
+  std::vector<std::uint32_t> reached(spec.children.size());
+  std::iota(reached.begin(), reached.end(), 0U);
+  if (spec.kind == RouteKind::Regions) {
+    route::RegionTable(spec).match(key, reached);
+  } else if (spec.kind == RouteKind::Hash) {
+    reached.assign(1, route::place_children(spec).value()->explain(key).index);
+  } else if (!route::Replication{.percent = spec.percent, .sample = spec.sample}.covers(key)) {
+    reached.resize(1);
+  }
+  return reached;
 }
 
 void follow_route(const RouteSpec& spec, RoutePath path, std::vector<RoutePath>& paths) {
@@ -88,13 +96,13 @@ void follow_route(const RouteSpec& spec, RoutePath path, std::vector<RoutePath>&
     return;
   }
   if (spec.kind == RouteKind::Rename) {
-    const std::string from = spec.prefixes.empty() ? std::string() : spec.prefixes.front();
-    if (path.key.starts_with(from)) {
-      path.key.replace(0, from.size(), spec.text);
-    }
+    route::KeyRewrite(spec).apply(std::string(path.key), path.key);
   }
-  const std::size_t count = children_reached(spec, path.key);
-  for (std::size_t at = 0; at < count; ++at) {
+  const std::vector<std::uint32_t> reached = children_reached(spec, path.key);
+  if (reached.empty()) {
+    paths.push_back(with_step(path, "no routing prefix matches"));
+  }
+  for (const std::uint32_t at : reached) {
     follow_route(spec.children[at], with_step(path, word + role_of_child(spec, at)), paths);
   }
 }

@@ -141,7 +141,7 @@ TEST(RouteReader, ReadsAnEntryForClientsOfRedis) {
 TEST(RouteReader, TellsWhatDoesNotFitTheProtocol) {
   const std::pair<const char*, const char*> cases[] = {
       {"default: m", "pool 'm' speaks memcache, but this entry of routes serves redis clients"},
-      {"default: {ttl: {child: a, ttl: 5}}", "route 'ttl' is for entries with protocol: memcache"},
+      {"default: {ttl: {child: a, ttl: 5}}", "'ttl' needs 'mode: max'"},
       {"default: {commands: {nothing: a}}", "'nothing' is not a command or category of Redis"},
       {"default: {commands: {\"@nothing\": a}}",
        "'@nothing' is not a command or category of Redis"},
@@ -154,10 +154,8 @@ TEST(RouteReader, TellsWhatDoesNotFitTheProtocol) {
     EXPECT_NE(loaded.text().find(problem), std::string::npos) << text << "\n" << loaded.text();
   }
   const Loaded memcached =
-      load_routes("    - {listen: \"h:1\", default: {rename: {child: a, to: x}}}\n");
-  EXPECT_NE(memcached.text().find("route 'rename' is for entries with protocol: redis"),
-            std::string::npos)
-      << memcached.text();
+      load_routes("    - {listen: \"h:1\", default: {rename: {child: a, from: a, to: x y}}}\n");
+  EXPECT_NE(memcached.text().find("cannot have spaces"), std::string::npos) << memcached.text();
   const Loaded password = load_routes("    - {listen: \"h:1\", redis_auth: x, default: a}\n");
   EXPECT_NE(password.text().find("'redis_auth' needs 'protocol: redis'"), std::string::npos)
       << password.text();
