@@ -12,6 +12,10 @@ _kvferry() {
     config:) words='show convert keys' options='' ;;
     config:*) options='-c' ;;
     explain:*) options='-c --pool --hex --tsv --keys' ;;
+    mcrouter:*)
+      options='--port --listen-addresses --config --config-file --config-str --validate-config --print-config --num-proxies
+        --route-prefix --async-dir --asynclog-disable --big-value-split-threshold --server-timeout --log-path --admin'
+      ;;
     memcached:*) options='--listen --port --unix-socket --user --memory-limit --conn-limit --threads --daemon --pidfile --extended' ;;
     ring:) words='init backup restore status repair scrub leave join force remove failover' options='--add --remove' ;;
     ring:init)
@@ -28,7 +32,7 @@ _kvferry() {
     *)
       options='--config --listen --backend --admin --memory --workers --io --test-conf --daemonize --output --verbose --pid-file
         --stats-port --stats-addr --describe-stats --version'
-      [[ -n $command ]] || words='check config explain memcached ring upgrade help version'
+      [[ -n $command ]] || words='check config explain mcrouter memcached ring upgrade help version'
       [[ $previous != --io ]] || words='auto uring epoll'
       ;;
   esac

@@ -45,7 +45,7 @@ _kvferry_command() {
       _arguments '*-c[configuration]:file:_files' '--pool[use this pool]:pool:' '--hex[keys are hexadecimal]' \
         '--tsv[print one line for each key]' '--keys[count the keys of a file by backend]:file:_files' '*:key:'
       ;;
-    memcached) _arguments -- ;;
+    mcrouter | memcached) _arguments -- ;;
     ring) _kvferry_ring ;;
     upgrade) _arguments '1:takeover socket:_files' ;;
   esac
@@ -56,6 +56,7 @@ _kvferry() {
     'check:check a configuration'
     'config:print a configuration or the reference of its keys'
     'explain:show where a key goes'
+    "mcrouter:serve with mcrouter's command line and JSON"
     "memcached:serve with memcached's command line"
     'ring:inspect or operate a ring'
     'upgrade:replace a running process and keep its clients connected'

@@ -146,11 +146,7 @@ class FileLowering {
     Members children;
     for (const Region& region : regions) {
       const Node& at = *region.json;
-      const Node* route = handles_.lower(at);
-      if (settings_.chunk_bytes != 0) {
-        route = out_.route(at, "chunks",
-                           {{"child", route}, {"size", out_.number(at, settings_.chunk_bytes)}});
-      }
+      const Node* const route = handles_.lower(at);
       children.emplace_back(out_.text(at, fmt::format("{}", fmt::join(region.aliases, " ")))->text,
                             keeps_prefixes_ ? route : out_.without_routing_prefix(*route));
     }
@@ -179,6 +175,10 @@ class FileLowering {
   }
 
   const Node* lower_process(const Node* route) {
+    if (settings_.chunk_bytes != 0) {
+      route = out_.route(root_, "chunks",
+                         {{"child", route}, {"size", out_.number(flags_, settings_.chunk_bytes)}});
+    }
     const Node* const entry =
         out_.mapping(root_, {{"name", setting(kEntryName)},
                              {"listen", lower_listeners()},

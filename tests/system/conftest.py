@@ -17,6 +17,7 @@ from support import kvferry as kvferry_support  # noqa: E402
 from support import redis_programs, schedule  # noqa: E402
 from support.fake_backend import FakeBackend  # noqa: E402
 from support.load import Load  # noqa: E402
+from support.mcrouter_mode import McrouterMode  # noqa: E402
 from support.memcached import Memcached  # noqa: E402
 from support.memcached_mode import MemcachedMode  # noqa: E402
 from support.redis import RedisServer, RedisWire  # noqa: E402
@@ -152,6 +153,16 @@ def memcached_mode(tmp_path, cleanup, io):
         folder = tmp_path / ("memcached-mode%d" % count)
         folder.mkdir()
         server = MemcachedMode(folder, io, *args, **options)
+        cleanup.add(server.stop)
+        return server
+    return start
+
+
+@pytest.fixture
+def mcrouter(tmp_path_factory, cleanup, io):
+    """mcrouter(config, *args) starts `kvferry mcrouter` on the engine of the test; it must end cleanly."""
+    def start(config, *args):
+        server = McrouterMode(tmp_path_factory.mktemp("mcrouter"), config, io, *args)
         cleanup.add(server.stop)
         return server
     return start

@@ -28,9 +28,9 @@ def long_options(text: str) -> set:
 
 
 def documented_words() -> set:
-    """Returns all subcommands, their actions and their long options. memcached's options have their own --help."""
+    """Returns all subcommands, their actions and their long options. Two commands list theirs only in --help."""
     words = {*subcommands(), *long_options(run("--help").stdout)}
-    for command in set(subcommands()) - {"memcached"}:
+    for command in set(subcommands()) - {"mcrouter", "memcached"}:
         usage = run(command, "--help").stdout
         words |= long_options(usage)
         for actions in re.findall(rf"^(?:usage:)? +kvferry {command} ([a-z|]+)", usage, re.MULTILINE):
@@ -129,7 +129,8 @@ def test_bash_completes_every_subcommand_and_option(prefix):
     assert offered("ring", "re") == {"repair", "remove", "restore"}
     assert offered("--io", "") == {"auto", "uring", "epoll"}
     assert offered("check", "") == set()  # bash then completes file names.
-    assert offered("memcached", "-") <= long_options(run("memcached", "--help").stdout)
+    for command in ("mcrouter", "memcached"):
+        assert offered(command, "-") <= long_options(run(command, "--help").stdout)
     contexts = [[], *([command] for command in subcommands()), ["ring", "init"], ["ring", "status"], ["ring", "join"],
                 ["ring", "restore"], ["ring", "failover"]]
     assert documented_words() <= {word for context in contexts for start in ("", "-") for word in offered(*context, start)}
