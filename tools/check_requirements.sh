@@ -28,7 +28,7 @@ has_module nlohmann_json || has_header nlohmann/json_fwd.hpp || lacks json-devel
 has_lua || lacks lua-devel lua54 lua5.4-dev
 status=0
 if [ -n "$fedora" ]; then
-  report "kvferry cannot be built yet. Install these packages as root, and try again:"
+  report "kvferry cannot be built yet. Install these packages as root (Lua must be 5.4), and try again:"
   status=1
 fi
 

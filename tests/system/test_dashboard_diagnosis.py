@@ -141,3 +141,15 @@ def test_long_names_fit_a_phone(page, kvferry, memcached, wire):
         save_screenshot(page, "long-names")
         check_phone_layout(page, "long-names")
         page.wait_text("#slow-log", "%s → %s" % (name, label))
+
+
+def test_without_chart_js_the_page_says_so_and_keeps_its_figures(page, kvferry, cleanup):
+    admin = AdminPort()
+    kvferry(store() + "kvferry:\n" + admin.settings)
+    hidden = page.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument",
+                                         {"source": "Object.defineProperty(globalThis, 'Chart', { set() {} })"})
+    cleanup.add(lambda: page.driver.execute_cdp_cmd("Page.removeScriptToEvaluateOnNewDocument", hidden))
+    page.driver.get(admin.url)
+    page.wait_text("#memory .plot", "built without Chart.js")
+    page.wait_text("#memory .readout", "MiB")
+    save_screenshot(page, "without-charts")
