@@ -168,6 +168,8 @@ bool RedisEffects::has_changed_nothing() const {
       return was_absent;
     case Id::Setrange:
       return words[3].empty();
+    case Id::Rename:
+      return words[1] == words[2];
     case Id::Hgetex:
       return !has_among(words, 2, {"ex", "px", "exat", "pxat", "persist"}) ||
              has_only_unchanged_fields(reply);
