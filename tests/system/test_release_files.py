@@ -11,7 +11,7 @@ from support.commands import call
 from support.durable import PATIENCE_SECONDS, durable_pool
 from support.kvferry import ROOT, program
 from support.ports import free_port
-from support.process import IS_SANITIZED, Process
+from support.process import IS_SANITIZED, Process, is_listening, wait_for
 from support.redis import RedisWire
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="chroot needs root")
@@ -37,6 +37,7 @@ def count_through_restarts(command, port, log, cleanup) -> list:
             counts.append(client.value("INCR", "n"))
         if is_killed:
             server.kill()
+            wait_for(lambda: not is_listening(port), PATIENCE_SECONDS, "the kernel has closed the listener that io_uring held")
         else:
             assert server.terminate() == 0, server.output()
     return counts

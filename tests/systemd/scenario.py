@@ -180,6 +180,21 @@ def check_units_of_other_types():
         stop(unit)
 
 
+def check_the_source_install():
+    """Runs the commands of the installed manual, after the package and its user have gone."""
+    call("dpkg", "--purge", "kvferry")
+    call("userdel", "kvferry")
+    call("cp", "--recursive", PACKAGES / "source/usr/local", "/usr")
+    blocks = Path("/usr/local/share/doc/kvferry/docs/operations.md").read_text().split("```")
+    call("sh", "-ec", next(block for block in blocks if "systemd-sysusers" in block).removeprefix("sh").replace("sudo ", ""))
+    assert Path("/proc", show("MainPID"), "exe").resolve() == Path("/usr/local/bin/kvferry")
+    cache = Keys(CACHE_PORT)
+    cache.check_and_add()
+    call("systemctl", "reload", "kvferry")
+    count_after("source install and reload", cache)
+    stop()
+
+
 def main():
     if "User Mode Linux" not in Path("/proc/cpuinfo").read_text():
         sys.exit("this is not the guest; start tests/systemd/run instead")
@@ -187,6 +202,7 @@ def main():
         check_the_package()
         check_other_places_for_the_snapshot()
         check_units_of_other_types()
+        check_the_source_install()
         print("scenario: passed")
     except (AssertionError, OSError):
         subprocess.run(["journalctl", "--no-pager", "--lines", "40"], check=False)
