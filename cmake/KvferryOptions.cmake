@@ -52,6 +52,8 @@ target_compile_options(kvf_flags INTERFACE -fno-exceptions
   -Woverloaded-virtual $<$<CXX_COMPILER_ID:Clang>:-Wnull-dereference> -Wimplicit-fallthrough
   # std::stable_sort of libstdc++ 12 calls what it has deprecated itself, and clang 19 blames the caller.
   $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>
+  # g++ wants a virtual destructor even in a final class, and clang 21 objects to that.
+  $<$<AND:$<CXX_COMPILER_ID:Clang>,$<VERSION_GREATER_EQUAL:$<CXX_COMPILER_VERSION>,21>>:-Wno-unnecessary-virtual-specifier>
   $<$<BOOL:${KVFERRY_WERROR}>:-Werror>)
 
 if(KVFERRY_SANITIZE)

@@ -154,14 +154,15 @@ std::string obstacle_of(const Node& node, Condition condition) {
   }
   if (node.membership.is_undecided()) {
     return node.membership.obstacle() +
-           "; requests fail meanwhile, unless you declare the ring new with `force`";
+           "; requests fail meanwhile, unless you declare the ring new with `kvferry ring force`, "
+           "which can lose writes if a missing member has data";
   }
   if (node.state.get().phase < Phase::Enforced) {
     return node.membership.obstacle();
   }
   if (condition == Condition::Recovering && !node.recovery.obstacle().empty()) {
     return node.recovery.obstacle() +
-           "; bring it back, or accept the loss of what only it has with `force`";
+           "; bring it back, or accept the loss of what only it has with `kvferry ring force`";
   }
   const std::string& scan_refusal = node.state.figures().scan_refusal;
   const bool needs_scan =

@@ -140,7 +140,6 @@ class RedisPin final : public call::RedisPin,
   Debt debt_ = Debt::Nothing;
   call::Unblocking unblocking_ = call::Unblocking::Timeout;  // The mode of asker_.
   call::PinUse use_ = call::PinUse::Transaction;
-  bool is_in_multi_ = false;    // The server has received MULTI.
   bool is_counted_on_ = false;  // The client relies on watched keys or queued commands.
   bool is_asking_id_ = false;
 };
