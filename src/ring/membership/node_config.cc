@@ -13,20 +13,20 @@ std::string address_text(std::string_view host, std::uint16_t port) {
   return text.append(host).append(has_colons ? "]:" : ":").append(std::to_string(port));
 }
 
-using KeyRule = std::pair<std::uint32_t, std::string>;  // n_val and ordering_datacenter.
+using BucketRule = std::pair<std::uint32_t, std::string>;  // n_val and ordering_datacenter.
 
 /// Returns the rule of each bucket type that differs from the default, and the default itself under
 /// the empty name, which no type can have.
-std::map<std::string, KeyRule> key_rules_of(const NodeConfig& node) {
+std::map<std::string, BucketRule> key_rules_of(const NodeConfig& node) {
   const auto rule_of = [&node](const BucketType& type) {
-    return KeyRule(type.copies_max, type.ordering_datacenter.empty()
-                                        ? node.convergence.ordering_datacenter
-                                        : type.ordering_datacenter);
+    return BucketRule(type.copies_max, type.ordering_datacenter.empty()
+                                           ? node.convergence.ordering_datacenter
+                                           : type.ordering_datacenter);
   };
   const BucketTypes types(node.bucket_types, node.default_bucket_type);
   const BucketType* const default_type = types.default_type();
-  const KeyRule usual = rule_of(default_type == nullptr ? BucketType{} : *default_type);
-  std::map<std::string, KeyRule> rules{{"", usual}};
+  const BucketRule usual = rule_of(default_type == nullptr ? BucketType{} : *default_type);
+  std::map<std::string, BucketRule> rules{{"", usual}};
   for (const BucketType& type : types.all()) {
     if (rule_of(type) != usual) {
       rules.emplace(type.name, rule_of(type));

@@ -10,7 +10,7 @@ namespace kvferry::net::srv_answer_test {
 const std::vector<unsigned char> kResponse = {
     0, 1, 0x81, 0x80, 0, 1, 0, 2, 0, 0, 0, 0,
     1, 's', 0, 0, 33, 0, 1,
-    0xc0, 12, 0, 33, 0, 1, 0, 0, 1, 0,  0, 10, 0, 1, 0, 5, 0x18, 0xeb, 1, 'a', 0xc0, 12,
+    0xc0, 12, 0, 33, 0, 1, 0, 0, 1, 0,  0, 11, 0, 1, 0, 5, 0x18, 0xeb, 1, 'a', 1, 's', 0,
     0xc0, 12, 0, 33, 0, 1, 0, 0, 0, 30, 0, 9,  0, 2, 0, 0, 0,    7,    1, 'b', 0};
 // clang-format on
 
