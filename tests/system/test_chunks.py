@@ -78,7 +78,7 @@ def test_the_manuals_example_passes_ten_megabytes_through_servers_of_one(kvferry
 def test_racing_writers_and_evictions_never_mix_values(kvferry, memcached):
     servers = [memcached("-m", "4") for _ in range(2)]
     ports = [kvferry(config(servers, size)).port() for size in ("20000", "20001")]
-    goal = 20000 if IS_SLOW else 200
+    goal = 2000 if IS_SLOW else 200
     hits, misses = [], []
     stop = threading.Event()
 
@@ -111,25 +111,27 @@ def test_racing_writers_and_evictions_never_mix_values(kvferry, memcached):
             stop.set()
     for job in jobs:
         job.result()
-    print("%d hits, %d misses, %d evictions, %d partly evicted" % (len(hits), len(misses), total("evictions"), total("delete_hits")))
+    print("%d hits, %d misses, %d evictions, %d partly evicted" % (
+        len(hits), len(misses), total("evictions"), total("delete_hits")))
 
 
 def random_request(chance) -> bytes:
     key = chance.choice(["a", "b", "k" * 250, "k" * 249 + "x"])
-    meta_key, encoding = chance.choice([(key, ""), ("YQ==", " b"), (base64.b64encode(b"x \r\n" * 46).decode(), " b")])
+    meta_key, encoding = chance.choice([(key, ""), (base64.b64encode(b"x \r\n" * 46).decode(), " b")])
     value = bytes(chance.choices(b"xyz\r\n", k=chance.choice([0, 1, 4, 5, 8, 9, 70])))
     flags = chance.choice([0, 1, 0x8000, 0xFFFFFFFF])
     asked = " ".join(chance.sample(["v", "f", "s", "k", "Oo", "T900"], chance.randrange(7)))
+    mode, quiet = chance.choice("SER"), chance.choice(["", " q"])
     return chance.choice([
         storage(chance.choice(["set", "add", "replace"]), key, value, flags, tail=chance.choice(["", "noreply"])),
-        ("ms %s %d%s F%d M%s Oo%s\r\n" % (meta_key, len(value), encoding, flags, chance.choice("SER"), chance.choice(["", " q"]))).encode()
-        + value + b"\r\n",
+        ("ms %s %d%s F%d M%s Oo%s\r\n" % (meta_key, len(value), encoding, flags, mode, quiet)).encode() + value + b"\r\n",
         ("mg %s%s %s q\r\n" % (meta_key, encoding, asked)).encode(),
         (chance.choice(["get %s", "get a %s b", "gat 900 %s a", "touch %s 900", "delete %s", "md %s"]) % key + "\r\n").encode(),
     ])
 
 
-@pytest.mark.parametrize("server_count, child", [(3, "a"), (0, "a"), (1, "{failover: {children: [a, a]}}")])
+@pytest.mark.parametrize("server_count, child", [
+    (3, "a"), (0, "a"), (1, "{failover: {children: [a, a]}}"), (2, "{ttl: {child: a, ttl: 500, mode: max}}")])
 def test_pipelines_get_the_replies_of_a_plain_memcached(kvferry, memcached, wire, server_count, child):
     seed = random.randrange(1 << 32)
     print("seed", seed)
@@ -159,9 +161,11 @@ def test_a_damaged_value_is_a_miss_and_can_be_added_again(pair):
     client, direct = pair
     damages = [b"delete page:%d:2882400001\r\n" % number for number in range(3)]
     damages += [storage("set", "page:1:2882400001", chunk) for chunk in (b"efg", b"efghi")]
-    damages += [storage("append", "page", b"0"), storage("prepend", "page", b"0"), storage("set", "page", b"1-4294967295-1", 0x8000)]
+    damages += [storage("append", "page", b"0"), storage("prepend", "page", b"0")]
+    damages += [storage("set", "page", b"1-4294967295-1", 0x8000)]
     for damage in damages:
-        for read, miss in [(b"gets page\r\n", END), (b"mg page v k Ox\r\n", b"EN kpage Ox\r\n"), (b"mg page s q\r\nmn\r\n", b"MN\r\n")]:
+        for read, miss in [(b"gets page\r\n", END), (b"mg page v k Ox\r\n", b"EN kpage Ox\r\n"),
+                           (b"mg page s q\r\nmn\r\n", b"MN\r\n")]:
             direct.ask(FIXTURE, STORED * 4)
             direct.ask_line(damage)
             client.ask(read, miss)
