@@ -165,16 +165,19 @@ class Field:
             self.proxies.append(self.start(variant.name, variant.argv(file), self.options.proxy_core, port))
 
     def start_scripts(self, names):
-        """Routes of Lua over the same backends, each a kvferry of its own with the first engine asked for."""
+        """Routes in Lua or in mcrouter's JSON over the same backends, each a kvferry of its own with the first engine asked for."""
         user = ["-u", "root"] if os.geteuid() == 0 else []
         for name in names:
-            text = (ROUTES / (name + ".lua")).read_text()
-            file = self.folder / (name + ".lua")
+            file = self.folder / (name + (".json" if name == "mcrouter" else ".lua"))
+            text = (ROUTES / file.name).read_text()
             file.write_text(text.replace("@first@", str(self.backends[0].port)).replace("@second@", str(self.backends[1].port)))
             library = "routelib,proxy_arg=" if name == "native" else ""
             port = free_port()
             argv = [self.options.binary, "memcached", "-l", "127.0.0.1:%d" % port, "-U", "0", "-t", "1", *user,
                     "-o", "io=%s,proxy_config=%s%s" % (self.options.io.split(",")[0], library, file)]
+            if name == "mcrouter":
+                argv = [self.options.binary, "mcrouter", "-f", file, "-p", port, "--listen-addresses", "127.0.0.1",
+                        "--async-dir", self.folder / "deletes", "--io", self.options.io.split(",")[0]]
             self.proxies.append(self.start("route-" + name, argv, self.options.proxy_core, port))
 
     def start_stores(self, megabytes):

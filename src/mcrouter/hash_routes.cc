@@ -88,6 +88,9 @@ Shadow read_shadow(Handles& handles, Fields& fields, std::size_t count) {
   Shadow shadow{.arguments = {{"child_b", handles.child(fields, "target")}}};
   if (const Node* const keys = fields.find("keys_to_shadow", JsonType::Array);
       keys != nullptr && !keys->items.empty()) {
+    for (const Node* key : keys->items) {
+      check_type(out, *key, JsonType::String, "a key");
+    }
     shadow.end = count;
     shadow.arguments.emplace_back("keys", out.list(*keys, keys->items));
     return shadow;

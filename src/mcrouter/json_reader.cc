@@ -5,60 +5,130 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "base/text.h"
 #include "base/text_file.h"
 
 namespace kvferry::mcrouter {
 namespace {
 
-// The library's parser reports no positions and refuses trailing commas, so only its lexer is used.
-using JsonInput = nlohmann::detail::iterator_input_adapter<const char*>;
-using JsonLexer = nlohmann::detail::lexer<nlohmann::json, JsonInput>;
-using JsonToken = JsonLexer::token_type;
+constexpr std::string_view kJsonWordBytes = "0123456789+-.Eaeflnrstu";  // Numbers and literals.
 
-class JsonReader {
+/// Returns the comment, string, word or single byte with which `rest` begins.
+std::string_view first_piece(std::string_view rest) {
+  if (rest.starts_with("//")) {
+    return rest.substr(0, rest.find_first_of("\r\n"));
+  }
+  if (rest.starts_with("/*")) {
+    return rest.substr(0, std::min(rest.find("*/", 2), rest.size()) + 2);
+  }
+  if (rest.starts_with('"')) {
+    std::size_t end = 1;
+    while (end < rest.size() && rest[end] != '"') {
+      end += rest[end] == '\\' ? 2U : 1U;
+    }
+    return rest.substr(0, end + 1);
+  }
+  return rest.substr(0, std::max<std::size_t>(1, rest.find_first_not_of(kJsonWordBytes)));
+}
+
+/// The library refuses trailing commas and reports no positions, so this makes up for both. It
+/// validates nothing.
+struct JsonOutline {
+  explicit JsonOutline(std::string_view text) : without_trailing_commas(text) {
+    constexpr std::size_t kNone = std::string_view::npos;
+    std::size_t comma = kNone;  // The last piece, if it is a comma behind a value.
+    char before = '[';
+    for (std::size_t at = 0; at < text.size();) {
+      const std::string_view piece = first_piece(text.substr(at));
+      const auto is_one_of = [piece](std::string_view bytes) {
+        return bytes.find(piece.front()) != kNone;
+      };
+      if (is_one_of("\"[{") || is_one_of(kJsonWordBytes)) {
+        values.push_back(piece);
+      } else if (is_one_of("]}") && comma != kNone) {
+        without_trailing_commas[comma] = ' ';
+      }
+      if (!is_one_of("/ \t\r\n")) {
+        comma = piece == "," && before != '[' && before != '{' ? at : kNone;
+        before = piece.front();
+      }
+      at += piece.size();
+    }
+  }
+
+  std::string without_trailing_commas;
+  std::vector<std::string_view> values;  // Names, scalars and opening brackets, in order.
+};
+
+class JsonReader final : public nlohmann::json::json_sax_t {
  public:
   explicit JsonReader(Translation& translation)
-      : translation_(translation),
-        text_(translation.source().text()),
-        lexer_(JsonInput(text_.data(), text_.data() + text_.size()), /*ignore_comments_=*/true) {}
+      : translation_(translation), text_(translation.source().text()) {}
 
   const Node* read() {
     if (text_.size() > config::kFileBytesMax) {
-      return fail(fmt::format("the text is larger than {} bytes", config::kFileBytesMax));
+      fail(place({text_.data(), 0}),
+           fmt::format("the text is larger than {} bytes", config::kFileBytesMax));
+      return nullptr;
     }
-    advance();
-    const Node* const root = read_value(0);
-    // The lexer takes a NUL byte for the end.
-    const bool is_at_end =
-        token_ == JsonToken::end_of_input && lexer_.get_position().chars_read_total > text_.size();
-    return root == nullptr || is_at_end ? root : expected("the end of the text");
+    // The library would take it for the end of the text.
+    if (const std::size_t nul = text_.find('\0'); nul != std::string_view::npos) {
+      fail(place(text_.substr(nul, 1)), "the text has a NUL byte");
+      return nullptr;
+    }
+    JsonOutline outline(text_);
+    values_ = std::move(outline.values);
+    const bool is_read = nlohmann::json::sax_parse(outline.without_trailing_commas, this,
+                                                   nlohmann::json::input_format_t::json,
+                                                   /*strict=*/true, /*ignore_comments=*/true);
+    return is_read ? root_ : nullptr;
+  }
+
+  // The library calls these, and stops when one returns false.
+  bool null() override { return add(next()); }
+  bool boolean(bool /*value*/) override { return add(next()); }
+  bool number_integer(number_integer_t /*value*/) override { return add(next()); }
+  bool number_unsigned(number_unsigned_t /*value*/) override { return add(next()); }
+  bool number_float(number_float_t /*value*/, const string_t& /*text*/) override {
+    return add(next());
+  }
+  bool string(string_t& text) override { return add(next_string(text)); }
+  bool binary(binary_t& /*value*/) override { return false; }
+  bool start_object(std::size_t /*count*/) override { return open(Node::Kind::Mapping); }
+  bool start_array(std::size_t /*count*/) override { return open(Node::Kind::Sequence); }
+  bool end_object() override { return end_array(); }
+  bool end_array() override {
+    open_.pop_back();
+    return true;
+  }
+  bool key(string_t& text) override {
+    key_ = &next_string(text);
+    return true;
+  }
+  bool parse_error(std::size_t position, const std::string& token,
+                   const nlohmann::json::exception& error) override {
+    // The library's text begins with a position of its own, and may quote much of the input.
+    std::string reason = error.what();
+    const std::string quotation = fmt::format("; last read: '{}'", token);
+    if (const std::size_t at = reason.find(quotation); at != std::string::npos) {
+      reason.erase(at, quotation.size());
+    }
+    std::string_view rest = reason;
+    base::take_until(rest, rest.find(" - ") == std::string_view::npos ? "] " : " - ");
+    const Node& at = place(text_.substr(std::clamp(position - 1, offset_, text_.size()), 0));
+    const auto lookalike = base::find_lookalike(translation_.source().raw_line(at.start.line));
+    std::string hint = lookalike ? fmt::format("this line has {}", lookalike->name) : "";
+    if (hint.empty() && (rest.ends_with("'}'") || rest.ends_with("']'"))) {
+      hint = "a comma or a bracket may be missing before this";
+    }
+    return fail(at, config::printable(rest, 200), hint);
   }
 
  private:
-  /// Scans the next token into token_ and current_.
-  void advance() {
-    token_ = lexer_.scan();
-    const std::size_t end = std::min(lexer_.get_position().chars_read_total, text_.size());
-    const std::size_t start = std::max(offset_, end - std::min(end, token_bytes()));
-    current_.is_quoted = token_ == JsonToken::value_string;
-    current_.text = current_.is_quoted ? lexer_.get_string() : text_.substr(start, end - start);
-    current_.start = move_to(start);
-    current_.end = move_to(end);
-  }
-
-  std::size_t token_bytes() const {
-    if (token_ == JsonToken::literal_true || token_ == JsonToken::literal_null) {
-      return 4;
-    }
-    if (token_ == JsonToken::literal_false) {
-      return 5;
-    }
-    return is_at_scalar() ? lexer_.get_token_string().size() : 1;
-  }
-
-  bool is_at_scalar() const {
-    return token_ >= JsonToken::literal_true && token_ <= JsonToken::value_float;
-  }
+  struct Container {
+    Node* node = nullptr;
+    std::map<std::string_view, std::size_t> places{};  // The index of each member of an object.
+  };
 
   /// Counts only from the previous offset on, so that a file of one long line takes linear time.
   config::Mark move_to(std::size_t offset) {
@@ -73,95 +143,65 @@ class JsonReader {
     return mark_;
   }
 
-  bool skip(JsonToken token) {
-    if (token_ != token) {
-      return false;
-    }
-    advance();
-    return true;
-  }
-
-  Node& take() {
+  /// Returns a node for `piece`, which is a view into text_ behind all earlier ones.
+  Node& place(std::string_view piece) {
     Node& node = translation_.add_node();
-    node = current_;
-    node.expanded_nodes += node.text.size() / kBytesPerValue;
-    advance();
+    node.text = piece;
+    node.expanded_nodes += piece.size() / kBytesPerValue;
+    node.start = move_to(static_cast<std::size_t>(piece.data() - text_.data()));
+    node.end = move_to(offset_ + piece.size());
     return node;
   }
 
-  const Node* read_value(std::uint32_t depth) {
-    if (is_at_scalar()) {
-      return &take();
-    }
-    const bool is_array = token_ == JsonToken::begin_array;
-    if (!is_array && token_ != JsonToken::begin_object) {
-      return expected("a value");
-    }
-    if (depth == config::kDepthMax) {
-      return fail(fmt::format("nested deeper than {} levels", config::kDepthMax));
-    }
-    return is_array ? read_array(take(), depth + 1) : read_object(take(), depth + 1);
+  Node& next() { return place(values_.at(values_used_++)); }
+
+  Node& next_string(const std::string& text) {
+    Node& node = next();
+    node.is_quoted = true;
+    node.text = text;
+    return node;
   }
 
-  const Node* read_array(Node& array, std::uint32_t depth) {
-    array.kind = Node::Kind::Sequence;
-    while (!skip(JsonToken::end_array)) {
-      if (array.items.emplace_back(read_value(depth)) == nullptr) {
-        return nullptr;
-      }
-      if (!skip(JsonToken::value_separator) && token_ != JsonToken::end_array) {
-        return expected("',' or ']'");
-      }
+  bool add(const Node& value) {
+    if (open_.empty()) {
+      root_ = &value;
+      return true;
     }
-    return &array;
+    Node& parent = *open_.back().node;
+    if (parent.is_sequence()) {
+      parent.items.push_back(&value);
+    } else if (const auto [known, is_new] =
+                   open_.back().places.emplace(key_->text, parent.entries.size());
+               is_new) {
+      parent.entries.push_back({key_, &value});
+    } else {
+      translation_.warn(*key_, cite(key_->text) + " is given twice, and only the last one counts");
+      parent.entries[known->second] = {key_, &value};
+    }
+    return true;
   }
 
-  const Node* read_object(Node& object, std::uint32_t depth) {
-    object.kind = Node::Kind::Mapping;
-    std::map<std::string_view, std::size_t> places;
-    while (!skip(JsonToken::end_object)) {
-      if (token_ != JsonToken::value_string) {
-        return expected("a name in double quotes");
-      }
-      const Node& key = take();
-      const Node* const value =
-          skip(JsonToken::name_separator) ? read_value(depth) : expected("':'");
-      if (value == nullptr) {
-        return nullptr;
-      }
-      if (const auto [place, is_new] = places.emplace(key.text, object.entries.size()); is_new) {
-        object.entries.push_back({&key, value});
-      } else {
-        translation_.warn(key, cite(key.text) + " is given twice, and only the last one counts");
-        object.entries[place->second] = {&key, value};
-      }
-      if (!skip(JsonToken::value_separator) && token_ != JsonToken::end_object) {
-        return expected("',' or '}'");
-      }
-    }
-    return &object;
+  bool open(Node::Kind kind) {
+    Node& node = next();
+    node.kind = kind;
+    add(node);
+    open_.push_back({.node = &node});
+    return open_.size() <= config::kDepthMax ||
+           fail(node, fmt::format("nested deeper than {} levels", config::kDepthMax));
   }
 
-  const Node* expected(std::string_view what) {
-    if (token_ != JsonToken::parse_error) {
-      return fail(fmt::format("expected {}, found {}", what, JsonLexer::token_type_name(token_)));
-    }
-    const auto lookalike =
-        base::find_lookalike(translation_.source().raw_line(current_.start.line));
-    return fail(fmt::format("{}; expected {}", lexer_.get_error_message(), what),
-                lookalike ? fmt::format("this line has {}", lookalike->name) : "");
-  }
-
-  const Node* fail(std::string_view reason, std::string_view hint = {}) {
-    translation_.fail(current_, "E-json", fmt::format("cannot read JSON: {}", reason), hint);
-    return nullptr;
+  bool fail(const Node& at, std::string_view reason, std::string_view hint = {}) {
+    translation_.fail(at, "E-json", fmt::format("cannot read JSON: {}", reason), hint);
+    return false;
   }
 
   Translation& translation_;
   std::string_view text_;
-  JsonLexer lexer_;
-  JsonToken token_ = JsonToken::uninitialized;
-  Node current_;
+  std::vector<std::string_view> values_;
+  std::size_t values_used_ = 0;
+  std::vector<Container> open_;
+  const Node* key_ = nullptr;  // The name of the next member.
+  const Node* root_ = nullptr;
   std::size_t offset_ = 0;
   config::Mark mark_;  // The position of offset_.
 };

@@ -40,7 +40,7 @@ def test_validation_through_a_link_has_no_side_effects(tmp_path):
 
 @pytest.mark.parametrize("text, message", [
     ('{\n"macros": {},\n"route": "@a()"}', "a.json:2:1: error: kvferry does not support 'macros'"),
-    ('{"route":\n"NullRoute"\n"pools": {}}', "a.json:3:1: error: cannot read JSON: expected ',' or '}'"),
+    ('{"route":\n"NullRoute"\n"pools": {}}', "a.json:3:7: error: cannot read JSON"),
     ('{"route": ' + "[" * 500000, "nested deeper than 64 levels"),
     ('{"route": "NullRoute"}' + " " * (1 << 20), "larger than"),
 ], ids=["macros", "comma", "depth", "size"])

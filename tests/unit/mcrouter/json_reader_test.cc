@@ -38,7 +38,7 @@ TEST(JsonReader, RefusesWhatIsNotJson) {
   }
   EXPECT_NE(problem_of(std::string("{}\0{}", 5)), "");
   EXPECT_THAT(problem_of("[1\n 2]"),
-              HasSubstr("t:2:2: error: cannot read JSON: expected ',' or ']'"));
+              HasSubstr("t:2:2: error: cannot read JSON: unexpected number"));
 }
 
 TEST(JsonReader, WarnsOfARepeatedName) {
