@@ -124,7 +124,7 @@ const Node* failover_of(Translation& out, Fields& route, const Nodes& children,
   }
   commands.emplace_back("all",
                         errors->is_mapping() ? usual : failover_on(out, at, arguments, *errors));
-  return out.route(at, "commands", commands);
+  return out.by_command(at, std::move(commands));
 }
 
 }  // namespace
@@ -164,7 +164,7 @@ const Node* lower_miss_failover(Handles& handles, Fields& route) {
   Members commands{{"all", children.front()}};
   add_commands(commands, kGetCommands, search);
   add_commands(commands, kDeleteCommands, search);
-  return out.route(at, "commands", commands);
+  return out.by_command(at, std::move(commands));
 }
 
 const Node* latest_of(Translation& out, Fields& route, const Nodes& children,

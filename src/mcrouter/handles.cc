@@ -101,6 +101,11 @@ Nodes Handles::lower_type(const Node& type, const Node& arguments) {
   return routes;
 }
 
+bool Handles::is_unknown_name(const Node& json) const {
+  return json.is_scalar() && json.text.find('|') == std::string::npos &&
+         !json.text.ends_with("Route") && !named_.contains(json.text);
+}
+
 void Handles::refuse_type(const Node& type, bool may_be_name) {
   std::vector<std::string_view> names;
   for (const RouteType& known : route_types()) {
@@ -110,7 +115,7 @@ void Handles::refuse_type(const Node& type, bool may_be_name) {
     names.push_back(name);
   }
   const std::string hint = spelling_hint(type.text, names);
-  if (may_be_name && !type.text.ends_with("Route")) {
+  if (may_be_name && is_unknown_name(type)) {
     out_.fail(
         type, "E-missing", "there is no named handle " + cite(type.text),
         hint.empty() ? "define it before its use, or write \"PoolRoute|NAME\" for a pool" : hint);

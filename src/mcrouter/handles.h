@@ -32,6 +32,8 @@ class Handles {
   Nodes lower_list(const Node& json);
   /// Requires that `json` stands for exactly one route. The result is never null.
   const Node* lower(const Node& json);
+  /// Returns whether `json` has the form of a name, which no route has so far.
+  bool is_unknown_name(const Node& json) const;
   /// Lowers a required member.
   const Node* child(Fields& route, std::string_view key);
   /// Lowers the member `children`, or the argument of a short form.

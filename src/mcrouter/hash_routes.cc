@@ -67,14 +67,12 @@ Nodes routes_by_server(Handles& handles, const Pool& pool, const HashChoice& has
   return Nodes(pool.servers.size(), handles.pools().route_to_all(pool, hash, logs_deletes));
 }
 
-/// Returns the member `key` if it is an array of two elements.
-const Node* find_pair(Translation& out, Fields& shadow, std::string_view key) {
-  const Node* const pair = shadow.find(key, JsonType::Array);
-  if (pair != nullptr && pair->items.size() != 2) {
-    out.fail(*pair, "E-list", cite(key) + " must have two numbers");
-    return nullptr;
-  }
-  return pair;
+/// Returns whether `json` is an array of two numbers in rising order, and reads them.
+template <typename Number>
+bool read_range(const Node* json, Number& first, Number& second) {
+  return json != nullptr && json->items.size() == 2 &&
+         base::read_number(json->items[0]->text, first) &&
+         base::read_number(json->items[1]->text, second) && first <= second;
 }
 
 struct Shadow {
@@ -83,36 +81,36 @@ struct Shadow {
   Members arguments{};  // Those of `split`, without its first child.
 };
 
+/// mcrouter serves without a shadow that is malformed, so that is only a warning.
 Shadow read_shadow(Handles& handles, Fields& fields, std::size_t count) {
   Translation& out = handles.out();
-  Shadow shadow{.arguments = {{"child_b", handles.child(fields, "target")}}};
-  if (const Node* const keys = fields.find("keys_to_shadow", JsonType::Array);
+  const auto skip = [&](std::string_view need) {
+    out.warn(fields.node(), fmt::format("this shadow gets no requests, because it needs {}", need));
+    return Shadow();
+  };
+  const Node* const target = fields.find("target");
+  if (target == nullptr || handles.is_unknown_name(*target)) {
+    return skip("a route or a named handle as its 'target'");
+  }
+  Shadow shadow{.end = count, .arguments = {{"child_b", handles.lower(*target)}}};
+  if (const Node* const keys = fields.find("keys_to_shadow");
       keys != nullptr && !keys->items.empty()) {
-    for (const Node* key : keys->items) {
-      check_type(out, *key, JsonType::String, "a key");
+    if (!std::ranges::all_of(keys->items, &Node::is_scalar)) {
+      return skip("strings in 'keys_to_shadow'");
     }
-    shadow.end = count;
     shadow.arguments.emplace_back("keys", out.list(*keys, keys->items));
-    return shadow;
+  } else {
+    if (!read_range(fields.find("index_range"), shadow.first, shadow.end)) {
+      return skip("two rising indexes in 'index_range'");
+    }
+    const Node* const range = fields.find("key_fraction_range");
+    if (double from = 0, to = 0; !read_range(range, from, to) || from < 0 || to > 1) {
+      return skip("two rising numbers from 0 to 1 in 'key_fraction_range'");
+    }
+    shadow.end = std::min(shadow.end, count);
+    shadow.arguments.emplace_back("key_range", out.list(*range, range->items));
   }
-  const Node* const indexes = find_pair(out, fields, "index_range");
-  const Node* const range = find_pair(out, fields, "key_fraction_range");
-  if (indexes == nullptr || range == nullptr) {
-    out.warn(fields.node(),
-             "this shadow gets no requests, because it needs both 'index_range' and "
-             "'key_fraction_range'");
-    return {};
-  }
-  if (!base::read_number(indexes->items[0]->text, shadow.first) ||
-      !base::read_number(indexes->items[1]->text, shadow.end) || shadow.first > shadow.end) {
-    out.fail(*indexes, "E-range", "'index_range' must have two indexes in rising order");
-  }
-  if (read_fraction(out, *range->items[0], "a key fraction") >
-      read_fraction(out, *range->items[1], "a key fraction")) {
-    out.fail(*range, "E-range", "'key_fraction_range' must be in rising order");
-  }
-  shadow.end = std::min(shadow.end, count);
-  shadow.arguments.emplace_back("key_range", out.list(*range, range->items));
+  fields.finish();
   return shadow;
 }
 
@@ -143,7 +141,7 @@ Nodes add_shadows(Handles& handles, Fields& route, Nodes children) {
   for (const Node* json : shadows == nullptr ? Nodes() : shadows->items) {
     Fields fields(out, *json, "a shadow");
     Shadow shadow = read_shadow(handles, fields, children.size());
-    fields.finish();
+    out.spend(*json, 1 + json->entries.size());
     const Node*& mirrored = shadow.arguments.emplace_back("child_a", nullptr).second;
     const Node* split = nullptr;
     for (std::size_t i = shadow.first; i < shadow.end && !out.is_stopped(); ++i) {

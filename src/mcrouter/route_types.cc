@@ -68,7 +68,7 @@ const Node* lower_operation_selector(Handles& handles, Fields& route) {
       commands.emplace_back(meta, classic == operation ? child : nullptr);
     }
   }
-  return out.route(route.node(), "commands", commands);
+  return out.by_command(route.node(), std::move(commands));
 }
 
 const Node* lower_prefix_selector(Handles& handles, Fields& route) {

@@ -74,6 +74,17 @@ const Node* Translation::error_route(const Node& at, std::string_view message) {
   return route(at, "error", {{"text", text(at, message)}});
 }
 
+const Node* Translation::by_command(const Node& at, Members commands) {
+  for (auto& [command, child] : commands) {
+    const Node::Entry* const inner = child == nullptr ? nullptr : child->find("commands");
+    if (inner != nullptr && command != "all" && !has_errors()) {
+      const Node::Entry* const own = inner->value->find(command);
+      child = (own == nullptr ? inner->value->find("all") : own)->value;
+    }
+  }
+  return route(at, "commands", commands);
+}
+
 const Node* Translation::without_routing_prefix(const Node& child) {
   const Node* const none = text(child, "");
   return route(child, "rename",

@@ -48,6 +48,9 @@ class Translation {
   const Node* mapping(const Node& at, const Members& members);
   const Node* route(const Node& at, std::string_view kind, const Members& arguments = {});
   const Node* error_route(const Node& at, std::string_view message);
+  /// Returns a `commands` route. A child that is one too gives only its route for the command.
+  /// `commands` must have an entry `all`.
+  const Node* by_command(const Node& at, Members commands);
   /// Returns a route that removes the routing prefix from keys, and passes them to `child`.
   const Node* without_routing_prefix(const Node& child);
 

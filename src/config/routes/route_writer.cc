@@ -9,6 +9,9 @@
 namespace kvferry::config {
 namespace {
 
+/// A longer route gets lines of its own, and so do the routes above it.
+constexpr std::size_t kRouteLineBytesMax = 160;
+
 // These keys are written ahead of their place in the tables.
 constexpr std::string_view kEntryKeyOrder[] = {
     "name",           "protocol",  "listen", "reuseport", "client_idle_timeout",
@@ -55,7 +58,8 @@ YamlValue write_route(const route::RouteSpec& spec, const Writer& writer) {
       spec.kind == route::RouteKind::Commands
           ? write_command_routes(spec, writer)
           : writer.flow_mapping<RouteDraft>(reorder(kind->keys, kArgumentOrder), spec));
-  return yaml_flow_mapping(route);
+  const bool is_long = route.front().second.text.size() > kRouteLineBytesMax;
+  return is_long ? yaml_block_mapping(route) : yaml_flow_mapping(route);
 }
 
 YamlValue write_map(const RouteConfig& entry, const Writer& writer) {

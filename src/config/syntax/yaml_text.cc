@@ -73,7 +73,9 @@ YamlValue yaml_plain(std::string_view text) {
 YamlValue yaml_flow_list(const std::vector<YamlValue>& items) {
   std::string out;
   for (const YamlValue& item : items) {
-    KVF_CHECK(!item.is_block);
+    if (item.is_block) {
+      return yaml_block_list(items);
+    }
     out.append(out.empty() ? "" : ", ").append(item.text);
   }
   return {.text = fmt::format("[{}]", out)};
@@ -88,7 +90,9 @@ YamlValue yaml_flow_list(const std::vector<std::string>& scalars) {
 YamlValue yaml_flow_mapping(const YamlEntries& entries) {
   std::string out;
   for (const auto& [key, value] : entries) {
-    KVF_CHECK(!value.is_block);
+    if (value.is_block) {
+      return yaml_block_mapping(entries);
+    }
     if (!value.text.empty()) {
       out += fmt::format("{}{}: {}", out.empty() ? "" : ", ", yaml_scalar(key).text, value.text);
     }

@@ -96,6 +96,15 @@ void RegionTable::match(std::string_view key, std::vector<std::uint32_t>& found)
       found.push_back(name.child);
     }
   }
+  if (found.empty() && !pattern.empty() && pattern.find('*') == std::string_view::npos) {
+    // An unknown cluster of a region goes to /region/fallback/.
+    const std::string_view region = pattern.substr(0, pattern.find('/', 1) + 1);
+    for (const Name& name : names_) {
+      if (name.prefix.starts_with(region) && name.prefix.ends_with("/fallback/")) {
+        found.push_back(name.child);
+      }
+    }
+  }
   if (found.empty() && (pattern.empty() || is_unknown_local_)) {
     found.push_back(local_);
   }

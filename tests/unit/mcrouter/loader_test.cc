@@ -77,6 +77,17 @@ TEST(McrouterLoader, WarnsOfAMemberWithoutEffect) {
   EXPECT_THAT(loaded.text(), HasSubstr("'hsah' has no effect in PoolRoute"));
 }
 
+TEST(McrouterLoader, SkipsAMalformedShadowWithAWarning) {
+  for (const char* shadow :
+       {"7", R"({"target": "nobody"})",
+        R"({"target": "NullRoute", "index_range": [0, 1], "key_fraction_range": [0, 2]})"}) {
+    const std::string json =
+        file_with(fmt::format(R"({{"type": "PoolRoute", "pool": "a", "shadows": [{}]}})", shadow));
+    EXPECT_THAT(load_text({"t", json}).text(), HasSubstr("warning: this shadow gets no requests"));
+    EXPECT_TRUE(model_of(json) == model_of(file_with(R"("PoolRoute|a")")));
+  }
+}
+
 TEST(McrouterLoader, MakesOnePoolForEachPlacement) {
   const config::Model model = model_of(file_with(R"({"type": "AllSyncRoute", "children": [
       "PoolRoute|a", "HashRoute|Pool|a", "Pool|a",
