@@ -3,6 +3,7 @@
 import resource
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -49,6 +50,8 @@ def leave(server):
     """Stops a memcached so that it has its items at the next start."""
     server.process.child.send_signal(signal.SIGUSR1)
     server.process.child.wait(PATIENCE_SECONDS)
+    second = int(time.time())  # memcached discards its items if it starts in the second in which it has stopped.
+    wait_for(lambda: int(time.time()) > second, PATIENCE_SECONDS, "the next second")
 
 
 def expect_clean_return(port: int, deleted):
@@ -112,7 +115,7 @@ def fixture_proxy(tmp_path, cleanup, io):
 
 @pytest.fixture(name="server")
 def fixture_server(tmp_path, memcached):
-    return memcached("-m", "8", "-e", tmp_path / "items")
+    return memcached("-m", "16", "-f", "4", "-e", tmp_path / "items")
 
 
 def miss_deletes(port: int, server, keys):
@@ -151,7 +154,8 @@ def test_a_server_serves_none_of_10000_keys_whose_deletes_it_missed(proxy, serve
 
 
 @pytest.mark.parametrize("keys", [{"on_down": "next"}, {"on_down": "rehash", "distribution": "modula"},
-                                  {"on_down": "pool", "gutter": "spare", "more": store("spare")}], ids=lambda keys: keys["on_down"])
+                                  {"on_down": "pool", "gutter": "spare", "more": store("spare")}],
+                         ids=lambda keys: keys["on_down"])
 def test_deletes_that_were_routed_elsewhere_reach_their_server(proxy, server, memcached, keys):
     proxy.configure([server, memcached(), memcached()], **keys).start()
     fill(proxy.port, FEW + KEPT)
@@ -252,8 +256,10 @@ def test_a_lost_log_flushes_the_server_even_after_a_kill(proxy, server, fault):
     if fault == "overflow":
         assert len(data) <= 4096
     else:
-        proxy.file(server).write_bytes({"record": data.replace(b"key200", b"kez200"), "header": data[1:], "tail": data[:-1]}[fault])
+        damaged = {"record": data.replace(b"key200", b"kez200"), "header": data[1:], "tail": data[:-1]}
+        proxy.file(server).write_bytes(damaged[fault])
     server.start()
+    assert served(server.port, FEW) == FEW
     proxy.start()
     expect_flush(proxy)
 
