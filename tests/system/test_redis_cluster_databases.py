@@ -136,12 +136,12 @@ def test_a_reload_adds_databases(cluster, kvferry):
 
 
 def expect_missing_database(cluster, kvferry):
-    proxy = kvferry(one_worker(cluster_config(cluster, databases=16, server_failure_limit=1)))
+    proxy = kvferry(one_worker(cluster_config(cluster, databases=16, server_failure_limit=1, backoff_min="5s")))
     zero, lost = client_of(proxy, 0), client_of(proxy, 9)
     for commands in ([("SET", "k", 1)], [("GET", "k")], [("BLPOP", "k", 0)], [("MULTI",), ("SET", "k", 1), ("EXEC",)],
                      [("DBSIZE",)], [("WATCH", "k")]):
         assert LACKING in str(pipeline(lost, *commands)[-1]), commands
-        assert zero.value("GET", "k") is None
+        assert zero.value("GET", "k") is None and zero.value("BLPOP", "k", 0.001) is None
     assert b"down" not in zero.command("KVFERRY", "BACKENDS")
 
 

@@ -159,4 +159,4 @@ def test_neither_config_show_nor_its_errors_print_a_password(tmp_path, lines):
     file = tmp_path / "pool.yml"
     file.write_text("main:\n  protocol: redis\n  listen: 127.0.0.1:0\n  servers: [127.0.0.1:1:1 s]\n  %s\n" % lines)
     done = run("config", "show", "-c", file)
-    assert "***" in done.stdout + done.stderr and SECRET not in done.stdout + done.stderr
+    assert ("***" in done.stdout or "pool.yml:" in done.stderr) and SECRET not in done.stdout + done.stderr

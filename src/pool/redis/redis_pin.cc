@@ -334,7 +334,8 @@ void RedisPin::on_link_failed(backend::Link& link, const backend::Failure& failu
   const bool was_connecting = failure.kind == call::FailureKind::ConnectRefused ||
                               failure.kind == call::FailureKind::ConnectTimeout ||
                               failure.kind == call::FailureKind::Handshake;
-  if (was_connecting) {
+  // The back-off covers all databases of the server, so a missing one must not start it.
+  if (was_connecting && failure.refusal != backend::GreetingRefusal::Database) {
     home_.on_unreachable(lane_.options(), lane_.random());
   }
   lane_.on_link_failed(link, failure);
