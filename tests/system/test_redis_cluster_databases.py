@@ -14,7 +14,8 @@ LACKING = "the cluster lacks this database; it needs Valkey 9 with enough cluste
 
 @pytest.fixture(name="valkey", scope="module")
 def fixture_valkey(tmp_path_factory):
-    with RedisCluster(tmp_path_factory.mktemp("valkey"), primaries=2, replicas=1, kind="valkey9", config=["cluster-databases 8"]) as valkey:
+    folder = tmp_path_factory.mktemp("valkey")
+    with RedisCluster(folder, primaries=2, replicas=1, kind="valkey9", config=["cluster-databases 8"]) as valkey:
         yield valkey
 
 

@@ -97,9 +97,11 @@ def test_each_server_has_its_own_certificates(tmp_path, node, kvferry, redis_wir
     one, two = first.issue("one"), second.issue("two")
 
     def config(certificate):
-        return fixed_config(servers, tls="{ca: %s}" % first.cert, check_interval="50ms", server_retry_timeout="50ms", server_credentials=entries(
+        own = entries(
             {"match": "s0", "tls": {"cert": one.cert, "key": one.key}},
-            {"match": "s1", "tls": {"ca": second.cert, "cert": certificate.cert, "key": certificate.key}}))
+            {"match": "s1", "tls": {"ca": second.cert, "cert": certificate.cert, "key": certificate.key}})
+        return fixed_config(servers, tls="{ca: %s}" % first.cert, check_interval="50ms", server_retry_timeout="50ms",
+                            server_credentials=own)
     expect_all_connections_work(kvferry(config(two)))
     proxy = kvferry(config(one))
     client = redis_wire(proxy.port(), seconds=SETTLE_SECONDS)
@@ -116,7 +118,8 @@ def test_a_pool_may_mix_plain_and_tls_servers(tmp_path, node, kvferry):
 
 def test_a_passthrough_client_never_gets_the_login_of_the_proxy(node, kvferry, redis_wire):
     server = node("user reader on >pw ~* +@read +ping", password="hunter1")
-    proxy = kvferry(fixed_config([server], auth_mode="passthrough", server_credentials=entries({"match": "s0", "password": "hunter1"})))
+    own = entries({"match": "s0", "password": "hunter1"})
+    proxy = kvferry(fixed_config([server], auth_mode="passthrough", server_credentials=own))
     assert "NOAUTH" in str(redis_wire(proxy.port()).value("GET", "k"))
     reader = redis_wire(proxy.port(), "reader", "pw")
     assert reader.value("GET", "k") is None and "NOPERM" in str(reader.value("SET", "k", 1))

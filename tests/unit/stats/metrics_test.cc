@@ -210,7 +210,8 @@ TEST_F(Metrics, JsonShowsListenersBackendsAndRoutes) {
   const std::string text = compose_state_json(sample());
   const char* const parts[] = {
       R"("listeners":[{"name":"alpha","address":"127.0.0.1:22121","connections":1008,)"
-      R"("connections_total":1009,"connections_rejected":1010,"received_bytes":1011,)"
+      R"("connections_total":1009,"connections_rejected":1010,"connections_aged":0,)"
+      R"("received_bytes":1011,)"
       R"("sent_bytes":1012,"commands":{"get":{"requests":1013,"latency_us":{"count":1,)"
       R"("mean":100,"p50":104,"p99":104,"p99.9":104,"sum":100}},"set":{"requests":7,)"
       R"("latency_us":{"count":0,"mean":0,"p50":0,"p99":0,"p99.9":0,"sum":0}}},)"
