@@ -1,5 +1,6 @@
 #include "mcrouter/pools.h"
 
+#include <algorithm>
 #include <fmt/format.h>
 #include <optional>
 #include <set>
@@ -12,6 +13,8 @@ namespace kvferry::mcrouter {
 namespace {
 
 constexpr std::size_t kPoolNameBytesMax = 200;
+/// Each use of a pool walks its servers, of which this many count as one expanded value.
+constexpr std::size_t kServersPerValue = 16;
 
 /// Reads the servers of one pool: HOST:PORT or unix:PATH, then
 /// [:PROTOCOL[:SECURITY[:COMPRESSION]]].
@@ -56,7 +59,7 @@ class ServerReader {
  private:
   /// Returns an empty text if `rest` does not begin with an address.
   std::string take_address(std::string_view& rest) const {
-    if (rest.find_first_of(" \t") != std::string_view::npos) {
+    if (std::ranges::any_of(rest, [](unsigned char byte) { return byte <= ' ' || byte > '~'; })) {
       return {};
     }
     const bool has_brackets = rest.starts_with('[');
@@ -158,6 +161,7 @@ const Pool* Pools::find(const Node& json) {
     pool.name = config::printable(name->text, kPoolNameBytesMax);
     read(with_inherited(*declared), pool);
   }
+  out_.spend(json, pool.servers.size() / kServersPerValue);
   return out_.is_stopped() ? nullptr : &pool;
 }
 

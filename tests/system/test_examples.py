@@ -26,6 +26,11 @@ DEMO_PORTS = 12
 START_ARGUMENTS = {"migrate_by_time.lua": "switch_1:done_2"}
 
 
+@pytest.mark.parametrize("file", sorted(EXAMPLES.rglob("*.json")), ids=lambda file: file.name)
+def test_an_mcrouter_example_is_valid(file):
+    subprocess.run([kvferry_support.program(), "mcrouter", "--validate-config", "-f", file], check=True)
+
+
 def test_there_are_examples():
     assert FILES and SCRIPTS
     assert PROGRAMS == [RING / "demo"]  # Each program needs a test of its own below.

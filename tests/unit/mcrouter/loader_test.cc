@@ -59,6 +59,7 @@ TEST(McrouterLoader, RefusesAPoolByNameAndLine) {
       {R"("servers": ["h:1:caret"])", "the protocol 'caret'"},
       {R"("servers": ["h:1"], "protocol": "thrift")", "the protocol 'thrift'"},
       {R"("servers": ["h:1:ascii:ssl", "h:2"])", "with and without TLS"},
+      {R"("servers": ["\u001b:1"])", "' :1' is not the address"},
       {R"("servers": ["h"])", "'h' is not the address"},
       {R"("servers": ["h:1"], "server_timeout": "5")", "must be an integer"},
       {R"("servers": ["h:1"], "weights": [2])", "from 0 to 1"},
