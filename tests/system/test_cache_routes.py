@@ -51,7 +51,8 @@ def routed(kvferry, memcached, wire):
     """Returns a client of `route`, and one for each of the pools a, b and c that it names."""
     def start(route, workers=2):
         servers = {name: memcached() for name in pools_in(route)}
-        port = kvferry(config("default: {%s}" % route, workers=workers, **{name: [each.port] for name, each in servers.items()})).port()
+        port = kvferry(config("default: {%s}" % route, workers=workers,
+                              **{name: [each.port] for name, each in servers.items()})).port()
         return [Cache(wire(port), port)] + [Cache(wire(each.port), each.port, each) for each in servers.values()]
     return start
 
@@ -72,11 +73,13 @@ def test_a_copy_keeps_flags_and_ttl(routed, tiers, limit):
 def test_a_pipeline_gets_the_replies_of_one_server(routed, memcached, wire, tiers):
     client, _, b = routed(tiers % "")
     plain = wire(memcached().port)
-    commands = [b"get K", b"gat 100 K", b"touch K 100", b"touch K -1", b"incr K 2", b"delete K", b"delete K noreply", b"md K q", b"ma K v",
-                b"mg K v f s t k Oxy", b"mg K s", b"mg K v q", b"mg K T100 v", b"mg K N30 v", b"mg K v v", b"ms K 1 MA\r\n7", b"ms K 1 q\r\n7",
+    commands = [b"get K", b"gat 100 K", b"touch K 100", b"touch K -1", b"incr K 2", b"delete K", b"delete K noreply", b"md K q",
+                b"ma K v", b"mg K v f s t k Oxy", b"mg K s", b"mg K v q", b"mg K T100 v", b"mg K N30 v", b"mg K v v",
+                b"ms K 1 MA\r\n7", b"ms K 1 q\r\n7",
                 *(name + b" K 3 0 1\r\n7" for name in (b"set", b"add", b"replace", b"append", b"prepend"))]
     for number, command in enumerate(commands):
-        script = b"get K\r\n".join([command + b"\r\n", command + b"\r\n", b"delete K\r\n", b"mn\r\n"]).replace(b"K", b"k%d" % number)
+        script = b"get K\r\n".join([command + b"\r\n", command + b"\r\n", b"delete K\r\n", b"mn\r\n"])
+        script = script.replace(b"K", b"k%d" % number)
         for each in (b.wire, plain):
             each.ask(storage("set", "k%d" % number, b"40", flags=5), STORED)
         plain.send(script)
@@ -235,7 +238,8 @@ def test_a_delete_goes_on_until_it_finds_the_key(routed):
     client.ask(b"md k\r\nmd k\r\n", b"HD\r\nNF\r\n")
 
 
-@pytest.mark.parametrize("options, served", [("errors: [reply, timeout]", 0), ("errors: [connection]", 12), ("budget: 0.25, budget_burst: 2", 4)])
+@pytest.mark.parametrize("options, served",
+                         [("errors: [reply, timeout]", 0), ("errors: [connection]", 12), ("budget: 0.25, budget_burst: 2", 4)])
 def test_a_failover_can_be_restricted(routed, options, served):
     client, a, _ = routed("failover: {children: [a, b], %s}" % options)
     a.server.kill()
@@ -246,8 +250,8 @@ def test_a_failover_can_be_restricted(routed, options, served):
 def test_every_ttl_is_replaced_or_limited(routed, mode):
     client, a = routed("ttl: {child: a, ttl: 500, mode: %s}" % mode)
     now = int(time.time())
-    for command in (b"set k 0 %d 1\r\n1", b"replace k 0 %d 1 noreply\r\n1", b"ms k 1 T%d\r\n1", b"touch k %d", b"gat %d j k", b"mg k T%d",
-                    b"md k\r\nma k N%d"):
+    for command in (b"set k 0 %d 1\r\n1", b"replace k 0 %d 1 noreply\r\n1", b"ms k 1 T%d\r\n1", b"touch k %d", b"gat %d j k",
+                    b"mg k T%d", b"md k\r\nma k N%d"):
         for exptime, left in [(0, 500), (100, 100), (900, 500), (now + 100, 100), (now + 900, 500)]:
             client.wire.send(command % exptime + b"\r\nmn\r\n")
             list(iter(client.wire.receive_line, b"MN\r\n"))
@@ -300,13 +304,15 @@ def test_routing_prefixes_and_wildcards(routed):
 
 
 def test_a_hash_over_routes_and_the_ranges_of_mirrors(routed):
-    client, a, b, c = routed("split: {child_a: {hash: {children: [a, b], distribution: ch3}}, child_b: c, key_range: [0.25, 0.5]}")
+    hashed = "{hash: {children: [a, b], distribution: ch3}}"
+    client, a, b, c = routed("split: {child_a: %s, child_b: c, key_range: [0.25, 0.5]}" % hashed)
     keys = ["k%d" % number for number in range(200)]
     for key in keys:
         client.set(key)
         client.set(key + "|#|more")
-    wait_for(lambda: all(c.get(key) == c.get(key + "|#|more") for key in keys) and 30 < sum(bool(c.get(key)) for key in keys) < 70, 5,
-             "a quarter of the keys is mirrored")
+    wait_for(lambda: sum(bool(c.get(key)) for key in keys) > 30, 5, "the mirror gets keys")
+    wait_for(lambda: all(c.get(key) == c.get(key + "|#|more") for key in keys), 5, "the mirror has caught up")
+    assert sum(bool(c.get(key)) for key in keys) < 70
     assert all(a.get(key) == a.get(key + "|#|more") != b.get(key) for key in keys)
     assert 70 < sum(bool(a.get(key)) for key in keys) < 130
 
@@ -321,7 +327,8 @@ def test_only_listed_keys_are_mirrored(routed):
 
 def check(tmp_path, text):
     (tmp_path / "routes.yml").write_text(text)
-    return subprocess.run([program(), "check", tmp_path / "routes.yml"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    return subprocess.run([program(), "check", tmp_path / "routes.yml"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, check=False)
 
 
 @pytest.mark.parametrize("protocol, route, message", [

@@ -32,11 +32,12 @@ def test_a_pipeline_gets_the_replies_of_one_server(routed, redis_server, redis_w
     connect, a, b = routed(tiers % "")
     client, plain = connect(version=version), redis_wire(redis_server().port, version=version)
     reads = ["MGET s t n", "HGETALL h", "LRANGE l 0 -1", "SCARD e", "ZSCORE z a", "XLEN x", "EXISTS s t h l n n", "TYPE n"]
-    for script in ["GET s", "GET h", "GET n", "HGET h none", "HLEN s", "TTL h", "INCR s", "INCR t", "SET s 1", "SET s 1 NX", "SET s 1 GET",
-                   "SET s 1 EX bad", "MSET s 1 n 2", "DEL s h n s", "GETDEL s", "HSET h i 3", "HDEL h f g", "LPOP l 2", "RENAME h n",
-                   "SUNIONSTORE n e", "EXPIRE z -1", "XADD x 1-1 f v", "EVAL return(redis.call('incr',KEYS[1])) 1 s",
-                   "MULTI;INCR s;RPUSH l c;GET t;EXEC", "WATCH s h;GET s;MULTI;INCR s;LPOP l;EXEC", "WATCH s;INCR s;MULTI;DEL t;EXEC",
-                   "WATCH s;UNWATCH", "PUBLISH c m"]:
+    for script in ["GET s", "GET h", "GET n", "HGET h none", "HLEN s", "TTL h", "INCR s", "INCR t", "SET s 1", "SET s 1 NX",
+                   "SET s 1 GET", "SET s 1 EX bad", "MSET s 1 n 2", "DEL s h n s", "GETDEL s", "HSET h i 3", "HDEL h f g",
+                   "LPOP l 2", "RENAME h n", "SUNIONSTORE n e", "EXPIRE z -1", "XADD x 1-1 f v",
+                   "EVAL return(redis.call('incr',KEYS[1])) 1 s", "MULTI;INCR s;RPUSH l c;GET t;EXEC",
+                   "WATCH s h;GET s;MULTI;INCR s;LPOP l;EXEC", "WATCH s;INCR s;MULTI;DEL t;EXEC", "WATCH s;UNWATCH",
+                   "PUBLISH c m"]:
         a.command("FLUSHALL")
         for each in (b, plain):
             pipeline(each, ["FLUSHALL", *SEED])
@@ -91,7 +92,8 @@ def test_no_write_escapes_the_expiry_limit(routed):
     connect, a = routed("ttl: {child: a, ttl: 500, mode: max}")
     client = connect()
     a.command("SADD", "source", "1")
-    pipeline(client, [*SEED, "PERSIST s", "EXPIRE h 9000", "MSET m 1 n 2", "SUNIONSTORE u source", "SET short v EX 100", "WATCH w"])
+    pipeline(client, [*SEED, "PERSIST s", "EXPIRE h 9000", "MSET m 1 n 2", "SUNIONSTORE u source", "SET short v EX 100",
+                      "WATCH w"])
     assert transact(client, ("INCR", "w")) == [1]
     assert all(400 < a.value("TTL", key) <= 500 for key in "sthlezxmnuw")
     assert 0 < a.value("TTL", "short") <= 100 and a.value("TTL", "source") == -1
