@@ -180,6 +180,16 @@ def test_a_server_returns_while_deletes_keep_coming(proxy, server, memcached, on
         expect_clean_return(proxy.port, FEW)
 
 
+def test_a_delete_that_a_route_fails_over_is_replayed(kvferry, proxy, server):
+    routes = "kvferry:\n  routes:\n    - name: front\n      listen: 127.0.0.1:0\n"
+    routes += "      default: {failover: {children: [main, spare]}}\n"
+    port = kvferry(routes + proxy.pool([server]) + store("spare")).port("front")
+    miss_deletes(port, server, FEW)
+    assert replies(port, [b"get key1\r\n"]) == [b"END\r\n"]
+    server.start()
+    expect_clean_return(port, FEW)
+
+
 def test_every_form_of_delete_is_replayed(proxy, server, wire):
     proxy.configure([server]).start()
     keys = ["key1", "key2", "key3", "key4", "noreply"]
