@@ -4,4 +4,4 @@ kvferry:
   routes:
     - {name: a, listen: "h:3", default: m, protocol: redis}
     - {name: b, listen: "h:5", default: r}
-    - {name: c, listen: "h:6", default: {ttl: {child: r, max: 5}}, protocol: redis}
+    - {name: c, listen: "h:6", default: {hash: {children: [r]}}, protocol: redis}
