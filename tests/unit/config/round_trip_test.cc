@@ -63,6 +63,7 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"routing_prefix", "\"\""},
     {"sampling", "0.25"},
     {"sentinels", "[i:1, \"[::1]:2:3 name\"]"},
+    {"server_credentials", "[{match: h, user: u, password: p, tls: {sni: n}}]"},
     {"servers", "[dns+i:1:2, dnssrv+j]"},
     {"slow_lane", "[sort]"},
     {"store", "{memory: 2mb}"},
