@@ -100,6 +100,12 @@ def test_operation_selector(router, servers):
     assert client.line("incr k 1") == "SERVER_ERROR not here"
 
 
+def test_an_error_response_stays_one_line(router):
+    client = router({"type": "ErrorRoute", "response": "a\r\nEND"})
+    assert client.set("k").startswith("SERVER_ERROR a")
+    client.wire.expect_in_step()
+
+
 def test_prefix_selector_with_named_handles(router, servers):
     client = router({"type": "PrefixSelectorRoute", "policies": {"x": "first", "xy": B, "n": "NullRoute"}, "wildcard": C},
                     named_handles=[{"name": "first", "type": "PoolRoute", "pool": "a"}])

@@ -33,6 +33,7 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"allow_nodes", "[10.0.0.0/8, \"[::1]:7\"]"},
     {"batching", "150us"},
     {"budget", "0.25"},
+    {"ch3_weights", "[0.5]"},
     {"children", "{\"/a/b/ /c/d/\": other}"},
     {"client_output_limit", "normal 2mb 1mb 3"},
     {"commands", "{m.get: {}}"},
@@ -177,6 +178,7 @@ constexpr const char* kRedisPool = "a: {protocol: redis, listen: h:1, servers: [
 
 TEST(RoundTrip, KeysOfAPool) {
   const Entries memcache = {{"listen", "h:1"}, {"servers", "[h:2:1]"}};
+  const Entries ch3 = {{"listen", "h:1"}, {"servers", "[h:2:1]"}, {"distribution", "ch3"}};
   const Entries redis = {{"protocol", "redis"}, {"listen", "h:1"}, {"servers", "[h:2]"}};
   Entries dependent = redis;  // Has the keys that other keys require.
   dependent.insert({{"present_as", "cluster"}, {"on_down", "pool"}, {"gutter", "store"}});
@@ -192,6 +194,7 @@ TEST(RoundTrip, KeysOfAPool) {
   check_table(pool_keys(), {{"a: ", dependent},
                             {"a: ", redis},
                             {"a: ", memcache},
+                            {"a: ", ch3},
                             {"a: ", cluster},
                             {"a: ", sentinel},
                             {"a: ", groups},

@@ -117,6 +117,7 @@ TEST(Show, LeavesOutNoKey) {
       "  latency_monitors: {a: {commands: [get], buckets_us: [1]}}\n  commands: {m.get: {}}\n"
       "  emulate: {server: valkey}\n  queue_timeout: 1s\n  stall_timeout: 9s\n  on_down: pool\n"
       "  gutter: b\n  slow_lane: [sort]\nb:\n  protocol: store\n"
+      "m: {listen: h:9, servers: [h:1:1], distribution: ch3, hash_salt: s, ch3_weights: [1]}\n"
       "c: {protocol: redis_cluster, listen: h:2, servers: [h:1], rewrite: {a: b}, zones: {a: z},\n"
       "    allow_nodes: [a], read: zone, zone: z, max_lag: 1s}\n"
       "d: {protocol: redis_sentinel, listen: h:3, sentinels: [h:1], masters: [m],\n"

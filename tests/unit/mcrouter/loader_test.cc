@@ -46,7 +46,6 @@ TEST(McrouterLoader, RefusesARouteByNameAndLine) {
       {R"({"type": "FailoverRoute", "failover_policy": {"type": "X"}})", "failover policy 'X'"},
       {R"({"type": "AllSyncRoute", "name": "x", "children": "x"})", "'x' contains itself"},
       {R"({"type": "WarmUpRoute", "cold": "NullRoute"})", "'warm' is missing"},
-      {R"({"type": "ErrorRoute", "response": "a\r\nEND"})", "'text'"},
   };
   for (const auto& [route, message] : cases) {
     EXPECT_THAT(error_of(file_with(route)),

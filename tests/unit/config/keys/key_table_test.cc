@@ -98,7 +98,8 @@ TEST(KeyTable, EveryChoiceIsAccepted) {
   for (const Key<PoolDraft>& key : pool_keys()) {
     for (const std::string_view choice : key.info.choices) {
       if (key.info.name == "dialect" || key.info.name == "read" || !suits_fixed_pool(key.info) ||
-          choice == "store" || choice == "pool" || choice == "redis_sentinel") {
+          choice == "store" || choice == "pool" || choice == "redis_sentinel" || choice == "ch3" ||
+          choice == "mcrouter_crc32") {
         continue;  // These change which other keys must be there.
       }
       const std::string text =
