@@ -39,10 +39,10 @@ YamlValue yaml_scalar(std::string_view text);
 /// Returns `text` as it is. The caller guarantees that it needs no quotes.
 YamlValue yaml_plain(std::string_view text);
 
-/// "[a, b]". No item may be a block.
+/// "[a, b]". If an item is a block, so is the result.
 YamlValue yaml_flow_list(const std::vector<YamlValue>& items);
 YamlValue yaml_flow_list(const std::vector<std::string>& scalars);
-/// "{a: 1, b: 2}". No value may be a block.
+/// "{a: 1, b: 2}". If a value is a block, so is the result.
 YamlValue yaml_flow_mapping(const YamlEntries& entries);
 
 /// Return the block forms, with one item or entry per line. They are empty for empty input.
