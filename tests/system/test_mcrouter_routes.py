@@ -95,7 +95,8 @@ def test_operation_selector(router, servers):
                      "operation_policies": {"get": A, "set": B, "delete": C}})
     servers[0].set("k", "a")
     servers[2].set("k", "c")
-    assert (client.set("k", "b"), client.get("k"), client.line("mg k"), client.line("delete k")) == ("STORED", "a", "HD", "DELETED")
+    assert (client.set("k", "b"), client.get("k"), client.line("mg k")) == ("STORED", "a", "HD")
+    assert client.line("delete k") == "DELETED"
     assert [each.get("k") for each in servers] == ["a", "b", None]
     assert client.line("incr k 1") == "SERVER_ERROR not here"
 
@@ -218,7 +219,8 @@ def test_a_miss_fills_the_first_cache_and_writes_reach_only_that(router, servers
 
 
 def test_two_levels_cache_a_miss_until_its_refresh(router, servers):
-    client = router({"type": "L1L2CacheRoute", "l1": A, "l2": B, "upgradingL1Exptime": 0, "ncacheExptime": 900, "ncacheUpdatePeriod": 5})
+    client = router({"type": "L1L2CacheRoute", "l1": A, "l2": B, "upgradingL1Exptime": 0,
+                     "ncacheExptime": 900, "ncacheUpdatePeriod": 5})
     assert client.get("k") is None
     wait_for(lambda: servers[0].get("k") is not None, 10, "the miss is cached")
     servers[1].set("k")
@@ -250,7 +252,8 @@ def test_modify_key(router, servers, members, stored):
 
 
 def test_modify_exptime(router, servers):
-    policies = {"set": {"exptime": 300}, "min": {"exptime": 300, "action": "min"}, "never": {"exptime": 0}, "gone": {"exptime": -1}}
+    policies = {"set": {"exptime": 300}, "min": {"exptime": 300, "action": "min"},
+                "never": {"exptime": 0}, "gone": {"exptime": -1}}
     client = router({"type": "PrefixSelectorRoute",
                      "policies": {key: {"type": "ModifyExptimeRoute", "target": A, **each} for key, each in policies.items()}})
     for key in policies:
