@@ -23,9 +23,16 @@ function(kvferry_batched target)
   endif()
 endfunction()
 
+set(KVFERRY_TEST_FILTER "*")
+if(KVFERRY_TESTS AND NOT KVFERRY_HAS_ROCKSDB)
+  message(STATUS "Leaving out the unit tests that open a durable store, because this build has no RocksDB")
+  set(KVFERRY_TEST_FILTER "-*/Durable*:DurableStore.*:DatabaseTest.*:EngineTest.*:DiskLog.*:StringLogPaths.*:StringLogStandIn.*")
+endif()
+
 # Registers the tests of <program> with CTest. tools/test_changed.py selects them by the label.
 function(kvferry_discover_tests program prefix)
-  gtest_discover_tests(${program} TEST_PREFIX "${prefix}." DISCOVERY_TIMEOUT 60 PROPERTIES LABELS ${program})
+  gtest_discover_tests(${program} TEST_PREFIX "${prefix}." TEST_FILTER "${KVFERRY_TEST_FILTER}" DISCOVERY_TIMEOUT 60
+    PROPERTIES LABELS ${program})
 endfunction()
 
 # These modules start, configure and report on a server, and no data request passes through their code, apart from forwarding

@@ -28,7 +28,8 @@ SETTINGS = {
     "ExposedPorts": {f"{port}/tcp": {} for port in (6379, 9115, 11211)},
     "Volumes": {"/" + DATA: {}},
 }
-FROM_THIS_MACHINE = ["/etc/ssl/certs/ca-certificates.crt", "/usr/share/doc/ca-certificates/copyright", "/usr/share/doc/libc6/copyright"]
+FROM_THIS_MACHINE = ["/etc/ssl/certs/ca-certificates.crt", "/usr/share/doc/ca-certificates/copyright",
+                     "/usr/share/doc/libc6/copyright"]
 
 
 def archive_of(files: dict[str, bytes], empty_folders: list[str], created: int) -> bytes:

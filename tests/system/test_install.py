@@ -95,7 +95,8 @@ def test_the_installed_unit_names_the_installed_program_and_has_a_user(prefix, t
     unit = prefix / "lib/systemd/system/kvferry.service"
     assert set(re.findall(r"=(\S+/bin/kvferry) ", unit.read_text())) == {str(prefix / "bin/kvferry")}
     assert "kvferry.service" not in call("systemd-analyze", "verify", "--man=no", "--recursive-errors=no", unit)
-    assert "Creating user 'kvferry'" in call("systemd-sysusers", "--dry-run", "--root", tmp_path, prefix / "lib/sysusers.d/kvferry.conf")
+    users = prefix / "lib/sysusers.d/kvferry.conf"
+    assert "Creating user 'kvferry'" in call("systemd-sysusers", "--dry-run", "--root", tmp_path, users)
 
 
 def test_help_names_every_subcommand_and_action():
@@ -144,7 +145,7 @@ def test_zsh_completion_parses_and_names_every_subcommand_and_option(prefix):
 
 @pytest.mark.slow
 def test_lintian_finds_no_error(packages):
-    # The three stand-ins come from one template.
+    # The stand-ins come from one template.
     call("lintian", "--fail-on", "error", packages["kvferry"], packages["kvferry-nutcracker"])
 
 
@@ -197,6 +198,7 @@ def test_the_units_command_serves_the_default_configuration_on_loopback(unpacked
 def test_the_stand_ins_are_links_that_take_the_other_programs_options(unpacked):
     assert "This is nutcracker" in call(unpacked / "usr/sbin/nutcracker", "--version")
     assert "--memory-limit" in call(unpacked / "usr/bin/memcached", "--help")
+    assert "--async-dir" in call(unpacked / "usr/bin/mcrouter", "--help")
     assert (unpacked / "usr/sbin/dynomite").resolve() == (unpacked / "usr/bin/kvferry").resolve()
 
 

@@ -54,7 +54,8 @@ def test_a_change_through_another_node_aborts_the_transaction(ring, before, chan
 
 
 @pytest.mark.parametrize("before, commands", [
-    ("DEL w none", "GETDEL w; GETEX w EX 9; EXPIRE w 9; PERSIST w; SET w 1 XX; SET w 1 XX GET; COPY none w; RENAME none w; MSETNX w 1 v 1"),
+    ("DEL w none", "GETDEL w; GETEX w EX 9; EXPIRE w 9; PERSIST w; SET w 1 XX; SET w 1 XX GET; COPY none w;"
+                   "RENAME none w; MSETNX w 1 v 1"),
     ("SET w x", "SETNX w 1; SET w 1 NX; SET w 1 NX GET; GETEX w; PERSIST w; EXPIRE w 9 XX; INCR w; COPY v w; COPY w v REPLACE;"
                 "RENAMENX v w; RENAME w w")], ids=["missing", "present"])
 def test_a_write_that_changes_nothing_aborts_no_transaction(ring, before, commands):

@@ -19,7 +19,8 @@ def run(folder, missing_modules="none", tools=("c++", "cmake", "ninja")):
         (folder / name).chmod(0o755)
     # With no other program on the PATH, an attempt to change the system would print an error.
     (folder / "bin/dirname").symlink_to(shutil.which("dirname"))
-    return subprocess.run([folder / "run", "version"], env={"PATH": folder / "bin"}, capture_output=True, text=True, timeout=60, check=False)
+    return subprocess.run([folder / "run", "version"], env={"PATH": folder / "bin"}, capture_output=True, text=True,
+                          timeout=60, check=False)
 
 
 def test_it_goes_on_silently_if_all_is_there(tmp_path):

@@ -181,7 +181,8 @@ TEST(RoundTrip, KeysOfAPool) {
   const Entries ch3 = {{"listen", "h:1"}, {"servers", "[h:2:1]"}, {"distribution", "ch3"}};
   const Entries redis = {{"protocol", "redis"}, {"listen", "h:1"}, {"servers", "[h:2]"}};
   Entries dependent = redis;  // Has the keys that other keys require.
-  dependent.insert({{"present_as", "cluster"}, {"on_down", "pool"}, {"gutter", "store"}});
+  dependent.insert(
+      {{"present_as", "cluster"}, {"on_down", "pool"}, {"gutter", "store"}, {"delete_log", "/d"}});
   const Entries cluster = {{"protocol", "redis_cluster"}, {"listen", "h:1"}, {"servers", "[h:2]"}};
   const Entries sentinel = {{"redis", "true"},
                             {"listen", "h:1"},
