@@ -26,7 +26,7 @@ Nodes Handles::lower_list(const Node& json) {
     return placeholder(json);
   }
   ++depth_;
-  Nodes routes = lower_any(json);
+  const Nodes routes = lower_any(json);
   --depth_;
   out_.spend(json, 1 + routes.size() + json.entries.size());
   return out_.is_stopped() ? placeholder(json) : routes;

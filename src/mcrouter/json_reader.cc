@@ -67,7 +67,7 @@ class JsonReader final : public nlohmann::json::json_sax_t {
 
   const Node* read() {
     if (text_.size() > config::kFileBytesMax) {
-      fail(place({text_.data(), 0}),
+      fail(place(std::string_view(text_.begin(), text_.begin())),
            fmt::format("the text is larger than {} bytes", config::kFileBytesMax));
       return nullptr;
     }

@@ -58,6 +58,7 @@ struct Region {
 
 std::vector<Region> read_regions(Translation& out, const Node& routes) {
   std::vector<Region> regions;
+  regions.reserve(routes.entries.size());
   for (const Node::Entry& entry : routes.entries) {
     regions.push_back({{read_routing_prefix(out, *entry.key)}, entry.value});
   }

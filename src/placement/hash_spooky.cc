@@ -29,7 +29,7 @@ std::uint64_t spooky_of_short(std::string_view text, std::uint64_t seed) noexcep
   SpookyState<4> state{{seed, seed, kSpookyFill, kSpookyFill}};
   // Pairs of words go alternately to the upper half, which a mix follows, and to the lower one.
   for (std::size_t half = 2; text.size() >= 16; half ^= 2, text.remove_prefix(16)) {
-    state[half] += load_little64(text.data());
+    state[half] += load_little64(&text.front());
     state[half + 1] += load_little64(text.data() + 8);
     for (std::size_t i = 0; half == 2 && i < kMixTurns.size(); ++i) {
       state[i + 2] = std::rotl(state[i + 2], kMixTurns[i]) + state[i + 3];

@@ -49,7 +49,7 @@ class Ch3Bits {
   static std::uint64_t hash_of(std::string_view key) noexcept {
     std::uint64_t hash = kSeed ^ (key.size() * kFactor);
     for (; key.size() >= 8; key.remove_prefix(8)) {
-      hash = absorb(hash, load_little64(key.data()));
+      hash = absorb(hash, load_little64(&key.front()));
     }
     for (std::size_t at = 0; at < key.size(); ++at) {
       hash ^= std::uint64_t{static_cast<unsigned char>(key[at])} << (8 * at);

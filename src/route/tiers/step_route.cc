@@ -115,8 +115,9 @@ call::Flow StepRun::on_reply(call::Call& call, const call::ReplyPart& part) {
 void StepRun::on_awaited() {
   while (--awaited_ == 0) {
     awaited_ = 1;  // A reply that arrives within a step must not start the next one.
-    if (!step()) {
-      KVF_CHECK(awaited_ == 1 && is_answered());
+    const bool goes_on = step();
+    KVF_CHECK(goes_on || (awaited_ == 1 && is_answered()));
+    if (!goes_on) {
       route_.finish(*this);
       return;
     }
