@@ -27,6 +27,7 @@ set(KVFERRY_TEST_FILTER "*")
 if(KVFERRY_TESTS AND NOT KVFERRY_HAS_ROCKSDB)
   message(STATUS "Leaving out the unit tests that open a durable store, because this build has no RocksDB")
   set(KVFERRY_TEST_FILTER "-*/Durable*:DurableStore.*:DatabaseTest.*:EngineTest.*:DiskLog.*:StringLogPaths.*:StringLogStandIn.*")
+  string(APPEND KVFERRY_TEST_FILTER ":*.EffectsMakeFollowersOfEveryKindEqualToTheLeader/*")
 endif()
 
 # Registers the tests of <program> with CTest. tools/test_changed.py selects them by the label.

@@ -318,6 +318,7 @@ TEST_P(TlsStreamTest, MayAskForACertificateThatNeedNotBeThere) {
 }
 
 TEST_P(TlsStreamTest, AStormOfHandshakesIsSpreadOverTurns) {
+  server_options_.handshake_timeout = base::Seconds(600);  // An emulated CPU exceeds the default.
   acceptor_.echoes = true;
   constexpr int kClients = 60;
   std::vector<std::unique_ptr<Recorder>> clients;

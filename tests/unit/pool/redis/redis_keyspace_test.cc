@@ -49,8 +49,19 @@ TEST_P(RedisKeyspaceTest, TellsOfServersThatDoNotAnswer) {
   options_.redis.broadcast_timeout = base::Millis(20);
   make(2);
   ask();
+  ASSERT_TRUE(run_until([&] { return told_ != 0; }));
+  EXPECT_EQ(lines_, "servers_missing:2\r\n");
+  pool_->shut();
+  EXPECT_EQ(told_, 1);
+}
+
+TEST_P(RedisKeyspaceTest, CountsOnlyTheFailedServerAsMissing) {
+  make(2);
+  ask();
   expect_received(0, resp({"INFO", "keyspace"}));
+  expect_received(1, resp({"INFO", "keyspace"}));
   reply(0, bulk("# Keyspace\r\n"));
+  reply(1, "-ERR no\r\n");
   ASSERT_TRUE(run_until([&] { return told_ != 0; }));
   EXPECT_EQ(lines_, "servers_missing:1\r\n");
   pool_->shut();
