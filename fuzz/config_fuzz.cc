@@ -41,6 +41,10 @@ void forget_secrets(Model& model) {
   for (PoolConfig& pool : model.pools) {
     forget(pool.redis_auth);
     forget(pool.sentinel_auth);
+    forget(pool.server_auth);
+    for (kvferry::config::CredentialsConfig& entry : pool.credentials) {
+      forget(entry.password);
+    }
   }
 }
 

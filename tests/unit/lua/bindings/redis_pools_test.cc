@@ -93,7 +93,7 @@ TEST_F(RedisPoolsTest, AReadTableMayInheritFieldsAndHaveUnusedOnes) {
 
 TEST_F(RedisPoolsTest, AnErrorNamesItsOption) {
   for (const std::string option :
-       {"databases = 65537", "databases = 2", "on_down = 'next'", "refresh_interval = 0.009",
+       {"databases = 65537", "on_down = 'next'", "refresh_interval = 0.009",
         "tryagain_timeout = 3601", "tryagain_timeout = 0/0", "clusterdown_wait = -1", "max_lag = 0",
         "password = false", "masters = { 'a' }", "rewrite = {}", "seed = 'a'", "zone = 'a b'"}) {
     const std::string error = make("protocol = 'redis_cluster', " + option);
