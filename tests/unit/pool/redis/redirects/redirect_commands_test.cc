@@ -11,6 +11,7 @@ using redirect_rig::kMulti;
 class RedirectCommandsTest : public redirect_rig::RedirectRig {};
 
 TEST_P(RedirectCommandsTest, OneShardStillRefusesKeysOfTwoSlots) {
+  options_.redis.databases = 1;
   publish({0});
   EXPECT_TRUE(run({"RENAME", "a", "b"}).bytes.starts_with("-CROSSSLOT"));
   EXPECT_NE(execute({{"GET", "a"}, {"GET", "b"}}).bytes.find("CROSSSLOT"), std::string::npos);
