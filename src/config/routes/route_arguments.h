@@ -48,9 +48,9 @@ YamlValue write_child(const route::RouteSpec& spec, const Writer& writer) {
 template <auto... Path>
 inline constexpr Binding<RouteDraft> kRareField{
     read_field<RouteDraft, Path...>, [](const route::RouteSpec& spec, const Writer& writer) {
-      const route::RouteSpec plain;
-      return (spec.*....*Path) == (plain.*....*Path) ? YamlValue()
-                                                     : writer.value((spec.*....*Path));
+      static const route::RouteSpec kPlain;
+      return (spec.*....*Path) == (kPlain.*....*Path) ? YamlValue()
+                                                      : writer.value((spec.*....*Path));
     }};
 
 inline constexpr Key<RouteDraft> kWeights = {
