@@ -39,7 +39,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The certificate of {{ $labels.at }} on {{ $labels.instance }} expires within 14 days.
-          description: Replace the certificate's files, and reload.
+          description: >-
+            Run kvferry check to find the file, replace it, and reload; for seeds, restart instead. For a ring's peers,
+            kvferry ring init --from DIR --out NEW writes a new node.crt and node.key for each host, but keeps the CA.
 
   - name: kvferry-clients
     rules:

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <filesystem>
 #include <fmt/format.h>
+#include <functional>
 #include <map>
 #include <memory>
 #include <pwd.h>
+#include <set>
 #include <string_view>
 #include <system_error>
 #include <unistd.h>
@@ -22,6 +24,7 @@
 #include "lua/routelib.h"
 #include "net/listen_address.h"
 #include "net/loop.h"
+#include "net/tls_context.h"
 #include "net/uring_support.h"
 #include "protocol/dnode/session_key.h"
 #include "ring/discovery/provider.h"
@@ -51,6 +54,20 @@ bool has_script_files(const config::LuaOptions& options) {
     return access(file.c_str(), R_OK) == 0;
   });
 }
+
+/// Keeps the contexts that the check opens. It makes no connection, so it has no handshakes.
+class OpenedContexts final : public net::TlsMonitor {
+ public:
+  void on_tls_context(const net::TlsContextPtr& context) override { all_.push_back(context); }
+  void on_tls_handshake(net::TlsRole /*role*/, bool /*is_resumed*/) override {}
+  void on_tls_failure(net::TlsRole /*role*/, const std::string& /*label*/,
+                      const net::TlsFailure& /*failure*/) override {}
+
+  std::vector<net::TlsContextPtr> take() { return std::exchange(all_, {}); }
+
+ private:
+  std::vector<net::TlsContextPtr> all_;
+};
 
 class StartCheck {
  public:
@@ -127,21 +144,31 @@ class StartCheck {
     if (node.secure != ring::SecureOption::None) {
       expect_here(dnode::RingKey::open(node.pem_key_file), place("pem_key_file"));
     }
-    expect_here(ring::open_peer_tls(node, nullptr), place("peer_tls_cert"));
+    expect_here(ring::open_peer_tls(node, &contexts_), place("peer_tls_cert"));
+    warn_of_certificates([&](const net::TlsValidity& file) {
+      return place(file.path == node.peer_tls.cert ? "peer_tls_cert"
+                   : file.path == node.peer_tls.ca ? "peer_tls_ca"
+                                                   : "peer_tls_profiles");
+    });
     if (node.seed_provider == ring::SeedProvider::Simple) {
       return;
     }
     const auto log = base::Log::open({});
     if (require(log, "E-file", place("dyn_seed_provider"))) {
       // A provider asks nobody until it is started.
-      expect_here(ring::Provider::open({.loop = loop, .log = **log, .on_changed = {}}, node),
-                  place("dyn_seed_provider"));
+      expect_here(
+          ring::Provider::open(
+              {.loop = loop, .log = **log, .on_changed = {}, .tls_monitor = &contexts_}, node),
+          place("dyn_seed_provider"));
+      warn_of_certificates([&](const net::TlsValidity&) { return place("dyn_seed_options"); });
     }
   }
 
   void check_scripts(const config::LuaOptions& options, net::Loop& loop) {
     std::vector<std::string> warnings;
-    const base::Result<void> tried = runtime::try_scripts(options, model_, loop, warnings);
+    const base::Result<void> tried =
+        runtime::try_scripts(options, model_, loop, contexts_, warnings);
+    warn_of_certificates([](const net::TlsValidity&) { return KeyPlace{"lua"}; });
     if (has_script_files(options)) {
       require(tried, "E-lua", {"lua"});
     } else {
@@ -174,6 +201,20 @@ class StartCheck {
 
   void predict_failure(const KeyPlace& place, const std::string& cause) {
     add(absence_, "W48", place, "a start on this machine would fail: " + cause);
+  }
+
+  /// Warns once of each file of the contexts that were opened since the last call. The loader has
+  /// already done so for the `tls` mappings.
+  void warn_of_certificates(const std::function<KeyPlace(const net::TlsValidity&)>& place_of) {
+    std::set<std::string> seen;
+    for (const net::TlsContextPtr& context : contexts_.take()) {
+      for (const net::TlsValidity& file : context->validities()) {
+        const std::string warning = file.warning(base::WallTime::clock::now());
+        if (!warning.empty() && seen.insert(warning).second) {
+          add(Severity::Warning, "W41", place_of(file), warning);
+        }
+      }
+    }
   }
 
   /// Reports `path` if an earlier key names the same file, however it is spelt.
@@ -275,6 +316,7 @@ class StartCheck {
   std::string file_;
   Severity absence_;
   std::map<std::filesystem::path, std::string_view> owners_;  // The key that names each path.
+  OpenedContexts contexts_;
   config::ProblemList problems_;
 };
 

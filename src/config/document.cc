@@ -178,7 +178,7 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | W32 | word such as `false` or `stdout`, or a shell's `~`, in place of a path |
 | W33 | pattern in place of a key prefix, or `default` inside `map` |
 | W40 | secret in a file that others can read |
-| W41 | certificate invalid, or expiring within 14 days |
+| W41 | certificate or CA that is invalid or expires within 14 days (for peers, seed providers and scripts, `check` only) |
 | W42 | users exist, but anonymous clients may do everything |
 | W43 | users exist, but a listener serves memcached clients |
 | W44 | restricted users may run scripts, which bypass their rules |

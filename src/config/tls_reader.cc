@@ -211,9 +211,10 @@ void check_tls_files(const TlsUse& use, ProblemList& problems) {
         problem->text, problems);
     return;
   }
-  const std::string warning = std::get<net::TlsContextPtr>(opened)->validity_warning();
-  if (!warning.empty()) {
-    add(use, "cert", Severity::Warning, "W41", warning, problems);
+  for (const net::TlsValidity& validity : std::get<net::TlsContextPtr>(opened)->validities()) {
+    if (std::string warning = validity.warning(base::WallTime::clock::now()); !warning.empty()) {
+      add(use, key_of(validity.field), Severity::Warning, "W41", std::move(warning), problems);
+    }
   }
   if (!use.options.key.empty() && is_exposed(Secret{Secret::Kind::File, use.options.key})) {
     add(use, "key", Severity::Warning, "W40",

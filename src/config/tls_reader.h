@@ -31,8 +31,8 @@ void read_tls(const Value& value, net::TlsRole role, Reader& reader,
 /// Writes the value of `tls` on one line, or nothing if TLS is off.
 YamlValue write_tls(const std::optional<net::TlsOptions>& tls, const Writer& writer);
 
-/// Reports unusable certificates, keys and CAs, and warns (W41) of a certificate that is not valid
-/// or expires soon.
+/// Reports unusable certificates, keys and CAs, and warns (W41) of a certificate or CA that is not
+/// valid or expires soon.
 void check_tls_files(const TlsUse& use, ProblemList& problems);
 
 }  // namespace kvferry::config

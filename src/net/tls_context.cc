@@ -1,5 +1,6 @@
 #include "net/tls_context.h"
 
+#include <algorithm>
 #include <arpa/inet.h>
 #include <array>
 #include <cerrno>
@@ -91,6 +92,43 @@ void cache_extensions(X509_STORE* store) {
   }
 }
 
+TlsValidity validity_of(const X509* certificate, TlsField field, const std::string& path) {
+  return {.field = field,
+          .path = path,
+          .not_before = wall_time(X509_get0_notBefore(certificate)),
+          .not_after = wall_time(X509_get0_notAfter(certificate))};
+}
+
+TlsValidity validity_of_chain(SSL_CTX* context, const std::string& path) {
+  std::vector<TlsValidity> all{
+      validity_of(SSL_CTX_get0_certificate(context), TlsField::Cert, path)};
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  for (int at = 0; at < sk_X509_num(chain); ++at) {
+    all.push_back(validity_of(sk_X509_value(chain, at), TlsField::Cert, path));
+  }
+  return std::ranges::min(all, {}, &TlsValidity::not_after);
+}
+
+/// Bundles keep CAs that expired long ago, so those count only if the file has no other. The result
+/// is empty if the file has only revocation lists.
+std::optional<TlsValidity> validity_of_authorities(X509_STORE* store, const std::string& path) {
+  std::vector<TlsValidity> all;
+  auto* const objects = X509_STORE_get0_objects(store);
+  for (int at = 0; at < sk_X509_OBJECT_num(objects); ++at) {
+    if (const X509* const certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, at))) {
+      all.push_back(validity_of(certificate, TlsField::Ca, path));
+    }
+  }
+  if (all.empty()) {
+    return std::nullopt;
+  }
+  std::ranges::sort(all, {}, &TlsValidity::not_after);
+  const auto next =
+      std::ranges::upper_bound(all, base::WallTime::clock::now(), {}, &TlsValidity::not_after);
+  return next == all.end() ? all.back() : *next;
+}
+
 /// A program that contains OpenSSL knows only where the system that built it keeps certificates.
 void trust_system_authorities(SSL_CTX* context) {
   SSL_CTX_set_default_verify_paths(context);
@@ -131,6 +169,19 @@ std::string_view tls_failure_name(TlsFailureKind kind) noexcept {
   return "protocol";
 }
 
+std::string TlsValidity::warning(base::WallTime now) const {
+  const std::string subject =
+      (field == TlsField::Ca ? "a CA certificate in '" : "the certificate in '") + path + "' ";
+  if (now < not_before) {
+    return subject + "is not valid before " + date_text(not_before);
+  }
+  if (!expires_soon(now)) {
+    return {};
+  }
+  return subject + (now < not_after ? "expires on " : "has expired on ") + date_text(not_after) +
+         "; renew it";
+}
+
 std::variant<TlsContextPtr, TlsProblem> TlsContext::open(const TlsOptions& options,
                                                          std::string label, TlsMonitor* monitor) {
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): the constructor is private
@@ -138,6 +189,9 @@ std::variant<TlsContextPtr, TlsProblem> TlsContext::open(const TlsOptions& optio
   if (auto problem = made->fill()) {
     ERR_clear_error();
     return *std::move(problem);
+  }
+  if (monitor != nullptr) {
+    monitor->on_tls_context(made);
   }
   return TlsContextPtr(std::move(made));
 }
@@ -147,8 +201,10 @@ TlsContextPtr TlsContext::for_place(std::string label, TlsMonitor* monitor) cons
   std::shared_ptr<TlsContext> made(new TlsContext(options_, std::move(label), monitor));
   SSL_CTX_up_ref(context_);
   made->context_ = context_;
-  made->not_before_ = not_before_;
-  made->not_after_ = not_after_;
+  made->validities_ = validities_;
+  if (monitor != nullptr) {
+    monitor->on_tls_context(made);
+  }
   return made;
 }
 
@@ -204,27 +260,8 @@ TlsContext::Outcome TlsContext::load_certificate() {
     return TlsProblem{TlsField::Cert, "cannot use the certificate in '" + options_.cert +
                                           "', which must be in PEM form: " + reason_text()};
   }
-  note_validity();
+  validities_.push_back(validity_of_chain(context_, options_.cert));
   return std::nullopt;
-}
-
-void TlsContext::note_validity() {
-  const X509* const certificate = SSL_CTX_get0_certificate(context_);
-  not_before_ = wall_time(X509_get0_notBefore(certificate));
-  not_after_ = wall_time(X509_get0_notAfter(certificate));
-}
-
-std::string TlsContext::validity_warning() const {
-  const base::WallTime now = std::chrono::system_clock::now();
-  const std::string certificate = "the certificate in '" + options_.cert + "' ";
-  if (options_.cert.empty() || (now >= not_before_ && now + kTlsExpiryNotice < not_after_)) {
-    return {};
-  }
-  if (now < not_before_) {
-    return certificate + "is not valid before " + date_text(not_before_);
-  }
-  return certificate + (now < not_after_ ? "expires on " : "has expired on ") +
-         date_text(not_after_);
 }
 
 TlsContext::Outcome TlsContext::load_key() {
@@ -269,7 +306,11 @@ TlsContext::Outcome TlsContext::load_authorities() {
     return TlsProblem{TlsField::Ca, "cannot use the CA certificates in '" + options_.ca +
                                         "', which must be in PEM form: " + reason_text()};
   }
-  cache_extensions(SSL_CTX_get_cert_store(context_));
+  X509_STORE* const store = SSL_CTX_get_cert_store(context_);
+  cache_extensions(store);
+  if (auto validity = validity_of_authorities(store, options_.ca)) {
+    validities_.push_back(*std::move(validity));
+  }
   if (is_server) {
     // Tells clients whose certificates are welcome.
     SSL_CTX_set_client_CA_list(context_, SSL_load_client_CA_file(options_.ca.c_str()));

@@ -14,6 +14,7 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/clock.h"
 #include "net/tls_options.h"
@@ -45,9 +46,14 @@ struct TlsFailure {
   std::string peer{};    // Its address.
 };
 
-/// Receives the outcomes of handshakes. Each connection calls it from its own thread.
+class TlsContext;
+using TlsContextPtr = std::shared_ptr<const TlsContext>;
+
+/// Receives each new context and the outcomes of its handshakes. Each connection calls it from its
+/// own thread.
 class TlsMonitor {
  public:
+  virtual void on_tls_context(const TlsContextPtr& context) = 0;
   virtual void on_tls_handshake(TlsRole role, bool is_resumed) = 0;
   /// `label` is that of the context.
   virtual void on_tls_failure(TlsRole role, const std::string& label,
@@ -69,13 +75,24 @@ struct TlsProblem {
 /// A certificate that expires within this time causes a warning.
 inline constexpr base::Seconds kTlsExpiryNotice{14 * 86400};
 
-class TlsContext;
-using TlsContextPtr = std::shared_ptr<const TlsContext>;
+/// The validity period of a file of certificates, taken from the one that expires first.
+struct TlsValidity {
+  TlsField field = TlsField::Cert;  // Cert or Ca.
+  std::string path{};
+  base::WallTime not_before{};
+  base::WallTime not_after{};
+
+  /// Returns true if the period has ended or ends within kTlsExpiryNotice.
+  bool expires_soon(base::WallTime now) const { return not_after <= now + kTlsExpiryNotice; }
+  /// Returns a warning if the period has not begun or expires_soon(), and otherwise an empty text.
+  std::string warning(base::WallTime now) const;
+};
 
 class TlsContext {
  public:
-  /// Reads the files. `label` identifies the context in logs, for example "pool alpha". `monitor`
-  /// must be null or outlive the context.
+  /// Reads the files. `label` identifies the context in logs and metrics, for example "pool alpha",
+  /// so contexts with different files need different labels. `monitor` must be null or outlive the
+  /// context.
   static std::variant<TlsContextPtr, TlsProblem> open(const TlsOptions& options, std::string label,
                                                       TlsMonitor* monitor);
   /// Returns a context with the same certificates and settings, without reading any file.
@@ -90,12 +107,9 @@ class TlsContext {
   const std::string& label() const noexcept { return label_; }
   TlsMonitor* monitor() const noexcept { return monitor_; }
 
-  /// These return the certificate's validity period, or the epoch if there is no certificate.
-  base::WallTime not_before() const noexcept { return not_before_; }
-  base::WallTime not_after() const noexcept { return not_after_; }
-  /// Returns a warning if the certificate is not valid now or expires within kTlsExpiryNotice, and
-  /// otherwise an empty text.
-  std::string validity_warning() const;
+  /// Returns one entry for the certificate with its chain and one for the CAs, if the options name
+  /// those files. The system's CAs have no entry.
+  const std::vector<TlsValidity>& validities() const noexcept { return validities_; }
 
   /// Returns a new session that the caller must pass to SSL_free(), or null without memory. In the
   /// Client role, `host` is the server's name or address.
@@ -112,14 +126,12 @@ class TlsContext {
   Outcome load_authorities();
   Outcome set_ciphers();
   void set_verify();
-  void note_validity();
 
   TlsOptions options_;
   std::string label_;
   TlsMonitor* monitor_;
   ssl_ctx_st* context_ = nullptr;
-  base::WallTime not_before_{};
-  base::WallTime not_after_{};
+  std::vector<TlsValidity> validities_;
 };
 
 }  // namespace kvferry::net

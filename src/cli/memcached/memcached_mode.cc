@@ -129,9 +129,13 @@ base::Result<std::vector<net::TlsContextPtr>> preload_tls(const MemcachedOptions
     }
     contexts.push_back(std::get<net::TlsContextPtr>(std::move(opened)));
   }
-  const std::string warning = contexts.empty() ? "" : contexts.front()->validity_warning();
-  if (!warning.empty()) {
-    static_cast<void>(std::fprintf(stderr, "kvferry: warning: %s\n", warning.c_str()));
+  if (contexts.empty()) {
+    return contexts;
+  }
+  for (const net::TlsValidity& file : contexts.front()->validities()) {
+    if (const std::string warning = file.warning(base::WallTime::clock::now()); !warning.empty()) {
+      static_cast<void>(std::fprintf(stderr, "kvferry: warning: %s\n", warning.c_str()));
+    }
   }
   return contexts;
 }

@@ -25,7 +25,8 @@ struct PeerTlsOpener {
         .sni = name,
         .verify = files.ca.empty() ? net::TlsVerify::None : net::TlsVerify::Require,
         .min_version = net::TlsVersion::V13};
-    auto opened = net::TlsContext::open(options, "peers", monitor);
+    const std::string label = datacenter.empty() ? "peers" : "peers in " + datacenter;
+    auto opened = net::TlsContext::open(options, label, monitor);
     if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
       const std::string key =
           datacenter.empty() ? "peer_tls_cert" : "peer_tls_profiles: " + datacenter;

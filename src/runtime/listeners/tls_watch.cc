@@ -5,6 +5,12 @@
 
 namespace kvferry::runtime {
 
+void TlsWatch::on_tls_context(const net::TlsContextPtr& context) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(contexts_, [](const auto& known) { return known.expired(); });
+  contexts_.push_back(context);
+}
+
 void TlsWatch::on_tls_handshake(net::TlsRole role, bool is_resumed) {
   Counts& counts = counts_[static_cast<std::size_t>(role)];
   counts.handshakes.fetch_add(1, std::memory_order_relaxed);
@@ -49,6 +55,29 @@ TlsWatch::Figures TlsWatch::figures(net::TlsRole role) const {
     figures.failures[i] = counts.failures[i].load(std::memory_order_relaxed);
   }
   return figures;
+}
+
+std::vector<TlsWatch::Certificate> TlsWatch::certificates() const {
+  std::vector<Certificate> all;
+  for (const auto& [label, context] : current_contexts()) {
+    for (const net::TlsValidity& validity : context->validities()) {
+      all.push_back({validity.field == net::TlsField::Ca ? label + " CA" : label, validity});
+    }
+  }
+  return all;
+}
+
+/// Open connections keep a replaced context alive, so only the newest of each label counts. A
+/// failed reload destroys its contexts, and the earlier ones then count again.
+std::map<std::string, net::TlsContextPtr> TlsWatch::current_contexts() const {
+  std::map<std::string, net::TlsContextPtr> newest;
+  const std::lock_guard lock(mutex_);
+  for (const auto& known : contexts_) {
+    if (const net::TlsContextPtr context = known.lock()) {
+      newest[context->label()] = context;
+    }
+  }
+  return newest;
 }
 
 }  // namespace kvferry::runtime

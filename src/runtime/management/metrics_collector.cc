@@ -2,8 +2,8 @@
 
 #include <chrono>
 #include <map>
-#include <set>
 #include <utility>
+#include <vector>
 
 #include "backend/deletes/delete_log.h"
 #include "durable/database.h"
@@ -118,21 +118,19 @@ constexpr auto kTlsMetrics = metric_table<TlsPeers>(
         {tls_failures, "failures", "kvferry_tls_failures_total", "Failed connections", "kind"},
     });
 
-MetricValue certificate_expiries(const std::set<net::TlsContextPtr>& contexts) {
+MetricValue certificate_expiries(const std::vector<TlsWatch::Certificate>& certificates) {
   MetricParts parts;
-  for (const net::TlsContextPtr& context : contexts) {
-    if (!context->options().cert.empty()) {
-      const std::time_t expiry = std::chrono::system_clock::to_time_t(context->not_after());
-      parts.push_back({context->label(), static_cast<std::uint64_t>(expiry)});
-    }
+  for (const auto& [place, validity] : certificates) {
+    const std::time_t expiry = std::chrono::system_clock::to_time_t(validity.not_after);
+    parts.push_back({place, static_cast<std::uint64_t>(expiry)});
   }
   return parts;
 }
 
-constexpr auto kCertificateMetrics = metric_table<std::set<net::TlsContextPtr>>(
+constexpr auto kCertificateMetrics = metric_table<std::vector<TlsWatch::Certificate>>(
     {.section = "TLS", .key = "certificates"},
     {{certificate_expiries, admin::kEachPart, "kvferry_tls_certificate_expires_seconds",
-      "Expiry of kvferry's certificates, as Unix time", "at"}});
+      "Expiry of each certificate file and CA file in use, as Unix time", "at"}});
 
 }  // namespace
 
@@ -208,26 +206,15 @@ void MetricsCollector::add_process(admin::MetricsModel& model) const {
                      model);
 }
 
-/// Adds nothing if no listener and no pool uses TLS.
+/// Adds nothing if no part of the server uses TLS.
 void MetricsCollector::add_tls(admin::MetricsModel& model) const {
-  std::set<net::TlsContextPtr> contexts;
-  for (const ListenerPlan& listener : sources_.plans.listeners()) {
-    contexts.insert(listener.service.tls);
-  }
-  for (const auto& [name, keeper] : sources_.pools.configured()) {
-    contexts.insert(keeper->snapshot()->tls);
-    for (const backend::ServerCredentials& entry : keeper->options().credentials) {
-      contexts.insert(entry.tls_context);
-    }
-  }
-  contexts.erase(nullptr);
-  if (contexts.empty()) {
+  const TlsWatch& watch = *sources_.control.tls;
+  if (!watch.is_in_use()) {
     return;
   }
-  const TlsWatch& watch = *sources_.control.tls;
   model.add(kTlsMetrics, {"client", watch.figures(net::TlsRole::Server)}, {"client"});
   model.add(kTlsMetrics, {"backend", watch.figures(net::TlsRole::Client)}, {"backend"});
-  model.add(kCertificateMetrics, contexts);
+  model.add(kCertificateMetrics, watch.certificates());
 }
 
 void MetricsCollector::add_script_backends(admin::MetricsModel& model) const {

@@ -54,11 +54,15 @@ class TrialHost final : public lua::ConfigHost, public lua::PoolMaker, public lu
 }  // namespace
 
 base::Result<void> try_scripts(const config::LuaOptions& options, const config::Model& model,
-                               net::Loop& loop, std::vector<std::string>& warnings) {
+                               net::Loop& loop, net::TlsMonitor& tls_monitor,
+                               std::vector<std::string>& warnings) {
   TrialHost host(model, warnings);
   const auto argument = lua::StartArgument::parse(options.argument ? &*options.argument : nullptr);
-  lua::ConfigState configuration(
-      {.files = options.files, .start_argument = argument, .host = &host, .limits = {}});
+  lua::ConfigState configuration({.files = options.files,
+                                  .start_argument = argument,
+                                  .host = &host,
+                                  .limits = {},
+                                  .tls_monitor = &tls_monitor});
   base::Result<lua::LoadedScripts> loaded = configuration.load(loop.now());
   if (!loaded) {
     return std::move(loaded).error();

@@ -75,8 +75,10 @@ TEST_F(TlsContextTest, KnowsHowLongTheCertificateIsValid) {
   const auto files = authority_.issue("short", {.valid_from_s = -100, .valid_to_s = 200});
   const auto opened = open({.cert = files.cert, .key = files.key});
   const auto& context = *std::get<TlsContextPtr>(opened);
-  EXPECT_EQ(context.not_after() - context.not_before(), std::chrono::seconds(300));
-  const auto left = context.not_after() - std::chrono::system_clock::now();
+  ASSERT_EQ(context.validities().size(), 1U);
+  const TlsValidity& validity = context.validities().front();
+  EXPECT_EQ(validity.not_after - validity.not_before, std::chrono::seconds(300));
+  const auto left = validity.not_after - std::chrono::system_clock::now();
   EXPECT_GT(left, std::chrono::seconds(100));
   EXPECT_LE(left, std::chrono::seconds(201));
 }

@@ -34,6 +34,7 @@ inline std::string pattern(std::size_t size) {
 /// Notes what it hears, failures as "server verify: reason".
 class MonitorRecorder final : public TlsMonitor {
  public:
+  void on_tls_context(const TlsContextPtr& /*context*/) override {}
   int handshakes = 0;
   int resumed = 0;
   std::vector<std::string> failures;
