@@ -27,6 +27,7 @@
 #include "net/tls_context.h"
 #include "net/uring_support.h"
 #include "protocol/dnode/session_key.h"
+#include "ring/discovery/polled_provider.h"
 #include "ring/discovery/provider.h"
 #include "ring/node/peer_tls.h"
 #include "runtime/scripts/script_trial.h"
@@ -153,6 +154,9 @@ class StartCheck {
     if (node.seed_provider == ring::SeedProvider::Simple) {
       return;
     }
+    if (node.seed_provider == ring::SeedProvider::File) {
+      check_seed_file(node, place("dyn_seed_options"));
+    }
     const auto log = base::Log::open({});
     if (require(log, "E-file", place("dyn_seed_provider"))) {
       // A provider asks nobody until it is started.
@@ -241,6 +245,17 @@ class StartCheck {
     claim_path(path, place);
     if (std::error_code error; std::filesystem::is_directory(path, error)) {
       add(absence_, "W48", place, fmt::format("'{}' is a directory; name a file in it", path));
+    }
+  }
+
+  /// A node starts without a usable file, so only a strict check fails.
+  void check_seed_file(const ring::NodeConfig& node, const KeyPlace& place) {
+    const std::string& path = node.seed_options.file;
+    if (const auto seeds = ring::read_seed_file(path); !seeds) {
+      // With `dyn_seeds`, a node may be meant to run before another program writes the file.
+      const bool is_optional = !node.seeds.empty() && access(path.c_str(), F_OK) != 0;
+      add(is_optional ? Severity::Warning : absence_, "W48", place,
+          seeds.error().text() + "; the node takes no seed from this file until you correct that");
     }
   }
 

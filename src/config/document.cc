@@ -185,7 +185,7 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | W45 | secret from a file or variable with whitespace at either end, or a password such as `***`, `false` or a file's path |
 | W46 | missing directory for a log, snapshot, flash file, durable store or Unix socket (`check` only) |
 | W47 | warning about a script's settings (`check` only) |
-| W48 | missing secret, key or script file, unresolved listener name, unknown `run_as` user, or a path that is used twice or holds something else (`check` only; an error with `--strict`) |
+| W48 | missing secret, key or script file, missing or invalid seeds file, unresolved listener name, unknown `run_as` user, or a path that is used twice or holds something else (`check` only; an error with `--strict`) |
 | W49 | `memory_limit` raised to fit the workers' buffers (`check` only; the server logs it) |
 | W60 | ineffective `commands` entry for a known command |
 | W70 | `${NAME}` without `expand_env` |

@@ -9,6 +9,7 @@ import pytest
 from support.kvferry import run
 
 HOSTS = ["10.0.1.2:a:dc1", "10.0.2.2:b:dc1", "10.0.3.2:c:dc1"]
+TRIAL_HOSTS = ["127.0.0.1:a:dc1", "127.0.0.2:b:dc1", "127.0.0.3:c:dc1"]
 
 
 @pytest.fixture(autouse=True)
@@ -131,3 +132,29 @@ def test_a_mistake_is_explained_and_leaves_no_file(words, status, message):
     done = run("ring", "init", *words.split())
     assert done.returncode == status and message in done.stderr, done.stderr
     assert not os.listdir()
+
+
+@pytest.mark.parametrize("old, new, message", [
+    ("c:dc1:0", "c:dc1", "line 4: seed '127.0.0.3:8101:c:dc1': must be host:port:rack:dc:token"),
+    ("2:8101", "2:81010", "line 3: seed '127.0.0.2:81010:b:dc1:0': the port must be"),
+    ("a:dc1:0\n", "a:dc1:0 ", "line 2: seed '127.0.0.1:8101:a:dc1:0 127.0.0.2:8101:b:dc1:0': a second seed"),
+    (":c:", ":b:", "token 0 of rack 'b' in datacenter 'dc1' is given to two seeds"),
+    ("127", "# 127", "the file lists no nodes"),
+])
+def test_a_bad_seeds_file_fails_the_strict_check(old: str, new: str, message: str) -> None:
+    init(*TRIAL_HOSTS)
+    seeds = Path("ring/127.0.0.1/seeds").absolute()
+    seeds.write_text(seeds.read_text().replace(old, new))
+    for options, status in (([], 0), (["--strict"], 1)):
+        done = run("check", *options, seeds.with_name("kvferry.yml"))
+        assert done.returncode == status and f"{seeds}: {message}" in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("seeds, status", [("", 1), ("  dyn_seeds: ['127.0.0.2:8101:b:dc1:0']\n", 0)])
+def test_a_missing_seeds_file_fails_the_strict_check_without_other_seeds(seeds: str, status: int) -> None:
+    init(*TRIAL_HOSTS)
+    file = Path("ring/127.0.0.1/kvferry.yml")
+    file.write_text(file.read_text().replace("  hash:", seeds + "  hash:"))
+    file.with_name("seeds").unlink()
+    done = run("check", "--strict", file)
+    assert done.returncode == status and "127.0.0.1/seeds" in done.stderr, done.stderr

@@ -7,6 +7,23 @@
 
 namespace kvferry::ring {
 
+base::Result<std::vector<Seed>> read_seed_file(const std::string& path) {
+  const auto text = read_regular_file(path, kSeedTextBytesMax);
+  if (!text) {
+    return text.error();
+  }
+  auto seeds = parse_seed_file(*text);
+  // A file is empty for a moment when it is written in place.
+  if (!seeds || seeds->empty()) {
+    return base::Error(
+        base::ErrorCode::InvalidInput,
+        fmt::format("{}: {}", path,
+                    seeds ? "the file lists no nodes; it must list at least this node"
+                          : seeds.error().text()));
+  }
+  return seeds;
+}
+
 PolledProvider::PolledProvider(const ProviderContext& context, const NodeConfig& config,
                                Transport transport)
     : Provider(context, config, std::move(transport), config.seed_options.interval),
@@ -16,29 +33,12 @@ PolledProvider::PolledProvider(const ProviderContext& context, const NodeConfig&
 
 void PolledProvider::poll() {
   if (kind_ == SeedProvider::File) {
-    on_polled(read_file());
+    on_polled(read_seed_file(options().file));
   } else if (kind_ == SeedProvider::Dns) {
     ask_dns();
   } else {
     ask_florida();
   }
-}
-
-PolledProvider::Listing PolledProvider::read_file() const {
-  const auto text = read_regular_file(options().file, kSeedTextBytesMax);
-  if (!text) {
-    return text.error();
-  }
-  Listing seeds = parse_seed_file(*text);
-  // A file is empty for a moment when it is written in place.
-  if (!seeds || seeds->empty()) {
-    return base::Error(
-        base::ErrorCode::InvalidInput,
-        fmt::format("{}: {}", options().file,
-                    seeds ? "the file lists no nodes; it must list at least this node"
-                          : seeds.error().text()));
-  }
-  return seeds;
 }
 
 void PolledProvider::ask_dns() {

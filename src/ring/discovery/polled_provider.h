@@ -17,6 +17,9 @@
 
 namespace kvferry::ring {
 
+/// Reads the file of `file_provider`, which must list a node. An error names the file.
+base::Result<std::vector<Seed>> read_seed_file(const std::string& path);
+
 class PolledProvider final : public Provider {
  public:
   /// The objects that `context` refers to must outlive the provider. It fetches nothing until
@@ -29,7 +32,6 @@ class PolledProvider final : public Provider {
   using Listing = base::Result<std::vector<Seed>>;
 
   void poll();
-  Listing read_file() const;
   void ask_dns();
   void ask_florida();
   /// Returns the seeds of `text`, plus the known seeds that they do not replace.

@@ -95,6 +95,9 @@ Result<void> append_seeds(std::string_view text, std::vector<Seed>& seeds) {
     if (!seed) {
       return std::move(seed).error();
     }
+    if (parse_seed(seed->name)) {
+      return seed_error(item, "a second seed is in the place of its name; separate them with '|'");
+    }
     seeds.push_back(std::move(seed).value());
   }
   return {};

@@ -102,6 +102,7 @@ TEST(ParseSeedFile, TakesLinesWithCommentsAndNamesTheBadOne) {
   EXPECT_EQ(error_of(parse_seed_file("a:1:r:d:1\n\nb:2\n")),
             "line 3: seed 'b:2': must be host:port:rack:dc:token[,token...] [name]");
   EXPECT_FALSE(parse_seed_file("a:1:r:d:1\nb:1:r:d:1\n"));
+  EXPECT_FALSE(parse_seed_file("a:1:r:d:1 b:1:r:d:2\n"));
 }
 
 TEST(JoinTxtRecords, MakesOneListOfAllStringsOfAllRecords) {
