@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unistd.h>
 #include <utility>
 
 #include "cli/process/change_user.h"
@@ -209,6 +210,10 @@ int serve(ServeOptions options) {
     upgrade.successor.obstacle = find_upgrade_obstacle(!options.pid_file.empty());
   }
   const bool is_successor = is_started_as_successor();
+  upgrade.is_predecessor = [parent = getppid(), is_successor,
+                            paths = options.server.config.paths](pid_t pid) {
+    return (is_successor && pid == parent) || is_started_with_files(pid, paths);
+  };
   if (is_successor) {
     upgrade.on_committing = [&daemon] { daemon.release_parent(); };
   }

@@ -92,6 +92,11 @@ base::Result<Channel> Channel::connect(const std::string& path, base::Millis tim
   return Channel(std::move(socket), timeout);
 }
 
+pid_t Channel::peer_pid() const {
+  const auto peer = credentials_of_peer(fd());
+  return peer ? peer->pid : 0;
+}
+
 base::Result<pid_t> Channel::authorize_peer() const {
   auto peer = credentials_of_peer(fd());
   if (!peer) {

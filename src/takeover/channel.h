@@ -48,6 +48,9 @@ class Channel {
   int fd() const { return socket_.get(); }
   void close() { socket_.reset(); }
 
+  /// Returns the id of the other process, or 0 if it is in a PID namespace that this one cannot
+  /// see.
+  pid_t peer_pid() const;
   /// Returns the id of the connecting process, or Refused if its user is not trusted.
   base::Result<pid_t> authorize_peer() const;
 

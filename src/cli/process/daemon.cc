@@ -6,9 +6,12 @@
 #include <chrono>
 #include <csignal>
 #include <fcntl.h>
+#include <filesystem>
+#include <sstream>
 #include <string>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <system_error>
 #include <thread>
 #include <unistd.h>
 
@@ -52,6 +55,27 @@ void reserve_standard_streams() {
 bool is_started_as_successor() {
   const std::string own = read_proc_file(getpid(), "cmdline");
   return !own.empty() && own == read_proc_file(getppid(), "cmdline");
+}
+
+bool is_started_with_files(pid_t pid, const std::vector<std::string>& paths) {
+  const std::filesystem::path directory = "/proc/" + std::to_string(pid) + "/cwd";
+  std::vector<std::filesystem::path> named;
+  std::istringstream words(read_proc_file(pid, "cmdline"));
+  for (std::string word; std::getline(words, word, '\0');) {
+    // A value may be attached to its option, as in --conf-file=FILE and -cFILE.
+    if (word.starts_with('-')) {
+      word.erase(0, word.starts_with("--") ? word.find('=') + 1 : 2);
+    }
+    if (!word.empty()) {
+      named.push_back(directory / word);
+    }
+  }
+  return !paths.empty() && std::ranges::all_of(paths, [&](const std::string& path) {
+    return std::ranges::any_of(named, [&](const std::filesystem::path& other) {
+      std::error_code error;
+      return std::filesystem::equivalent(path, other, error);
+    });
+  });
 }
 
 base::Result<std::optional<int>> Daemon::detach(Options options) {

@@ -12,7 +12,9 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <sys/types.h>
+#include <vector>
 
 #include "base/result.h"
 #include "net/socket.h"
@@ -24,6 +26,9 @@ void reserve_standard_streams();
 
 /// Returns true if a running server has started this process to replace itself.
 bool is_started_as_successor();
+/// Returns true if the command line of the process `pid` names each of `paths`, in any spelling.
+/// It returns false if `paths` is empty or that process is hidden.
+bool is_started_with_files(pid_t pid, const std::vector<std::string>& paths);
 
 class Daemon {
  public:

@@ -226,7 +226,7 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "takeover_socket",
       .type = ValueType::Text,
       .doc = "Unix socket for upgrades in place. A new process with the same path takes over the "
-             "listeners, clients and store."},
+             "listeners, clients and store, if it has the same files or shares a listener."},
      kField<Process, &Process::takeover_socket>},
     {{.name = "takeover_timeout",
       .type = ValueType::Duration,

@@ -164,7 +164,9 @@ base::Result<void> Handover::serve_caller(takeover::Channel& caller) {
     return upgrade_refusal(
         "a service manager runs kvferry, and the new process is outside its unit; "
         "use 'kvferry upgrade " +
-        context_.process().takeover_socket + "'");
+        context_.process().takeover_socket +
+        "', or give a second instance its own takeover_socket, ports, log file and data "
+        "directories");
   }
   if (auto offered = offer(caller, *hello); !offered) {
     return offered;

@@ -1,10 +1,12 @@
 #include "runtime/takeover/succession.h"
 
+#include <algorithm>
 #include <chrono>
 #include <unistd.h>
 #include <utility>
 #include <variant>
 
+#include "net/listen_address.h"
 #include "net/listener_registry.h"
 #include "runtime/takeover/worker_pause.h"
 #include "runtime/worker/worker_node.h"
@@ -81,6 +83,33 @@ bool is_connecting_to_peers(const TakeoverContext& context) {
   return is_done && !*is_done;
 }
 
+/// `endpoint` is a config::Endpoint or a ring::NodeAddress.
+template <typename Endpoint>
+bool is_inherited(const Endpoint& endpoint) {
+  const auto address = endpoint.path.empty()
+                           ? net::resolve_listen_address(endpoint.host, endpoint.port)
+                           : net::Address::from_path(endpoint.path);
+  return address && net::ListenerRegistry::of_process().inherited_count(*address) != 0;
+}
+
+/// The admin server and the console do not count, because unrelated instances have the same
+/// defaults for them. A ring node also needs the peer port, because the client port of one ring may
+/// be the peer port of another.
+bool inherits_service(const Configuration& own) {
+  if (own.node && own.node->peer_listen.is_set() && !is_inherited(own.node->peer_listen)) {
+    return false;
+  }
+  const auto inherits_listener = [](const auto& owner) {
+    return std::ranges::any_of(owner.listeners, [](const config::ListenerOptions& listener) {
+      return is_inherited(listener.endpoint);
+    });
+  };
+  const config::ProcessOptions& process = own.model.process;
+  return std::ranges::any_of(own.model.pools, inherits_listener) ||
+         std::ranges::any_of(process.routes, inherits_listener) ||
+         (process.lua && inherits_listener(*process.lua));
+}
+
 }  // namespace
 
 Succession::Succession(const TakeoverContext& context, Hooks hooks)
@@ -113,6 +142,9 @@ base::Result<void> Succession::begin() {
     predecessor_.close();  // It has shut down before its offer, as in a quick restart.
     return context_.store.load_snapshot();
   }
+  if (auto checked = check_predecessor(); !checked) {
+    return checked;
+  }
   context_.store.expect_snapshot_lock(offer_.snapshot_path);
   context_.options.on_step_for_test("listeners");
   return {};
@@ -143,6 +175,21 @@ base::Result<void> Succession::receive_listeners() {
     net::ListenerRegistry::of_process().inherit(std::move(listener->descriptor));
   }
   return {};
+}
+
+/// The new process decides, so that the rule also protects a process of an earlier release.
+base::Result<void> Succession::check_predecessor() const {
+  const pid_t pid = predecessor_.peer_pid();
+  if (context_.options.is_predecessor(pid) || inherits_service(context_.running)) {
+    return {};
+  }
+  return base::Error(
+      base::ErrorCode::Refused,
+      "takeover_socket: " + context_.process().takeover_socket + " belongs to process " +
+          std::to_string(pid) +
+          ", which has another configuration file and other listeners. To run both, give the new "
+          "process its own takeover_socket, ports, log file and data directories; to replace the "
+          "running one, stop it first");
 }
 
 base::Result<std::unique_ptr<convergence::HintQueues>> Succession::open_hints(

@@ -45,7 +45,7 @@ class Succession {
   ~Succession();
 
   /// Receives the listening sockets of the process at `takeover_socket`. If there is none, it
-  /// loads the store's snapshot instead.
+  /// loads the store's snapshot instead. It fails if that process is another instance.
   base::Result<void> begin();
   /// Returns true between begin() and commit() if there is a predecessor.
   bool is_under_way() const { return predecessor_.is_open(); }
@@ -66,6 +66,7 @@ class Succession {
 
  private:
   base::Result<void> receive_listeners();
+  base::Result<void> check_predecessor() const;
   base::Result<void> receive_state();
   base::Result<void> check_items(const store::SnapshotCounts& counts) const;
   void apply_end(takeover::Received<takeover::End> end);

@@ -22,6 +22,8 @@ struct TakeoverOptions {
   takeover::SuccessorCommand successor{};
   /// Returns whether the process `pid`, which this one has not started, may replace it.
   std::function<bool(pid_t pid)> accepts_successor = [](pid_t) { return true; };
+  /// Returns whether the process `pid` has started this one, or has the same configuration files.
+  std::function<bool(pid_t pid)> is_predecessor = [](pid_t) { return false; };
   /// Runs in the new process just before it replaces the old one.
   std::function<void()> on_committing = [] {};
   /// Runs in the old process as soon as the process `pid` has replaced it.

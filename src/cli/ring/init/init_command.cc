@@ -324,6 +324,13 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
     fmt::print("Start each node on this machine with: kvferry -c {}/HOST/{}\n", home,
                kNodeFileName);
   }
+  if (std::ranges::any_of(setup.nodes, [](const ring::RingNode& node) {
+        return peer_address_of(node).port != kSetupPeerPort;
+      })) {
+    fmt::print(
+        "If another ring runs on these hosts, give this one its own directory with --home and its\n"
+        "own stores, and change the ports of stats_listen and admin in its files.\n");
+  }
   if (setup.has_passwords) {
     fmt::print("Clients log in with the password in {}/app.pw.\n", out);
   }

@@ -20,6 +20,7 @@ inline constexpr std::size_t kSetupNodesMax = 1000;
 inline constexpr std::string_view kNodeFileName = "kvferry.yml";
 inline constexpr std::string_view kSeedFileName = "seeds";
 inline constexpr std::string_view kPackageDataDirectory = "/var/lib/kvferry";
+inline constexpr std::uint16_t kSetupPeerPort = 8101;  // Of a host that is given without a port.
 inline constexpr std::uint16_t kSetupAdminPort = 9115;
 inline constexpr std::uint16_t kSetupConsolePort = 22222;
 /// Equal ranges need a hash that also spreads keys that differ only in their last bytes.
