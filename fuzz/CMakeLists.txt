@@ -55,6 +55,7 @@ kvferry_fuzz_target(http_response SOURCES http_response_fuzz.cc DEPS http)
 kvferry_fuzz_target(log_formats SOURCES log_formats_fuzz.cc DEPS convergence_engine)
 kvferry_fuzz_target(lua_patterns SOURCES lua_patterns_fuzz.cc DEPS lua)
 kvferry_fuzz_target(mcrouter SOURCES mcrouter_fuzz.cc DEPS mcrouter)
+kvferry_fuzz_target(member_messages SOURCES member_messages_fuzz.cc DEPS convergence_members)
 kvferry_fuzz_target(meta_flags SOURCES meta_flags_fuzz.cc DEPS memcache)
 # The parser needs nothing else of the cli module.
 kvferry_fuzz_target(planned_node SOURCES planned_node_fuzz.cc "${PROJECT_SOURCE_DIR}/src/cli/ring/node_plan.cc" DEPS ring_membership)

@@ -12,6 +12,7 @@
 #include <tuple>
 #include <vector>
 
+#include "convergence/members/messages.h"
 #include "convergence/model/codec.h"
 #include "convergence/model/messages.h"
 #include "fuzz/fuzz_support.h"
@@ -41,7 +42,7 @@ class Input {
   /// Includes one type that the protocol does not have.
   MessageType type() {
     constexpr auto kFirst = static_cast<unsigned>(MessageType::Status);
-    constexpr auto kCount = static_cast<unsigned>(MessageType::Describe) + 2 - kFirst;
+    constexpr auto kCount = static_cast<unsigned>(MessageType::Hello) + 2 - kFirst;
     return static_cast<MessageType>(kFirst + byte() % kCount);
   }
 
@@ -68,7 +69,7 @@ class Player {
   void play() {
     const std::uint8_t first = input_.byte();
     for (Machine* const machine : cluster_.members()) {
-      machine->protocol = first % 2 == 0 ? 1 : kLogProtocol;
+      machine->protocol = first % 2 == 0 ? 1 : kListProtocol;
       cluster_.start(*machine);
     }
     run_.world().run_for(base::Millis(first * 2));
@@ -124,8 +125,9 @@ class Player {
       machine.engine()->on_post(input_.bytes(input_.byte()));
       return;
     }
+    const std::string hello = encode(Envelope{.epoch = members::kHelloEpoch});
     machine.engine()->on_request(
-        type, envelope + input_.bytes(input_.byte()),
+        type, (type == MessageType::Hello ? hello : envelope) + input_.bytes(input_.byte()),
         [&answers = answers_.emplace_back(0)](std::string_view) { ++answers; });
   }
 

@@ -3,6 +3,7 @@
 #include "ring/node/backup_console.h"
 #include "ring/node/ring_console.h"
 #include "ring/node/ring_metrics.h"
+#include "runtime/listeners/tls_watch.h"
 
 namespace kvferry::runtime {
 
@@ -84,7 +85,9 @@ void RingService::commit(const ring::NodeConfig& node, admin::DataAccess access)
   }
   if (convergence_ != nullptr) {
     convergence_->subscribe([this, mailbox = control_.loop->mailbox()](const auto& routing) {
-      mailbox->post([this, departed = routing.departed] { node_->set_departed(departed); });
+      mailbox->post([this, directory = routing.directory, is_excluded = routing.is_excluded] {
+        node_->follow_engine(directory, is_excluded);
+      });
     });
   }
   publish();
@@ -154,6 +157,20 @@ void RingService::add_metrics_to(admin::MetricsModel& model) const {
   if (engine) {
     ring::add_convergence_metrics(*engine, model);
   }
+}
+
+convergence::Report RingService::report() const {
+  convergence::Report report = convergence_->report();
+  const base::WallTime now = base::WallTime::clock::now();
+  for (const TlsWatch::Certificate& certificate : control_.tls->certificates()) {
+    if (certificate.validity.expires_soon(now)) {
+      report.notices.push_back({.kind = convergence::Notice::Kind::Certificate,
+                                .node = report.name,
+                                .address = node_->config().label(),
+                                .text = report.name + ": " + certificate.validity.warning(now)});
+    }
+  }
+  return report;
 }
 
 void RingService::publish() {

@@ -86,7 +86,7 @@ class RingService final : private ring::ConvergenceControl {
                                   const std::optional<convergence::Report>& engine) const;
 
   // ring::ConvergenceControl
-  convergence::Report report() const override { return convergence_->report(); }
+  convergence::Report report() const override;
   base::Result<void> command(const convergence::OperatorCommand& command) override {
     return convergence_->command(command);
   }

@@ -64,11 +64,11 @@ def test_a_node_that_its_peers_do_not_know_cannot_be_forced(tmp_path):
             ring.start(node)
         ring.wait_serving().nodes.append(newcomer)
         ring.start(newcomer)
-        ring.wait_state(newcomer, "recovering")
+        ring.wait_state(newcomer, "proposed")
         advice = ring.report(newcomer)["blocked_by"]
-        assert "add a new node" in advice and "force" not in advice
+        assert "kvferry ring add" in advice and "force" not in advice
         status, body = ring.post(newcomer, "force")
-        assert status == 409 and "add a new node" in body
+        assert status == 409 and "kvferry ring add" in body
 
 
 def test_connection_attempts_back_off_beyond_a_second(tmp_path):

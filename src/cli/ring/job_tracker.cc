@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "cli/ring/ring_status.h"
+#include "convergence/engine/layout.h"
 
 namespace kvferry::cli {
 namespace {
@@ -34,7 +35,7 @@ bool has_finished_a_run(const convergence::Progress& before, const convergence::
 }
 
 bool is_out_of_reach(const convergence::MemberReport& member) {
-  return member.condition == Condition::Down || member.condition == Condition::Off;
+  return member.condition > Condition::Left;
 }
 
 /// Explains why a repair that has ended may have left keys behind; empty if it has not.
@@ -69,14 +70,17 @@ JobTracker::Step JobTracker::observe(const Report& report, base::SteadyTime now)
                                 "restart or another command, then try again",
                                 report.name, name_of(report.condition))};
   }
-  if (finding.activity == Activity::Incomplete) {
+  const bool is_given_up =
+      finding.activity == Activity::Waiting && now - activity_since_ >= kAdmissionTimeMax;
+  if (finding.activity == Activity::Incomplete || is_given_up) {
     return {.state = State::Failed, .text = std::move(finding.text)};
   }
   if (finding.activity != Activity::Done) {
     return {.text = std::move(finding.text)};
   }
-  if (command_.kind == OperatorCommand::Kind::Remove &&
-      now - activity_since_ < kRemovalSettleTime) {
+  const bool removes = command_.kind == OperatorCommand::Kind::Remove ||
+                       command_.kind == OperatorCommand::Kind::ForcedRemove;
+  if (removes && now - activity_since_ < kRemovalSettleTime) {
     return {.text = "waiting for the other members to confirm"};
   }
   return {.state = State::Finished, .text = std::move(finding.text)};
@@ -90,7 +94,11 @@ JobTracker::Finding JobTracker::examine(const Report& report) const {
       return examine_scrub(report);
     case OperatorCommand::Kind::Leave:
       return examine_leave(report);
+    case OperatorCommand::Kind::Add:
+    case OperatorCommand::Kind::ForcedAdd:
+      return examine_addition(report);
     case OperatorCommand::Kind::Remove:
+    case OperatorCommand::Kind::ForcedRemove:
       return examine_removal(report);
     case OperatorCommand::Kind::Failover:
     case OperatorCommand::Kind::ForcedFailover:
@@ -159,6 +167,11 @@ JobTracker::Finding JobTracker::examine_recovery(const Report& report) const {
     case Condition::Leaving:
     case Condition::Left:
       return {is_forced ? Activity::Done : Activity::Idle, state};
+    case Condition::Foreign:
+      return {Activity::Incomplete, report.blocked_by};
+    case Condition::Replaced:
+    case Condition::Proposed:
+      return {Activity::Waiting, state + ", and the members have not added it; see their logs"};
     case Condition::Waiting:
       return {is_forced ? Activity::Done : Activity::Working, state};
     default:
@@ -177,6 +190,32 @@ JobTracker::Finding JobTracker::examine_failover(const Report& report) const {
             fmt::format("{} leads {} of {} ranges", command_.node, led, report.ranges.size())};
   }
   return {Activity::Done, command_.node + " orders the ring"};
+}
+
+JobTracker::Finding JobTracker::examine_addition(const Report& report) const {
+  const std::string name = convergence::name_of(convergence::entry_of(command_.seed));
+  const std::string& address = command_.seed.name;
+  const auto is_subject = [&](const std::string& node, const std::string& at) {
+    return node == name && at == address;
+  };
+  for (const convergence::Notice& notice : report.notices) {
+    if (is_subject(notice.node, notice.address) &&
+        notice.kind < convergence::Notice::Kind::StaleSeeds) {
+      return {notice.kind == convergence::Notice::Kind::ForeignStore ? Activity::Incomplete
+                                                                     : Activity::Waiting,
+              notice.text};
+    }
+  }
+  for (const convergence::MemberReport& member : report.members) {
+    if (!is_subject(member.name, member.address) || member.condition == Condition::Left) {
+      continue;
+    }
+    const std::string state = fmt::format("{} is {}", name, name_of(member.condition));
+    return member.condition == Condition::Serving
+               ? Finding{Activity::Done, fmt::format("{}; records: {}", state, member.records)}
+               : Finding{Activity::Working, state};
+  }
+  return {Activity::Idle, name + " is not a member"};
 }
 
 JobTracker::Finding JobTracker::examine_removal(const Report& report) const {

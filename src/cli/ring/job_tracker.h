@@ -17,6 +17,9 @@ class JobTracker {
   /// A job has failed if the node neither works on it nor names an obstacle for this long, which
   /// happens when the node restarts.
   static constexpr base::Millis kIdleMax{15'000};
+  /// A node has failed to join if the members have not added it after this time. They give the
+  /// request up after 30 seconds.
+  static constexpr base::Millis kAdmissionTimeMax{28'000};
   /// Peers report their state once a second, so a removal counts as finished only after none of
   /// them has been recovering for this long.
   static constexpr base::Millis kRemovalSettleTime{3'000};
@@ -35,7 +38,7 @@ class JobTracker {
   Step observe(const convergence::Report& report, base::SteadyTime now);
 
  private:
-  enum class Activity : std::uint8_t { Working, Idle, Done, Incomplete };
+  enum class Activity : std::uint8_t { Working, Idle, Waiting, Done, Incomplete };
   struct Finding {
     Activity activity = Activity::Working;
     std::string text{};
@@ -45,6 +48,7 @@ class JobTracker {
   Finding examine_repair(const convergence::Report& report) const;
   Finding examine_scrub(const convergence::Report& report) const;
   Finding examine_recovery(const convergence::Report& report) const;
+  Finding examine_addition(const convergence::Report& report) const;
   Finding examine_removal(const convergence::Report& report) const;
   Finding examine_failover(const convergence::Report& report) const;
   static Finding examine_leave(const convergence::Report& report);

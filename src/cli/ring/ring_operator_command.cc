@@ -17,6 +17,7 @@
 #include "cli/ring/ring_status.h"
 #include "cli/ring/terminal_text.h"
 #include "config/syntax/address_text.h"
+#include "ring/membership/node_config.h"
 #include "ring/node/convergence_json.h"
 
 namespace kvferry::cli {
@@ -35,16 +36,21 @@ struct RingVerb {
   std::string_view word;
   std::optional<OperatorCommand::Kind> kind;  // Not set for `status`.
   std::string_view operand{};                 // Names what follows the address, if anything does.
+  std::optional<OperatorCommand::Kind> forced{};  // The kind with --force, if it has that option.
 };
-constexpr std::array<RingVerb, 8> kRingVerbs = {
+constexpr std::array<RingVerb, 9> kRingVerbs = {
     {{"status", std::nullopt},
      {"repair", OperatorCommand::Kind::Repair},
      {"scrub", OperatorCommand::Kind::Scrub},
      {"leave", OperatorCommand::Kind::Leave},
      {"join", OperatorCommand::Kind::Join},
      {"force", OperatorCommand::Kind::Force},
-     {"remove", OperatorCommand::Kind::Remove, "the member to remove"},
-     {"failover", OperatorCommand::Kind::Failover, "the datacenter that is to order the ring"}}};
+     {"add", OperatorCommand::Kind::Add, "the new node's seed, such as 10.0.4.2:8101:c:dc1:0",
+      OperatorCommand::Kind::ForcedAdd},
+     {"remove", OperatorCommand::Kind::Remove, "the member to remove",
+      OperatorCommand::Kind::ForcedRemove},
+     {"failover", OperatorCommand::Kind::Failover, "the datacenter that is to order the ring",
+      OperatorCommand::Kind::ForcedFailover}}};
 
 const RingVerb* find_ring_verb(std::string_view word) {
   const auto* const verb = std::ranges::find(kRingVerbs, word, &RingVerb::word);
@@ -85,8 +91,8 @@ base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
       request.prints_json = true;
     } else if (word == "--no-wait" && verb.kind) {
       request.waits = false;
-    } else if (word == "--force" && verb.kind == OperatorCommand::Kind::Failover) {
-      kind = OperatorCommand::Kind::ForcedFailover;
+    } else if (word == "--force" && verb.forced) {
+      kind = verb.forced;
     } else if (word.starts_with('-')) {
       return node_usage_error(fmt::format("this command has no option '{}'", word));
     } else {
@@ -109,6 +115,13 @@ base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
   }
   if (kind) {
     request.command = {.kind = *kind, .node = expected == 2 ? operands.back() : ""};
+  }
+  if (verb.kind == OperatorCommand::Kind::Add) {
+    const base::Result<ring::Seed> seed = ring::parse_seed(operands.back());
+    if (!seed) {
+      return seed.error();
+    }
+    request.command->seed = ring::node_of(*seed);
   }
   return request;
 }
@@ -142,8 +155,7 @@ class NodeSession {
 
  private:
   int run_command(const OperatorCommand& command, const convergence::Report& before) {
-    const bool is_member = before.condition != convergence::Condition::Left &&
-                           before.condition != convergence::Condition::Leaving;
+    const bool is_member = before.condition < convergence::Condition::Leaving;
     const bool only_follows = command.kind == OperatorCommand::Kind::Join && is_member;
     if (const auto sent = only_follows ? base::Result<void>() : client_.send(command); !sent) {
       const bool is_refused = sent.error().code() == base::ErrorCode::Refused;
@@ -152,6 +164,7 @@ class NodeSession {
     if (command.kind == OperatorCommand::Kind::ForcedFailover) {
       warn_of_loss(before);
     }
+    fmt::print("{}", change_warning_text(command, before));
     if (request_.waits) {
       return follow(JobTracker(command, before));
     }

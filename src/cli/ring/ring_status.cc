@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <tuple>
 #include <vector>
@@ -22,6 +23,8 @@ using convergence::RangeReplicaReport;
 using convergence::RangeReport;
 
 constexpr std::size_t kRangeRowsMax = 16;
+/// With fewer racks, a majority needs every replica.
+constexpr std::size_t kRacksWithSpareMin = 3;
 
 bool is_in_order(const convergence::MemberReport& member) {
   return (member.condition == Condition::Serving && !member.refuses_writes) ||
@@ -40,7 +43,7 @@ std::string clock_cell(double offset_seconds) {
 
 TableRow row_of(const convergence::MemberReport& member) {
   // The records and the clock of a member come from its own reports.
-  const bool reports = member.condition != Condition::Down && member.condition != Condition::Off;
+  const bool reports = member.is_self || member.condition <= Condition::Left;
   return {printable(member.name) + (member.is_self ? " *" : ""),
           member.address.empty() ? "-" : printable(member.address),
           std::string(name_of(member.condition)),
@@ -212,6 +215,11 @@ std::string status_text(const convergence::Report& report) {
         "server versions\n",
         report.unrepairable_keys);
   }
+  for (const convergence::Notice& notice : report.notices) {
+    if (notice.text != report.blocked_by) {
+      text += fmt::format("warning: {}\n", printable(notice.text));
+    }
+  }
   if (!report.blocked_by.empty()) {
     text += fmt::format("blocked: {}\n", printable(report.blocked_by));
   }
@@ -233,6 +241,44 @@ std::string failover_loss_text(const std::string& previous, const convergence::R
                                    "warning: if {} has been made the ordering datacenter "
                                    "meanwhile, one side's writes are lost.\n",
                                    printable(name));
+  }
+  return text;
+}
+
+std::string change_warning_text(const convergence::OperatorCommand& command,
+                                const convergence::Report& before) {
+  using Kind = convergence::OperatorCommand::Kind;
+  std::string text;
+  if (command.kind == Kind::ForcedAdd || command.kind == Kind::ForcedRemove) {
+    text =
+        "warning: acknowledged writes that only the unreachable members have are lost.\n"
+        "If those members still run, stop them: they may acknowledge further writes, which are "
+        "lost too.\n";
+  }
+  const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;
+  const auto subject = std::ranges::find_if(before.members, [&](const auto& member) {
+    return removes ? member.name == command.node || member.address == command.node
+                   : command.kind == Kind::Leave && member.is_self;
+  });
+  if (subject == before.members.end() || subject->condition == Condition::Left) {
+    return text;
+  }
+  // A name has the form datacenter/rack/token.
+  const std::string datacenter = subject->name.substr(0, subject->name.find('/'));
+  const auto rack_of = [](const std::string& name) { return name.substr(0, name.rfind('/')); };
+  std::set<std::string> racks;
+  for (const convergence::MemberReport& member : before.members) {
+    if (member.name.starts_with(datacenter + "/") && member.name != subject->name &&
+        member.condition != Condition::Left && member.condition != Condition::Leaving) {
+      racks.insert(rack_of(member.name));
+    }
+  }
+  if (!racks.empty() && racks.size() < kRacksWithSpareMin &&
+      !racks.contains(rack_of(subject->name))) {
+    text += fmt::format(
+        "warning: {} will have {} {} of each key and no spare replica, so the next failure stops "
+        "its quorum requests; add a rack with 'kvferry ring add'\n",
+        printable(datacenter), racks.size(), racks.size() == 1 ? "replica" : "replicas");
   }
   return text;
 }

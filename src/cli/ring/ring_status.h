@@ -20,6 +20,9 @@ bool is_healthy(const convergence::Report& report);
 std::string status_text(const convergence::Report& report);
 /// Explains what a forced failover from the datacenter `previous` may lose, in whole lines.
 std::string failover_loss_text(const std::string& previous, const convergence::Report& report);
+/// Returns the lines that say what a change of members costs; empty if it costs nothing.
+std::string change_warning_text(const convergence::OperatorCommand& command,
+                                const convergence::Report& before);
 
 /// For example "25 % (16384 of 65536 segments)".
 std::string segments_text(const convergence::Progress& job);

@@ -5,6 +5,7 @@
 
 #include "convergence/engine/backup/ring_profile.h"
 #include "convergence/engine/keyspace/ring_walk.h"
+#include "convergence/engine/member_commands.h"
 #include "convergence/engine/node.h"
 #include "convergence/engine/reporting.h"
 #include "convergence/engine/requests/flush_path.h"
@@ -21,83 +22,6 @@ void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome ou
     ++(is_read ? counters.reads_without_quorum : counters.writes_without_quorum);
     counters.unknown_outcomes += outcome == OperationResult::Outcome::Unknown ? 1 : 0;
   }
-}
-
-/// Refuses to take the last member out of the ring, or out of the ordering datacenter.
-base::Result<void> check_dispensable(const Node& node, NodeId id) {
-  const std::string& datacenter = node.roster.find(id)->entry.datacenter;
-  const bool is_ordering = datacenter == node.failover.ordering().datacenter;
-  const bool has_successor = std::ranges::any_of(node.roster.all(), [&](const auto& other) {
-    const RosterEntry& entry = other.second.entry;
-    return other.first != id && entry.standing == Standing::Member &&
-           (!is_ordering || entry.datacenter == datacenter);
-  });
-  if (!has_successor) {
-    return refusal(node.name(id) + " is the last member of " +
-                   (is_ordering ? "the ordering datacenter" : "the ring"));
-  }
-  return {};
-}
-
-base::Result<void> leave(Node& node) {
-  RosterEntry entry = node.roster.own().entry;
-  if (entry.standing != Standing::Member) {
-    return {};
-  }
-  if (auto dispensable = check_dispensable(node, node.self()); !dispensable) {
-    return dispensable;
-  }
-  for (const MemberReport& member : report_of(node).members) {
-    if (member.condition != Condition::Serving && member.condition != Condition::Left) {
-      return refusal("a node can leave only while all members are serving, and " + member.name +
-                     " is " + std::string(name_of(member.condition)) +
-                     "; wait for it, or remove it if it is gone for good");
-    }
-    if (member.refuses_writes && !member.is_self && member.condition != Condition::Left) {
-      return refusal("the store of " + member.name + " refuses writes, so it could take no keys");
-    }
-  }
-  entry.standing = Standing::Leaving;
-  return node.membership.amend(entry);
-}
-
-base::Result<void> join(Node& node) {
-  RosterEntry entry = node.roster.own().entry;
-  if (entry.standing == Standing::Member) {
-    return {};
-  }
-  entry.standing = Standing::Member;
-  node.clock.observe(entry.joined);
-  entry.joined = node.clock.next();
-  return node.membership.amend(entry);
-}
-
-base::Result<void> remove(Node& node, const std::string& name) {
-  const auto is_named = [&](const auto& one) {
-    return !name.empty() && (one.second.name == name || one.second.address == name);
-  };
-  const auto is_target = [&](const auto& one) {
-    return is_named(one) && one.second.entry.standing != Standing::Left &&
-           !node.peers.is_up(one.first);
-  };
-  const auto& all = node.roster.all();
-  const auto member = std::ranges::find_if(all, is_target);
-  if (member == all.end()) {
-    const auto named = std::ranges::find_if(all, is_named);
-    if (named == all.end()) {
-      return refusal("the ring has no such member; `kvferry ring status` shows their names");
-    }
-    if (named->second.entry.standing == Standing::Left) {
-      return {};
-    }
-    return refusal("that node is up; use `leave` on it, so that it hands its keys over");
-  }
-  if (auto dispensable = check_dispensable(node, member->first); !dispensable) {
-    return dispensable;
-  }
-  RosterEntry entry = member->second.entry;
-  entry.standing = Standing::Left;
-  return node.membership.amend(entry);
 }
 
 }  // namespace
@@ -122,8 +46,10 @@ void Engine::set_ring(const RingDescription& ring) {
   node_->membership.configure(ring);
 }
 
-void Engine::on_link(NodeId peer, LinkState state) {
-  node_->membership.on_link(peer, state);
+void Engine::on_link(NodeId link, LinkState state) {
+  if (node_->members.on_link(link, state)) {
+    node_->membership.on_link(link, state);
+  }
 }
 
 void Engine::on_request(MessageType type, std::string_view payload, Responder respond) {
@@ -139,7 +65,7 @@ void Engine::execute(Operation operation, OperationHandler done) {
     count_outcome(node.counters, is_read, result.outcome);
     done(std::move(result));
   };
-  if (node.state.get().phase < Phase::Switched) {
+  if (node.state.get().phase < Phase::Switched || node.members.is_excluded()) {
     counted({.outcome = OperationResult::Outcome::NotExecuted});
     return;
   }
@@ -185,12 +111,21 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     node.hint_sender.set_read_repair(command.kind == Kind::EnableReadRepair);
     return {};
   }
+  const members::Role role = node.members.role();
+  if (command.kind == Kind::Join && role != members::Role::Member &&
+      role != members::Role::Foreign) {
+    return change_members(node, command);
+  }
+  if (node.members.is_excluded() || (command.kind == Kind::Force && !node.members.is_listed())) {
+    return refusal(node.members.notices().obstacle());
+  }
   if (command.kind == Kind::Force && node.membership.is_undecided()) {
     node.membership.assume_new_ring();
     return {};
   }
   // Removing a dead member is the way out for a ring that it left halfway through switching.
-  if (node.state.get().phase < (command.kind == Kind::Remove ? Phase::Switched : Phase::Enforced)) {
+  const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;
+  if (node.state.get().phase < (removes ? Phase::Switched : Phase::Enforced)) {
     const std::string obstacle = node.membership.obstacle();
     return refusal("the ring does not use versions yet" +
                    (obstacle.empty() ? "" : ": " + obstacle));
@@ -209,11 +144,12 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     case Kind::ForcedFailover:
       return node.failover.start(command.node, command.kind == Kind::ForcedFailover);
     case Kind::Leave:
-      return leave(node);
     case Kind::Join:
-      return join(node);
+    case Kind::Add:
+    case Kind::ForcedAdd:
     case Kind::Remove:
-      return remove(node, command.node);
+    case Kind::ForcedRemove:
+      return change_members(node, command);
     default:
       break;
   }
@@ -227,6 +163,10 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
   node.recovery.force();
   node.logs.force();
   return {};
+}
+
+bool Engine::has_requested_changes() const {
+  return node_->members.has_requests();
 }
 
 Report Engine::report() const {
@@ -261,7 +201,7 @@ std::vector<PeerView> Engine::peers() const {
     views.push_back({.id = id,
                      .process = status == nullptr ? 0 : status->clock.origin,
                      .is_local = peer.is_local,
-                     .is_stopped = peer.link == LinkState::Refused,
+                     .is_stopped = node_->peers.is_stopped(id),
                      .is_usable = status != nullptr,
                      .is_responsive = status != nullptr && node_->peers.is_responsive(id),
                      .asked_at = peer.last_asked_at});

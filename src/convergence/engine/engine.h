@@ -17,6 +17,7 @@
 #include "base/result.h"
 #include "convergence/engine/operation.h"
 #include "convergence/hints/hint_queues.h"
+#include "convergence/model/directory.h"
 #include "convergence/model/environment.h"
 #include "convergence/model/node_state.h"
 #include "convergence/model/report.h"
@@ -37,8 +38,11 @@ struct Routing {
   /// Members whose stores must not answer unversioned reads, because they lack or no longer own
   /// some of their keys.
   std::vector<NodeId> incomplete{};
-  std::vector<NodeId> departed{};  // Nodes that have left or were removed.
-  /// The sum of the ids of all nodes that have not departed. A worker learns its ring
+  /// The members and the other addresses to connect to. It is null while discovery alone decides.
+  std::shared_ptr<const Directory> directory{};
+  bool is_excluded = false;     // The node is foreign or replaced, and must refuse every request.
+  bool is_store_ready = false;  // The store is open, and belongs to this ring.
+  /// The sum of the ids of all nodes that have not left. A worker learns its ring
   /// separately, and `incomplete` says nothing about a ring with other members.
   std::uint64_t members_sum = 0;
   std::int64_t clock_correction_ms = 0;  // To add to the wall clock for expiry times.
@@ -76,7 +80,10 @@ struct RingDescription {
   ring::BucketTypes buckets{};
   /// Covers the ordering settings of the bucket types, which must be equal on all nodes.
   std::uint64_t buckets_hash = 0;
-  bool is_known = true;  // False until a seed provider has answered.
+  bool is_known = true;       // False until a seed provider has answered.
+  std::string own_address{};  // Where peers can reach this node; empty if its file does not say.
+  /// The connections that the Network maintains. They follow Routing::directory with a delay.
+  std::vector<Destination> links{};
 };
 
 /// Another member of the ring, as this node sees it.
@@ -109,8 +116,8 @@ class Engine {
 
   /// The own node and the ring's options never change.
   void set_ring(const RingDescription& ring);
-  /// The owner must report every change of a peer's link here.
-  void on_link(NodeId peer, LinkState state);
+  /// The owner must report every change of a link here.
+  void on_link(NodeId link, LinkState state);
   /// Handles a request of a peer. `respond` runs exactly once, possibly before this returns.
   void on_request(MessageType type, std::string_view payload, Responder respond);
 
@@ -128,6 +135,8 @@ class Engine {
 
   /// The error explains to the operator why the command was refused.
   base::Result<void> command(const OperatorCommand& command);
+  /// Whether this node has accepted a change of members that is neither decided nor given up.
+  bool has_requested_changes() const;
   Report report() const;
   std::vector<PeerView> peers() const;
   /// It grows whenever a peer may have been added, removed, restarted, connected or lost.

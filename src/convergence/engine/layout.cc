@@ -12,17 +12,6 @@ namespace {
 
 constexpr unsigned kTokenSignShift = 32;
 
-ring::RingNode ring_node_of(const RosterEntry& entry) {
-  // The name decides between equal tokens, so it must be the same on every node.
-  ring::RingNode node{
-      .datacenter = entry.datacenter, .rack = entry.rack, .name = std::to_string(id_of(entry))};
-  for (const std::uint64_t token : entry.tokens) {
-    node.tokens.push_back({.sign = static_cast<ring::Token::Sign>(token >> kTokenSignShift),
-                           .magnitude = static_cast<std::uint32_t>(token)});
-  }
-  return node;
-}
-
 /// Returns the own rack or, after the node has left it, the nearest one that still exists.
 std::uint32_t nearest_rack(const ring::Ring& ring, const RosterEntry& self) {
   const auto racks = ring.racks();
@@ -45,13 +34,13 @@ RosterEntry entry_of(const ring::RingNode& node) {
   return entry;
 }
 
-NodeId id_of(const RosterEntry& entry) {
-  return hash_bytes(encode(entry.datacenter) + encode(entry.rack) + encode(entry.tokens));
-}
-
-std::string name_of(const RosterEntry& entry) {
-  return entry.datacenter + "/" + entry.rack + "/" +
-         std::to_string(static_cast<std::uint32_t>(entry.tokens.front()));
+ring::RingNode node_of(const RosterEntry& entry) {
+  ring::RingNode node{.datacenter = entry.datacenter, .rack = entry.rack};
+  for (const std::uint64_t token : entry.tokens) {
+    node.tokens.push_back({.sign = static_cast<ring::Token::Sign>(token >> kTokenSignShift),
+                           .magnitude = static_cast<std::uint32_t>(token)});
+  }
+  return node;
 }
 
 const Owner* Range::find(NodeId id) const {
@@ -65,7 +54,8 @@ base::Result<std::shared_ptr<const Layout>> Layout::make(const ring::RingOptions
   std::vector<ring::RingNode> nodes;
   std::vector<NodeId> ids;
   for (const RosterEntry& member : members) {
-    nodes.push_back(ring_node_of(member));
+    // The name decides between equal tokens, so it must be the same on every node.
+    nodes.emplace_back(node_of(member)).name = std::to_string(id_of(member));
     ids.push_back(id_of(member));
   }
   auto ring = ring::Ring::make(options, std::move(nodes));

@@ -31,9 +31,8 @@ constexpr DatacenterSet only_datacenter(std::uint32_t index) noexcept {
 }
 
 RosterEntry entry_of(const ring::RingNode& node);
-NodeId id_of(const RosterEntry& entry);
-/// "datacenter/rack/first token".
-std::string name_of(const RosterEntry& entry);
+/// Its name is empty.
+ring::RingNode node_of(const RosterEntry& entry);
 /// The name of the range with these places.
 inline std::string name_of(const PlaceSet& places) {
   return std::to_string(places.front().last);

@@ -16,9 +16,19 @@ void LocalState::on_store_opened(StoreOpening opening) {
     return;
   }
   const bool is_own = stored && stored->owner == state_.owner;
+  const bool had_id = node_.members.list().version.ring_id != 0;
   opening.is_intact = opening.is_intact || (is_own && stored->syncs_writes &&
                                             opening.syncs_writes && opening.has_reloaded);
   const bool is_intact = is_own && opening.is_intact;
+  if (!node_.members.on_store_opened(stored ? &*stored : nullptr, is_own, is_intact,
+                                     opening.has_records)) {
+    on_store_closed("it belongs to another ring");
+    return;
+  }
+  if (is_own && !had_id && node_.members.list().exists()) {
+    epoch_ = stored->epoch;  // A flush that the node has heard of meanwhile may be a stranger's.
+  }
+  is_borrowed_ = stored && !is_own;
   const bool was_known = is_own || has_loaded_;
   if (!is_own && !opening.state.empty()) {
     node_.log(base::LogLevel::Warning,
@@ -58,7 +68,9 @@ void LocalState::load(const NodeState& stored) {
   const Phase phase = state_.phase;
   const LogPhase log_phase = std::max(state_.log.phase, stored.log.phase);
   state_ = stored;
-  state_.roster.clear();  // The Roster has it, and each Status would copy it.
+  // Other parts have these two, and each Status would copy them.
+  state_.roster.clear();
+  state_.members = {};
   state_.log.phase = log_phase;
   state_.phase = phase;
   for (const Stamp& stamp : {stored.incarnation, stored.epoch, stored.synced, stored.ceiling}) {
@@ -134,16 +146,24 @@ void LocalState::save(Done done) {
   write_state();
 }
 
+NodeState LocalState::stored_form() const {
+  NodeState stored = state_;
+  stored.roster = node_.roster.entries();
+  stored.members = node_.members.state();
+  return stored;
+}
+
 void LocalState::write_state() {
-  if (!is_dirty_ || is_saving_ || !is_ready()) {
+  // The state of another node stays in the store until this one has found that they share a ring.
+  is_borrowed_ = is_borrowed_ &&
+                 (state_.phase < Phase::Switched || node_.members.role() != members::Role::Member);
+  if (!is_dirty_ || is_saving_ || !is_ready() || is_borrowed_) {
     return;
   }
   is_dirty_ = false;
   is_saving_ = true;
   state_.ceiling = std::max(state_.ceiling, promised_);
-  NodeState stored = state_;
-  stored.roster = node_.roster.entries();
-  node_.store.save(serialize(stored),
+  node_.store.save(serialize(stored_form()),
                    [this, ceiling = state_.ceiling, generation = generation_,
                     waiters = std::exchange(save_waiters_, {})](StoreOutcome outcome) mutable {
                      is_saving_ = false;
@@ -189,12 +209,12 @@ void LocalState::follow_layout(const Layout& layout, const PlaceSet& missed) {
   state.complete = state.complete.intersection(state.owned).without(missed);
 }
 
-void LocalState::review(const Status& peer) {
+void LocalState::review(NodeId id, const Status& peer) {
   const bool is_serving = !peer.state.complete.empty() && !peer.state.is_solo;
   if (is_ready() && state_.is_solo && is_serving) {
     lose_data("the node served alone, and has now found the rest of the ring");
   }
-  review_epoch(peer);
+  review_epoch(id, peer);
   const bool is_behind = is_serving && peer.state.epoch == epoch_ && !state_.complete.empty() &&
                          peer.state.horizon > state_.synced;
   if (is_ready() && is_behind) {
@@ -202,8 +222,8 @@ void LocalState::review(const Status& peer) {
   }
 }
 
-/// A flush spreads from nodes that vote. Any other node may have a store from another ring.
-void LocalState::review_epoch(const Status& peer) {
+/// A flush spreads from nodes that vote. Any other node may have missed one, or have an old store.
+void LocalState::review_epoch(NodeId id, const Status& peer) {
   const Stamp& theirs = peer.state.epoch;
   if (theirs == epoch_ || !peer.is_store_ready) {
     return;
@@ -211,10 +231,10 @@ void LocalState::review_epoch(const Status& peer) {
   const bool is_voter = !state_.complete.empty();
   const bool is_peer_voter = !peer.state.complete.empty();
   if (theirs > epoch_ && (!is_voter || (is_peer_voter && !peer.state.is_solo))) {
-    enter_epoch(theirs);
+    enter_epoch(theirs, id);
   } else if (theirs < epoch_ && is_peer_voter && !is_voter && !was_told_to_flush_ &&
              !node_.peers.has_voter_in(epoch_)) {
-    enter_epoch(theirs);
+    enter_epoch(theirs, id);
   }
 }
 
@@ -223,14 +243,14 @@ bool LocalState::must_repeat_flush(const Status& peer) const {
          !node_.peers.has_voter_in(epoch_);
 }
 
-void LocalState::flush(const Stamp& epoch, Done done) {
+void LocalState::flush(const Stamp& epoch, NodeId coordinator, Done done) {
   if (epoch < epoch_) {
     done(false);
     return;
   }
   if (epoch > epoch_) {
     knows_store_epoch_ = true;
-    enter_epoch(epoch);
+    enter_epoch(epoch, coordinator);
     was_told_to_flush_ = true;
   }
   if (stage_ == Stage::Wiping) {
@@ -240,7 +260,8 @@ void LocalState::flush(const Stamp& epoch, Done done) {
   }
 }
 
-void LocalState::enter_epoch(const Stamp& epoch) {
+void LocalState::enter_epoch(const Stamp& epoch, NodeId peer) {
+  flushed_by_ = peer;
   epoch_ = epoch;
   was_told_to_flush_ = false;
   node_.clock.observe(epoch);
@@ -260,16 +281,17 @@ void LocalState::enter_epoch(const Stamp& epoch) {
 }
 
 void LocalState::wipe() {
-  node_.log(base::LogLevel::Notice, "the ring was flushed, so the node empties its store");
+  node_.log(base::LogLevel::Warning, "the ring was flushed, so the node empties its store",
+            {{"peer", flushed_by_ == 0 ? "none" : node_.name(flushed_by_)},
+             {"records", std::to_string(node_.records.count())}});
   stage_ = Stage::Wiping;
   ++generation_;
   // The state keeps its old epoch until the store has confirmed.
   state_.horizon = epoch_;
   state_.synced = std::max(state_.synced, epoch_);
   state_.log = {.phase = state_.log.phase};
-  NodeState wiped = state_;
+  NodeState wiped = stored_form();
   wiped.epoch = epoch_;
-  wiped.roster = node_.roster.entries();
   node_.store.wipe(serialize(wiped),
                    [this, epoch = epoch_](StoreOutcome outcome) { on_wiped(epoch, outcome); });
 }

@@ -68,12 +68,12 @@ class LocalState final : public StoreListener {
   void discard_logs();
   void follow_layout(const Layout& layout, const PlaceSet& missed);
   /// Draws the consequences of a member's status for this node's epoch and completeness.
-  void review(const Status& peer);
+  void review(NodeId id, const Status& peer);
 
   /// The epoch of the ring, which the store may still have to follow.
   const Stamp& epoch() const noexcept { return epoch_; }
   /// Enters `epoch`, unless the ring is in a later one. `done` tells whether the store was emptied.
-  void flush(const Stamp& epoch, Done done);
+  void flush(const Stamp& epoch, NodeId coordinator, Done done);
 
   /// Whether the peer has missed a flush that it would not take from this node's status.
   bool must_repeat_flush(const Status& peer) const;
@@ -90,11 +90,12 @@ class LocalState final : public StoreListener {
   enum class Stage : std::uint8_t { Unknown, Closed, Wiping, Ready };
 
   void load(const NodeState& stored);
-  void review_epoch(const Status& peer);
-  void enter_epoch(const Stamp& epoch);
+  void review_epoch(NodeId id, const Status& peer);
+  void enter_epoch(const Stamp& epoch, NodeId peer);
   void wipe();
   void on_wiped(const Stamp& epoch, StoreOutcome outcome);
   void become_ready();
+  NodeState stored_form() const;
   void write_state();
   static void finish(std::vector<Done>& waiters, bool is_done);
 
@@ -107,12 +108,14 @@ class LocalState final : public StoreListener {
   Stage stage_ = Stage::Unknown;
   std::uint64_t generation_ = 0;
   Stamp epoch_;
+  NodeId flushed_by_ = 0;  // The node that has announced `epoch_`.
   Stamp floor_;
   Stamp promised_;
   Stamp saved_ceiling_;
   std::vector<Done> save_waiters_;
   std::vector<Done> flush_waiters_;
   bool has_loaded_ = false;
+  bool is_borrowed_ = false;  // The store has the state of a node with another name or hash.
   bool is_dirty_ = false;
   bool is_saving_ = false;
   bool knows_store_epoch_ = false;  // False for a store that had no state, until recovery ends.

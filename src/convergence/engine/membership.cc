@@ -41,39 +41,78 @@ Membership::Membership(Node& node) : node_(node), started_at_(node.environment.n
 
 void Membership::configure(const RingDescription& description) {
   is_ring_known_ = description.is_known;
-  apply(node_.roster.configure(*description.ring, node_.state.get().phase < Phase::Switched));
-  node_.wake();
+  std::vector<Destination> discovered;
+  for (const ring::RingNode& node : description.ring->nodes()) {
+    if (id_of(node) != node_.self()) {
+      discovered.push_back({.entry = entry_of(node), .address = node.name});
+    }
+  }
+  node_.members.configure(description.own_address, discovered, description.links);
+  // From then on, discovery only proposes.
+  if (node_.state.get().phase < Phase::Switched && !node_.members.list().exists()) {
+    apply(node_.roster.configure(*description.ring));
+  }
+  review_addresses();
+}
+
+void Membership::review_addresses() {
+  addressed_ = node_.members.directory();
+  for (const auto& [id, member] : node_.roster.all()) {
+    if (id != node_.self()) {
+      node_.roster.set_address(id, node_.members.address_of(id));
+    }
+  }
 }
 
 void Membership::on_state_loaded(const NodeState& stored) {
   was_waiting_ = stored.phase == Phase::Waiting;
+  const MemberList& list = node_.members.list();
   if (stored.phase < Phase::Switched) {
+    if (list.exists()) {
+      follow_list();
+    }
     return;
   }
+  // So far the roster may hold only what discovery has named, whether or not it exists.
+  if (node_.state.get().phase < Phase::Switched) {
+    node_.roster.reset();
+  }
   // The stored state already accounts for its own roster, but not for what was learned since.
-  const std::vector<RosterEntry> learned = node_.roster.entries();
   Roster then = node_.roster;
   then.reset();
   if (then.merge(stored.roster)) {
-    if (const auto since = then.merge(learned)) {
+    const auto since = list.exists() ? then.assign(list) : then.merge(node_.roster.entries());
+    if (since) {
       node_.state.follow_layout(*then.layout(), since->missed);
     }
   }
-  auto change = node_.roster.merge(stored.roster);
+  auto change = list.exists() ? node_.roster.assign(list) : node_.roster.merge(stored.roster);
   if (change) {
-    change->missed = {};
+    *change = {.is_changed = true};
   }
   apply(change);
   enter(stored.phase);
 }
 
-base::Result<void> Membership::amend(const RosterEntry& entry) {
-  const auto change = node_.roster.merge(std::span(&entry, 1));
-  if (!change) {
-    return change.error();
+void Membership::follow_list() {
+  const MemberList& list = node_.members.list();
+  if (node_.state.get().phase < Phase::Switched) {
+    node_.roster.reset();
   }
-  apply(change);
-  return {};
+  if (node_.state.get().is_solo && list.members.size() > 1) {
+    node_.state.lose_data("the node served alone, and has now found the rest of the ring");
+  }
+  node_.state.edit().is_solo = false;
+  const bool was_member = node_.roster.own().entry.standing == Standing::Member;
+  apply(node_.roster.assign(list));
+  // A node that was removed learns it from the others.
+  is_departure_known_ = is_departure_known_ || (was_member && node_.roster.has_left());
+  check_own_incarnation();
+}
+
+void Membership::merge_roster(std::span<const RosterEntry> entries) {
+  KVF_CHECK(!node_.members.list().exists());
+  apply(node_.roster.merge(entries));
 }
 
 void Membership::apply(const base::Result<Roster::Change>& change) {
@@ -85,6 +124,7 @@ void Membership::apply(const base::Result<Roster::Change>& change) {
   if (!change->is_changed && followed_ != nullptr) {
     return;
   }
+  review_addresses();
   const std::string& datacenter = node_.roster.own().entry.datacenter;
   for (const NodeId id : node_.roster.others()) {
     node_.peers.at(id).is_local = node_.roster.find(id)->entry.datacenter == datacenter;
@@ -108,10 +148,16 @@ void Membership::on_link(NodeId id, LinkState link) {
               {{"node", node_.name(id)}});
   }
   peer.link = link;
+  start_over(id);
+}
+
+void Membership::start_over(NodeId id) {
+  check_own_incarnation();  // The node may just have got its place back.
+  Peer& peer = node_.peers.at(id);
   peer.is_greeted = false;
   peer.knows_of_drain = false;
   peer.offers_logs = false;
-  if (link != LinkState::Up) {
+  if (!node_.members.is_open(id) && !node_.members.is_opening(id)) {
     node_.logs.on_node_down(id);
   }
   peer.clock_base_ms.reset();
@@ -127,7 +173,7 @@ void Membership::on_peer_changed() {
 
 void Membership::exchange(NodeId id) {
   Peer& peer = node_.peers.at(id);
-  if (peer.link != LinkState::Up) {
+  if (!node_.members.is_open(id)) {
     return;
   }
   if (peer.asked_at.has_value()) {
@@ -169,12 +215,16 @@ void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
     }
     return;
   }
+  if (!node_.members.on_status_reply(id, reply->clock.origin)) {
+    exchange(id);  // The link has been closed, or has gone to another process, since the request.
+    return;
+  }
   if (took <= kClockSampleTimeMax) {
     peer.clock_base_ms = node_.clock.base_of(reply->unix_ms + (took.count() / 2));
   }
   absorb(id, std::move(*reply));
   peer.knows_of_drain = was_stopping;
-  if (peer.link == LinkState::Up && !std::exchange(peer.is_greeted, true)) {
+  if (!std::exchange(peer.is_greeted, true)) {
     node_.anti_entropy.schedule_now(id);
   }
   node_.fence.on_reply(id, asked_at);
@@ -183,13 +233,25 @@ void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   }
 }
 
-Status Membership::on_status(NodeId sender, Status status) {
+std::optional<Status> Membership::on_status(NodeId sender, Status status) {
   if (!is_well_formed(status)) {
     node_.messenger.report_malformed(MessageType::Status);
-  } else if (node_.roster.find(sender) != nullptr && sender != node_.self()) {
-    if (node_.peers.at(sender).link != LinkState::Up) {
-      node_.network.reconnect_now(sender);
-    }
+    return std::nullopt;
+  }
+  const Roster::Member* const member = node_.roster.find(sender);
+  if (member != nullptr && sender != node_.self() && node_.peers.at(sender).link != LinkState::Up) {
+    node_.network.reconnect_now(sender);
+  }
+  if (!node_.members.admits({.node = sender,
+                             .process = status.clock.origin,
+                             .ring_id = status.state.owner,
+                             .incarnation = status.state.incarnation,
+                             .has_versions = !status.state.complete.empty()})) {
+    return std::nullopt;
+  }
+  // A node outside the list only needs the reply, to pass its clients' requests on.
+  if (member != nullptr && sender != node_.self() &&
+      (member->entry.standing != Standing::Left || !node_.members.list().exists())) {
     node_.peers.at(sender).has_connected = true;
     absorb(sender, std::move(status));
     if (node_.status_schedule.review(sender)) {
@@ -213,6 +275,9 @@ Status Membership::compose(NodeId receiver) {
                 .records = node_.records.count(),
                 .state = local.get(),
                 .incarnations = node_.peers.incarnations_for(receiver)};
+  if (const RingId id = node_.members.list().version.ring_id; id != 0) {
+    status.state.owner = id;
+  }
   status.state.epoch = local.epoch();
   status.state.ceiling = local.promised();
   if (status.state.phase == Phase::Switched && !has_announced_switch_) {
@@ -221,7 +286,7 @@ Status Membership::compose(NodeId receiver) {
   const Peer* const peer = node_.peers.find(receiver);
   const bool has_roster = peer != nullptr && peer->status.has_value() &&
                           peer->status->roster_hash == status.roster_hash;
-  if (!has_roster && status.state.phase >= Phase::Switched) {
+  if (!has_roster && status.state.phase >= Phase::Switched && !node_.members.list().exists()) {
     status.state.roster = node_.roster.entries();
   }
   node_.protocol.extend(receiver, status);
@@ -256,13 +321,14 @@ void Membership::absorb(NodeId sender, Status status) {
     enter(status.state.phase);
   }
   if (status.state.phase >= Phase::Switched && !status.state.roster.empty() &&
-      status.roster_hash != node_.roster.hash()) {
+      status.roster_hash != node_.roster.hash() && !node_.members.list().exists()) {
     const bool had_left = node_.roster.has_left();
-    apply(node_.roster.merge(status.state.roster));
+    merge_roster(status.state.roster);
     is_departure_known_ = is_departure_known_ || (!had_left && node_.roster.has_left());
   }
   if (status.roster_hash != node_.roster.hash() &&
       !(last && last->roster_hash == status.roster_hash)) {
+    node_.members.ask_again(sender);
     node_.announce();
   }
   if (node_.peers.take_incarnations(sender, status)) {
@@ -277,7 +343,7 @@ void Membership::absorb(NodeId sender, Status status) {
   }
   peer.status = std::move(status);
   check_own_incarnation();
-  node_.state.review(*peer.status);
+  node_.state.review(sender, *peer.status);
   if (node_.state.must_repeat_flush(*peer.status)) {
     node_.messenger.call(sender, Flush{.epoch = node_.state.epoch()}, [](const FlushReply*) {});
   }
@@ -288,7 +354,12 @@ void Membership::check_own_incarnation() {
   if (!node_.state.is_ready()) {
     return;
   }
-  if (node_.peers.incarnation(node_.self()) > own) {
+  const ListedMember* const listed = node_.members.list().find(node_.self());
+  const Stamp latest = std::max(node_.peers.incarnation(node_.self()),
+                                listed == nullptr ? Stamp() : listed->incarnation);
+  // A replaced node must not outbid its successor.
+  if (latest > own && node_.members.role() == members::Role::Member) {
+    node_.clock.observe(latest);
     node_.state.lose_data(node_.state.get().complete.empty()
                               ? ""
                               : "another store has taken this node's place in the meantime");
@@ -300,14 +371,20 @@ void Membership::review_peers() {
   check_own_incarnation();
   for (const auto& [id, peer] : node_.peers.all()) {
     if (peer.status.has_value() && peer.status->rules_hash == node_.rules_hash) {
-      node_.state.review(*peer.status);
+      node_.state.review(id, *peer.status);
     }
   }
 }
 
+bool Membership::is_overdue() const {
+  return node_.environment.now() - started_at_ >= kStartingTimeMax;
+}
+
 void Membership::step() {
-  const bool is_overdue = node_.environment.now() - started_at_ >= kStartingTimeMax;
-  has_checked_clock_ = has_checked_clock_ || is_overdue || !node_.peers.is_settling();
+  if (addressed_ != node_.members.directory()) {
+    review_addresses();
+  }
+  has_checked_clock_ = has_checked_clock_ || is_overdue() || !node_.peers.is_settling();
   if (has_checked_clock_) {
     std::vector<std::int64_t> bases;
     for (const auto& [id, peer] : node_.peers.all()) {
@@ -318,7 +395,7 @@ void Membership::step() {
     node_.clock.check(std::move(bases));
   }
   step_phase();
-  step_arrival(is_overdue);
+  step_arrival();
   step_departure();
   if (node_.state.get().phase != Phase::Starting) {
     return;
@@ -326,7 +403,7 @@ void Membership::step() {
   const bool has_no_hope =
       !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
   const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
-  if (!is_overdue && !(is_settled && has_no_hope)) {
+  if (!is_overdue() && !(is_settled && has_no_hope)) {
     return;
   }
   if (may_serve_without_versions()) {
@@ -346,6 +423,9 @@ void Membership::step() {
 /// lost. A volatile store is empty at every start, so a ring of caches needs no sign; otherwise it
 /// could not restart without one of its members.
 bool Membership::may_serve_without_versions() const {
+  if (node_.members.knows_of_ring_id()) {
+    return false;
+  }
   if (was_waiting_ || has_link_in(LinkState::Incapable)) {
     return true;
   }
@@ -368,12 +448,12 @@ bool Membership::is_undecided() const {
 
 /// Peers reconnect to a returning leader at different times, and the late ones would meanwhile use
 /// its deputy. Two leaders can leave an update's outcome unknown, so all peers are told at once.
-void Membership::step_arrival(bool is_overdue) {
+void Membership::step_arrival() {
   const auto is_awaited = [this](NodeId id) {
     const Peer& peer = node_.peers.at(id);
     return !peer.has_connected && (peer.link == LinkState::Untried || peer.link == LinkState::Up);
   };
-  if (is_arriving_ && (is_overdue || std::ranges::none_of(node_.roster.others(), is_awaited))) {
+  if (is_arriving_ && (is_overdue() || std::ranges::none_of(node_.roster.others(), is_awaited))) {
     is_arriving_ = false;
     node_.announce();
   }
@@ -385,7 +465,7 @@ void Membership::step_departure() {
     const Status* const status = node_.peers.status(id);
     return status != nullptr && status->roster_hash == node_.roster.hash();
   };
-  if (!node_.roster.has_left()) {
+  if (!node_.roster.has_left() || !node_.members.is_listed()) {
     is_departure_known_ = false;
   } else if (!is_departure_known_ && std::ranges::all_of(node_.roster.others(), knows)) {
     is_departure_known_ = true;
@@ -430,7 +510,8 @@ bool Membership::are_all_peers_in(Phase phase) const {
 bool Membership::has_link_in(LinkState link) const {
   return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
     const LinkState state = node_.peers.at(id).link;
-    return (state == LinkState::Refused ? LinkState::Down : state) == link;
+    const bool is_down = state == LinkState::Refused || state == LinkState::TlsFailed;
+    return (is_down ? LinkState::Down : state) == link;
   });
 }
 
@@ -454,11 +535,17 @@ void Membership::enter(Phase phase) {
 }
 
 std::string Membership::disagreement() const {
-  if (!is_ring_known_) {
+  const bool has_list = node_.members.list().exists();
+  if (!is_ring_known_ && !has_list) {
     return "the seed provider has not named the ring's members yet";
   }
   for (const NodeId id : node_.roster.others()) {
     const Status* const status = node_.peers.status(id);
+    if (status != nullptr && has_list && status->roster_hash != node_.roster.hash()) {
+      return node_.name(id) +
+             " has another list of members than this node; wait a moment, and if "
+             "that lasts, check that the two can connect to each other";
+    }
     if (status != nullptr && status->ring_hash != node_.layout().hash()) {
       return node_.name(id) +
              " knows other members than this node; compare their seeds, and add a new node to "

@@ -7,7 +7,10 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <set>
+#include <span>
 #include <string>
 
 #include "base/result.h"
@@ -27,9 +30,16 @@ class Membership {
 
   void configure(const RingDescription& description);
   void on_state_loaded(const NodeState& stored);
+  /// Makes the roster follow a new list of members.
+  void follow_list();
+  /// Changes the roster of a ring that has no list.
+  void merge_roster(std::span<const RosterEntry> entries);
   void on_link(NodeId id, LinkState link);
-  /// Takes a peer's status in, and returns this node's.
-  Status on_status(NodeId sender, Status status);
+  /// Forgets the peer's last status, and asks for a new one if its link is open.
+  void start_over(NodeId id);
+  /// Takes a peer's status in, and returns this node's. A process that is refused gets none, and
+  /// so sends no other message.
+  std::optional<Status> on_status(NodeId sender, Status status);
 
   /// Sends this node's status to a connected peer, as soon as no earlier one is outstanding.
   void exchange(NodeId id);
@@ -41,8 +51,8 @@ class Membership {
   void step();
   /// Applies the peers' last statuses to a store that has just become ready.
   void review_peers();
-  /// Changes one roster entry, as an operator's command or the end of a handover does.
-  base::Result<void> amend(const RosterEntry& entry);
+  /// Whether the node has run for kStartingTimeMax.
+  bool is_overdue() const;
 
   /// Reports to the peers whether this node is stopping and should lead no more updates.
   void set_stopping(bool is_stopping);
@@ -69,9 +79,10 @@ class Membership {
   Status compose(NodeId receiver);
   void absorb(NodeId sender, Status status);
   void apply(const base::Result<Roster::Change>& change);
+  void review_addresses();
   void check_own_incarnation();
 
-  void step_arrival(bool is_overdue);
+  void step_arrival();
   void step_departure();
   void step_phase();
   bool are_all_peers_in(Phase phase) const;
@@ -82,6 +93,7 @@ class Membership {
   Node& node_;
   base::SteadyTime started_at_;
   std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
+  std::shared_ptr<const Directory> addressed_;      // The source of the roster's addresses.
   std::multiset<base::SteadyTime> open_exchanges_;  // When each began.
   std::uint64_t peer_changes_ = 0;
   bool is_ring_known_ = true;

@@ -111,12 +111,50 @@ void Messenger::count_bytes(MessageType type, std::size_t bytes) {
   }
 }
 
-void Messenger::report_malformed(MessageType type) {
+void Messenger::report_malformed(MessageType type, std::string_view problem) {
   ++node_.counters.malformed_messages;
   if (malformed_throttle_.allows(node_.environment.now())) {
     node_.log(base::LogLevel::Warning, "ignoring a malformed message from another node",
               {{"type", std::to_string(static_cast<int>(type))},
+               {"problem", problem.empty() ? "it does not have the fields of its type" : problem},
                {"suppressed", std::to_string(malformed_throttle_.suppressed())}});
+  }
+}
+
+std::string Messenger::compose_hello(const members::Hello& hello) const {
+  return encode(Envelope{.sender = self_, .epoch = members::kHelloEpoch}) + encode(hello);
+}
+
+std::optional<members::Hello> Messenger::take_hello(std::string_view body) {
+  base::Result<members::Hello> hello = members::parse_hello(body);
+  if (!hello) {
+    report_malformed(MessageType::Hello, hello.error().text());
+    return std::nullopt;
+  }
+  return std::move(hello).value();
+}
+
+void Messenger::greet(NodeId link, const members::Hello& hello,
+                      base::Callback<void(members::HelloResult)> done) {
+  Network::ReplyHandler on_reply =
+      [this, link, done = std::move(done)](std::optional<std::string_view> payload) mutable {
+        if (payload && payload->empty()) {
+          done({.is_refused = true});
+          return;
+        }
+        Decoder decoder(payload.value_or(""));
+        Envelope envelope;
+        const std::optional<members::Hello> reply =
+            payload ? take_hello(decoder.get(envelope) ? decoder.rest() : "") : std::nullopt;
+        if (!reply) {
+          node_.network.reset(link);
+        }
+        done({.hello = reply ? &*reply : nullptr});
+      };
+  if (!node_.network.send(link, MessageType::Hello, compose_hello(hello),
+                          timeout_of(link, MessageType::Status), on_reply)) {
+    node_.environment.after(base::Millis(0),
+                            [fail = std::move(on_reply)]() mutable { fail(std::nullopt); });
   }
 }
 
@@ -137,9 +175,17 @@ void Messenger::dispatch(NodeId sender, std::string_view body, Engine::Responder
 void Messenger::on_request(MessageType type, std::string_view payload, Engine::Responder respond) {
   Decoder decoder(payload);
   Envelope envelope;
+  const bool has_envelope = decoder.get(envelope);
+  if (has_envelope && envelope.epoch == members::kHelloEpoch) {
+    // A simulated earlier release refuses, as a real one does.
+    const std::optional<members::Hello> hello =
+        node_.settings.protocol < kListProtocol ? std::nullopt : take_hello(decoder.rest());
+    respond(hello ? compose_hello(node_.members.on_hello(*hello)) : std::string());
+    return;
+  }
   const bool is_known =
-      type >= MessageType::Status && type <= MessageType::Describe && type != MessageType::Log;
-  if (!is_known || !decoder.get(envelope)) {
+      type >= MessageType::Status && type <= MessageType::Proposal && type != MessageType::Log;
+  if (!is_known || !has_envelope) {
     report_malformed(type);
     respond({});
     return;
@@ -149,25 +195,25 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
     return;
   }
   using Dispatch = void (Messenger::*)(NodeId, std::string_view, Engine::Responder);
-  static constexpr std::array<Dispatch, 19> kByType = {
-      &Messenger::dispatch<Status>,  &Messenger::dispatch<Put>,
-      &Messenger::dispatch<Read>,    &Messenger::dispatch<Submit>,
-      &Messenger::dispatch<Prepare>, &Messenger::dispatch<Accept>,
-      &Messenger::dispatch<Fetch>,   &Messenger::dispatch<Hint>,
-      &Messenger::dispatch<Purge>,   &Messenger::dispatch<Digests>,
-      &Messenger::dispatch<List>,    &Messenger::dispatch<Inspect>,
-      &Messenger::dispatch<Flush>,   nullptr,
-      &Messenger::dispatch<Survey>,  &Messenger::dispatch<Forward>,
-      &Messenger::dispatch<Browse>,  &Messenger::dispatch<Export>,
-      &Messenger::dispatch<Describe>};
+  static constexpr std::array<Dispatch, 20> kByType = {
+      &Messenger::dispatch<Status>,   &Messenger::dispatch<Put>,
+      &Messenger::dispatch<Read>,     &Messenger::dispatch<Submit>,
+      &Messenger::dispatch<Prepare>,  &Messenger::dispatch<Accept>,
+      &Messenger::dispatch<Fetch>,    &Messenger::dispatch<Hint>,
+      &Messenger::dispatch<Purge>,    &Messenger::dispatch<Digests>,
+      &Messenger::dispatch<List>,     &Messenger::dispatch<Inspect>,
+      &Messenger::dispatch<Flush>,    nullptr,
+      &Messenger::dispatch<Survey>,   &Messenger::dispatch<Forward>,
+      &Messenger::dispatch<Browse>,   &Messenger::dispatch<Export>,
+      &Messenger::dispatch<Describe>, &Messenger::dispatch<members::Proposal>};
   const Dispatch handler =
       kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
   (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));
 }
 
 void Messenger::serve(NodeId sender, Status request, Respond<Status> respond) {
-  Status reply = node_.membership.on_status(sender, std::move(request));
-  respond(&reply);
+  std::optional<Status> reply = node_.membership.on_status(sender, std::move(request));
+  respond(reply ? &*reply : nullptr);
 }
 
 void Messenger::serve(NodeId /*sender*/, Put request, Respond<PutReply> respond) {
@@ -222,8 +268,8 @@ void Messenger::serve(NodeId /*sender*/, const Inspect& request, Respond<Inspect
   node_.scrubber.serve(request, std::move(respond));
 }
 
-void Messenger::serve(NodeId /*sender*/, const Flush& request, Respond<FlushReply> respond) {
-  serve_flush(node_, request, std::move(respond));
+void Messenger::serve(NodeId sender, const Flush& request, Respond<FlushReply> respond) {
+  serve_flush(node_, sender, request, std::move(respond));
 }
 
 void Messenger::serve(NodeId /*sender*/, Survey request, Respond<SurveyReply> respond) {
@@ -246,6 +292,11 @@ void Messenger::serve(NodeId /*sender*/, const Describe& /*request*/,
                       Respond<MemberProfile> respond) {
   MemberProfile reply = profile_store(node_);
   respond(&reply);
+}
+
+void Messenger::serve(NodeId /*sender*/, const members::Proposal& request,
+                      Respond<members::ProposalReply> respond) {
+  node_.members.serve(request, std::move(respond));
 }
 
 }  // namespace kvferry::convergence

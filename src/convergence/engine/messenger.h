@@ -15,6 +15,7 @@
 #include "base/callback.h"
 #include "base/log.h"
 #include "convergence/engine/engine.h"
+#include "convergence/members/ports.h"
 #include "convergence/model/backup.h"
 #include "convergence/model/codec.h"
 #include "convergence/model/messages.h"
@@ -54,9 +55,13 @@ class Messenger {
     }
   }
 
+  /// Sends a Hello on any link. Without a valid reply, it also closes the connection.
+  void greet(NodeId link, const members::Hello& hello,
+             base::Callback<void(members::HelloResult)> done);
+
   /// Decodes and serves a peer's request. `respond` runs once, possibly before this returns.
   void on_request(MessageType type, std::string_view payload, Engine::Responder respond);
-  void report_malformed(MessageType type);
+  void report_malformed(MessageType type, std::string_view problem = {});
   /// How long `peer` may take to reply to a request of this type.
   base::Millis timeout_of(NodeId peer, MessageType type) const;
 
@@ -92,6 +97,8 @@ class Messenger {
   template <typename Request>
   void dispatch(NodeId sender, std::string_view body, Engine::Responder respond);
 
+  std::string compose_hello(const members::Hello& hello) const;
+  std::optional<members::Hello> take_hello(std::string_view body);
   bool may_send(NodeId peer, MessageType type) const;
   void begin_message(std::string& bytes) const;
   void transmit(NodeId peer, MessageType type, std::string_view payload,
@@ -120,6 +127,8 @@ class Messenger {
   void serve(NodeId sender, Browse request, Respond<BrowseReply> respond);
   void serve(NodeId sender, const Export& request, Respond<ExportReply> respond);
   void serve(NodeId sender, const Describe& request, Respond<MemberProfile> respond);
+  void serve(NodeId sender, const members::Proposal& request,
+             Respond<members::ProposalReply> respond);
 
   Node& node_;
   NodeId self_;

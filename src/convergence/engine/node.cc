@@ -94,6 +94,7 @@ void Node::step() {
   is_awake_ = false;
   const bool is_full = std::exchange(has_news_, false) || !status_schedule.is_sparse();
   if (is_full) {
+    members.step();
     membership.step();
   }
   protocol.step();
@@ -112,9 +113,12 @@ void Node::step() {
   if (is_full || hint_sender.may_have_hints()) {
     hint_sender.step();
   }
-  if (!is_full) {
-    return;
+  if (is_full) {
+    publish_routing();
   }
+}
+
+void Node::publish_routing() {
   if (Routing routing = routing_of(*this); routing != routing_) {
     routing_ = std::move(routing);
     host.on_routing(routing_);
@@ -123,6 +127,7 @@ void Node::step() {
 
 void Node::tick() {
   clock.tick();
+  members.tick();
   status_schedule.tick();
   replica.tick();
   silence.tick();

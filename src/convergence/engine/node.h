@@ -15,6 +15,7 @@
 #include "convergence/engine/backup/exports.h"
 #include "convergence/engine/engine.h"
 #include "convergence/engine/local_state.h"
+#include "convergence/engine/members_host.h"
 #include "convergence/engine/membership.h"
 #include "convergence/engine/messenger.h"
 #include "convergence/engine/node_clock.h"
@@ -39,6 +40,7 @@
 #include "convergence/engine/roster.h"
 #include "convergence/engine/silence_watch.h"
 #include "convergence/engine/status_schedule.h"
+#include "convergence/members/members.h"
 
 namespace kvferry::convergence {
 
@@ -71,6 +73,8 @@ struct Node {
   void announce();
   /// Counts `bytes` toward `repair_rate`, and runs `next` as soon as that allows, possibly at once.
   void pace(std::size_t bytes, base::Callback<void()> next);
+  /// Passes the routing to the host if it has changed.
+  void publish_routing();
   /// Does the periodic work, and schedules itself again.
   void tick();
 
@@ -90,6 +94,8 @@ struct Node {
   Peers peers{*this};
   SilenceWatch silence{*this};
   Messenger messenger;
+  MembersHost members_host{*this};
+  members::Members members{members_host, environment, settings, roster.own().entry};
   Membership membership{*this};
   StatusSchedule status_schedule{*this};
   Turnstile turnstile;

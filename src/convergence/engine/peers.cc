@@ -93,15 +93,20 @@ bool Peers::is_settling() const {
     if (peer == nullptr || peer->link == LinkState::Untried) {
       return !node_.roster.find(id)->address.empty();
     }
-    return peer->link == LinkState::Up && !peer->is_greeted;
+    return peer->link == LinkState::Up && !peer->is_greeted &&
+           (node_.members.is_open(id) || node_.members.is_opening(id));
   });
 }
 
-bool Peers::has_lost_records(NodeId id) const {
+bool Peers::is_stopped(NodeId id) const {
+  // A refusal at the address of a replaced host says nothing about the member.
   const Peer* const peer = find(id);
+  return peer != nullptr && peer->link == LinkState::Refused && node_.members.is_dialing(id);
+}
+
+bool Peers::has_lost_records(NodeId id) const {
   const auto known = incarnations_.find(id);
-  return peer != nullptr && peer->link == LinkState::Refused && known != incarnations_.end() &&
-         known->second.is_volatile;
+  return is_stopped(id) && known != incarnations_.end() && known->second.is_volatile;
 }
 
 bool Peers::has_voter_in(const Stamp& epoch) const {

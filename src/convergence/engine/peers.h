@@ -64,6 +64,8 @@ class Peers {
   bool can_reach(const Range& range, const Demand& demand) const;
   /// Whether the first contact with some member is still in progress.
   bool is_settling() const;
+  /// Whether the member's machine refuses connections.
+  bool is_stopped(NodeId id) const;
   /// Whether the node's process has ended and taken its records along, so that it has nothing that
   /// a recovery could wait for.
   bool has_lost_records(NodeId id) const;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <fmt/format.h>
 
 #include "convergence/engine/keyspace/ring_walk.h"
 #include "convergence/engine/node.h"
@@ -20,6 +21,22 @@ std::optional<double> age_seconds(const Node& node, const Stamp& stamp) {
          kMillisPerSecond;
 }
 
+Condition shown_condition_of(const Node& node) {
+  switch (node.members.role()) {
+    case members::Role::Foreign:
+      return Condition::Foreign;
+    case members::Role::Replaced:
+      return Condition::Replaced;
+    case members::Role::Unconfirmed:
+      return node.membership.is_overdue() ? Condition::Proposed : Condition::Starting;
+    case members::Role::Outside:
+      return node.members.is_listed() ? condition_of(node) : Condition::Proposed;
+    case members::Role::Member:
+      break;
+  }
+  return condition_of(node);
+}
+
 MemberReport report_member(const Node& node, NodeId id, const Roster::Member& member) {
   MemberReport report{.name = member.name,
                       .address = member.address,
@@ -28,7 +45,7 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
                       .refuses_writes = node.peers.refuses_writes(id)};
   const Peer* const peer = node.peers.find(id);
   if (report.is_self) {
-    report.condition = condition_of(node);
+    report.condition = shown_condition_of(node);
     report.behind_seconds = age_seconds(node, node.state.get().synced);
     report.records = node.records.count();
     return report;
@@ -38,6 +55,8 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
     report.records = status->records;
   } else if (peer != nullptr && peer->link == LinkState::Incapable) {
     report.condition = Condition::Off;
+  } else if (!node.members.is_excluded()) {
+    report.condition = node.members.notices().condition_at(id);
   }
   if (member.entry.standing == Standing::Left) {
     report.condition = Condition::Left;
@@ -143,6 +162,11 @@ OrderingReport report_ordering(const Node& node) {
 }
 
 std::string obstacle_of(const Node& node, Condition condition) {
+  // It goes first, because the advice to use `force` is wrong for a member that only needs repair.
+  if (std::string cause = node.members.notices().obstacle();
+      !cause.empty() && condition != Condition::Starting && condition != Condition::StoreDown) {
+    return cause;
+  }
   if (condition == Condition::StoreDown) {
     return "the store cannot be used: " + node.state.closed_reason();
   }
@@ -185,6 +209,9 @@ std::string obstacle_of(const Node& node, Condition condition) {
     return node.handover.obstacle();
   }
   std::string cause = node.fence.is_fenced() ? node.fence.obstacle() : ordering_obstacle(node);
+  if (cause.empty() && condition == Condition::Serving && node.members.list().exists()) {
+    cause = node.membership.disagreement();
+  }
   for (const auto find : {peer_obstacle, log_obstacle}) {
     cause = cause.empty() && condition == Condition::Serving ? find(node) : cause;
   }
@@ -220,21 +247,23 @@ Routing routing_of(const Node& node) {
   // Rounding keeps the jitter of each measurement from counting as a change.
   constexpr std::int64_t kCorrectionStepMs = 100;
   Routing routing{
-      .phase = node.state.get().phase,
+      // Even a request at DC_ONE must not touch a store that the first answers show to be foreign.
+      .phase = node.members.is_verifying() ? Phase::Starting : node.state.get().phase,
       .refuses_requests = node.membership.is_undecided(),
+      .directory = node.members.directory(),
+      .is_excluded = node.members.role() >= members::Role::Replaced,
+      .is_store_ready = node.state.is_ready() && !node.members.is_excluded(),
       .clock_correction_ms = node.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
   for (const auto& [id, member] : node.roster.all()) {
     const Status* const status = node.peers.in_step(id);
     const bool is_whole = id == node.self()
-                              ? node.state.is_whole()
+                              ? node.state.is_whole() && !node.members.is_excluded()
                               : status != nullptr && status->state.complete == status->state.owned;
     if (!is_whole || is_copying(node, id) || node.peers.refuses_writes(id) ||
         member.entry.standing != Standing::Member) {
       routing.incomplete.push_back(id);
     }
-    if (member.entry.standing == Standing::Left) {
-      routing.departed.push_back(id);
-    } else {
+    if (member.entry.standing != Standing::Left) {
       routing.members_sum += id;
     }
   }
@@ -252,11 +281,28 @@ Routing routing_of(const Node& node) {
   return routing;
 }
 
+std::vector<MemberReport> report_members(const Node& node) {
+  const MemberList& list = node.members.list();
+  std::vector<MemberReport> members;
+  for (const auto& [id, member] : node.roster.all()) {
+    if (!list.exists() || list.find(id) != nullptr || id == node.self()) {
+      members.push_back(report_member(node, id, member));
+    }
+  }
+  std::ranges::sort(members, {}, &MemberReport::name);
+  return members;
+}
+
 Report report_of(const Node& node) {
-  const Condition condition = condition_of(node);
+  const Condition condition = shown_condition_of(node);
+  const ListVersion& version = node.members.list().version;
   Report report{.name = node.roster.own().name,
                 .condition = condition,
                 .blocked_by = obstacle_of(node, condition),
+                .members = report_members(node),
+                .ring_id = version.ring_id == 0 ? "" : fmt::format("{:016x}", version.ring_id),
+                .generation = version.generation,
+                .notices = node.members.notices().all(),
                 .records = node.records.count(),
                 .tombstones = node.sweeper.tombstone_count(),
                 .unrepairable_keys = node.puller.unrepairable_count(),
@@ -273,14 +319,10 @@ Report report_of(const Node& node) {
   if (node.replica.is_full() && report.store.write_refusal.empty()) {
     report.store.write_refusal = "it has just rejected a write; check its memory and size limits";
   }
-  report.refuses_requests = node.membership.is_undecided();
+  report.refuses_requests = node.membership.is_undecided() || node.members.is_excluded();
   report.replicas = replicas_of(node);
   report.protocol = node.logs.is_on() ? kLogProtocol : 1;
   report.ranges = report_ranges(node);
-  for (const auto& [id, member] : node.roster.all()) {
-    report.members.push_back(report_member(node, id, member));
-  }
-  std::ranges::sort(report.members, {}, &MemberReport::name);
   return report;
 }
 

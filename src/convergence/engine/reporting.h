@@ -12,6 +12,8 @@ namespace kvferry::convergence {
 Condition condition_of(const Node& node);
 /// Returns what the workers need to choose a node for each request.
 Routing routing_of(const Node& node);
+/// Returns Report::members.
+std::vector<MemberReport> report_members(const Node& node);
 /// Returns the state and counters for `ring status` and the metrics.
 Report report_of(const Node& node);
 

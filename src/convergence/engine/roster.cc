@@ -21,44 +21,59 @@ void Roster::reset() {
   KVF_CHECK(replace({{self_, self}}));
 }
 
-base::Result<Roster::Change> Roster::configure(const ring::Ring& ring, bool forgets) {
-  Members members = forgets ? Members{{self_, own()}} : members_;
-  for (auto& [id, member] : members) {
-    member.address.clear();
-  }
+base::Result<Roster::Change> Roster::configure(const ring::Ring& ring) {
+  Members members{{self_, own()}};
   for (const ring::RingNode& node : ring.nodes()) {
     const RosterEntry entry = entry_of(node);
-    const Member added{.entry = entry, .name = name_of(entry)};
-    members.try_emplace(id_of(entry), added).first->second.address = node.name;
+    members.try_emplace(id_of(entry), Member{.entry = entry, .name = name_of(entry)});
   }
   return replace(std::move(members));
+}
+
+/// Returns the places that others have owned during a membership that this node has not seen.
+PlaceSet Roster::find_missed(const Members& members, const RosterEntry& entry,
+                             bool is_unseen_term) const {
+  const NodeId id = id_of(entry);
+  if (!is_unseen_term || (id != self_ && entry.standing == Standing::Member)) {
+    return {};
+  }
+  if (id == self_) {
+    return layout_->owned();
+  }
+  const auto with_it = lay_out(members, id);
+  return with_it ? layout_->owned().without((*with_it)->owned()) : PlaceSet();
 }
 
 base::Result<Roster::Change> Roster::merge(std::span<const RosterEntry> entries) {
   Members members = members_;
   PlaceSet missed;
   for (const RosterEntry& entry : entries) {
-    const NodeId id = id_of(entry);
     const auto [place, is_new] =
-        members.try_emplace(id, Member{.entry = entry, .name = name_of(entry)});
+        members.try_emplace(id_of(entry), Member{.entry = entry, .name = name_of(entry)});
     RosterEntry& known = place->second.entry;
     const bool is_unseen_term = is_new || entry.joined > known.joined;
     if (std::pair(entry.joined, entry.standing) > std::pair(known.joined, known.standing)) {
       known = entry;
     }
-    if (is_unseen_term && id == self_) {
-      missed.add(layout_->owned());
-    } else if (is_unseen_term && entry.standing != Standing::Member) {
-      if (const auto with_it = lay_out(members, id)) {
-        missed.add(layout_->owned().without((*with_it)->owned()));
-      }
-    }
+    missed.add(find_missed(members, entry, is_unseen_term));
   }
-  auto change = replace(std::move(members));
-  if (change) {
-    change->missed = std::move(missed);
+  return replace(std::move(members), 0, std::move(missed));
+}
+
+base::Result<Roster::Change> Roster::assign(const MemberList& list) {
+  Members members = members_;
+  PlaceSet missed;
+  for (const ListedMember& listed : list.members) {
+    const auto [place, is_new] =
+        members.try_emplace(listed.id, Member{.name = name_of(listed.entry)});
+    const RosterEntry known = std::exchange(place->second.entry, listed.entry);
+    missed.add(find_missed(members, listed.entry, is_new || listed.entry.joined != known.joined));
   }
-  return change;
+  // Operations that are under way may still look an unlisted node up.
+  for (auto& [id, member] : members) {
+    member.entry.standing = list.find(id) == nullptr ? Standing::Left : member.entry.standing;
+  }
+  return replace(std::move(members), hash_bytes(encode(list.version)), std::move(missed));
 }
 
 /// Lays out the members, and the node `extra` whatever its standing is.
@@ -73,10 +88,11 @@ base::Result<std::shared_ptr<const Layout>> Roster::lay_out(const Members& membe
   return Layout::make(options_, active, members.at(self_).entry);
 }
 
-base::Result<Roster::Change> Roster::replace(Members members) {
-  std::uint64_t hash = 0;
-  for (const auto& [id, member] : members) {
-    hash = hash_bytes(encode(member.entry), hash);
+base::Result<Roster::Change> Roster::replace(Members members, std::uint64_t hash, PlaceSet missed) {
+  if (hash == 0) {
+    for (const auto& [id, member] : members) {
+      hash = hash_bytes(encode(member.entry), hash);
+    }
   }
   const bool is_changed = hash != hash_;
   if (is_changed) {
@@ -96,7 +112,7 @@ base::Result<Roster::Change> Roster::replace(Members members) {
       others_.push_back(id);
     }
   }
-  return Change{.is_changed = is_changed};
+  return Change{.is_changed = is_changed, .missed = std::move(missed)};
 }
 
 bool Roster::has_lost_rack() const {

@@ -1,13 +1,12 @@
 // Roster: the nodes that are or were members of the ring, and the layout that follows from them.
 // The layout maps each range of keys to the nodes that own it.
 //
-// Once the ring uses versions, the roster only grows, and nodes merge their rosters. A member that
-// discovery no longer reports therefore still counts toward every majority, until an operator
-// removes it.
+// The roster follows the ring's list of members (../members/). A ring that uses versions but has
+// no list yet only adds entries, and its nodes merge their rosters. Either way, a member that
+// discovery no longer reports still counts toward every majority, until an operator removes it.
 //
 // Threads: one.
-// Lifetime: Returned pointers, references and spans are valid until configure(), reset() or
-//           merge().
+// Lifetime: Returned pointers, references and spans are valid until the next change.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +14,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
@@ -27,7 +27,7 @@ class Roster {
   struct Member {
     RosterEntry entry{};
     std::string name{};
-    std::string address{};  // Empty if the configured ring does not have the node.
+    std::string address{};  // Empty if this node knows none.
   };
   /// What a change means for this node's store.
   struct Change {
@@ -39,12 +39,15 @@ class Roster {
   /// The roster begins with this node alone.
   Roster(ring::RingOptions options, const ring::RingNode& self);
 
-  /// Adds the nodes of the configured ring. With `forgets`, all others are dropped.
-  base::Result<Change> configure(const ring::Ring& ring, bool forgets);
+  /// Makes the nodes of the configured ring the only members.
+  base::Result<Change> configure(const ring::Ring& ring);
   /// Returns to this node alone, as a member that has never left.
   void reset();
   /// After an error, nothing has changed.
   base::Result<Change> merge(std::span<const RosterEntry> entries);
+  /// Makes the listed nodes the members. All others count as having left, this node too.
+  base::Result<Change> assign(const MemberList& list);
+  void set_address(NodeId id, std::string address) { members_.at(id).address = std::move(address); }
 
   NodeId self() const noexcept { return self_; }
   const Member& own() const { return members_.at(self_); }
@@ -62,7 +65,9 @@ class Roster {
  private:
   using Members = std::map<NodeId, Member>;
 
-  base::Result<Change> replace(Members members);
+  PlaceSet find_missed(const Members& members, const RosterEntry& entry, bool is_unseen_term) const;
+  /// `hash` identifies the new roster, or is 0 for a hash of its entries.
+  base::Result<Change> replace(Members members, std::uint64_t hash = 0, PlaceSet missed = {});
   base::Result<std::shared_ptr<const Layout>> lay_out(const Members& members, NodeId extra) const;
 
   ring::RingOptions options_;

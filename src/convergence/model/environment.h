@@ -53,6 +53,8 @@ enum class MessageType : std::uint8_t {
   Browse = 80,
   Export = 81,
   Describe = 82,
+  Proposal = 83,
+  Hello = 84,  // It travels as a Submit, which every release knows.
 };
 
 /// Each peer has one connection per channel, so that large copies do not delay requests.
@@ -69,6 +71,7 @@ constexpr Channel channel_of(MessageType type) noexcept {
 enum class LinkState : std::uint8_t {
   Untried,    // The first connection attempt has not ended yet.
   Refused,    // The peer's machine refuses connections, so the node does not run.
+  TlsFailed,  // The peer runs, but the TLS handshake fails.
   Down,       // At least one channel is not connected.
   Incapable,  // The peer answers, but does not have convergence on.
   Up,

@@ -6,14 +6,6 @@
 
 namespace kvferry::convergence {
 
-bool is_well_formed(const std::vector<RosterEntry>& roster) noexcept {
-  return std::ranges::all_of(roster, [](const RosterEntry& entry) {
-    constexpr std::uint64_t kTokenEnd = std::uint64_t{3} << 32;
-    return !entry.tokens.empty() && std::ranges::is_sorted(entry.tokens) &&
-           entry.tokens.back() < kTokenEnd && entry.standing <= Standing::Left;
-  });
-}
-
 bool is_well_formed(const std::vector<Tenure>& tenures) noexcept {
   return std::ranges::all_of(tenures, [](const Tenure& tenure) {
     return !tenure.places.empty() && tenure.places.is_well_formed() &&
@@ -24,14 +16,18 @@ bool is_well_formed(const std::vector<Tenure>& tenures) noexcept {
 std::string serialize(const NodeState& state) {
   std::string bytes;
   Encoder encoder(bytes);
-  const bool has_logs = state.log.phase != LogPhase::Off;
-  encoder.put(has_logs ? kNodeStateFormat : std::uint8_t{1});
+  const std::uint8_t without_id = state.log.phase == LogPhase::Off ? 1 : 2;
+  const std::uint8_t format = state.members.ring_id() == 0 ? without_id : kNodeStateFormat;
+  encoder.put(format);
   encoder.put(state);
-  if (has_logs) {
+  if (format >= 2) {
     encoder.put(state.log);
     encoder.put(state.ordering);
     encoder.put(state.ordering_in_file);
     encoder.put(state.syncs_writes);
+  }
+  if (format >= 3) {
+    encoder.put(state.members);
   }
   encoder.put(hash_bytes(bytes));
   return bytes;
@@ -51,11 +47,13 @@ base::Result<NodeState> parse_node_state(std::string_view bytes) {
       format != 0 && decoder.get(state) &&
       (format == 1 || (decoder.get(state.log) && decoder.get(state.ordering) &&
                        decoder.get(state.ordering_in_file) && decoder.get(state.syncs_writes))) &&
+      (format < 3 || (decoder.get(state.members) && state.members.ring_id() != 0)) &&
+      is_well_formed(state.members.list) && is_well_formed(state.members.accepted) &&
       state.ordering.stage <= Ordering::Stage::Complete && decode(decoder.rest(), checksum) &&
       checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum))) &&
       state.phase <= Phase::Enforced && state.owned.is_well_formed() &&
       state.complete.is_well_formed() && state.outgoing.is_well_formed() &&
-      is_well_formed(state.roster) && (format == 1 || state.log.phase != LogPhase::Off) &&
+      is_well_formed(state.roster) && (format != 2 || state.log.phase != LogPhase::Off) &&
       state.log.phase <= LogPhase::On && is_well_formed(state.log.tenures) &&
       std::ranges::all_of(state.log.fences, &PlaceSet::is_well_formed, &Fence::places);
   if (!is_sound) {

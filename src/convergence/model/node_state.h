@@ -13,6 +13,7 @@
 
 #include "base/result.h"
 #include "convergence/model/log_state.h"
+#include "convergence/model/member_list.h"
 #include "convergence/model/place_set.h"
 #include "convergence/model/version.h"
 
@@ -26,25 +27,9 @@ enum class Phase : std::uint8_t {
   Enforced,  // All members have switched, so plain writes are refused.
 };
 
-enum class Standing : std::uint8_t { Member, Leaving, Left };
-
-/// One node that is or was in the ring. Of two entries for a node, the one with the later
-/// `joined` wins, and then the one with the later standing.
-struct RosterEntry {
-  std::string datacenter{};
-  std::string rack{};
-  std::vector<std::uint64_t> tokens{};  // Sorted; the sign is above the 32 bits of the magnitude.
-  Standing standing = Standing::Member;
-  Stamp joined{};  // Zero unless the node has rejoined after leaving.
-
-  static auto fields(auto& self) {
-    return std::tie(self.datacenter, self.rack, self.tokens, self.standing, self.joined);
-  }
-  friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
-};
-
 struct NodeState {
   /// A hash of the node's id and of how keys are placed. A node ignores the state of another owner.
+  /// In a Status it is the ring's id instead, if the ring has one.
   std::uint64_t owner = 0;
   Phase phase = Phase::Starting;
   Stamp incarnation{};  // Renewed whenever the store may have lost data.
@@ -59,11 +44,12 @@ struct NodeState {
   /// The node became complete as the only member, and has not met another one since.
   bool is_solo = false;
   std::vector<RosterEntry> roster{};
-  // A status omits the rest, and only format 2 stores it.
+  // A status omits the rest, and format 1 does too.
   LogState log{};
   Ordering ordering{};
   std::string ordering_in_file{};  // The last `ordering_datacenter` that the node has acted on.
   bool syncs_writes = false;       // As in StoreOpening.
+  ListState members{};             // Only in format 3.
 
   static auto fields(auto& self) {
     return std::tie(self.owner, self.phase, self.incarnation, self.epoch, self.synced, self.horizon,
@@ -74,10 +60,10 @@ struct NodeState {
 };
 
 /// The first byte of a stored state. It is also the version of the records beside the state.
-/// A node writes format 1 until the ring has switched to logs, which no earlier release can follow.
-inline constexpr std::uint8_t kNodeStateFormat = 2;
+/// A node writes format 1 until the ring has switched to logs, and format 2 until the ring draws
+/// its id, so that an earlier release can be put back as long as it could take part.
+inline constexpr std::uint8_t kNodeStateFormat = 3;
 
-bool is_well_formed(const std::vector<RosterEntry>& roster) noexcept;
 bool is_well_formed(const std::vector<Tenure>& tenures) noexcept;
 
 /// The format byte, the fields (codec.h), and hash_bytes() of both.

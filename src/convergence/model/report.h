@@ -15,6 +15,7 @@
 
 #include "convergence/model/store_figures.h"
 #include "ring/topology/replica_counts.h"
+#include "ring/topology/ring.h"
 
 namespace kvferry::convergence {
 
@@ -27,12 +28,17 @@ enum class Condition : std::uint8_t {
   Serving,
   Leaving,  // It hands its ranges over.
   Left,     // It owns nothing, and can be stopped.
-  Down,     // Only of peers: this node cannot reach it.
-  Off,      // Only of peers: it runs without `convergence: on`.
+  // A Status carries none of the following.
+  Foreign,   // Its store belongs to another ring.
+  Replaced,  // Another host has its place.
+  Proposed,  // The members have not added it.
+  Down,      // Only of peers: this node cannot reach it.
+  Off,       // Only of peers: it runs without `convergence: on`.
+  Stranger,  // Only of peers: a node of another ring answers at its address.
 };
-inline constexpr std::array<std::string_view, 10> kConditionNames = {
-    "starting", "waiting", "store_down", "recovering", "adopting",
-    "serving",  "leaving", "left",       "down",       "off"};
+inline constexpr std::array<std::string_view, 14> kConditionNames = {
+    "starting", "waiting", "store_down", "recovering", "adopting", "serving", "leaving",
+    "left",     "foreign", "replaced",   "proposed",   "down",     "off",     "stranger"};
 
 constexpr std::string_view name_of(Condition condition) noexcept {
   return kConditionNames.at(static_cast<std::size_t>(condition));
@@ -142,12 +148,36 @@ struct OrderingReport {
   std::vector<std::string> without{};  // The datacenters that are out since a forced failover.
 };
 
+/// Something about one host that an operator should set right.
+struct Notice {
+  enum class Kind : std::uint8_t {
+    ForeignStore,
+    Stranger,
+    Replaced,
+    Proposed,
+    StaleSeeds,
+    Tls,
+    Certificate,
+  };
+
+  Kind kind = Kind::Stranger;
+  std::string node{};  // The name that the host has, or should have.
+  std::string address{};
+  std::string text{};  // A sentence with the host, the problem and the way out.
+};
+
+inline constexpr std::array<std::string_view, 7> kNoticeNames = {
+    "foreign_store", "stranger", "replaced", "proposed", "stale_seeds", "tls", "certificate"};
+
 struct Report {
   std::string name{};
   Condition condition = Condition::Starting;
   /// A sentence on what the node waits for and what an operator can do; empty if nothing.
   std::string blocked_by{};
   std::vector<MemberReport> members{};  // Sorted by name, including this node.
+  std::string ring_id{};                // In hexadecimal; empty while the ring has none.
+  std::uint64_t generation = 0;         // Of the list of members.
+  std::vector<Notice> notices{};
   std::uint64_t records = 0;
   std::uint32_t protocol = 1;         // 2 once the ring has switched to logs.
   std::vector<RangeReport> ranges{};  // All ranges of the ring; empty if it has no logs.
@@ -181,10 +211,14 @@ struct OperatorCommand {
     DisableReadRepair,
     Failover,        // Makes the datacenter `node` the ordering one.
     ForcedFailover,  // The same, without the datacenters that cannot be reached.
+    Add,             // Makes the node `seed` a member, or lets it replace an unreachable one.
+    ForcedAdd,       // These two need no majority, and may lose writes.
+    ForcedRemove,
   };
 
   Kind kind = Kind::Repair;
-  std::string node{};  // A MemberReport's name or address, or a datacenter.
+  std::string node{};     // A MemberReport's name or address, a datacenter, or a seed.
+  ring::RingNode seed{};  // The parsed seed; its name is its address.
 };
 
 }  // namespace kvferry::convergence

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "base/clock.h"
 #include "convergence/model/version.h"
@@ -54,6 +55,19 @@ enum class Safeguard : std::uint8_t {
   FoundingWitnesses,
   FoundFromBest,
   UnorderedBarrier,
+  // Of the members.
+  EqualRingIds,
+  ForeignStore,
+  RefuseIfForeign,
+  SeedsAgree,
+  ProcessAtAddress,
+  ProposedMustAnswer,
+  ListMajority,
+  ListBallots,
+  ListEarlierValue,
+  ListWitnesses,
+  RemovalWitnesses,
+  RemovedVoter,
 };
 
 /// The times and limits of the ranges' logs.
@@ -89,9 +103,12 @@ struct LogTuning {
 
 /// Protocol 1 orders each key by itself, and protocol 2 adds a log for each range.
 inline constexpr std::uint32_t kLogProtocol = 2;
+/// Protocol 3 adds the Hello, the ring id and the list of members. It orders keys as 2 does.
+inline constexpr std::uint32_t kListProtocol = 3;
 
 struct Settings {
   ring::ConvergenceOptions options{};
+  std::string store_name{};  // The store's directory or servers, for operators.
   /// How long a peer in the same datacenter, and in another one, may take to reply.
   base::Millis local_timeout{5'200};
   base::Millis remote_timeout{10'000};
@@ -109,8 +126,8 @@ struct Settings {
   base::Millis horizon_lag{60'000};
   /// Must exceed all timeouts above, so that no reply from before a purge is used after it.
   base::Millis purge_delay{120'000};
-  unsigned segment_bits = kSegmentBits;   // A multiple of 4.
-  std::uint32_t protocol = kLogProtocol;  // The highest that the node offers.
+  unsigned segment_bits = kSegmentBits;    // A multiple of 4.
+  std::uint32_t protocol = kListProtocol;  // The highest that the node offers.
   LogTuning log{};
   Safeguard removed_for_test = Safeguard::None;
 

@@ -1,6 +1,9 @@
 #include "convergence/service/engine_runner.h"
 
+#include <string>
 #include <utility>
+
+#include "durable/database.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -13,7 +16,20 @@ constexpr base::Millis kDrainTimeMax{1'500};
 /// The tails of the logs take at most this part of `memory_limit`, on top of it.
 constexpr std::size_t kMemoryLimitPerTail = 4;
 
-Settings within_memory(Settings settings, std::size_t limit_bytes) {
+std::string name_of(const StorePlace& place) {
+  if (place.pool == nullptr) {
+    return place.durable == nullptr ? "its memory" : place.durable->path();
+  }
+  std::string servers;
+  for (const auto& server : place.pool->options.servers) {
+    servers += (servers.empty() ? "" : ", ") + server.label;
+  }
+  return servers;
+}
+
+Settings settings_of(const EngineSetup& setup, std::size_t limit_bytes) {
+  Settings settings = setup.settings;
+  settings.store_name = name_of(setup.store);
   if (limit_bytes != 0) {
     settings.log.tail_bytes_max =
         std::min(settings.log.tail_bytes_max, limit_bytes / kMemoryLimitPerTail);
@@ -49,7 +65,8 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
                .network = network_,
                .store = suspendable_,
                .hints = hub.hints()},
-              within_memory(setup.settings, loop.blocks().budget().limit_bytes()), plan.ring) {
+              settings_of(setup, loop.blocks().budget().limit_bytes()), plan.ring) {
+  hub_.scripts().may_use_servers = false;
   follow(plan);
   hub_.set_runner(this, loop.mailbox());
 }
@@ -80,9 +97,20 @@ void EngineRunner::on_request(MessageType type, std::string_view payload,
 }
 
 void EngineRunner::follow(const EnginePlan& plan) {
-  engine_.set_ring(plan.ring);
+  // The engine learns that a connection has closed while it still knows that link.
   network_.set_peers(plan.peers, plan.timeout_factor);
+  engine_.set_ring(plan.ring);
   suspendable_.suspend(plan.suspended_because);
+}
+
+void EngineRunner::on_routing(const Routing& routing) {
+  store_->set_clock_correction(routing.clock_correction_ms);
+  ScriptCatalog& catalog = hub_.scripts();
+  catalog.is_active = !routing.log_datacenter.empty();
+  if (std::exchange(catalog.may_use_servers, routing.is_store_ready) != routing.is_store_ready) {
+    scripts_.review();
+  }
+  hub_.publish(routing);
 }
 
 void EngineRunner::drain() {

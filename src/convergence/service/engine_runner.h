@@ -62,11 +62,7 @@ class EngineRunner final : private EngineHost {
   void resume();
 
  private:
-  void on_routing(const Routing& routing) override {
-    store_->set_clock_correction(routing.clock_correction_ms);
-    hub_.scripts().is_active = !routing.log_datacenter.empty();
-    hub_.publish(routing);
-  }
+  void on_routing(const Routing& routing) override;
   void check_drained();
 
   Hub& hub_;

@@ -33,7 +33,8 @@ void MessageLink::set_state(LinkState state) {
 
 void MessageLink::on_peer_lost(ring::PeerLink& /*link*/, std::string_view /*reason*/) {
   hello_timer_.cancel();
-  set_state(link_.is_refused() ? LinkState::Refused : LinkState::Down);
+  const LinkState running = link_.has_tls_failed() ? LinkState::TlsFailed : LinkState::Down;
+  set_state(link_.is_refused() ? LinkState::Refused : running);
 }
 
 void MessageLink::greet() {

@@ -23,7 +23,8 @@ void PeerNetwork::set_peers(std::span<const PeerAddress> addresses, std::uint32_
   for (auto peer = peers_.begin(); peer != peers_.end();) {
     const auto wanted = std::ranges::find(addresses, peer->first, &PeerAddress::id);
     Connections& connections = peer->second;
-    if (wanted == addresses.end() || wanted->link.address != connections.address.link.address) {
+    if (wanted == addresses.end() || wanted->name != connections.address.name ||
+        wanted->link.address != connections.address.link.address) {
       stop(connections);
       peer = peers_.erase(peer);
       continue;
@@ -86,7 +87,7 @@ bool PeerNetwork::send(NodeId peer, MessageType type, std::string_view payload,
   const Channel channel = channel_of(type);
   return connections != peers_.end() &&
          connections->second.links.at(static_cast<std::size_t>(channel))
-             ->send(type, payload,
+             ->send(type == MessageType::Hello ? MessageType::Submit : type, payload,
                     channel == Channel::Requests ? timeout * timeout_factor_ : timeout, on_reply);
 }
 

@@ -11,6 +11,7 @@
 #include <memory>
 #include <set>
 #include <span>
+#include <string>
 
 #include "convergence/service/message_link.h"
 
@@ -20,7 +21,8 @@ namespace kvferry::convergence {
 inline constexpr base::Millis kUnreachableRetryDelayMax{1'000};
 
 struct PeerAddress {
-  NodeId id = 0;
+  NodeId id = 0;                 // As Destination::link.
+  std::string name{};            // As Destination::address.
   ring::PeerLinkOptions link{};  // Its address is not set while the name is unresolved.
   bool is_held_down = false;     // By an operator.
   std::uint32_t resets = 0;      // How often an operator has asked for new connections.

@@ -102,6 +102,9 @@ bool awaits_ordered_start(const NodePlan& plan, const PeerSet& reachable,
 std::string_view unready_state_of(const NodePlan& plan, const convergence::Report* report,
                                   const ReplicaCount& local, bool is_starting_in_order) {
   using enum convergence::Condition;
+  if (plan.is_excluded && report != nullptr) {
+    return convergence::name_of(report->condition);
+  }
   if (!plan.is_member() || (report == nullptr && plan.state != NodeState::Normal)) {
     return dnode::name_of(plan.state);
   }

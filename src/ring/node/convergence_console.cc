@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "protocol/http/query.h"
+#include "ring/membership/node_config.h"
 #include "ring/node/convergence_json.h"
 
 namespace kvferry::ring {
@@ -22,13 +23,16 @@ constexpr std::string_view kDisableReadRepairPath = "/read_repairs/disable";
 
 constexpr std::string_view kDatacenterOperand = "DATACENTER, where DATACENTER is that of a member";
 
+constexpr std::string_view kNodeOperand = "NODE, where NODE is the name or address of a member";
+constexpr std::string_view kSeedOperand = "SEED, where SEED is host:port:rack:datacenter:token";
+
 struct CommandRoute {
   OperatorCommand::Kind kind;
   std::string_view path;
   std::string_view help;
   std::string_view operand{};  // Explains what follows the path, if anything does.
 };
-constexpr std::array<CommandRoute, 8> kCommandRoutes = {{
+constexpr std::array<CommandRoute, 11> kCommandRoutes = {{
     {OperatorCommand::Kind::Repair, "/convergence/repair",
      "compares versions with every peer now, and copies what is newer"},
     {OperatorCommand::Kind::Scrub, "/convergence/scrub",
@@ -36,12 +40,17 @@ constexpr std::array<CommandRoute, 8> kCommandRoutes = {{
     {OperatorCommand::Kind::Leave, "/convergence/leave",
      "hands this node's ranges over and takes it out of the ring"},
     {OperatorCommand::Kind::Join, "/convergence/join",
-     "makes this node a member again after it has left or was removed"},
+     "asks the members to add this node, also after it has left or was removed or replaced"},
     {OperatorCommand::Kind::Force, "/convergence/force",
      "ends a blocked recovery, and accepts that writes may be lost"},
     {OperatorCommand::Kind::Remove, "/convergence/remove/",
-     "NODE: takes an unreachable member out of the ring",
-     "NODE, where NODE is the name or address of a member"},
+     "NODE: takes an unreachable member out of the ring, if a majority agrees", kNodeOperand},
+    {OperatorCommand::Kind::ForcedRemove, "/convergence/forced_remove/",
+     "NODE: the same without a majority; writes may be lost", kNodeOperand},
+    {OperatorCommand::Kind::Add, "/convergence/add/",
+     "SEED: makes that node a member, or lets it replace an unreachable one", kSeedOperand},
+    {OperatorCommand::Kind::ForcedAdd, "/convergence/forced_add/",
+     "SEED: the same without a majority; writes may be lost", kSeedOperand},
     {OperatorCommand::Kind::Failover, "/convergence/failover/",
      "DATACENTER: makes it the ordering datacenter", kDatacenterOperand},
     {OperatorCommand::Kind::ForcedFailover, "/convergence/forced_failover/",
@@ -82,7 +91,15 @@ http::Response answer_route(ConvergenceControl* control, const CommandRoute& rou
             .body = fmt::format("use {}{} in /convergence, percent-encoded if necessary\n",
                                 route.path, route.operand)};
   }
-  return answer_command(control, {.kind = route.kind, .node = std::move(operand)});
+  OperatorCommand command{.kind = route.kind, .node = std::move(operand)};
+  if (route.operand == kSeedOperand) {
+    const base::Result<Seed> seed = parse_seed(command.node);
+    if (!seed) {
+      return {.status = 400, .body = seed.error().text() + "\n"};
+    }
+    command.seed = node_of(*seed);
+  }
+  return answer_command(control, command);
 }
 
 http::Response answer_read_repairs(ConvergenceControl* control, std::string_view path) {

@@ -128,6 +128,14 @@ void visit_fields(Visitor& visit, convergence::OrderingReport& ordering) {
 }
 
 template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::Notice& notice) {
+  visit("kind", notice.kind);
+  visit("node", notice.node);
+  visit("address", notice.address);
+  visit("text", notice.text);
+}
+
+template <typename Visitor>
 void visit_fields(Visitor& visit, Report& report) {
   visit("name", report.name);
   visit("state", report.condition);
@@ -148,6 +156,9 @@ void visit_fields(Visitor& visit, Report& report) {
   visit.if_present("ordering", report.ordering);
   visit.if_present("protocol", report.protocol);
   visit.if_present("ranges", report.ranges);
+  visit.if_present("ring_id", report.ring_id);
+  visit.if_present("generation", report.generation);
+  visit.if_present("notices", report.notices);
 }
 
 /// Appends members to the JSON object that is open at the end of a string.
@@ -175,6 +186,9 @@ class ReportWriter {
   void write(Condition& condition) { base::append_json_string(out_, name_of(condition)); }
   void write(ReplicaRole& role) {
     base::append_json_string(out_, convergence::kRoleNames.at(static_cast<std::size_t>(role)));
+  }
+  void write(convergence::Notice::Kind& kind) {
+    base::append_json_string(out_, convergence::kNoticeNames.at(static_cast<std::size_t>(kind)));
   }
   void write(double& seconds) {
     out_ += fmt::format("{:.3f}", std::isfinite(seconds) ? seconds : 0.0);
@@ -274,6 +288,9 @@ class ReportReader {
   }
   static bool read(const nlohmann::json& json, ReplicaRole& role) {
     return read_name(json, convergence::kRoleNames, role);
+  }
+  static bool read(const nlohmann::json& json, convergence::Notice::Kind& kind) {
+    return read_name(json, convergence::kNoticeNames, kind);
   }
   template <typename Object>
   bool read(const nlohmann::json& json, std::vector<Object>& objects) {

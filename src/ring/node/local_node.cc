@@ -252,7 +252,7 @@ std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::u
   const NodeConfig& config = plan.config;
   const RingNode& other = plan.whole.ring->nodes()[member];
   const bool is_same_dc = other.datacenter == config.datacenter;
-  const PeerLinkOptions options = link_options_of(plan, member);
+  const PeerLinkOptions options = link_options_of(plan, other, place);
   const std::uint64_t seed =
       static_cast<std::uint64_t>(context_.loop.now().time_since_epoch().count()) + member;
   auto peer = std::make_shared<Peer>();

@@ -7,7 +7,6 @@
 #include <unistd.h>
 #include <utility>
 
-#include "convergence/engine/engine.h"
 #include "net/listen_address.h"
 #include "protocol/dnode/session_key.h"
 #include "ring/node/peer_tls.h"
@@ -19,24 +18,6 @@ namespace {
 
 /// Nodes of the C implementation take no longer gossip than a buffer less this.
 constexpr std::size_t kGossipMargin = 64;
-
-/// The ring of those of `nodes` that are in `members`; `self` is among them.
-base::Result<RingPart> make_part(const RingOptions& options, const std::vector<RingNode>& nodes,
-                                 std::vector<std::uint32_t> members, std::uint32_t self) {
-  std::vector<RingNode> chosen;
-  chosen.reserve(members.size());
-  for (const std::uint32_t member : members) {
-    chosen.push_back(nodes[member]);
-  }
-  auto ring = Ring::make(options, std::move(chosen));
-  if (!ring) {
-    return std::move(ring).error();
-  }
-  const auto place = std::ranges::find(members, self) - members.begin();
-  return RingPart{.ring = std::move(ring).value(),
-                  .self = static_cast<std::uint32_t>(place),
-                  .members = std::move(members)};
-}
 
 Moment now_of(const net::Loop& loop) {
   return {.steady = loop.now(),
@@ -75,8 +56,7 @@ base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& contex
                   .write = config.write_consistency,
                   .fails_over = config.has_read_failover};
   plan->convergence = context.convergence;
-  keeper->places_ = places_of(config);
-  if (auto made = keeper->set_places(keeper->places_, *plan); !made) {
+  if (auto made = keeper->set_discovered(places_of(config), *plan); !made) {
     return std::move(made).error();
   }
   if (auto opened = keeper->open_secrets(*plan); !opened) {
@@ -171,13 +151,15 @@ void NodeKeeper::set_state(NodeState state) {
   context_.publish();
 }
 
-void NodeKeeper::set_membership(bool knows_members, bool has_lost_token) {
-  if (knows_members == plan_->knows_members && has_lost_token == plan_->has_lost_token) {
+void NodeKeeper::set_membership(bool knows_members, bool has_lost_token, bool is_excluded) {
+  if (knows_members == plan_->knows_members && has_lost_token == plan_->has_lost_token &&
+      is_excluded == plan_->is_excluded) {
     return;
   }
   auto plan = std::make_shared<NodePlan>(*plan_);
   plan->knows_members = knows_members;
   plan->has_lost_token = has_lost_token;
+  plan->is_excluded = is_excluded;
   plan->state = shown_state(plan->state, *plan);
   plan_ = std::move(plan);
   context_.publish();
@@ -262,79 +244,6 @@ NodeKeeper::Talk::Talk(NodeKeeper& keeper, const NodeConfig& config)
   members.merge_seeds(config.seeds, now_of(keeper.context_.loop));
 }
 
-/// Those of nodes_of(): this node, then its seeds.
-std::vector<NodeKeeper::Place> NodeKeeper::places_of(const NodeConfig& config) {
-  const NodeAddress& own = config.peer_address();
-  std::vector<Place> places;
-  places.push_back({.node = nodes_of(config).front(),
-                    .host = own.path.empty() ? own.host : own.path,
-                    .port = own.port,
-                    .is_self = true});
-  for (const Seed& seed : config.seeds) {
-    RingNode node = node_of(seed);
-    if (node != places.front().node) {
-      places.push_back({.node = std::move(node), .host = seed.host, .port = seed.port});
-    }
-  }
-  return places;
-}
-
-std::vector<NodeKeeper::Place> NodeKeeper::places_of(const MembershipSnapshot& known) {
-  std::vector<Place> places;
-  places.reserve(known.members.size());
-  for (const Member& member : known.members) {
-    places.push_back({.node = {.datacenter = member.datacenter,
-                               .rack = member.rack,
-                               .tokens = member.tokens,
-                               .name = member.host + ":" + std::to_string(member.port)},
-                      .host = member.host,
-                      .port = member.port,
-                      .is_self = member.is_self});
-  }
-  return places;
-}
-
-base::Result<void> NodeKeeper::set_places(const std::vector<Place>& places, NodePlan& plan) {
-  std::vector<RingNode> nodes;
-  std::vector<std::uint32_t> all;
-  std::vector<std::uint32_t> near;
-  std::vector<PeerPlace> peers;
-  std::uint32_t self = 0;
-  for (const Place& place : places) {
-    const auto member = static_cast<std::uint32_t>(nodes.size());
-    self = place.is_self ? member : self;
-    all.push_back(member);
-    if (place.node.datacenter == plan.config.datacenter) {
-      near.push_back(member);
-    }
-    const auto before = std::ranges::find(plan.places, place.host, &PeerPlace::host);
-    peers.push_back(
-        {.host = place.host,
-         .port = place.port,
-         .address = place.is_self ? net::Address() : find_address(place.host, place.port),
-         .is_held_down = before != plan.places.end() && before->is_held_down});
-    nodes.push_back(place.node);
-  }
-  auto whole = make_part(plan.config.ring, nodes, std::move(all), self);
-  auto datacenter = make_part(plan.config.ring, nodes, std::move(near), self);
-  if (!whole || !datacenter) {
-    return whole ? std::move(datacenter).error() : std::move(whole).error();
-  }
-  if (plan.config.shadow_distribution) {
-    RingOptions options = plan.config.ring;
-    options.distribution = *plan.config.shadow_distribution;
-    auto shadow = Ring::make(std::move(options), nodes);
-    if (!shadow) {
-      return std::move(shadow).error();
-    }
-    plan.shadow = std::move(shadow).value();
-  }
-  plan.whole = std::move(whole).value();
-  plan.datacenter = std::move(datacenter).value();
-  plan.places = std::move(peers);
-  return {};
-}
-
 void NodeKeeper::start() {
   is_started_ = true;
   for (const std::unique_ptr<Name>& name : names_) {
@@ -378,51 +287,25 @@ void NodeKeeper::follow_members() {
   if (std::exchange(talk_->version, known->version) != known->version && known->self() != nullptr) {
     change_places(places_of(*known));
   }
-  const bool has_lost_token = talk_->members.has_lost_tokens();
+  const bool has_lost_token = has_lost_token_to_gossip();
   if (has_lost_token && !plan_->has_lost_token) {
     context_.log.write(base::LogLevel::Error, "ring",
                        "another node has taken this node's tokens, so this node refuses all "
                        "requests; stop it, or claim the tokens again with /state/normal",
                        {{"node", config().label()}});
   }
-  set_membership(plan_->knows_members, has_lost_token);
+  set_membership(plan_->knows_members, has_lost_token, plan_->is_excluded);
+}
+
+/// Once a majority decides on the members, a claim in gossip is only a proposal.
+bool NodeKeeper::has_lost_token_to_gossip() const {
+  return talk_ != nullptr && talk_->members.has_lost_tokens() &&
+         (directory_ == nullptr || !directory_->is_agreed);
 }
 
 void NodeKeeper::merge_seeds(const std::vector<Seed>& seeds) {
   talk_->members.merge_seeds(seeds, now_of(context_.loop));
   follow_members();
-}
-
-void NodeKeeper::set_departed(const std::vector<std::uint64_t>& ids) {
-  if (ids != departed_) {
-    departed_ = ids;
-    change_places(places_);
-  }
-}
-
-void NodeKeeper::change_places(const std::vector<Place>& places) {
-  std::vector<Place> present = places;
-  places_ = present;
-  std::erase_if(present, [this](const Place& place) {
-    return !place.is_self && std::ranges::count(departed_, convergence::id_of(place.node)) != 0;
-  });
-  auto plan = std::make_shared<NodePlan>(*plan_);
-  if (auto made = set_places(present, *plan); !made) {
-    context_.log.write(base::LogLevel::Error, "ring",
-                       "ignoring membership update: it does not form a valid ring",
-                       {{"error", made.error().text()}});
-    return;
-  }
-  const bool is_same = plan->places == plan_->places &&
-                       std::ranges::equal(plan->whole.ring->nodes(), plan_->whole.ring->nodes());
-  if (is_same) {
-    return;  // Only what is known of their health has changed.
-  }
-  context_.log.write(base::LogLevel::Notice, "ring", "the ring has changed",
-                     {{"nodes", std::to_string(plan->places.size())}});
-  plan_ = std::move(plan);
-  forget_unused_names();
-  context_.publish();
 }
 
 void NodeKeeper::send_round(const GossipRound& round, std::uint64_t random) {
@@ -491,7 +374,7 @@ base::Result<void> NodeKeeper::open_provider(NodePlan& plan) {
 /// ring shrinks, and starts only when its ring is complete.
 void NodeKeeper::follow_provider(const Peers& peers) {
   if (!peers) {
-    set_membership(plan_->knows_members, true);
+    set_membership(plan_->knows_members, true, plan_->is_excluded);
   }
   NodeConfig told = config();
   told.seeds = peers.value_or(std::vector<Seed>());
@@ -501,14 +384,15 @@ void NodeKeeper::follow_provider(const Peers& peers) {
     change_places(places_of(told));
   }
   if (peers) {
-    set_membership(true, talk_ != nullptr && talk_->members.has_lost_tokens());
+    set_membership(true, has_lost_token_to_gossip(), plan_->is_excluded);
   }
 }
 
 /// A name that is being resolved stays until a later change of the ring.
 void NodeKeeper::forget_unused_names() {
   std::erase_if(names_, [this](const std::unique_ptr<Name>& name) {
-    return !name->dns.is_resolving() &&
+    const auto is_probed = [&](const Probe& probe) { return probe.place.host == name->dns.host(); };
+    return !name->dns.is_resolving() && std::ranges::none_of(plan_->probes, is_probed) &&
            std::ranges::count(plan_->places, name->dns.host(), &PeerPlace::host) == 0;
   });
 }

@@ -5,6 +5,9 @@
 //   gossip --> Membership --^        ^-- DNS results, operators' commands
 //   seed provider --> places, or Membership if gossip is on
 //
+// With convergence on, the engine takes those places as proposals, and its directory replaces them
+// in the rings.
+//
 // Threads: the control thread.
 #pragma once
 
@@ -21,6 +24,7 @@
 #include "backend/address_search.h"
 #include "base/log.h"
 #include "base/result.h"
+#include "convergence/model/directory.h"
 #include "net/dns_tracker.h"
 #include "net/loop.h"
 #include "net/resolver.h"
@@ -76,9 +80,8 @@ class NodeKeeper {
   /// peer moves to another of its addresses when the one in use accepts no connection.
   void on_peer_failed(const PeerPlace& peer);
 
-  /// Leaves the nodes with these convergence ids out of the ring, even if the seeds still name
-  /// them.
-  void set_departed(const std::vector<std::uint64_t>& ids);
+  /// Takes what the convergence engine has decided; see convergence::Routing.
+  void follow_engine(std::shared_ptr<const convergence::Directory> directory, bool is_excluded);
 
   // Operators' commands.
 
@@ -155,23 +158,32 @@ class NodeKeeper {
 
   base::Result<void> open_secrets(NodePlan& plan) const;
   base::Result<void> open_port(std::size_t workers);
-  static std::vector<Place> places_of(const NodeConfig& config);
-  static std::vector<Place> places_of(const MembershipSnapshot& known);
-  /// Builds the rings of `plan` from `places`.
-  base::Result<void> set_places(const std::vector<Place>& places, NodePlan& plan);
   void on_round();
   void follow_members();
-  /// Publishes both flags of NodePlan if one has changed. NORMAL becomes JOINING while the node is
+  bool has_lost_token_to_gossip() const;
+  /// Publishes these flags of NodePlan if one has changed. NORMAL becomes JOINING while the node is
   /// not a member, and the other states stay.
-  void set_membership(bool knows_members, bool has_lost_token);
+  void set_membership(bool knows_members, bool has_lost_token, bool is_excluded);
   void merge_seeds(const std::vector<Seed>& seeds);
-  /// Publishes the rings of `places`, unless they are those of the plan.
-  void change_places(const std::vector<Place>& places);
   void send_round(const GossipRound& round, std::uint64_t random);
   void tell_outsider(const GossipAddress& target, std::string_view payload, std::uint64_t random);
   base::Result<void> open_provider(NodePlan& plan);
   void follow_provider(const Peers& peers);
   void forget_unused_names();
+
+  // In node_keeper_places.cc.
+  static std::vector<Place> places_of(const NodeConfig& config);
+  static std::vector<Place> places_of(const MembershipSnapshot& known);
+  static Place place_of(const convergence::Destination& destination);
+  std::vector<Place> member_places() const;
+  PeerPlace peer_place_of(const Place& place, const NodePlan& before);
+  /// Builds the rings of `plan` from member_places().
+  base::Result<void> set_places(NodePlan& plan);
+  base::Result<void> set_discovered(std::vector<Place> places, NodePlan& plan);
+  /// Takes the nodes that discovery names now.
+  void change_places(std::vector<Place> places);
+  /// Publishes `plan`, unless it could not be made or has the present places.
+  void publish_places(std::shared_ptr<NodePlan> plan, const base::Result<void>& made);
 
   // In node_keeper_names.cc.
   Name* find_name(const std::string& host, std::uint16_t port) const;
@@ -182,8 +194,8 @@ class NodeKeeper {
 
   Context context_;
   std::shared_ptr<const NodePlan> plan_;
-  std::vector<Place> places_;  // As last reported, including departed nodes.
-  std::vector<std::uint64_t> departed_;
+  std::vector<Place> discovered_;
+  std::shared_ptr<const convergence::Directory> directory_;  // Null: discovery alone decides.
   std::vector<std::unique_ptr<Name>> names_;
   std::unique_ptr<Talk> talk_;          // Null if gossip is off.
   std::unique_ptr<Provider> provider_;  // Null: simple_provider.

@@ -96,11 +96,13 @@ void NodeKeeper::on_address_found(Name& name, const net::Address& address) {
 
 void NodeKeeper::renew_address(const Name& name) {
   auto plan = std::make_shared<NodePlan>(*plan_);
-  for (PeerPlace& place : plan->places) {
+  const auto renew = [&name](PeerPlace& place) {
     if (place.host == name.dns.host() && place.port == name.dns.port()) {
       place.address = name.address;
     }
-  }
+  };
+  std::ranges::for_each(plan->places, renew);
+  std::ranges::for_each(plan->probes, renew, &Probe::place);
   plan_ = std::move(plan);
   context_.publish();
 }

@@ -39,6 +39,15 @@ struct PeerPlace {
   friend bool operator==(const PeerPlace&, const PeerPlace&) = default;
 };
 
+/// An address outside the ring to which the convergence engine wants a connection.
+struct Probe {
+  std::uint64_t link = 0;
+  RingNode node{};
+  PeerPlace place{};
+
+  friend bool operator==(const Probe&, const Probe&) = default;
+};
+
 /// A subset of the nodes, which forms a ring of its own.
 struct RingPart {
   std::shared_ptr<const Ring> ring{};
@@ -77,6 +86,8 @@ struct NodePlan {
   std::shared_ptr<const Ring> shadow{};        // `whole` under distribution_shadow; null: none.
   std::shared_ptr<MessageRate> remote_rate{};  // To other datacenters; null: no limit.
   std::vector<PeerPlace> places{};
+  RingPart discovered{};  // As the file, gossip or a seed provider has it. It has no `members`.
+  std::vector<Probe> probes{};
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: no Dynomite encryption.
   PeerTlsContexts tls{};
   PeerTuning tuning{};
@@ -85,9 +96,10 @@ struct NodePlan {
   bool knows_members = true;
   /// Another node holds this node's place in the ring, according to gossip or etcd.
   bool has_lost_token = false;
+  bool is_excluded = false;  // The engine has found the node foreign or replaced.
 
   /// A node that is not a member refuses all requests of clients and peers, whatever its state.
-  bool is_member() const noexcept { return knows_members && !has_lost_token; }
+  bool is_member() const noexcept { return knows_members && !has_lost_token && !is_excluded; }
 };
 
 }  // namespace kvferry::ring

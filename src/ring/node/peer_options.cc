@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "convergence/engine/layout.h"
 #include "convergence/model/codec.h"
 
 namespace kvferry::ring {
@@ -45,7 +46,9 @@ std::string suspension_of(const NodePlan& plan) {
     return "another node has taken this node's token";
   }
   // A node that does not know the members yet is JOINING, and the engine waits for them itself.
-  if (plan.state == NodeState::Normal || !plan.knows_members) {
+  // So is an excluded node, whose engine must notice when its store is emptied.
+  if (plan.state == NodeState::Normal || !plan.knows_members ||
+      (plan.is_excluded && plan.state == NodeState::Joining)) {
     return {};
   }
   return "the node's state is " + std::string(dnode::name_of(plan.state)) +
@@ -60,10 +63,9 @@ PeerTimes peer_times_of(const NodeConfig& config, bool is_same_dc) {
           .write = config.peer_write_timeout.value_or(usual.write)};
 }
 
-PeerLinkOptions link_options_of(const NodePlan& plan, std::uint32_t member) {
-  const PeerPlace& place = plan.places[member];
+PeerLinkOptions link_options_of(const NodePlan& plan, const RingNode& other,
+                                const PeerPlace& place) {
   const NodeConfig& config = plan.config;
-  const RingNode& other = plan.whole.ring->nodes()[member];
   const bool is_same_dc = other.datacenter == config.datacenter;
   return {.address = place.address,
           .host = place.host,
@@ -89,22 +91,33 @@ convergence::Settings engine_settings_of(const NodeConfig& config) {
 
 convergence::EnginePlan engine_plan_of(const NodePlan& plan) {
   const BucketTypes buckets(plan.config.bucket_types, plan.config.default_bucket_type);
-  convergence::EnginePlan engine{.ring = {.ring = plan.whole.ring,
-                                          .self = plan.whole.self,
+  const NodeAddress& own = plan.config.peer_address();
+  convergence::EnginePlan engine{.ring = {.ring = plan.discovered.ring,
+                                          .self = plan.discovered.self,
                                           .buckets = buckets,
                                           .buckets_hash = hash_of(buckets),
-                                          .is_known = plan.knows_members},
+                                          .is_known = plan.knows_members,
+                                          .own_address = own.names_host() ? own.to_string() : ""},
                                  .timeout_factor = plan.tuning.timeout_factor,
                                  .suspended_because = suspension_of(plan)};
-  for (std::uint32_t member = 0; member < plan.places.size(); ++member) {
-    const PeerPlace& place = plan.places[member];
+  const auto connect = [&](convergence::NodeId link, const RingNode& node, const PeerPlace& place) {
     const auto resets = plan.tuning.resets.find(place.host);
-    if (member != plan.whole.self) {
-      engine.peers.push_back({.id = convergence::id_of(plan.whole.ring->nodes()[member]),
-                              .link = link_options_of(plan, member),
-                              .is_held_down = place.is_held_down || plan.has_lost_token,
-                              .resets = resets == plan.tuning.resets.end() ? 0 : resets->second});
+    engine.ring.links.push_back({link, convergence::entry_of(node), node.name});
+    engine.peers.push_back({.id = link,
+                            .name = node.name,
+                            .link = link_options_of(plan, node, place),
+                            .is_held_down = place.is_held_down || plan.has_lost_token,
+                            .resets = resets == plan.tuning.resets.end() ? 0 : resets->second});
+  };
+  for (std::uint32_t member = 0; member < plan.places.size(); ++member) {
+    const RingNode& node = plan.whole.ring->nodes()[member];
+    // The seeds may name this node at another address, such as that of its predecessor.
+    if (convergence::id_of(node) != convergence::id_of(plan.whole.ring->nodes()[plan.whole.self])) {
+      connect(convergence::id_of(node), node, plan.places[member]);
     }
+  }
+  for (const Probe& probe : plan.probes) {
+    connect(probe.link, probe.node, probe.place);
   }
   return engine;
 }

@@ -17,7 +17,8 @@ namespace kvferry::ring {
 PeerTimes peer_times_of(const NodeConfig& config, bool is_same_dc);
 /// `member` is an index of NodePlan::places.
 /// The result describes one connection to that node.
-PeerLinkOptions link_options_of(const NodePlan& plan, std::uint32_t member);
+PeerLinkOptions link_options_of(const NodePlan& plan, const RingNode& other,
+                                const PeerPlace& place);
 
 /// Returns the engine's options and timeouts.
 convergence::Settings engine_settings_of(const NodeConfig& config);

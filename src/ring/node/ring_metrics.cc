@@ -200,6 +200,26 @@ MetricValue convergence_states(const Report& report) {
   return parts;
 }
 
+MetricValue notice_counts(const Report& report) {
+  MetricParts parts;
+  for (std::size_t i = 0; i < convergence::kNoticeNames.size(); ++i) {
+    const auto count = std::ranges::count(report.notices, static_cast<convergence::Notice::Kind>(i),
+                                          &convergence::Notice::kind);
+    parts.push_back(
+        {std::string(convergence::kNoticeNames.at(i)), static_cast<std::uint64_t>(count)});
+  }
+  return parts;
+}
+
+/// Returns one line for each notice.
+MetricValue notice_texts(const Report& report) {
+  std::string lines;
+  for (const convergence::Notice& notice : report.notices) {
+    lines += (lines.empty() ? "" : "\n") + notice.text;
+  }
+  return lines;
+}
+
 template <auto Member>
 MetricValue by_job(const Report& report) {
   return MetricParts{{"repair", report.repair.*Member},
@@ -247,8 +267,16 @@ constexpr auto kConvergenceMetrics = metric_table<Report>(
         {field<&Report::blocked_by>, "blocked_by"},
         {convergence_states, "", "kvferry_ring_convergence_state",
          "1 for `starting`, `waiting`, `store_down`, `recovering`, `adopting`, `serving`, "
-         "`leaving` or `left`",
+         "`leaving`, `left`, `foreign`, `replaced` or `proposed`",
          "state"},
+        {field<&Report::ring_id>, "ring_id"},
+        {field<&Report::generation>, "generation", "kvferry_ring_members_generation",
+         "The generation of the list of members; 0 while the ring has no id"},
+        {notice_counts, "", "kvferry_ring_notices",
+         "Hosts that `kvferry ring status` names: `foreign_store`, `stranger`, `replaced`, "
+         "`proposed`, `stale_seeds`, `tls` or `certificate`",
+         "kind"},
+        {notice_texts, "notices"},
         {[](const Report& report) { return !report.blocked_by.empty(); }, "",
          "kvferry_ring_convergence_blocked", "1 while blocked; see `kvferry ring status`"},
         {[](const Report& report) { return std::uint64_t{report.protocol}; }, "protocol",

@@ -79,7 +79,7 @@ void PeerLink::retry_soon() {
 
 void PeerLink::connect() {
   attempted_at_ = loop_.now();
-  is_refused_ = false;
+  last_error_ = 0;
   phase_ = Phase::Connecting;
   const PeerWire::Terms terms{.role = PeerWire::Role::Dials,
                               .ring_key = options_.ring_key.get(),
@@ -351,7 +351,7 @@ void PeerLink::on_end() {
 
 void PeerLink::on_closed(int error) {
   if (phase_ == Phase::Up || phase_ == Phase::Connecting) {
-    is_refused_ = error == ECONNREFUSED;
+    last_error_ = error;
     lose(error == 0 ? "closed by the peer" : base::Error::from_errno("lost", error).text(),
          error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT);
   }

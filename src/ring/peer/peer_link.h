@@ -24,6 +24,7 @@
 // Threads: one worker.
 #pragma once
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -128,7 +129,9 @@ class PeerLink final : public net::StreamHandler {
 
   bool is_up() const noexcept { return phase_ == Phase::Up; }
   /// Whether the last connection attempt was refused by the peer's machine.
-  bool is_refused() const noexcept { return is_refused_; }
+  bool is_refused() const noexcept { return last_error_ == ECONNREFUSED; }
+  /// Whether the last connection ended because one side rejected the other's TLS handshake.
+  bool has_tls_failed() const noexcept { return last_error_ == EPROTO; }
   bool is_ejected() const noexcept {
     return options_.failure_limit != 0 && timeouts_in_row_ >= options_.failure_limit;
   }
@@ -196,7 +199,7 @@ class PeerLink final : public net::StreamHandler {
   std::size_t unanswered_count_ = 0;  // The entries of waiting_ that have a call.
   std::uint32_t timeouts_in_row_ = 0;
   Phase phase_ = Phase::Rests;
-  bool is_refused_ = false;
+  int last_error_ = 0;
   bool is_delivering_ = false;
   bool is_cut_ = false;  // The connection was closed during deliver().
 };

@@ -13,6 +13,8 @@ add_executable(convergence_sim_test
   log_scenarios.cc
   log_stage.cc
   machine.cc
+  member_scenarios.cc
+  mistakes.cc
   random_run.cc
   ring_changes.cc
   run.cc
@@ -28,6 +30,7 @@ add_executable(convergence_sim_test
   convergence_sim_test.cc
   failover_test.cc
   history_test.cc
+  members_test.cc
   scale_test.cc
   scripted_faults_test.cc
   serial_history_test.cc)
@@ -41,7 +44,7 @@ kvferry_discover_tests(convergence_sim_test sim)
 # As for sim_test, the program has its own optimized copies of the libraries that work most.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT KVFERRY_SANITIZE)
   add_library(convergence_sim_optimized OBJECT "${PROJECT_SOURCE_DIR}/src/ring/topology/ring.cc")
-  foreach(module model log engine)
+  foreach(module model log members engine)
     get_target_property(sources kvf_convergence_${module} SOURCES)
     list(FILTER sources INCLUDE REGEX "[.]cc$")
     list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/src/convergence/${module}/")

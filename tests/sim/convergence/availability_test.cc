@@ -58,7 +58,7 @@ class Load {
       } else if (sends) {
         const Kind kind = stage_.run.one_of({Kind::Get, Kind::Set, Kind::Append, Kind::Take});
         // Protocol 1 can fail an update when two nodes write one key while its leader changes.
-        const bool shares_key = stage_.cluster.layout().settings.protocol == kLogProtocol;
+        const bool shares_key = stage_.cluster.layout().settings.protocol >= kLogProtocol;
         const std::string_view key = std::string_view("abc").substr(shares_key ? 0 : seat, 1);
         client = {&stage_.send(seat, kind, key), stage_.run.now()};
       }
@@ -94,7 +94,7 @@ std::int64_t longest_wait_in_restart(LogStage& stage, Seat seat) {
   load.run_until("the drain", [&] { return machine.engine()->is_drained(); });
   stage.cluster.kill(machine);
   load.run_for(Millis(300));
-  machine.protocol = kLogProtocol;
+  machine.protocol = kListProtocol;
   stage.cluster.start(machine);
   load.run_for(Millis(600));
   return load.end();
@@ -146,6 +146,19 @@ TEST_P(LogAvailability, ARollingUpgradeFailsNothingAndSwitchesToTheLog) {
     EXPECT_LE(longest_wait_in_restart(stage, seat), 1'000);
   }
   EXPECT_EQ(stage.report(0).protocol, kLogProtocol);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(LogAvailability, ARollingUpgradeFailsNothingAndGivesTheRingItsId) {
+  Layout layout = real_layout();
+  layout.settings.protocol = kLogProtocol;
+  LogStage stage(GetParam(), layout);
+  for (Seat seat = 0; seat < 3; ++seat) {
+    EXPECT_EQ(stage.report(0).ring_id, "");
+    EXPECT_LT(longest_wait_in_restart(stage, seat), LogTuning().election_timeout.count() / 2);
+  }
+  EXPECT_NE(stage.report(0).ring_id, "");
+  EXPECT_EQ(stage.report(0).ring_id, stage.report(2).ring_id);
   EXPECT_EQ(stage.finish(), "");
 }
 

@@ -42,7 +42,9 @@ Operation::Kind Clients::classify(const Command& command) {
 }
 
 bool Clients::takes_requests(const Machine& machine) {
-  return machine.engine() != nullptr && machine.process->routing().phase >= Phase::Switched;
+  // A node that is cut off cannot tell that its store is foreign, and serves DC_ONE from it.
+  return machine.engine() != nullptr && !machine.has_foreign_store &&
+         machine.process->routing().phase >= Phase::Switched;
 }
 
 const Clients::Request* Clients::send(Machine& machine, Command command, Consistency level) {

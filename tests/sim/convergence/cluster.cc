@@ -66,7 +66,7 @@ Cluster::Cluster(Run& run, Layout layout) : run_(run), layout_(std::move(layout)
 std::vector<Machine*> Cluster::members() {
   std::vector<Machine*> members;
   for (Machine& machine : machines_) {
-    if (!machine.is_retired) {
+    if (!machine.is_retired && !machine.is_outsider) {
       members.push_back(&machine);
     }
   }
@@ -144,22 +144,19 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
 }
 
 RingDescription Cluster::describe_ring(const Machine& self, const Machine* omitted) const {
-  RingDescription description;
-  std::vector<ring::RingNode> nodes;
+  std::vector<ring::RingNode> nodes = self.seeds.value_or(std::vector<ring::RingNode>());
   for (const Machine& machine : machines_) {
-    if (&machine == &self) {
-      description.self = static_cast<std::uint32_t>(nodes.size());
-    }
-    if (&machine == &self || (machine.is_listed && &machine != omitted)) {
+    if (!self.seeds && machine.id != self.id && machine.is_listed && &machine != omitted) {
       nodes.push_back(machine.node);
     }
   }
-  description.ring = make_ring(std::move(nodes));
-  return description;
+  const auto own = static_cast<std::uint32_t>(nodes.size());
+  nodes.push_back(self.node);
+  return {.ring = make_ring(std::move(nodes)), .self = own, .own_address = self.node.name};
 }
 
 void Cluster::start(Machine& machine) {
-  if (machine.process != nullptr || machine.is_retired) {
+  if (machine.process != nullptr || machine.is_retired || !machine.may_start) {
     return;
   }
   run_.trace(machine.node.name + " STARTS");
@@ -208,6 +205,12 @@ bool Cluster::expects_logs() {
          std::ranges::count(members(), 1U, &Machine::protocol) == 0;
 }
 
+bool Cluster::expects_list() {
+  const std::vector<Machine*> all = members();
+  return all.size() > 1 &&
+         std::ranges::count(all, kListProtocol, &Machine::protocol) == std::ssize(all);
+}
+
 bool Cluster::has_switched_to_logs() {
   has_switched_to_logs_ =
       has_switched_to_logs_ || std::ranges::all_of(members(), [](const Machine* member) {
@@ -225,7 +228,7 @@ bool Cluster::may_lose_data(const Machine& machine) {
   for (const Machine& other : machines_) {
     // Recovery does not copy keys without a version, so a loss lasts until adoption has ended.
     const bool is_affected = &other == changing_member || (other.has_lost_data && !has_adopted_) ||
-                             (!other.is_retired && !other.is_whole()) ||
+                             (!other.is_retired && !other.is_outsider && !other.is_whole()) ||
                              (expires_keys_early(other) && expects_logs());
     if (other.address.datacenter == datacenter && is_affected) {
       affected_racks.insert(other.node.rack);
@@ -233,7 +236,8 @@ bool Cluster::may_lose_data(const Machine& machine) {
   }
   // Of two racks, both have every acknowledged write.
   const std::size_t racks = rack_count(datacenter);
-  return affected_racks.size() <= (racks == 2 ? 1 : (racks - 1) / 2);
+  return !forbids_data_loss && !machine.has_foreign_store &&
+         affected_racks.size() <= (racks == 2 ? 1 : (racks - 1) / 2);
 }
 
 }  // namespace kvferry::convergence::sim

@@ -36,7 +36,7 @@ class Cluster {
   Fabric& fabric() noexcept { return fabric_; }
   Ledger& ledger() noexcept { return ledger_; }
   Machine& machine(std::size_t index) { return machines_.at(index); }
-  /// The machines that have not been retired.
+  /// The machines that are neither retired nor outsiders.
   std::vector<Machine*> members();
   Machine& any_member();
   /// The running member that leads the latest term of the first range, or null.
@@ -56,6 +56,8 @@ class Cluster {
 
   /// Whether the ring should have logs, by its settings and the programs of its members.
   bool expects_logs();
+  /// Whether the ring should have an id and a list of members.
+  bool expects_list();
   /// Whether all members have been seen to use logs, now or earlier.
   bool has_switched_to_logs();
   /// Whether the promises still hold if this machine's store loses data now.
@@ -64,6 +66,8 @@ class Cluster {
   std::optional<std::size_t> ordering_datacenter = 0;
   /// Set while a node joins, leaves or is removed.
   const Machine* changing_member = nullptr;
+  /// Set while a mistake may have cost a replica that the other checks do not know of.
+  bool forbids_data_loss = false;
   /// A node cannot tell that a restarted store has kept its data. If that concerns a majority, the
   /// next log merges the replicas, which may revive part of a failed write.
   bool has_restarted_majority = false;

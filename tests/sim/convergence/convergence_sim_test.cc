@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sim/convergence/log_scenarios.h"
+#include "tests/sim/convergence/member_scenarios.h"
 #include "tests/sim/convergence/random_run.h"
 #include "tests/sim/convergence/scenarios.h"
 #include "tests/sim/seed_runs.h"
@@ -100,6 +101,19 @@ TEST_P(ConvergenceSim, KeepsThePromisesAcrossPlannedFailovers) {
   std::cout << statistics["failovers"] << " failovers\n";
 }
 
+TEST_P(ConvergenceSim, KeepsThePromisesDespiteOneMistake) {
+  Statistics statistics;
+  const std::uint64_t passed = kvferry::sim::run_seeds(
+      GetParam(), [&](std::uint64_t seed) { EXPECT_EQ(run_random_mistake(seed, statistics), ""); });
+  std::cout << passed << " seeds have passed, with these events:\n";
+  for (const std::string_view event :
+       {"mistakes made", "commands accepted", "commands refused", "live members taken out",
+        "live members replaced", "nodes added by command", "replaced hosts that returned"}) {
+    std::cout << "  " << event << ": " << statistics[event] << "\n";
+    EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 
@@ -122,6 +136,9 @@ struct Removal {
 
   std::string run(std::uint64_t seed, Safeguard removed) const {
     Statistics statistics;
+    if (scenario == nullptr && safeguard >= Safeguard::EqualRingIds) {
+      return run_random_mistake(seed, statistics, removed);
+    }
     const auto protocols =
         safeguard < Safeguard::OneVotePerTerm ? Protocols::OnlyFirst : Protocols::Any;
     return scenario != nullptr ? scenario(seed, removed)
@@ -169,8 +186,20 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"FoundingWitnesses", Safeguard::FoundingWitnesses, 1, run_write_without_witness},
     {"FoundFromBest", Safeguard::FoundFromBest},
     {"UnorderedBarrier", Safeguard::UnorderedBarrier, 1, run_unordered_overwrite},
+    {"EqualRingIds", Safeguard::EqualRingIds, 1, run_stranger_at_members_address},
+    {"ForeignStore", Safeguard::ForeignStore},
+    {"RefuseIfForeign", Safeguard::RefuseIfForeign, 1, run_request_on_foreign_store},
+    {"SeedsAgree", Safeguard::SeedsAgree, 1, run_empty_node_between_rings},
+    {"ProcessAtAddress", Safeguard::ProcessAtAddress, 1, run_twin_of_a_member},
+    {"ProposedMustAnswer", Safeguard::ProposedMustAnswer},
+    {"ListMajority", Safeguard::ListMajority, 1, run_removal_by_minority},
+    {"ListBallots", Safeguard::ListBallots, 1, run_rival_proposers},
+    {"ListEarlierValue", Safeguard::ListEarlierValue, 1, run_silent_decision},
+    {"ListWitnesses", Safeguard::ListWitnesses, 1, run_forgotten_acceptance},
+    {"RemovalWitnesses", Safeguard::RemovalWitnesses, 1, run_removal_of_last_witness},
+    {"RemovedVoter", Safeguard::RemovedVoter, 1, run_loss_after_removal},
 });
-static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::UnorderedBarrier));
+static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::RemovedVoter));
 
 class ConvergenceSafeguard : public ::testing::TestWithParam<Removal> {};
 

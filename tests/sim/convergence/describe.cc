@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "convergence/engine/ranges/courier.h"
+#include "convergence/members/messages.h"
 #include "convergence/model/codec.h"
 #include "convergence/model/messages.h"
 #include "tests/sim/convergence/run.h"
@@ -175,6 +176,10 @@ std::string describe_message(MessageType type, bool is_reply, std::string_view p
       return "Describe";
     case MessageType::Survey:
       return printed_message<Survey>("Survey", is_reply, body);
+    case MessageType::Proposal:
+      return printed_message<members::Proposal>("Proposal", is_reply, body);
+    case MessageType::Hello:
+      return (is_reply ? "HelloReply" : "Hello") + printed_body<members::Hello>(body);
   }
   return "an unknown message";
 }

@@ -47,11 +47,11 @@ bool Fabric::is_blocked(Barrier barrier, std::size_t from, std::size_t to) const
   return barriers_.contains({barrier, from, to});
 }
 
-Fabric::Connection& Fabric::connect(FakeNetwork& client, FakeNetwork& server, NodeId server_id) {
+Fabric::Connection& Fabric::connect(FakeNetwork& client, FakeNetwork& server, NodeId link) {
   Connection& connection = connections_.emplace_back();
   connection.client = &client;
   connection.server = &server;
-  connection.server_id = server_id;
+  connection.link = link;
   for (std::size_t channel = 0; channel < connection.requests.size(); ++channel) {
     Stream& out = connection.requests.at(channel);
     Stream& back = connection.replies.at(channel);
@@ -100,33 +100,39 @@ void Fabric::drain(Stream& stream) {
 }
 
 FakeNetwork::FakeNetwork(Run& run, Fabric& fabric, EventLoop& loop, const Address& address,
-                         NodeId id)
-    : run_(run), fabric_(fabric), loop_(loop), address_(address), id_(id) {}
+                         std::string host)
+    : run_(run), fabric_(fabric), loop_(loop), address_(address), host_(std::move(host)) {}
 
 void FakeNetwork::listen(Engine* engine) {
   engine_ = engine;
-  fabric_.listeners_[id_] = this;
-  fabric_.refusers_.erase(id_);
+  fabric_.listeners_[host_] = this;
+  fabric_.refusers_.erase(host_);
 }
 
-void FakeNetwork::set_peers(const std::vector<NodeId>& peers) {
+void FakeNetwork::set_peers(std::span<const Destination> peers) {
   for (auto& [peer, link] : links_) {
-    link.is_wanted = std::ranges::find(peers, peer) != peers.end();
-    if (!link.is_wanted && link.connection != nullptr) {
-      close(*link.connection);
+    const auto wanted = std::ranges::find(peers, peer, &Destination::link);
+    if (link.address.empty() || (wanted != peers.end() && wanted->address == link.address)) {
+      continue;
     }
+    link.address.clear();
+    if (Connection* const connection = std::exchange(link.connection, nullptr)) {
+      close(*connection);
+    }
+    report(peer, LinkState::Down);
+    link.reported = LinkState::Untried;
   }
-  for (const NodeId peer : peers) {
-    if (links_[peer].connection == nullptr) {
-      connect_after(peer, run_.up_to(kRemoteLatencyMax));
+  for (const Destination& peer : peers) {
+    if (std::exchange(links_[peer.link].address, peer.address).empty()) {
+      connect_after(peer.link, run_.up_to(kRemoteLatencyMax));
     }
   }
 }
 
 void FakeNetwork::shut_down(bool notifies_peers) {
-  fabric_.listeners_.erase(id_);
+  fabric_.listeners_.erase(host_);
   if (notifies_peers) {
-    fabric_.refusers_.insert(id_);
+    fabric_.refusers_.insert(host_);
   }
   engine_ = nullptr;
   outstanding_.clear();
@@ -151,10 +157,10 @@ void FakeNetwork::connect_after(NodeId peer, base::Micros delay) {
 
 void FakeNetwork::connect(NodeId peer) {
   Link& link = links_[peer];
-  if (!link.is_wanted || link.connection != nullptr) {
+  if (link.address.empty() || link.connection != nullptr) {
     return;
   }
-  const auto listener = fabric_.listeners_.find(peer);
+  const auto listener = fabric_.listeners_.find(link.address);
   FakeNetwork* const server = listener == fabric_.listeners_.end() ? nullptr : listener->second;
   const auto is_reachable = [&](std::size_t here, std::size_t there) {
     return !fabric_.is_blocked(Fabric::Barrier::Connections, here, there) &&
@@ -164,7 +170,7 @@ void FakeNetwork::connect(NodeId peer) {
   if (server == nullptr || !server->loop_.is_running() ||
       !is_reachable(address_.machine, server->address_.machine)) {
     connect_after(peer, run_.up_to(kReconnectDelayMax));
-    report(peer, fabric_.refusers_.contains(peer) ? LinkState::Refused : LinkState::Down);
+    report(peer, fabric_.refusers_.contains(link.address) ? LinkState::Refused : LinkState::Down);
     return;
   }
   link.connection = &fabric_.connect(*this, *server, peer);
@@ -195,14 +201,17 @@ void FakeNetwork::close(Connection& connection) {
 }
 
 void FakeNetwork::on_closed(const Connection& connection) {
-  const NodeId peer = connection.server_id;
+  const NodeId peer = connection.link;
+  const bool is_current = links_[peer].connection == &connection;
   if (run_.is_traced()) {
     run_.trace(address_.name() + " loses its link to " + connection.server->address_.name());
   }
-  links_[peer].connection = nullptr;
-  connect_after(peer, run_.up_to(run_.chance(0.5) ? kLocalLatencyMax : kReconnectDelayMax));
+  if (is_current) {
+    links_[peer].connection = nullptr;
+    connect_after(peer, run_.up_to(run_.chance(0.5) ? kLocalLatencyMax : kReconnectDelayMax));
+  }
   // The interface leaves open whether the requests fail before or after the link is reported.
-  if (run_.chance(0.5)) {
+  if (is_current && run_.chance(0.5)) {
     report(peer, LinkState::Down);
   }
   std::vector<std::uint64_t> lost;
@@ -214,7 +223,9 @@ void FakeNetwork::on_closed(const Connection& connection) {
   for (const std::uint64_t id : lost) {
     finish(id, std::nullopt);
   }
-  report(peer, LinkState::Down);
+  if (is_current) {
+    report(peer, LinkState::Down);
+  }
 }
 
 bool FakeNetwork::send(NodeId peer, MessageType type, std::string_view payload,

@@ -12,6 +12,7 @@
 #include <list>
 #include <map>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -79,22 +80,22 @@ class Fabric {
   struct Connection {
     FakeNetwork* client = nullptr;
     FakeNetwork* server = nullptr;
-    NodeId server_id = 0;
+    NodeId link = 0;  // The client's name for the connection.
     bool is_open = true;
     std::array<Stream, 2> requests{};  // By Channel.
     std::array<Stream, 2> replies{};
   };
 
   bool is_blocked(Barrier barrier, std::size_t from, std::size_t to) const;
-  Connection& connect(FakeNetwork& client, FakeNetwork& server, NodeId server_id);
+  Connection& connect(FakeNetwork& client, FakeNetwork& server, NodeId link);
   /// Decides the message's delay and fate.
   void route(Transmission& message, bool is_remote);
   void carry(Stream& stream, base::Micros delay, EventLoop::Task deliver);
   void drain(Stream& stream);
 
   Run& run_;
-  std::map<NodeId, FakeNetwork*> listeners_;
-  std::set<NodeId> refusers_;  // Their machines run, and their processes do not.
+  std::map<std::string, FakeNetwork*> listeners_;  // By address.
+  std::set<std::string> refusers_;  // Their machines run, and their processes do not.
   std::deque<Connection> connections_;
   std::multiset<std::tuple<Barrier, std::size_t, std::size_t>> barriers_;
   std::vector<std::function<void(Transmission&)>> hooks_;
@@ -104,12 +105,12 @@ class Fabric {
 
 class FakeNetwork final : public Network {
  public:
-  FakeNetwork(Run& run, Fabric& fabric, EventLoop& loop, const Address& address, NodeId id);
+  FakeNetwork(Run& run, Fabric& fabric, EventLoop& loop, const Address& address, std::string host);
 
   /// Accepts connections. Without an engine, the node runs with `convergence: off`.
   void listen(Engine* engine);
-  /// Connects to these nodes, and to no others.
-  void set_peers(const std::vector<NodeId>& peers);
+  /// Connects to these addresses, and to no others.
+  void set_peers(std::span<const Destination> peers);
   /// Ends the process. After a power failure, peers get no notice until their requests time out.
   void shut_down(bool notifies_peers);
   /// Whether the engine has answered every request that arrived before `time`.
@@ -128,7 +129,7 @@ class FakeNetwork final : public Network {
   struct Link {
     LinkState reported = LinkState::Untried;
     Connection* connection = nullptr;
-    bool is_wanted = true;
+    std::string address{};      // Empty if the link is not wanted.
     std::uint64_t attempt = 0;  // Only the latest planned attempt to connect takes place.
   };
   struct Outstanding {
@@ -155,7 +156,7 @@ class FakeNetwork final : public Network {
   Fabric& fabric_;
   EventLoop& loop_;
   Address address_;
-  NodeId id_;
+  std::string host_;  // The address at which it listens.
   Engine* engine_ = nullptr;
   std::map<NodeId, Link> links_;
   std::map<std::uint64_t, Outstanding> outstanding_;

@@ -8,7 +8,7 @@ namespace kvferry::convergence::sim {
 
 void Faults::inject(Fault fault, Machine& machine, base::Micros duration) {
   using Barrier = Fabric::Barrier;
-  if (machine.is_retired) {
+  if (machine.is_retired || machine.is_outsider) {
     return;
   }
   duration_ = duration;
@@ -115,7 +115,7 @@ void Faults::cut(const Machine& one, const Machine& other, base::Micros duration
 }
 
 void Faults::take_snapshot(Machine& machine) const {
-  if (cluster_.layout().keeps_records) {
+  if (cluster_.layout().keeps_records && !machine.has_foreign_store) {
     machine.snapshot = machine.server.image;
   }
 }
@@ -188,6 +188,8 @@ void Faults::restart_store(Machine& machine, Fault fault) {
   machine.has_lost_data = true;
   if (fault == Fault::StoreRestartFromSnapshot && machine.snapshot) {
     run_.count("stores restarted from a snapshot");
+    const base::Result<NodeState> state = parse_node_state(machine.snapshot->state);
+    machine.has_store_without_id = state && state->members.ring_id() == 0;
     cluster_.restart_store(machine, *machine.snapshot);
     return;
   }

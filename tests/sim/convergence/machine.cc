@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "convergence/engine/layout.h"
 #include "convergence/engine/ranges/tenures.h"
 #include "convergence/hints/open_hints.h"
 #include "tests/sim/convergence/describe.h"
@@ -13,7 +14,7 @@ Engine* Machine::engine() const {
 }
 
 std::optional<NodeState> Machine::saved_state() const {
-  if (!server.image.is_intact) {
+  if (!server.image.is_intact || has_foreign_store) {
     return std::nullopt;
   }
   base::Result<NodeState> state = parse_node_state(server.image.state);
@@ -47,15 +48,15 @@ Process::Process(Run& run, Fabric& fabric, Machine& machine, Ledger& ledger,
     : run_(run),
       machine_(machine),
       ledger_(ledger),
-      ring_(ring.ring),
+      ring_(ring),
       loop_(run.world()),
-      network_(run, fabric, loop_, machine.address, machine.id),
+      network_(run, fabric, loop_, machine.address, machine.node.name),
       store_(run, loop_, machine.server, *this, settings.segment_bits),
       hints_(make_memory_hints(settings.options)) {
   if (machine.is_capable) {
     engine_ = std::make_unique<Engine>(Surroundings{*this, *this, network_, store_, *hints_},
                                        settings, ring);
-    connect_to(ring);
+    follow();
   }
   network_.listen(engine_.get());
 }
@@ -64,21 +65,28 @@ Process::~Process() = default;
 
 void Process::set_ring(const RingDescription& ring) {
   loop_.after({}, [this, ring] {
-    if (engine_ != nullptr) {
-      engine_->set_ring(ring);
-      connect_to(ring);
-    }
+    ring_ = ring;
+    follow();
   });
 }
 
-void Process::connect_to(const RingDescription& ring) {
-  std::vector<NodeId> peers;
-  for (const ring::RingNode& node : ring.ring->nodes()) {
-    if (node.name != machine_.node.name) {
-      peers.push_back(id_of(node));
+void Process::follow() {
+  if (engine_ == nullptr) {
+    return;
+  }
+  ring_.links.clear();
+  if (const Directory* const directory = routing_.directory.get()) {
+    ring_.links = directory->members;
+    ring_.links.insert(ring_.links.end(), directory->probes.begin(), directory->probes.end());
+  } else {
+    for (const ring::RingNode& node : ring_.ring->nodes()) {
+      if (id_of(node) != machine_.id) {
+        ring_.links.push_back({id_of(node), entry_of(node), node.name});
+      }
     }
   }
-  network_.set_peers(peers);
+  network_.set_peers(ring_.links);
+  engine_->set_ring(ring_);
 }
 
 void Process::kill(bool notifies_peers) {
@@ -124,6 +132,10 @@ void Process::on_routing(const Routing& routing) {
   if (routing.phase < routing_.phase) {
     run_.fail("the phase of " + machine_.node.name + " has decreased");
   }
+  if (routing.directory != routing_.directory) {
+    constexpr base::Micros kControlThreadDelayMax{2'000};
+    loop_.after(run_.up_to(kControlThreadDelayMax), [this] { follow(); });
+  }
   routing_ = routing;
 }
 
@@ -144,7 +156,7 @@ void Process::log(base::LogLevel /*level*/, std::string_view message,
 
 bool Process::votes_for(const std::string& key) const {
   const std::optional<NodeState> state = machine_.saved_state();
-  return state && state->complete.contains(ring_->place_of(key)) &&
+  return state && state->complete.contains(ring_.ring->place_of(key)) &&
          engine_->report().condition == Condition::Serving;
 }
 

@@ -33,10 +33,15 @@ struct Machine {
   StoreServer server{};
   std::optional<StoreImage> snapshot{};
   std::int64_t clock_offset_ms = 0;
-  std::uint32_t protocol = 2;  // The highest that its program offers.
-  bool is_capable = true;      // Its configuration has `convergence: on`.
-  bool is_listed = true;       // Discovery reports it.
+  std::uint32_t protocol = kListProtocol;              // The highest that its program offers.
+  bool is_capable = true;                              // Its configuration has `convergence: on`.
+  bool is_listed = true;                               // Discovery reports it.
+  std::optional<std::vector<ring::RingNode>> seeds{};  // They replace what discovery reports.
   bool has_lost_data = false;
+  bool has_foreign_store = false;
+  bool has_store_without_id = false;  // It was restored from before the ring got its id.
+  bool is_outsider = false;           // It may run, but the checks do not count it as a member.
+  bool may_start = true;
   bool is_retired = false;  // It has been shut down for good.
   Process* process = nullptr;
 
@@ -76,14 +81,15 @@ class Process final : private EngineHost, private Environment, private StoreObse
   void on_change(const std::string& key, const Entry& before, const Entry& after) override;
   void on_executed(const Command& command, const Execution& execution) override;
 
-  void connect_to(const RingDescription& ring);
+  /// Gives the network and the engine their addresses, as the control thread does.
+  void follow();
   bool votes_for(const std::string& key) const;
   void add_statistics(const Report& report);
 
   Run& run_;
   Machine& machine_;
   Ledger& ledger_;
-  std::shared_ptr<const ring::Ring> ring_;
+  RingDescription ring_;
   EventLoop loop_;
   FakeNetwork network_;
   FakeStore store_;

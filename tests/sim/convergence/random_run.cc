@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/sim/convergence/mistakes.h"
 #include "tests/sim/convergence/simulation.h"
 #include "tests/sim/convergence/traps.h"
 #include "tests/sim/convergence/workload.h"
@@ -51,7 +52,10 @@ Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   settings.options.has_hints = run.chance(0.5);
   settings.options.repairs_reads = run.chance(0.5);
   settings.segment_bits = run.chance(0.01) ? 8 : 4;
-  settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kLogProtocol;
+  settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kListProtocol;
+  if (settings.protocol == kListProtocol && run.chance(0.1)) {
+    settings.protocol = kLogProtocol;
+  }
   shrink_some_limits(run, settings.log);
   settings.removed_for_test = removed;
   return layout;
@@ -74,7 +78,7 @@ class RandomRun {
       cluster_.ordering_datacenter.reset();
     }
     start_nodes();
-    if (protocols != Protocols::OnlyFirst && cluster_.layout().settings.protocol == 1 &&
+    if (protocols != Protocols::OnlyFirst && cluster_.layout().settings.protocol < kListProtocol &&
         run_.chance(0.5)) {
       stage_upgrade();
     }
@@ -99,6 +103,34 @@ class RandomRun {
     }
     if (cluster_.expects_logs() && !run_.has_failed() && run_.chance(0.25)) {
       stage_compound_requests();
+    }
+    simulation_.probe();
+    simulation_.stop_all();
+  }
+
+  /// The operator makes one mistake, at any moment of a period with the usual faults.
+  void play_mistake(Mistake mistake) {
+    simulation_.start_all();
+    simulation_.await_serving();
+    choose_mixture();
+    disturb(Millis(50), 4);
+    Mistakes mistakes(run_, simulation_);
+    bool is_made = false;
+    const Millis length(run_.one_of({1'200, 1'200, 2'500}));
+    run_.world().after(run_.up_to(length / 3),
+                       [&] { is_made = mistakes.make(mistake, cluster_.any_member()); });
+    disturb(length, 12);
+    // A mistake that has to wait for a quieter moment gets a period of its own.
+    for (int tries = 0; tries < 3 && !is_made && !run_.has_failed(); ++tries) {
+      simulation_.await_serving();
+      is_made = mistakes.make(tries == 0 ? mistake : Mistake::EmptyTwin, cluster_.any_member());
+      disturb(is_made ? length : Millis(1), 12);
+    }
+    run_.count("mistakes made", is_made ? 1 : 0);
+    mistakes.correct();
+    simulation_.settle();
+    if (!run_.has_failed()) {
+      check_lists(run_, cluster_);
     }
     simulation_.probe();
     simulation_.stop_all();
@@ -154,7 +186,7 @@ class RandomRun {
     }
   }
 
-  /// Restarts one node after the other with a program that offers logs, amid requests and faults.
+  /// Restarts one node after the other with the present program, amid requests and faults.
   void stage_upgrade() {
     choose_mixture();
     upgrade_next();
@@ -166,14 +198,15 @@ class RandomRun {
 
   void upgrade_next() {
     const std::vector<Machine*> members = cluster_.members();
-    const auto old = std::ranges::find(members, 1U, &Machine::protocol);
+    const auto old = std::ranges::find_if(
+        members, [](const Machine* one) { return one->protocol < kListProtocol; });
     is_upgraded_ = old == members.end();
     if (is_upgraded_) {
       return;
     }
     if (cluster_.layout().keeps_records || cluster_.may_lose_data(**old)) {
       cluster_.kill(**old);
-      (*old)->protocol = kLogProtocol;
+      (*old)->protocol = kListProtocol;
       run_.world().after(run_.up_to(Millis(50)),
                          [this, machine = *old] { cluster_.start(*machine); });
     } else if (cluster_.rack_count((*old)->address.datacenter) == 1) {
@@ -345,6 +378,19 @@ std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard rem
   Layout layout = random_layout(run, removed, protocols);
   const std::vector<std::string> keys = random_keys(run);
   RandomRun(run, std::move(layout), keys).play(protocols);
+  return run.violation();
+}
+
+std::string run_random_mistake(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
+  Run run(seed, statistics);
+  Layout layout = random_layout(run, removed, Protocols::Any);
+  layout.settings.protocol = kListProtocol;
+  if (layout.datacenters == std::vector<std::vector<std::size_t>>{{1}}) {
+    layout.datacenters = {{1, 1, 1}};  // A ring of one has no members to mistake.
+  }
+  const std::vector<std::string> keys = random_keys(run);
+  RandomRun(run, std::move(layout), keys)
+      .play_mistake(static_cast<Mistake>(run.below(kMistakeCount)));
   return run.violation();
 }
 

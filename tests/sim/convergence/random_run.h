@@ -21,7 +21,10 @@ enum class Protocols : std::uint8_t {
 /// Returns the first violation of an invariant, or an empty string.
 std::string run_random(std::uint64_t seed, Statistics& statistics,
                        Safeguard removed = Safeguard::None, Protocols protocols = Protocols::Any);
-/// The same with several nodes in each rack, so that most nodes rarely exchange a status.
+/// The same for a ring with an id, whose operator makes one mistake (mistakes.h).
+std::string run_random_mistake(std::uint64_t seed, Statistics& statistics,
+                               Safeguard removed = Safeguard::None);
+/// As run_random(), with several nodes in each rack, so that most nodes rarely exchange a status.
 std::string run_random_sparse(std::uint64_t seed, Statistics& statistics);
 
 }  // namespace kvferry::convergence::sim

@@ -4,11 +4,15 @@
 #include <string>
 #include <tuple>
 
+#include "convergence/engine/layout.h"
+
 namespace kvferry::convergence::sim {
 namespace {
 
 constexpr base::Millis kOperatorPollInterval{150};
 constexpr base::Millis kDiscoveryDelayMax{300};
+/// No passing fault lasts this long.
+constexpr base::Millis kRefusalTimeMax{5'000};
 
 }  // namespace
 
@@ -25,6 +29,7 @@ void RingChanges::begin(Kind kind, Machine& machine) {
     return;
   }
   kind_ = kind;
+  began_at_ = run_.now();
   subject_ = &machine;
   if (kind == Kind::Join || kind == Kind::NewRack) {
     const std::string new_rack = "new" + std::to_string(run_.below(1000));
@@ -70,10 +75,21 @@ bool RingChanges::advance() {
   const auto knows = [this](const Machine* member) { return knows_of_change(*member); };
   if (kind_ == Kind::Remove && std::ranges::none_of(members, knows)) {
     if (Engine* const engine = cluster_.any_member().engine()) {
-      const ring::RingNode& node = subject_->node;
-      std::ignore = engine->command({.kind = OperatorCommand::Kind::Remove,
-                                     .node = node.datacenter + "/" + node.rack + "/" +
-                                             std::to_string(node.tokens.front().magnitude)});
+      // One of two members is no majority, and a store that has restarted is no witness.
+      const bool needs_force = members.size() == 1 || run_.now() - began_at_ > kRefusalTimeMax;
+      std::ignore = engine->command({.kind = needs_force ? OperatorCommand::Kind::ForcedRemove
+                                                         : OperatorCommand::Kind::Remove,
+                                     .node = name_of(entry_of(subject_->node))});
+    }
+  }
+  for (const Machine* const member : members) {
+    // Stores that restart just after a removal leave too few witnesses for the next log.
+    if (kind_ == Kind::Remove && run_.now() - began_at_ > kRefusalTimeMax &&
+        member->engine() != nullptr &&
+        member->engine()->report().blocked_by.find(
+            "no leader without " + name_of(entry_of(subject_->node))) != std::string::npos) {
+      run_.count("logs forced after a removal");
+      std::ignore = member->engine()->command({.kind = OperatorCommand::Kind::Force});
     }
   }
   if (!std::ranges::all_of(members, knows)) {

@@ -30,6 +30,7 @@ class RingChanges {
   Cluster& cluster_;
   Kind kind_ = Kind::Join;
   Machine* subject_ = nullptr;
+  base::SteadyTime began_at_;
   base::SteadyTime unknown_at_;  // When some member last did not know of the change.
 };
 

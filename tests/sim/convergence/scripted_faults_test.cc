@@ -6,6 +6,7 @@
 
 #include <gtest/gtest.h>
 
+#include "convergence/members/messages.h"
 #include "convergence/model/codec.h"
 #include "convergence/model/messages.h"
 #include "tests/sim/convergence/log_stage.h"
@@ -22,13 +23,22 @@ class ConvergenceScript : public ::testing::TestWithParam<std::uint64_t> {};
 /// Odd seeds use logs.
 class EitherProtocol : public ConvergenceScript {
  protected:
-  static Settings settings() { return settings_of(GetParam() % 2 == 0 ? 1 : kLogProtocol); }
+  static Settings settings() { return settings_of(GetParam() % 2 == 0 ? 1 : kListProtocol); }
 };
 
 bool announces_departure(const Transmission& message) {
   Decoder decoder(message.payload);
   Envelope envelope;
   Status status;
+  if (message.type == MessageType::Hello && decoder.get(envelope)) {
+    const base::Result<members::Hello> hello = members::parse_hello(decoder.rest());
+    return hello && hello->role == members::Role::Outside;
+  }
+  members::Proposal proposal;
+  if (is_request(message, MessageType::Proposal) && decoder.get(envelope) &&
+      decoder.get(proposal)) {
+    return std::ranges::any_of(proposal.list.members, &ListedMember::has_left);
+  }
   return message.type == MessageType::Status && decoder.get(envelope) && decoder.get(status) &&
          std::ranges::count(status.state.roster, Standing::Left, &RosterEntry::standing) != 0;
 }
@@ -69,7 +79,9 @@ TEST_P(EitherProtocol, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
   };
   stage.complete(*stage.leader, Kind::Set);
   stage.simulation.faults().inject(Fault::Remove, *stage.second, {});
-  stage.simulation.await("the removal", [&] { return !stale.process->routing().departed.empty(); });
+  stage.simulation.await("the removal", [&] {
+    return stale.process->routing().members_sum == stale.id + stage.leader->id;
+  });
   stage.simulation.faults().inject(Fault::Isolation, stale, Millis(1'000));
   stage.run.world().run_for(Millis(600));
   stage.complete(stale, Kind::Append, Command::kKeepExpiry, ring::Consistency::DcOne);

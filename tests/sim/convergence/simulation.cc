@@ -12,6 +12,7 @@ namespace {
 
 constexpr base::Seconds kAwaitMax{30};
 constexpr int kRoundsToAgree = 3;
+constexpr std::uint64_t kEntriesBehindMax = 2;
 constexpr base::Millis kAgreementPollInterval{100};
 
 bool is_granted_vote(const Transmission& reply) {
@@ -25,8 +26,10 @@ bool is_granted_vote(const Transmission& reply) {
 }
 
 bool is_in_service(const RangeReport& range) {
-  return !range.leader.empty() && std::ranges::all_of(range.replicas, [](const auto& replica) {
-    return replica.role <= RangeReplicaReport::Role::Follower;
+  return !range.leader.empty() && std::ranges::all_of(range.replicas, [&](const auto& replica) {
+    // With a tiny window, a follower in another datacenter needs a round trip for each entry.
+    const bool lags = range.is_own && replica.behind_entries.value_or(0) > kEntriesBehindMax;
+    return replica.role <= RangeReplicaReport::Role::Follower && !lags;
   });
 }
 
@@ -49,7 +52,7 @@ void Simulation::check_vote(const Transmission& message) {
     return;
   }
   const Machine& voter = cluster_.machine(message.from);
-  if (std::ranges::count(voter.process->routing().incomplete, voter.id) == 0) {
+  if (voter.is_outsider || std::ranges::count(voter.process->routing().incomplete, voter.id) == 0) {
     return;
   }
   const Report report = voter.engine()->report();
@@ -84,6 +87,9 @@ bool Simulation::await(const std::string& what, const std::function<bool()>& is_
           const Report report = engine->report();
           violation += "; " + machine->node.name + " is " + std::string(name_of(report.condition)) +
                        " " + report.blocked_by;
+          for (const Notice& notice : report.notices) {
+            violation += " [" + notice.text + "]";
+          }
           for (const RangeReport& range : report.ranges) {
             violation += " |";
             for (const RangeReplicaReport& replica : range.replicas) {
@@ -99,6 +105,24 @@ bool Simulation::await(const std::string& what, const std::function<bool()>& is_
   return !run_.has_failed();
 }
 
+/// The ring knows a store from before its id only by the incarnation that the member had just then.
+void Simulation::empty_refused_snapshots() {
+  const auto is_refusal = [](const Notice& notice) {
+    return notice.kind <= Notice::Kind::Stranger;
+  };
+  for (Machine* const machine : cluster_.members()) {
+    if (machine->has_store_without_id && machine->engine() != nullptr &&
+        std::ranges::any_of(machine->engine()->report().notices, is_refusal)) {
+      run_.count("snapshots refused as foreign");
+      machine->has_store_without_id = false;
+      machine->snapshot.reset();
+      cluster_.kill(*machine);
+      cluster_.restart_store(*machine, {});
+      cluster_.start(*machine);
+    }
+  }
+}
+
 bool Simulation::await_serving() {
   const auto serves = [this](const Machine* machine) {
     if (machine->engine() == nullptr || !machine->is_whole()) {
@@ -107,12 +131,14 @@ bool Simulation::await_serving() {
     const Report report = machine->engine()->report();
     return report.condition == Condition::Serving &&
            report.ranges.empty() != cluster_.expects_logs() &&
+           (report.generation != 0 || !cluster_.expects_list()) &&
            std::ranges::all_of(report.ranges, is_in_service) &&
            std::ranges::all_of(report.members, [](const MemberReport& member) {
              return member.condition == Condition::Serving || member.condition == Condition::Left;
            });
   };
   return await("service by all nodes", [&] {
+    empty_refused_snapshots();
     return cluster_.changing_member == nullptr && std::ranges::all_of(cluster_.members(), serves);
   });
 }

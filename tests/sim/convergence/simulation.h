@@ -44,6 +44,7 @@ class Simulation {
 
  private:
   void check_vote(const Transmission& message);
+  void empty_refused_snapshots();
   std::string find_disagreement();
 
   Run& run_;

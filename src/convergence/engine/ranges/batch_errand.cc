@@ -43,6 +43,12 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
 
   void run() {
     layout_ = node_.logs.layout();
+    if (node_.members.is_excluded()) {
+      results_.assign(batch_.size(),
+                      {Outcome::NotExecuted, "this node is not a member of its ring"});
+      answer();
+      return;
+    }
     if (batch_.is_compound && !node_.logs.is_on()) {
       await_logs();
       return;

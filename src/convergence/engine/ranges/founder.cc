@@ -127,6 +127,11 @@ void Founder::complete(Census& census) const {
       census.absent.insert(id);
     }
   }
+  for (const ListedMember& member : node_.members.list().members) {
+    if (member.was_removed && !is_forced_ && !ordering.abandons(member.entry.datacenter)) {
+      census.removed.insert(member.id);
+    }
+  }
   for (const Owner& owner : range_.seats) {
     if (owner.datacenter == layout_->datacenter) {
       census.incarnations[owner.id] = node_.peers.incarnation(owner.id);

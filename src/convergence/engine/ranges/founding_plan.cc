@@ -150,6 +150,11 @@ class PiecePlanner {
       std::ranges::copy(authorities_of(*charter), std::inserter(sources, sources.end()));
       plan.awaited = std::max(plan.awaited, repeats_merge ? 0 : find_absent(charter->voters));
     }
+    if (!best && !charters_.empty() && settings_.has(Safeguard::RemovedVoter)) {
+      const std::vector<NodeId>& voters = charters_.rbegin()->second->voters;
+      const auto removed = std::ranges::find_first_of(voters, census_.removed);
+      plan.awaited = std::max(plan.awaited, removed == voters.end() ? 0 : *removed);
+    }
     std::size_t complete = 0;
     for (const auto& [node, reply] : census_.replies) {
       complete += reply.is_complete && std::ranges::count(census_.voters, node) != 0 ? 1U : 0U;

@@ -24,6 +24,8 @@ struct Census {
   std::map<NodeId, SurveyReply> replies{};
   /// The members that may have voted in a log, have not answered, and may return with data.
   std::set<NodeId> absent{};
+  /// The nodes that were removed without `force`. They may be alive, with writes that others lack.
+  std::set<NodeId> removed{};
   std::map<NodeId, Stamp> incarnations{};  // Of the voters.
   // These are empty except during a failover.
   /// By datacenter, the owners that may be running a log of which no other datacenter knows.

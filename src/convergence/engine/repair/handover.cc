@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "convergence/engine/member_commands.h"
 #include "convergence/engine/node.h"
 
 namespace kvferry::convergence {
@@ -16,9 +17,11 @@ void Handover::step() {
     return;
   }
   if (node_.state.get().outgoing.empty() && standing == Standing::Leaving) {
-    RosterEntry entry = node_.roster.own().entry;
-    entry.standing = Standing::Left;
-    KVF_CHECK(node_.membership.amend(entry));
+    const base::Result<void> requested =
+        request_change(node_, {.kind = members::Change::Kind::Depart,
+                               .entry = node_.roster.own().entry,
+                               .is_commanded = true});
+    obstacle_ = requested ? "" : requested.error().text();
   }
   if (node_.state.get().outgoing.empty()) {
     return;

@@ -71,6 +71,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
       return;
     }
     reply_ = std::move(*reply);
+    has_warned_ = false;
     result_.incarnation = reply_.incarnation;
     std::size_t bytes = 0;
     for (const Fetched& fetched : reply_.items) {
@@ -144,6 +145,9 @@ class Pull : public std::enable_shared_from_this<Pull> {
     result_.versions[asked_[at]] = local.version;
     if (is_purged_at_source(wanted.key, local, fetched)) {
       result_.versions[asked_[at]] = {};
+      if (local.is_present()) {
+        warn_of_erasing("the replica is recovering, and the peer has purged these deleted keys");
+      }
       node_.replica.erase(
           wanted.key, local.version, [this, done = std::move(done)](StoreOutcome outcome) mutable {
             result_.is_settled = result_.is_settled && outcome == StoreOutcome::Done;
@@ -155,8 +159,23 @@ class Pull : public std::enable_shared_from_this<Pull> {
       give_up(at, true);
       done(StoreOutcome::Rejected);
     } else {
+      if (local.is_present() && fetched.item.version < local.version &&
+          !fetched.item.is_present()) {
+        warn_of_erasing("these keys were written only here, and the range's leader lacks them");
+      }
       install(at, local.version, std::move(done));
     }
+  }
+
+  /// It logs once for each reply. The keys are inspected one by one, so the count is an upper
+  /// limit.
+  void warn_of_erasing(std::string_view reason) {
+    if (std::exchange(has_warned_, true)) {
+      return;
+    }
+    const auto absent = std::ranges::count_if(
+        reply_.items, [](const Fetched& fetched) { return !fetched.item.is_present(); });
+    node_.puller.note_erasing(source_, reason, static_cast<std::size_t>(absent));
   }
 
   bool is_obsolete(const std::string& key) const {
@@ -252,6 +271,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
   std::vector<std::size_t> asked_;     // The same, for the items of reply_.
   FetchReply reply_;
   PullResult result_;
+  bool has_warned_ = false;  // About the keys of `reply_`.
 };
 
 class CatchUp : public std::enable_shared_from_this<CatchUp> {
@@ -380,6 +400,16 @@ void Puller::note_unrepairable(const Record& record, bool is_too_large) {
                            : "the store rejected a copied value; check its memory limit, and that "
                              "all stores have the same server version",
               {{"key", record.key}, {"suppressed", std::to_string(throttle_.suppressed())}});
+  }
+}
+
+void Puller::note_erasing(NodeId source, std::string_view reason, std::size_t keys) {
+  unreported_erasures_ += keys;
+  if (erasure_throttle_.allows(node_.environment.now())) {
+    node_.log(base::LogLevel::Warning, "the node erases keys that a peer does not have",
+              {{"peer", node_.name(source)},
+               {"reason", reason},
+               {"keys_max", std::to_string(std::exchange(unreported_erasures_, 0))}});
   }
 }
 

@@ -98,6 +98,8 @@ class Puller {
   std::size_t unrepairable_count() const noexcept { return unrepairable_.size(); }
   /// Remembers and logs a key that is too large to copy, or that the store has rejected.
   void note_unrepairable(const Record& record, bool is_too_large);
+  /// Logs that the node is about to erase at most that many keys on the word of `source`.
+  void note_erasing(NodeId source, std::string_view reason, std::size_t keys);
   /// Forgets that `key` was unrepairable, if it is now erased or has at least the missing version.
   void on_written(const std::string& key, const Version& version);
   /// The replica has all versions before `synced`, so a missing one was rolled back or lost.
@@ -112,6 +114,8 @@ class Puller {
   Node& node_;
   std::map<std::string, Unrepairable> unrepairable_;
   base::LogThrottle throttle_;
+  base::LogThrottle erasure_throttle_;
+  std::size_t unreported_erasures_ = 0;
 };
 
 }  // namespace kvferry::convergence

@@ -103,8 +103,8 @@ void coordinate_flush(Node& node, Operation operation, OperationHandler done) {
   std::make_shared<RingFlush>(node, std::move(operation), std::move(done))->run();
 }
 
-void serve_flush(Node& node, const Flush& request, Respond<FlushReply> respond) {
-  auto proceed = [&node, epoch = request.epoch,
+void serve_flush(Node& node, NodeId sender, const Flush& request, Respond<FlushReply> respond) {
+  auto proceed = [&node, sender, epoch = request.epoch,
                   respond = std::move(respond)](FlushRefusals&& refusals) mutable {
     if (epoch.is_zero()) {
       const bool is_known = refusals.outcome == StoreOutcome::Done;
@@ -113,7 +113,7 @@ void serve_flush(Node& node, const Flush& request, Respond<FlushReply> respond) 
     } else if (!refusals.any.empty()) {
       respond(nullptr);  // A coordinator of an earlier release does not ask first.
     } else {
-      node.state.flush(epoch, [finish = std::move(respond)](bool is_done) mutable {
+      node.state.flush(epoch, sender, [finish = std::move(respond)](bool is_done) mutable {
         FlushReply reply{.is_done = is_done};
         finish(&reply);
       });

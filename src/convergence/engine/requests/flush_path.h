@@ -16,6 +16,6 @@ namespace kvferry::convergence {
 /// Refuses unless every member is up. In a ring with several databases, FLUSHDB instead asks the
 /// members that are up, and then deletes the keys (../keyspace/).
 void coordinate_flush(Node& node, Operation operation, OperationHandler done);
-void serve_flush(Node& node, const Flush& request, Respond<FlushReply> respond);
+void serve_flush(Node& node, NodeId sender, const Flush& request, Respond<FlushReply> respond);
 
 }  // namespace kvferry::convergence

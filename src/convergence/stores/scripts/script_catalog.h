@@ -102,6 +102,8 @@ class ScriptCatalog {
   std::atomic<bool> is_active{false};
   std::atomic<bool> has_servers{false};      // The store consists of Redis servers.
   std::atomic<bool> forbids_listing{false};  // They refuse FUNCTION LIST.
+  /// False until the engine has accepted the store, so that a foreign one keeps its libraries.
+  bool may_use_servers = true;
   LibrarySet libraries;
   std::vector<ScriptInstaller*> servers;  // Each adds and removes itself.
 

@@ -66,7 +66,7 @@ void ScriptInstaller::on_opened() {
 }
 
 void ScriptInstaller::review(bool is_thorough) {
-  if (!catalog_.is_active || !link_.session.is_open()) {
+  if (!catalog_.is_active || !catalog_.may_use_servers || !link_.session.is_open()) {
     return;
   }
   install_scripts();
@@ -95,7 +95,7 @@ void ScriptInstaller::install_scripts() {
 }
 
 void ScriptInstaller::install_libraries(Done done) {
-  if (!catalog_.is_active || !link_.session.is_open()) {
+  if (!catalog_.is_active || !catalog_.may_use_servers || !link_.session.is_open()) {
     done(false);
     return;
   }

@@ -1,5 +1,6 @@
 #include "convergence/engine/roster.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,10 +19,19 @@ ring::RingNode node(const std::string& rack, std::uint32_t token) {
 
 class RosterOfThree : public ::testing::Test {
  protected:
-  RosterOfThree() { configure({self_, node("b", 1), node("c", 1)}, false); }
+  RosterOfThree() { configure({self_, node("b", 1), node("c", 1)}); }
 
-  void configure(std::vector<ring::RingNode> nodes, bool forgets) {
-    EXPECT_TRUE(roster_.configure(*ring::Ring::make({}, std::move(nodes)).value(), forgets));
+  void configure(std::vector<ring::RingNode> nodes) {
+    EXPECT_TRUE(roster_.configure(*ring::Ring::make({}, std::move(nodes)).value()));
+  }
+  Roster::Change assign(const std::vector<ring::RingNode>& nodes, const Stamp& joined = {}) {
+    MemberList list{.version = {.ring_id = 1, .generation = ++generation_}};
+    for (const ring::RingNode& one : nodes) {
+      list.members.push_back({.id = id_of(entry_of(one)), .entry = entry_of(one)});
+      list.members.back().entry.joined = joined;
+    }
+    std::ranges::sort(list.members, {}, &ListedMember::id);
+    return roster_.assign(list).value();
   }
   Roster::Change merge(const ring::RingNode& one, Standing standing, const Stamp& joined = {}) {
     RosterEntry entry = entry_of(one);
@@ -33,20 +43,37 @@ class RosterOfThree : public ::testing::Test {
 
   const ring::RingNode self_ = node("a", 1000);
   Roster roster_{{}, self_};
+  std::uint64_t generation_ = 0;
 };
 
-TEST_F(RosterOfThree, KeepsAMemberThatDiscoveryNoLongerReports) {
-  configure({self_, node("b", 1)}, false);
-  EXPECT_EQ(racks(), 3U);
-  EXPECT_EQ(roster_.find(id_of(entry_of(node("c", 1))))->address, "");
-  configure({self_, node("b", 1)}, true);
+TEST_F(RosterOfThree, ConfiguringReplacesTheMembers) {
+  configure({self_, node("b", 1)});
   EXPECT_EQ(racks(), 2U);
+  EXPECT_EQ(roster_.find(id_of(entry_of(node("c", 1)))), nullptr);
+}
+
+TEST_F(RosterOfThree, EveryNodeThatAListOmitsHasLeft) {
+  assign({node("b", 1), node("d", 1)});
+  EXPECT_EQ(racks(), 2U);
+  EXPECT_TRUE(roster_.has_left());
+  EXPECT_EQ(roster_.find(id_of(entry_of(node("c", 1))))->entry.standing, Standing::Left);
+}
+
+TEST_F(RosterOfThree, EachGenerationOfAListHasItsOwnHash) {
+  assign({self_, node("b", 1)});
+  const std::uint64_t hash = roster_.hash();
+  EXPECT_TRUE(assign({self_, node("b", 1)}).missed.empty());
+  EXPECT_NE(roster_.hash(), hash);
+}
+
+TEST_F(RosterOfThree, ANodeThatHasRejoinedUnseenHasMissedAllItsPlaces) {
+  const PlaceSet owned = roster_.layout()->owned();
+  EXPECT_EQ(assign({self_, node("b", 1)}, Stamp::at(1)).missed, owned);
 }
 
 TEST_F(RosterOfThree, ANodeThatHasLeftReturnsOnlyByJoiningAgain) {
   EXPECT_TRUE(merge(node("c", 1), Standing::Left).is_changed);
   EXPECT_FALSE(merge(node("c", 1), Standing::Member).is_changed);
-  configure({self_, node("b", 1), node("c", 1)}, false);
   EXPECT_EQ(racks(), 2U);
   EXPECT_TRUE(merge(node("c", 1), Standing::Member, Stamp::at(1)).is_changed);
   EXPECT_EQ(racks(), 3U);

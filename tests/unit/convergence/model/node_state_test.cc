@@ -1,5 +1,6 @@
 #include "convergence/model/node_state.h"
 
+#include <algorithm>
 #include <fstream>
 #include <sstream>
 
@@ -40,6 +41,28 @@ NodeState fixture_state() {
                      {"west", "rack2", {(std::uint64_t{2} << 32) | 7}, Standing::Left, {23, 24}}}};
 }
 
+NodeState state_with_list() {
+  NodeState state = fixture_state();
+  MemberList list{.version = {.ring_id = 36, .forced = 37, .generation = 38, .stamp = {39, 40}}};
+  list.members = {{.entry = state.roster[0],
+                   .address = "a:1",
+                   .former_addresses = {"b:2"},
+                   .incarnation = {41, 42}},
+                  {.entry = state.roster[1], .address = "c:3", .was_removed = true}};
+  for (ListedMember& member : list.members) {
+    member.id = id_of(member.entry);
+  }
+  std::ranges::sort(list.members, {}, &ListedMember::id);
+  state.members = {.list = list,
+                   .pending_id = 43,
+                   .held_address = "d:4",
+                   .accepted_ballot = {44, 45},
+                   .accepted = list,
+                   .remembers_votes = true};
+  ++state.members.accepted.version.generation;
+  return state;
+}
+
 std::optional<base::ErrorCode> error_of(std::string_view bytes) {
   const base::Result<NodeState> state = parse_node_state(bytes);
   return state ? std::nullopt : std::optional(state.error().code());
@@ -77,6 +100,27 @@ TEST(NodeState, ReadsAndWritesTheFixtureOfFormatTwo) {
   expect_fixture("node_state_format_2.bin", state);
 }
 
+TEST(NodeState, ReadsAndWritesTheFixtureOfFormatThree) {
+  expect_fixture("node_state_format_3.bin", state_with_list());
+}
+
+TEST(NodeState, KeepsAnEarlierFormatUntilTheRingDrawsItsId) {
+  NodeState state = fixture_state();
+  EXPECT_EQ(serialize(state).front(), 1);
+  state.members.pending_id = 7;
+  EXPECT_EQ(serialize(state).front(), 3);
+  EXPECT_TRUE(parse_node_state(serialize(state)).value() == state);
+}
+
+TEST(NodeState, RejectsAMalformedListDespiteAGoodChecksum) {
+  std::vector<NodeState> states(2, state_with_list());
+  ++states[0].members.list.members.front().id;
+  states[1].members.accepted.members.clear();
+  for (const NodeState& state : states) {
+    EXPECT_EQ(error_of(serialize(state)), base::ErrorCode::InvalidInput);
+  }
+}
+
 TEST(NodeState, ReadsBackWhatItWrote) {
   for (const NodeState& state : {NodeState{}, fixture_state()}) {
     EXPECT_TRUE(parse_node_state(serialize(state)).value() == state);
@@ -101,10 +145,10 @@ TEST(NodeState, EveryFlippedBitAfterTheFormatIsDamage) {
 }
 
 TEST(NodeState, ALaterFormatIsNotMistakenForDamage) {
-  const base::Result<NodeState> state = parse_node_state("\3anything");
+  const base::Result<NodeState> state = parse_node_state("\4anything");
   ASSERT_FALSE(state);
   EXPECT_EQ(state.error().code(), base::ErrorCode::Unsupported);
-  EXPECT_THAT(state.error().text(), HasSubstr("format 3, which needs a later release"));
+  EXPECT_THAT(state.error().text(), HasSubstr("format 4, which needs a later release"));
 }
 
 TEST(NodeState, FormatZeroIsDamage) {

@@ -1,0 +1,1 @@
+kvferry_library(convergence_members DEPS base convergence_model)
