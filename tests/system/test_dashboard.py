@@ -273,7 +273,11 @@ PROBLEMS = [
     ("ring_store.refuses_writes", True, "store refuses writes"),
     ("ring_store.bytes", 10 ** 12, "of its limit"),
     ("convergence.state", "store_down", "cannot serve"),
+    ("convergence.state", "foreign", "belongs to another ring"),
+    ("convergence.state", "replaced", "has replaced this node"),
+    ("convergence.state", "proposed", "not a member"),
     ("convergence.blocked_by", "a reason", "blocked"),
+    ("convergence.notices", "a notice", "needs attention"),
     ("convergence.writes_without_quorum", 10 ** 6, "no quorum"),
     ("convergence.unrepairable_keys", 1, "cannot be repaired"),
     ("convergence.ranges.without_leader", 2, "no leader for 2 ranges"),
@@ -282,6 +286,8 @@ PROBLEMS = [
     ("convergence.store_resets", 9, "lost its data"),
     ("convergence.hints.dropped", 1, "loses hints"),
     ("convergence.content_mismatches", 1, "differ"),
+    ("ring_peers.0.state", "foreign", "1 of 2 ring nodes cannot serve"),
+    ("ring_peers.0.state", "stranger", "1 of 2 ring nodes cannot serve"),
     ("ring_peers.0.refuses_writes", True, "dc/b/0 refuses writes"),
     ("ring_peers.0.synced_age_seconds", 301, "not compared"),
     ("ring_peers.0.clock_offset_seconds", -2, "clock of dc/b/0"),
@@ -307,3 +313,12 @@ def test_each_problem_changes_the_verdict(page, tmp_path, engine):
                 holder = holder[step]
             holder[last] = value
             assert [title in each for each in titles(healthy, edited)] == [True], path
+
+        # Each notice appears once and as text, and a replaced node does not blame the members.
+        notices = ["a reason", *MARKUP_KEYS]
+        healthy["convergence"].update(state="replaced", blocked_by=notices[0], notices="\n".join(notices * 2))
+        healthy["ring_peers"][0]["state"] = "down"
+        shown = page.run("return Promise.all([import('./dashboard/health.js'), import('./dashboard/widgets.js')])"
+                         ".then(([{ findProblems }, { banner }]) => findProblems(null, arguments[0], null)"
+                         ".map(({ tone, title, advice }) => banner(tone, title, ...advice).lastChild.textContent))", healthy)
+        assert shown == notices

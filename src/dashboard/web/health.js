@@ -6,7 +6,7 @@ import { code } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Rates } from "./rates.js" */
-/** @import { Stats } from "./types.js" */
+/** @import { Convergence, RingPeer, Stats } from "./types.js" */
 
 /**
  * @typedef {object} Problem
@@ -27,7 +27,14 @@ export const BEHIND_SECONDS_MAX = 300;
 export const BEHIND_ENTRIES_MAX = 1000;
 
 export const SLOT_COUNT = 16384;
-export const FAILED_RING_STATES = ["down", "store_down"];
+const DOWN_RING_STATES = ["down", "store_down"];
+export const FAILED_RING_STATES = [...DOWN_RING_STATES, "foreign", "stranger"];
+/** @type {Record<string, string | undefined>} The states in which this node is outside its ring. */
+const OUTSIDE_TITLES = {
+  foreign: "This node's store belongs to another ring.",
+  replaced: "Another host has replaced this node.",
+  proposed: "This node is not a member of the ring yet.",
+};
 const REDIS_REFUSALS = ["OOM", "MISCONF", "READONLY", "NOREPLICAS", "MASTERDOWN", "CLUSTERDOWN", "LOADING", "BUSY"];
 const CLIENT_REFUSALS = {
   memory: "The process is at its memory_limit.",
@@ -197,6 +204,29 @@ function ringFindings({ ring, ring_now: now, seeds, convergence }, grows) {
 }
 
 /**
+ * @param {Convergence} own
+ * @param {RingPeer[]} peers
+ * @returns {Finding[]}
+ */
+function memberFindings(own, peers) {
+  const outside = OUTSIDE_TITLES[own.state];
+  // A node outside the ring has no connection to the members, which may all be healthy.
+  const states = outside ? [] : [own, ...peers].map(({ state }) => state).filter((state) => state !== "left");
+  const failed = states.filter((state) => FAILED_RING_STATES.includes(state));
+  // A host that calls this node and is also called by it can cause the same notice twice.
+  const notices = [...new Set(own.notices.split("\n"))].filter((notice) => notice !== "" && notice !== own.blocked_by);
+  return [
+    failed.length > 0 && problem("bad", `${failed.length} of ${plural(states.length, "ring node")} cannot serve.`,
+      failed.every((state) => DOWN_RING_STATES.includes(state))
+        ? "Start the node or its store again; it then catches up by itself."
+        : "A node or a store of another ring is in a member's place, so a restart alone does not help."),
+    outside ? problem(own.state === "proposed" ? "warn" : "bad", outside, own.blocked_by)
+      : own.blocked_by !== "" && problem("warn", "This ring node is blocked:", own.blocked_by),
+    ...notices.map((notice) => problem("warn", "A ring host needs attention:", notice)),
+  ];
+}
+
+/**
  * @param {Stats} stats
  * @param {Grows} grows
  * @returns {Finding[]}
@@ -205,12 +235,8 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
   if (!own) {
     return [];
   }
-  const states = [own, ...peers].map(({ state }) => state).filter((state) => state !== "left");
-  const failed = states.filter((state) => FAILED_RING_STATES.includes(state)).length;
   return [
-    failed > 0 && problem("bad", `${failed} of ${plural(states.length, "ring node")} cannot serve.`,
-      "Start the node or its store again; it then catches up by itself."),
-    own.blocked_by !== "" && problem("warn", "This ring node is blocked:", own.blocked_by),
+    ...memberFindings(own, peers),
     own.ranges.without_leader > 0 && problem("bad", `There is no leader for ${plural(own.ranges.without_leader, "range")} of this node.`,
       "An election needs a majority of the replicas. Bring the failed nodes back."),
     (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX) &&

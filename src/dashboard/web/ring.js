@@ -11,6 +11,9 @@ import { code, muted, note, share, stateBadge, table } from "./widgets.js";
 
 /** @typedef {{place: string, state: string, node?: Ring["nodes"][number], member?: Member}} Row */
 
+// A member in one of these states reports no figures to this node.
+const SILENT_STATES = ["down", "foreign", "stranger"];
+
 /** @param {number | null | undefined} age In seconds. */
 function ageCell(age) {
   const rounded = typeof age === "number" ? Math.round(age * 10) / 10 : null;
@@ -27,7 +30,8 @@ const COLUMNS = {
     help: "The node has every write that is older than this." },
   compared: { title: "Compared", classes: "number", cell: ({ member }) => ageCell(member?.synced_age_seconds),
     help: "Time since this node began its last complete repair round with that node." },
-  records: { title: "Records", classes: "number detail", cell: ({ member }) => count(member?.state === "down" ? null : member?.records) },
+  records: { title: "Records", classes: "number detail",
+    cell: ({ member }) => count(member && SILENT_STATES.includes(member.state) ? null : member?.records) },
   hints: { title: "Hints", classes: "number detail", cell: ({ member }) => bytes(member?.hint_bytes),
     help: "Writes that this node keeps for that node." },
   missed: { title: "Missed writes", classes: "number", cell: ({ node }) => count(node?.missed_writes),

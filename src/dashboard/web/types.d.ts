@@ -78,6 +78,11 @@ export interface RingStore {
 export interface Convergence {
   state: string;
   blocked_by: string;
+  /** Empty while the ring has no id. */
+  ring_id: string;
+  generation: number;
+  /** One sentence per line, which may equal `blocked_by`. Parts of the text come from peers. */
+  notices: string;
   unrepairable_keys: number;
   ranges: { without_leader: number; copying_replicas: number; behind_entries_max: number };
   hints: Counts;
