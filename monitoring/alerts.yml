@@ -272,8 +272,9 @@ groups:
 
   - name: kvferry-ring
     rules:
+      # A node outside the ring reports healthy members as down. Its own state has another alert.
       - alert: KvferryRingPeerDown
-        expr: kvferry_ring_peer_up == 0
+        expr: kvferry_ring_peer_up == 0 unless ignoring (peer, state) kvferry_ring_convergence_state{state=~"foreign|replaced|proposed"} == 1
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -445,6 +446,57 @@ groups:
         annotations:
           summary: Ring node {{ $labels.instance }} refuses gossip, or has lost a token ({{ $labels.event }}).
           description: The nodes may disagree about the ring. Check their clocks, datacenters and tokens.
+
+      - alert: KvferryRingForeignStore
+        expr: kvferry_ring_notices{kind="foreign_store"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Ring node {{ $labels.instance }} reports a node whose store belongs to another ring.
+          description: >-
+            `kvferry ring status` names the node, which neither uses nor changes that store.
+            Stop it, give it an empty store and start it again, or correct its seeds.
+
+      - alert: KvferryRingStranger
+        expr: kvferry_ring_notices{kind="stranger"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} is in contact with a node of another ring.
+          description: >-
+            `kvferry ring status` names the host. Correct the seeds, or stop that node and give it an empty store.
+            If it only runs an earlier release, upgrade it.
+
+      - alert: KvferryRingNodeReplaced
+        expr: kvferry_ring_notices{kind="replaced"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} reports a node that has been replaced and still runs.
+          description: >-
+            `kvferry ring status` names the host. Stop it. To give it its place back instead,
+            stop its successor and run `kvferry ring join` on the replaced host.
+
+      # Every new node is proposed for a short time.
+      - alert: KvferryRingMemberProposed
+        expr: kvferry_ring_notices{kind="proposed"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} reports a proposed member that does not answer or cannot join.
+          description: >-
+            `kvferry ring status` names the host and the cause. Start the node or correct its seed.
+            If it runs already, add it with `kvferry ring add`, or stop it.
+
+      - alert: KvferryRingPeerTlsFailing
+        expr: kvferry_ring_notices{kind="tls"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} cannot complete the TLS handshake with a member.
+          description: >-
+            `kvferry ring status` names the member, and the logs of both nodes have the reason.
+            Renew the certificate that has expired or has another CA.
 
       - alert: KvferrySeedProviderDown
         expr: kvferry_seed_state{kind="up"} == 0

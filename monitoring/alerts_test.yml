@@ -499,3 +499,37 @@ tests:
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingClockOffset", severity="warning", peer="a"}', value: 1}
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingGossipRefused", severity="warning", event="refused_clock"}', value: 1}
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferrySeedProviderDown", severity="warning", instance="a", kind="up"}', value: 1}
+
+  - name: a host that cannot be a member alerts, but a node that joins soon does not
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_notices{instance="a", kind="foreign_store"}', values: 1x20}
+      - {series: 'kvferry_ring_notices{instance="a", kind="stranger"}', values: 1x20}
+      - {series: 'kvferry_ring_notices{instance="a", kind="replaced"}', values: 1x20}
+      - {series: 'kvferry_ring_notices{instance="a", kind="proposed"}', values: 1x20}
+      - {series: 'kvferry_ring_notices{instance="a", kind="tls"}', values: 1x20}
+      - {series: 'kvferry_ring_notices{instance="b", kind="foreign_store"}', values: 0x20}
+      - {series: 'kvferry_ring_notices{instance="b", kind="proposed"}', values: 0x14 1x5}
+      - {series: 'kvferry_ring_notices{instance="b", kind="stale_seeds"}', values: 1x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingForeignStore", severity="critical", instance="a", kind="foreign_store"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingStranger", severity="warning", instance="a", kind="stranger"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingNodeReplaced", severity="warning", instance="a", kind="replaced"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingMemberProposed", severity="warning", instance="a", kind="proposed"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingPeerTlsFailing", severity="warning", instance="a", kind="tls"}', value: 1}
+
+  - name: a node outside the ring does not report the members as down
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_peer_up{instance="a", peer="c"}', values: 0x5}
+      - {series: 'kvferry_ring_convergence_state{instance="a", state="replaced"}', values: 1x5}
+      - {series: 'kvferry_ring_peer_up{instance="b", peer="c"}', values: 0x5}
+      - {series: 'kvferry_ring_convergence_state{instance="b", state="replaced"}', values: 0x5}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingPeerDown", severity="warning", instance="b", peer="c"}', value: 1}
