@@ -63,6 +63,7 @@ def start_and_write(reader):
 def change_the_members(reader):
     reader.follow(document_block(GUIDE, "guide-failure"))
     reader.follow(document_block(GUIDE, "guide-replace"))
+    reader.follow(document_block(GUIDE, "guide-publish"))
     reader.follow(document_block(GUIDE, "guide-add"))
     reader.follow(document_block(GUIDE, "guide-remove"))
     assert reader.type("redis-cli -h 10.0.4.2 -p 8102 mget order:1 orders") == '1) "paid"\n2) "1"\n'
