@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "ring/membership/node_config.h"
+
 namespace kvferry::cli::job_tracker_test {
 namespace {
 
@@ -130,6 +132,47 @@ TEST_F(JobTrackerTest, ARemovalWaitsForTheNodesThatGainRanges) {
   report_.members[0].condition = Condition::Serving;
   EXPECT_EQ(state_after(tracker), State::Running);
   EXPECT_EQ(state_after(tracker, JobTracker::kRemovalSettleTime), State::Finished);
+}
+
+class JobTrackerAddTest : public JobTrackerTest {
+ protected:
+  /// The new host replaces the member that is down.
+  JobTracker start_add() const {
+    const auto seed = ring::parse_seed(std::string(kNewHost) + ":a:dc1:9");
+    return JobTracker({.kind = Kind::Add, .seed = ring::node_of(*seed)}, report_);
+  }
+  void report_notice(convergence::Notice::Kind kind) {
+    report_.notices = {{kind, "dc1/a/9", kNewHost, "the cause"}};
+  }
+
+  static constexpr const char* kNewHost = "10.0.0.3:8101";
+};
+
+TEST_F(JobTrackerAddTest, EndsWhenTheMemberServesAtTheNewAddress) {
+  JobTracker tracker = start_add();
+  report_.members[1].condition = Condition::Serving;
+  EXPECT_EQ(state_after(tracker), State::Running);
+  report_.members[1].address = kNewHost;
+  report_.members[1].condition = Condition::Recovering;
+  EXPECT_EQ(state_after(tracker), State::Running);
+  EXPECT_EQ(state_after(tracker, 10 * JobTracker::kAdmissionTimeMax), State::Running);
+  report_.members[1].condition = Condition::Serving;
+  EXPECT_EQ(state_after(tracker), State::Finished);
+}
+
+TEST_F(JobTrackerAddTest, GivesUpOnANodeThatDoesNotAnswer) {
+  JobTracker tracker = start_add();
+  report_notice(convergence::Notice::Kind::Proposed);
+  EXPECT_EQ(state_after(tracker), State::Running);
+  EXPECT_EQ(state_after(tracker, JobTracker::kAdmissionTimeMax), State::Failed);
+  EXPECT_THAT(text_, HasSubstr("the cause"));
+}
+
+TEST_F(JobTrackerAddTest, FailsAtOnceOnAForeignStore) {
+  JobTracker tracker = start_add();
+  report_notice(convergence::Notice::Kind::ForeignStore);
+  EXPECT_EQ(state_after(tracker), State::Failed);
+  EXPECT_THAT(text_, HasSubstr("the cause"));
 }
 
 }  // namespace

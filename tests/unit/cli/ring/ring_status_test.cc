@@ -97,6 +97,30 @@ TEST(RingStatus, ShowsNoRecoveryBeforeItCanBegin) {
   EXPECT_THAT(status_text(report), testing::Not(testing::HasSubstr("recovery:")));
 }
 
+TEST(RingStatus, WarnsOfEachNoticeThatDoesNotBlockTheNode) {
+  Report report = healthy_report();
+  report.blocked_by = "first";
+  report.notices = {{.text = "first"}, {.text = "second\x1b"}};
+  const std::string text = status_text(report);
+  EXPECT_THAT(text, testing::HasSubstr("blocked: first\n"));
+  EXPECT_THAT(text, testing::HasSubstr("warning: second"));
+  EXPECT_THAT(text, testing::Not(testing::HasSubstr("warning: first")));
+  EXPECT_THAT(text, testing::Not(testing::HasSubstr("\x1b")));
+}
+
+TEST(RingStatus, WarnsOfAChangeThatLeavesNoSpareReplica) {
+  using Kind = convergence::OperatorCommand::Kind;
+  Report report = healthy_report();
+  report.members[2].condition = Condition::Serving;
+  EXPECT_THAT(change_warning_text({.kind = Kind::Leave}, report),
+              testing::HasSubstr("2 replicas of each key and no spare replica"));
+  EXPECT_THAT(change_warning_text({.kind = Kind::ForcedRemove, .node = "dc1/c/0"}, report),
+              testing::AllOf(testing::HasSubstr("are lost"), testing::HasSubstr("no spare")));
+  EXPECT_EQ(change_warning_text({.kind = Kind::Repair}, report), "");
+  report.members.push_back({.name = "dc1/a/9", .condition = Condition::Serving});
+  EXPECT_EQ(change_warning_text({.kind = Kind::Leave}, report), "");
+}
+
 TEST(RingStatus, EscapesTheNodesText) {
   Report report = healthy_report();
   report.name = report.blocked_by = report.members[1].name = report.members[1].address = "\x1b[2J";
