@@ -142,7 +142,10 @@ constexpr auto kPeerMetrics = metric_table<MemberReport>(
         {[](const MemberReport& peer) { return if_known(peer.synced_age_seconds); },
          "synced_age_seconds", "kvferry_ring_synced_age_seconds",
          "Time since the last complete repair round began"},
-        {[](const MemberReport& peer) { return peer.condition != convergence::Condition::Down; },
+        {[](const MemberReport& peer) {
+           return peer.condition <= convergence::Condition::Left ||
+                  peer.condition == convergence::Condition::Off;
+         },
          "", "kvferry_ring_peer_up", "0 while a member is unreachable"},
         {field<&MemberReport::hint_bytes>, "hint_bytes", "kvferry_ring_hint_bytes",
          "Size of pending hints"},
