@@ -161,9 +161,13 @@ StoreImage Mistakes::foreign_store_for(const Machine& machine) {
 }
 
 void Mistakes::check_unchanged(const Machine& machine) {
+  const RingId id = parse_node_state(foreign_.state)->members.ring_id();
+  // A store with neither an id nor a record is an empty one, which the ring may use.
+  if (id == 0 && foreign_.entries.empty()) {
+    return;
+  }
   if (values_in(machine.server.image) != values_in(foreign_) ||
-      parse_node_state(machine.server.image.state)->members.ring_id() !=
-          parse_node_state(foreign_.state)->members.ring_id()) {
+      parse_node_state(machine.server.image.state)->members.ring_id() != id) {
     run_.fail("the foreign store of " + machine.node.name + " was changed");
   }
 }
