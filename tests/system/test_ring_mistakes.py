@@ -10,17 +10,18 @@ import pytest
 
 from support import namespaces
 from support.certificates import Authority
-from support.converging_ring import PATIENCE_SECONDS, STORES, ConvergingRing, name_of
+from support.converging_ring import CONTENTS_SCRIPT, PATIENCE_SECONDS, STORES, ConvergingRing, name_of
 from support.dnode_peer import connect, exact_reader
 from support.dnode_wire import REQUEST, Codec, Frame
 from support.faulty_ring import FaultyRing, cut_off
 from support.kvferry import run
-from support.redis import ReplyError, request
+from support.redis import RedisServer, ReplyError, request
 from support.ring import RingNode, engine_in_turn
 
 KEY_COUNT = 30
 # Peers exchange their status once a second, so a wrong reaction has begun within this time.
 WATCH_SECONDS = 1.5
+LIBRARY = "#!lua name=%s\nredis.register_function('%s', function() return 1 end)"
 NEEDS_NAMESPACES = pytest.mark.skipif(bool(namespaces.refusal()), reason="this process cannot create network namespaces")
 
 
@@ -148,10 +149,35 @@ def check_refusing(ring, node):
                 assert isinstance(client.value(*words), ReplyError), (level, words)
 
 
+def everything_in(server) -> tuple:
+    """Returns the keys of all databases of a Redis server with their values and expiry times, and its libraries.
+
+    It leaves out kvf:state, in which any node that opens the server notes its run id, before it can know the server's ring.
+    """
+    keys = {}
+    with server.client() as client:
+        for database in range(16):
+            assert client.value("SELECT", database) == b"OK"
+            for key, kind, value, expiry in client.value("EVAL_RO", CONTENTS_SCRIPT, 0):
+                keys[database, key] = (dict(zip(value[::2], value[1::2])) if kind == b"hash" else value, expiry)
+        keys.pop((15, b"kvf:state"))
+        return keys, client.value("FUNCTION", "LIST", "WITHCODE")
+
+
+def check_unchanged(server, before: tuple):
+    keys, libraries = everything_in(server)
+    assert not {key: (before[0].get(key), keys.get(key)) for key in {*before[0], *keys} if before[0].get(key) != keys.get(key)}
+    assert libraries == before[1]
+
+
 def fill(ring, name: str) -> dict:
-    """Writes keys with that prefix, and returns them when all replicas have them."""
+    """Writes keys with that prefix to all replicas. A ring over Redis also gets a function library."""
     values = ring.fill(ring.nodes[0], KEY_COUNT, name + ":")
     ring.wait_stored(values)
+    if ring.kind == "redis":
+        with ring.client(ring.nodes[0]) as client:
+            assert client.value("FUNCTION", "LOAD", LIBRARY % (name, name)) == name.encode()
+        ring.wait(lambda: all(everything_in(node.store)[1] for node in ring.nodes), "all stores have the library")
     return values
 
 
@@ -168,19 +194,20 @@ def retired_ring(folder, kind: str):
         yield other, ring_id, values
 
 
-@pytest.mark.parametrize("kind, keeps_address", [("durable-redis", False), ("durable-redis", True)])
+@pytest.mark.parametrize("kind, keeps_address", [("redis", False), ("durable-redis", False), ("durable-redis", True)])
 def test_a_replacement_with_the_store_of_another_ring_stays_out(tmp_path, kind, keeps_address):
     with OperatedRing(tmp_path, keeps_address, kind) as ring:
         first, second, dead = ring.nodes
         values, members = fill(ring, "key"), list_of(ring, first)
         with retired_ring(tmp_path, kind) as (other, other_id, other_values):
             donor = other.nodes[2]
+            before = everything_in(donor.store) if kind == "redis" else None
             ring.take_down(dead)
             host = dead if keeps_address else ring.new_host(dead, None)
             host.store = donor.store
             ring.start(host)
 
-            place = str(donor.store.path)
+            place = donor.store.address if kind == "redis" else str(donor.store.path)
             for node in (host, first, second):
                 wait_notice(ring, node, "foreign_store", address_of(host), name_of(host), place, "give it an empty store")
                 assert command(ring, node, "status")[0] == 1
@@ -193,6 +220,8 @@ def test_a_replacement_with_the_store_of_another_ring_stays_out(tmp_path, kind, 
             ring.wait_stored({**values, **dict.fromkeys(other_values)}, [first, second])
 
             ring.terminate(host)
+            if kind == "redis":
+                check_unchanged(donor.store, before)
             # The donor runs alone, so no peer can repair its store.
             other.start(donor)
             other.wait(lambda: other.report(donor)["ring_id"] == other_id, "the store still belongs to its ring")
@@ -204,6 +233,34 @@ def test_a_replacement_with_the_store_of_another_ring_stays_out(tmp_path, kind, 
         succeed(ring, first, "add", host.seed)
         wait_healthy(ring, [first, second, host])
         ring.wait_stored(values, [host])
+
+
+def test_a_running_node_leaves_a_server_with_the_data_of_another_ring_alone(tmp_path, cleanup):
+    with OperatedRing(tmp_path, 0, "redis") as ring:
+        first, second, third = ring.nodes
+        values, members = fill(ring, "key"), list_of(ring, first)
+        with retired_ring(tmp_path, "redis") as (other, _, other_values):
+            before = everything_in(other.nodes[2].store)
+            with other.nodes[2].store.client() as client:
+                assert client.value("SAVE") == b"OK"
+        third.store.kill()
+        swapped = RedisServer(other.folder, port=third.store.port)  # It loads the dump in that folder.
+        cleanup.add(swapped.stop)
+
+        for node in (third, first, second):
+            wait_notice(ring, node, "foreign_store", address_of(third), swapped.address, "give it an empty store")
+        check_refusing(ring, third)
+        watch_list(ring, [first, second], members)
+        check_serving(ring, [first, second], values)
+        ring.wait_stored({**values, **dict.fromkeys(other_values)}, [first, second])
+        check_unchanged(swapped, before)
+
+        ring.terminate(third)
+        swapped.kill()
+        third.store.start()
+        ring.start(third)
+        wait_healthy(ring, ring.nodes)
+        ring.wait_stored(values, [third])
 
 
 @pytest.mark.parametrize("turn, kind", enumerate(["redis", "durable-redis", "embedded-redis", "memcached"]))
