@@ -235,3 +235,34 @@ def test_a_ring_in_memory_starts_again_with_a_new_id(tmp_path, stop):
         with checked_load(ring, ring.nodes) as workload:
             wait_progress(workload, ring.nodes)
         assert workload.errors() == []
+
+
+@pytest.mark.parametrize("kind", STORES)
+def test_one_of_two_hosts_that_are_proposed_at_once_gets_the_place(tmp_path, kind):
+    with ChangingRing(tmp_path, kind, [("c", 0), ("c", 0)]) as ring:
+        values = ring.found()
+        first, second, dead = ring.founders
+        ring_id, generation = ring.wait_one_list(ring.founders)
+        # The history includes the clients of both hosts, so it shows any wrong reply of the host that stays out.
+        with checked_load(ring, [first, second, *ring.spares]) as workload:
+            wait_progress(workload, [first, second])
+            ring.take_down(dead)
+            commands = add_at_once(ring, "--no-wait")
+            assert sorted(command.returncode for command in commands) in ([0, 0], [0, 1]), commands
+
+            def chosen():
+                return [node for node in ring.spares if ring.list_of(first)[2][name_of(dead)] == address_of(node)]
+
+            winner, = ring.wait(chosen, "one host has the place")
+            loser, = set(ring.spares) - {winner}
+            members = [first, second, winner]
+            ring.wait_serving(members)
+            ring.wait_stored(values, [winner])
+            workload.wait_successes(50, workload.clients[:2] + [workload.clients[2 + ring.spares.index(winner)]])
+            assert ring.wait_one_list(members) == (ring_id, generation + 1)
+
+            refused = ring.add(second, loser)
+            assert refused.returncode == 1 and "still runs at " + address_of(winner) in refused.stderr, refused
+            assert ring.report(loser)["state"] != "serving"
+            assert workload.clients[2 + ring.spares.index(loser)].successes == 0
+        assert ring.wait_one_list(members) == (ring_id, generation + 1)

@@ -14,6 +14,13 @@ constexpr std::ptrdiff_t kStaggerStepsMax = 8;
 /// A node that has accepted a list waits this many status intervals for the result.
 constexpr int kIntervalsPerDecision = 2;
 
+/// Returns the address of the member that an addition or removal would displace, or an empty one.
+std::string holder_of(const MemberList& list, const Change& change) {
+  const ListedMember* const listed = list.find_present(id_of(change.entry));
+  const bool displaces = change.kind == Change::Kind::Add || change.kind == Change::Kind::Remove;
+  return listed != nullptr && displaces ? listed->address : std::string();
+}
+
 }  // namespace
 
 base::Result<void> Changes::request(const Change& change) {
@@ -24,7 +31,7 @@ base::Result<void> Changes::request(const Change& change) {
     return base::Error(base::ErrorCode::InvalidInput, cause);
   }
   requests_[id_of(change.entry)] = {
-      change,
+      change, holder_of(context_.list(), change),
       context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax)};
   return {};
 }
@@ -103,7 +110,12 @@ std::string Changes::obstacle_of_newcomer(const Change& change) const {
                               "ordering_datacenter or bucket types differ; see its status";
   }
   const Contact* const member = contacts_.find(id);
-  const bool is_undecided = member == nullptr || member->is_pending();
+  const Hello* const holder = member == nullptr ? nullptr : member->present_answer();
+  // A host that has just got the place may not have learned that yet.
+  const bool is_undecided =
+      member == nullptr || member->is_pending() ||
+      (holder != nullptr && holder->role == Role::Unconfirmed &&
+       holder->ring_id() == context_.ring_id() && holder->list.version < context_.list().version);
   // A member that has only moved keeps its place, and the node is about to reach it there.
   const bool has_moved = answer->held_address == context_.list().find(id)->address;
   return is_undecided || has_moved ? "this node is looking for the member; wait a moment" : "";
@@ -213,8 +225,11 @@ bool Changes::is_due(bool is_commanded) {
 void Changes::step() {
   const MemberList& list = context_.list();
   std::erase_if(requests_, [&](const auto& one) {
-    return (list.exists() && is_applied(list, one.second.change)) ||
-           context_.environment.now() >= one.second.deadline;
+    // The operator has not meant a host that has taken the place since.
+    const Request& request = one.second;
+    const bool has_new_holder = request.holder != holder_of(list, request.change);
+    return (list.exists() && (is_applied(list, request.change) || has_new_holder)) ||
+           context_.environment.now() >= request.deadline;
   });
   if (proposer_.is_running() || context_.role != Role::Member || !context_.facts.is_store_ready) {
     return;

@@ -23,6 +23,8 @@ class Changes {
  public:
   struct Request {
     Change change{};
+    /// The address of the member that it displaces, at the time of the request.
+    std::string holder{};
     base::SteadyTime deadline{};
   };
   /// Receives each list that this node has decided.
