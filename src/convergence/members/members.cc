@@ -67,7 +67,16 @@ bool Members::on_store_opened(const NodeState* stored, bool is_own, bool is_inta
                               bool has_records) {
   context_.facts = context_.host.facts();
   touch();
-  return identity_.on_store_opened(stored, is_own, is_intact, has_records);
+  const bool is_usable = identity_.on_store_opened(stored, is_own, is_intact, has_records);
+  // A node that could not read its store may have followed a stranger, whose statuses must be gone
+  // before the store is used.
+  for (auto& [link, contact] : contacts_.all()) {
+    contact.is_trusted = contact.is_trusted && identity_.trusts(contact);
+    if (!contact.is_trusted && std::exchange(contact.is_open, false)) {
+      context_.host.on_open_changed(link);
+    }
+  }
+  return is_usable;
 }
 
 bool Members::on_link(NodeId link, LinkState state) {
