@@ -103,18 +103,18 @@ std::optional<RingId> Identity::find_majority() const {
 }
 
 /// An empty node joins the ring of its seeds only if they agree, since one may be a stranger. A
-/// node that cannot read its store may not be empty, so a silent seed does not count as agreeing.
+/// node that cannot read its store may not be empty, so it follows only a majority.
 std::optional<RingId> Identity::find_ring_to_join() const {
   const LocalFacts& facts = context_.facts;
   if (!facts.is_store_known && !facts.is_overdue) {
     return std::nullopt;
   }
   std::optional<RingId> found;
-  bool is_unanimous = true;
+  bool is_unanimous = has_loaded_;
   for (const auto& [link, contact] : contacts_.all()) {
     const std::optional<RingId> ring = ring_of(contact);
     is_unanimous = is_unanimous && (!contact.is_pending() || facts.is_overdue) &&
-                   (ring || has_loaded_) && (!ring || !found || ring == found);
+                   (!ring || !found || ring == found);
     found = found ? found : ring;
   }
   return is_unanimous || !context_.settings.has(Safeguard::SeedsAgree) ? found : find_majority();
