@@ -20,8 +20,12 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
 endif()
 # Debug checks (KVF_DCHECK) follow NDEBUG, so Release leaves them out.
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1 -DNDEBUG")
-set(CMAKE_C_FLAGS_RELEASE "-O2 -g1 -DNDEBUG")
+set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
+set(CMAKE_C_FLAGS_RELEASE "-O2 -DNDEBUG")
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # g++ collects its garbage only above 1 GiB. That saves a tenth of its time, and the machine code is the same.
+  add_compile_options(--param=ggc-min-heapsize=1048576)
+endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   # g++ would copy and clear a hundred bytes with `rep movs` and `rep stos`, which take longer to start than libc to finish.
   string(APPEND CMAKE_CXX_FLAGS_RELEASE " -mstringop-strategy=libcall")
@@ -67,7 +71,8 @@ endif()
 if(KVFERRY_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
+# Optimizing or instrumenting the tests would take three times as long as compiling the code that they examine.
+set(KVFERRY_TEST_OPTIONS -O0)
 if(KVFERRY_SANITIZE)
-  # The tests are not what is examined, and compiling them would take three times as long as our own sources do.
-  set(KVFERRY_TEST_OPTIONS -O0 -fno-sanitize=undefined)
+  list(APPEND KVFERRY_TEST_OPTIONS -fno-sanitize=undefined)
 endif()

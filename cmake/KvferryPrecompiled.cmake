@@ -6,6 +6,7 @@
 #   kvf_common_headers          for our libraries
 #   kvf_request_path_headers    for the libraries that KvferryRequestPath.cmake gives other options
 #   kvf_test_headers            for unit tests, with GoogleTest
+#   kvf_replay_headers          for the programs that replay the fuzz corpora
 option(KVFERRY_PCH "Precompile headers of the standard library (needs g++)" ON)
 
 set(common_headers
@@ -39,4 +40,9 @@ if(KVFERRY_TESTS)
   target_link_libraries(kvf_test_headers PRIVATE kvf_flags GTest::gtest GTest::gmock)
   target_compile_options(kvf_test_headers PRIVATE ${KVFERRY_TEST_OPTIONS})
   target_precompile_headers(kvf_test_headers PRIVATE ${common_headers} <gtest/gtest.h> <gmock/gmock.h>)
+
+  add_library(kvf_replay_headers OBJECT "${CMAKE_CURRENT_LIST_DIR}/precompiled.cc")
+  target_link_libraries(kvf_replay_headers PRIVATE kvf_flags)
+  target_compile_options(kvf_replay_headers PRIVATE ${KVFERRY_TEST_OPTIONS})
+  target_precompile_headers(kvf_replay_headers PRIVATE ${common_headers})
 endif()

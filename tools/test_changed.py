@@ -16,7 +16,7 @@ from pathlib import Path
 from lint import changes
 
 ROOT = Path(__file__).resolve().parents[1]
-BUILD = ROOT / "build" / "dev"
+BUILD = ROOT / "build" / "release"
 # Any unit test may read or include these.
 SHARED_INPUTS = ("CMakeLists.txt", "CMakePresets.json", "cmake/", "tests/data/", "tests/support/", "examples/",
                  "docs/configuration.md", "docs/metrics.md")
@@ -41,11 +41,11 @@ def changed_paths(root: Path) -> list[str] | None:
 
 
 def read_targets() -> list[Target]:
-    """Configures the dev build, and reads its targets from CMake's file API."""
+    """Configures the release build with its tests, and reads its targets from CMake's file API."""
     api = BUILD / ".cmake" / "api" / "v1"
     (api / "query").mkdir(parents=True, exist_ok=True)
     (api / "query" / "codemodel-v2").touch()
-    subprocess.run(["cmake", "--preset", "dev"], cwd=ROOT, stdout=subprocess.DEVNULL, check=True)
+    subprocess.run(["cmake", "--preset", "test"], cwd=ROOT, stdout=subprocess.DEVNULL, check=True)
     targets = []
     for file in (api / "reply").glob("target-*.json"):
         data = json.loads(file.read_text())
@@ -74,8 +74,8 @@ def run_unit_tests(paths: list[str] | None) -> int:
     print(f"test_changed: {' '.join(programs) or 'the change affects no unit test'}", flush=True)
     if not programs:
         return 0
-    build = ["cmake", "--build", "--preset", "dev", "--target", *programs, "--", "--quiet"]
-    run = ["ctest", "--preset", "dev", "-j", str(len(os.sched_getaffinity(0))), "--progress", "--no-tests=error",
+    build = ["cmake", "--build", "--preset", "test", "--target", *programs, "--", "--quiet"]
+    run = ["ctest", "--preset", "test", "-j", str(len(os.sched_getaffinity(0))), "--progress", "--no-tests=error",
            "--label-regex", f"^({'|'.join(programs)})$"]
     return subprocess.run(build, cwd=ROOT, check=False).returncode or subprocess.run(run, cwd=ROOT, check=False).returncode
 

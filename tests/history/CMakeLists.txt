@@ -1,7 +1,7 @@
 # The check of client histories; see README.md. The system tests compile check_history themselves.
 add_library(history_checker STATIC checker.cc keyspace.cc)
 kvferry_batched(history_checker)
-target_compile_options(history_checker PRIVATE -O1 -g1)
+target_compile_options(history_checker PRIVATE -O1)
 target_include_directories(history_checker PUBLIC "${PROJECT_SOURCE_DIR}")
 target_link_libraries(history_checker PUBLIC kvf_flags)
 

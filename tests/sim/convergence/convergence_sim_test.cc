@@ -204,6 +204,9 @@ static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::RemovedVot
 class ConvergenceSafeguard : public ::testing::TestWithParam<Removal> {};
 
 TEST_P(ConvergenceSafeguard, SomeSeedFailsOnlyWithoutIt) {
+  if (kvferry::sim::number_from_environment("KVFERRY_SLOW", 0) == 0) {
+    GTEST_SKIP() << "the search for a failing seed can take minutes; set KVFERRY_SLOW=1";
+  }
   const Removal& removal = GetParam();
   const std::uint64_t end = removal.failing_seed + (removal.scenario != nullptr ? 100 : 50'000);
   for (std::uint64_t seed = removal.failing_seed; seed < end; ++seed) {

@@ -15,8 +15,6 @@
 namespace kvferry::lua::allocation_failure_test {
 namespace {
 
-static_assert(kCanFailAllocations, "tests are for builds with KVF_DCHECK");
-
 constexpr base::SteadyTime kStart{base::Seconds(1000)};
 
 constexpr const char* kPools = R"(
@@ -107,6 +105,11 @@ void for_each_allocation(const std::function<bool(std::uint64_t n)>& fails) {
 
 class AllocationFailure : public testing::TestWithParam<Vm::Failing>, private ConfigHost {
  protected:
+  void SetUp() override {
+    if (!kCanFailAllocations) {
+      GTEST_SKIP() << "only a debug build can make allocations fail; ./test --all has one";
+    }
+  }
   bool wants_messages() const override { return true; }
   void on_message(std::string_view /*text*/) override {}
   void on_cron_error(std::string_view /*text*/) override { ++cron_errors_; }
