@@ -1,7 +1,8 @@
 # kvferry_library(<module> GENERATED ... EXCLUDE ... DEPS ... LIBS ... TEST_DEPS ...)
 #
 # Defines the library kvf_<module> from every source in the current folder and its subfolders, plus the GENERATED sources and
-# minus those in EXCLUDE. When tests are built, the sources at the same path below tests/unit/ become the program <module>_test.
+# minus those in EXCLUDE. A subfolder with its own CMakeLists.txt is another module.
+# When tests are built, the sources at the same path below tests/unit/ become the program <module>_test.
 # DEPS are other modules (docs/style.md says which are allowed), LIBS are external libraries that only this module's sources
 # need, and TEST_DEPS are modules that only its tests need.
 include(GoogleTest)
@@ -48,6 +49,12 @@ function(kvferry_library module)
   list(APPEND sources ${arg_GENERATED})
   file(RELATIVE_PATH module_path "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")
   file(GLOB_RECURSE tests CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/unit/${module_path}/*.cc")
+  file(GLOB inner_modules RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" */CMakeLists.txt)
+  foreach(inner IN LISTS inner_modules)
+    cmake_path(GET inner PARENT_PATH folder)
+    list(FILTER sources EXCLUDE REGEX "^${folder}/")
+    list(FILTER tests EXCLUDE REGEX "/tests/unit/${module_path}/${folder}/")
+  endforeach()
   set(target kvf_${module})
   set(deps ${arg_DEPS})
   list(TRANSFORM deps PREPEND kvf_)

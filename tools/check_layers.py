@@ -20,7 +20,6 @@ FOLDER_FILES_MAX = 60
 SOURCE_SUFFIXES = {".h", ".cc"}
 # Folders whose C++ files get the checks that do not depend on modules.
 CODE_FOLDERS = ["include", "src", "tests", "fuzz", "bench"]
-GROUPS = ["protocol", "ring", "convergence"]  # Folders of src/ that hold modules and are none themselves.
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
 PUBLIC_INCLUDE = re.compile(r"^\s*#\s*include\s+<kvferry/")
@@ -66,7 +65,7 @@ def find_cycle(table):
     def below(module):
         names = set(table) - {module} if "all" in table[module] else table[module]
         return {other for name in names for other in table
-                if other != module and (other == name or other.startswith(name + "/") or name.startswith(other + "/"))}
+                if other != module and (covers(name, other, table) or (name not in table and other == module_of(name, table)))}
 
     done, path = set(), []
 
@@ -91,28 +90,27 @@ def find_cycle(table):
     return []
 
 
-def module_of(path):
-    """Returns the module of a path relative to src/, or "" for what lies in none."""
-    parts = path.split("/")
-    count = 2 if parts[0] in GROUPS else 1
-    return "/".join(parts[:count]) if len(parts) > count else ""
+def module_of(path: str, table: dict[str, set[str]]) -> str:
+    """Returns the innermost module that holds a path relative to src/, or "" for what lies in none."""
+    return max((module for module in table if path.startswith(module + "/")), key=len, default="")
+
+
+def covers(name: str, module: str, table: dict[str, set[str]]) -> bool:
+    """A name of the table stands for one module, or else for all modules in that folder."""
+    return module == name or (name not in table and module.startswith(name + "/"))
 
 
 def is_allowed(module, included, table):
     """Tells whether a file of `module` may include the header `included` (a path relative to src/)."""
     allowed = table[module]
-    target = module_of(included)
-    return ("all" in allowed or target == module or target in allowed or included in allowed
-            or any(target.startswith(name + "/") for name in allowed))
+    target = module_of(included, table)
+    return "all" in allowed or target == module or included in allowed or any(covers(name, target, table) for name in allowed)
 
 
 def check_includes(path, lines, table):
-    module = module_of(path)
+    module = module_of(path, table)
     if not module:
-        yield 1, "lies in no module"
-        return
-    if module not in table:
-        yield 1, f"module {module} has no row in the table of docs/style.md"
+        yield 1, "lies in no module of the table in docs/style.md"
         return
     for number, line in enumerate(lines, 1):
         if PUBLIC_INCLUDE.match(line) and module not in PUBLIC_MODULES:
@@ -120,7 +118,7 @@ def check_includes(path, lines, table):
         match = INCLUDE.match(line)
         if not match:
             continue
-        target = module_of(match[1])
+        target = module_of(match[1], table)
         if not target:
             yield number, f'include "{match[1]}" by its path below src/, or with <> when it is not ours'
         elif not is_allowed(module, match[1], table):
@@ -155,11 +153,11 @@ def private_names(text):
                 yield text.count("\n", 0, line.start()) + 1, found[1] or found[2]
 
 
-def check_private_names(root):
+def check_private_names(root, table):
     """Sources of a module are compiled in batches, where two functions of one name would be overloads of each other."""
     owners = {}
     for file in sorted((root / "src").rglob("*.cc")):
-        module = module_of(file.relative_to(root / "src").as_posix())
+        module = module_of(file.relative_to(root / "src").as_posix(), table)
         for number, name in private_names(file.read_text(encoding="utf-8")):
             owner = owners.setdefault((module, name), file)
             if owner != file:
@@ -168,13 +166,11 @@ def check_private_names(root):
 
 def check_modules(src, table):
     """Checks that the modules of the tree are those of the table."""
-    folders = {path.relative_to(src).as_posix() for path in src.glob("*") if path.is_dir()}
-    folders -= set(GROUPS)
-    for group in GROUPS:
-        folders |= {path.relative_to(src).as_posix() for path in (src / group).glob("*") if path.is_dir()}
-    for module in sorted(folders - set(table)):
+    groups = {parent for module in table for parent in Path(module).parents if parent.as_posix() not in table}
+    folders = {path.relative_to(src) for group in groups for path in (src / group).glob("*") if path.is_dir()} - groups
+    for module in sorted({folder.as_posix() for folder in folders} - set(table)):
         yield f"src/{module}:1: has no row in the table of docs/style.md"
-    for module in sorted(set(table) - folders):
+    for module in sorted(module for module in table if not (src / module).is_dir()):
         yield f"docs/style.md:1: the table names module {module}, which does not exist"
 
 
@@ -203,7 +199,7 @@ def check_tree(root):
         problems.append(f"docs/style.md:1: the table of modules has a cycle: {' -> '.join(cycle)}")
     problems += check_modules(root / "src", table)
     problems += check_folders(root)
-    problems += check_private_names(root)
+    problems += check_private_names(root, table)
     for folder in CODE_FOLDERS:
         for file in sorted((root / folder).rglob("*")):
             if file.suffix not in SOURCE_SUFFIXES or "node_modules" in file.parts:

@@ -124,6 +124,15 @@ def test_modules_and_rows_match(tree):
     assert "src/extra:1: has no row" in problems(tree)[0]
 
 
+def test_a_module_inside_another_has_its_own_row(tree):
+    (tree / "docs/style.md").write_text(TABLE.replace("| `app` |", "| `pool/redis` | `pool` | |\n| `app` |"))
+    put(tree, "src/pool/redis/README.md", "# redis\n")
+    put(tree, "src/pool/redis/x.cc", '#include "pool/a.h"\n')
+    assert problems(tree) == []
+    put(tree, "src/pool/x.cc", '#include "pool/redis/a.h"\n')
+    assert 'pool may not include "pool/redis/a.h"' in problems(tree)[0]
+
+
 def test_a_row_without_a_module_is_a_problem(tree):
     (tree / "docs/style.md").write_text(TABLE.replace("| `app` | all | |", "| `app` | all | |\n| `gone` | `base` | |"))
     assert "names module gone" in problems(tree)[0]
