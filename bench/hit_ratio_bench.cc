@@ -16,7 +16,7 @@
 
 #include "hits/policy.h"
 #include "hits/trace.h"
-#include "store/store.h"
+#include "store/cache/store.h"
 
 namespace kvferry::hits {
 namespace {

@@ -10,9 +10,9 @@
 
 #include <benchmark/benchmark.h>
 
-#include "backend/backend.h"
-#include "call/call.h"
-#include "net/loop.h"
+#include "core/call/call.h"
+#include "core/net/loop.h"
+#include "proxy/backend/backend.h"
 
 namespace kvferry::backend {
 namespace {

@@ -8,11 +8,11 @@
 
 #include <benchmark/benchmark.h>
 
-#include "protocol/memcache/meta_flags.h"
-#include "protocol/memcache/reply_parser.h"
-#include "protocol/memcache/request_parser.h"
-#include "protocol/memcache/token_walker.h"
-#include "protocol/memcache/value_scanner.h"
+#include "core/protocol/memcache/meta_flags.h"
+#include "core/protocol/memcache/reply_parser.h"
+#include "core/protocol/memcache/request_parser.h"
+#include "core/protocol/memcache/token_walker.h"
+#include "core/protocol/memcache/value_scanner.h"
 
 namespace kvferry::memcache {
 namespace {

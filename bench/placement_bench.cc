@@ -1,7 +1,7 @@
 // Cost of finding a key's server: hashing alone, and the whole selection on rings of three sizes.
 //
 //   placement_bench --benchmark_repetitions=5 --benchmark_report_aggregates_only=true
-#include "placement/placement.h"
+#include "proxy/placement/placement.h"
 
 #include <array>
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 #include <benchmark/benchmark.h>
 
-#include "placement/key_hash.h"
+#include "proxy/placement/key_hash.h"
 
 namespace kvferry::placement {
 namespace {

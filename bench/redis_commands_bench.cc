@@ -10,9 +10,9 @@
 
 #include <benchmark/benchmark.h>
 
-#include "protocol/redis_commands/command_errors.h"
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/redis_commands/key_places.h"
+#include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/key_places.h"
 
 namespace kvferry::redis {
 namespace {

@@ -15,13 +15,13 @@
 
 #include <benchmark/benchmark.h>
 
-#include "base/check.h"
-#include "base/memory_budget.h"
-#include "base/prefetch.h"
+#include "core/base/check.h"
+#include "core/base/memory_budget.h"
+#include "core/base/prefetch.h"
+#include "core/net/loop.h"
+#include "core/protocol/memcache/request_parser.h"
 #include "lua/config_state.h"
 #include "lua/worker_state.h"
-#include "net/loop.h"
-#include "protocol/memcache/request_parser.h"
 
 namespace kvferry {
 namespace {

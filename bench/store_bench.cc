@@ -1,5 +1,5 @@
 // What an operation of the store costs, without protocol and sockets.
-#include "store/store.h"
+#include "store/cache/store.h"
 
 #include <string>
 #include <vector>

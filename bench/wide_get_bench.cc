@@ -15,15 +15,15 @@
 
 #include <benchmark/benchmark.h>
 
-#include "base/check.h"
+#include "core/base/check.h"
+#include "core/net/loop.h"
+#include "core/protocol/memcache/request_parser.h"
+#include "core/protocol/memcache/token_walker.h"
 #include "lua/config_state.h"
 #include "lua/worker_state.h"
-#include "net/loop.h"
-#include "pool/mcp/mcp_backends.h"
-#include "pool/mcp/mcp_pool.h"
-#include "pool/memcache/pool.h"
-#include "protocol/memcache/request_parser.h"
-#include "protocol/memcache/token_walker.h"
+#include "proxy/pool/mcp/mcp_backends.h"
+#include "proxy/pool/mcp/mcp_pool.h"
+#include "proxy/pool/memcache/pool.h"
 
 namespace kvferry {
 namespace {

@@ -3,7 +3,7 @@
 //
 // Byte 0 chooses a reply to one key or a wide one, byte 1 the cuts; the rest is what a backend
 // sends.
-#include "protocol/memcache/any_reply_parser.h"
+#include "core/protocol/memcache/any_reply_parser.h"
 
 #include <cstddef>
 #include <cstdint>

@@ -9,10 +9,10 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/memcache/meta_flags.h"
+#include "core/protocol/memcache/request_parser.h"
+#include "core/protocol/memcache_binary/meta_request.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/memcache/meta_flags.h"
-#include "protocol/memcache/request_parser.h"
-#include "protocol/memcache_binary/meta_request.h"
 #include "tests/support/held_stream.h"
 
 namespace kvferry::memcache_binary {

@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
+#include "core/protocol/memcache/line_check.h"
+#include "core/protocol/memcache/request_parser.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/memcache/line_check.h"
-#include "protocol/memcache/request_parser.h"
-#include "route/chunks/chunk_format.h"
+#include "proxy/route/chunks/chunk_format.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   namespace memcache = kvferry::memcache;

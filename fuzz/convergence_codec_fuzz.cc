@@ -6,11 +6,11 @@
 #include <string>
 #include <string_view>
 
-#include "convergence/model/backup.h"
-#include "convergence/model/codec.h"
-#include "convergence/model/messages.h"
-#include "convergence/model/node_state.h"
 #include "fuzz/fuzz_support.h"
+#include "ring/model/backup.h"
+#include "ring/model/codec.h"
+#include "ring/model/messages.h"
+#include "ring/model/node_state.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -12,10 +12,10 @@
 #include <tuple>
 #include <vector>
 
-#include "convergence/members/messages.h"
-#include "convergence/model/codec.h"
-#include "convergence/model/messages.h"
 #include "fuzz/fuzz_support.h"
+#include "ring/members/messages.h"
+#include "ring/model/codec.h"
+#include "ring/model/messages.h"
 #include "tests/sim/convergence/cluster.h"
 
 namespace kvferry::convergence::sim {

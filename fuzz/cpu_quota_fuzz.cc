@@ -2,7 +2,7 @@
 //
 // The input is a list of files, each ended by '|'. The first is /proc/self/cgroup, and the others
 // are served in the order in which they are asked for. An empty one does not exist.
-#include "runtime/worker/cpu_quota.h"
+#include "server/runtime/worker/cpu_quota.h"
 
 #include <cstddef>
 #include <cstdint>

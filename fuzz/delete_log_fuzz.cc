@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "backend/deletes/delete_format.h"
 #include "fuzz/fuzz_support.h"
+#include "proxy/backend/deletes/delete_format.h"
 
 namespace kvferry::backend {
 namespace {

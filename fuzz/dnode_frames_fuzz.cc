@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/dnode/frame_parser.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/dnode/frame_parser.h"
 
 namespace kvferry::dnode {
 namespace {

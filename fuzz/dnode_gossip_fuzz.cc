@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/dnode/gossip.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/dnode/gossip.h"
 
 namespace kvferry::dnode {
 namespace {

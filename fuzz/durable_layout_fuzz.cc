@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
-#include "durable/engine/batch.h"
-#include "durable/layout.h"
 #include "fuzz/fuzz_support.h"
+#include "store/durable/engine/batch.h"
+#include "store/durable/layout.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   namespace durable = kvferry::durable;

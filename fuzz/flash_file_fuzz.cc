@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "flash/format.h"
 #include "fuzz/fuzz_support.h"
+#include "store/flash/format.h"
 
 namespace kvferry::flash {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "convergence/hints/hint_format.h"
 #include "fuzz/fuzz_support.h"
+#include "ring/hints/hint_format.h"
 
 namespace kvferry::convergence {
 namespace {

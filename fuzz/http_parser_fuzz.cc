@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "protocol/http/request.h"
+#include "core/protocol/http/request.h"
 
 namespace {
 

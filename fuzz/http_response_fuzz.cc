@@ -2,8 +2,8 @@
 #include <string>
 #include <string_view>
 
+#include "core/protocol/http/response_parser.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/http/response_parser.h"
 
 namespace {
 

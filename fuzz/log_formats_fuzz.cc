@@ -8,12 +8,12 @@
 #include <utility>
 #include <vector>
 
-#include "convergence/engine/ranges/courier.h"
-#include "convergence/engine/ranges/founding_plan.h"
-#include "convergence/engine/ranges/replay_plan.h"
-#include "convergence/engine/ranges/tenures.h"
-#include "convergence/engine/ranges/waitlist.h"
 #include "fuzz/fuzz_support.h"
+#include "ring/engine/ranges/courier.h"
+#include "ring/engine/ranges/founding_plan.h"
+#include "ring/engine/ranges/replay_plan.h"
+#include "ring/engine/ranges/tenures.h"
+#include "ring/engine/ranges/waitlist.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
-#include "base/check.h"
+#include "config/mcrouter/loader.h"
 #include "config/show.h"
-#include "mcrouter/loader.h"
+#include "core/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   namespace config = kvferry::config;

@@ -8,10 +8,10 @@
 #include <string>
 #include <string_view>
 
-#include "convergence/members/change.h"
-#include "convergence/members/messages.h"
-#include "convergence/model/codec.h"
 #include "fuzz/fuzz_support.h"
+#include "ring/members/change.h"
+#include "ring/members/messages.h"
+#include "ring/model/codec.h"
 
 namespace kvferry::convergence::members {
 namespace {

@@ -2,7 +2,7 @@
 // gives the same flags.
 //
 // Byte 0 chooses the command; the rest is what follows its key (and length).
-#include "protocol/memcache/meta_flags.h"
+#include "core/protocol/memcache/meta_flags.h"
 
 #include <array>
 #include <cstddef>
@@ -10,10 +10,10 @@
 #include <string>
 #include <string_view>
 
+#include "core/protocol/memcache/base64.h"
+#include "core/protocol/memcache/request_parser.h"
+#include "core/protocol/memcache/storage_args.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/memcache/base64.h"
-#include "protocol/memcache/request_parser.h"
-#include "protocol/memcache/storage_args.h"
 
 namespace kvferry::memcache {
 namespace {

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "cli/ring/node_plan.h"
 #include "fuzz/fuzz_support.h"
 #include "ring/membership/seeds.h"
+#include "server/cli/ring/node_plan.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::vector<std::string> added = {std::string(data, data + size), "other:a:dc1"};

@@ -1,7 +1,7 @@
 // What Redis servers send to subscribers: pieces give what the whole gives.
 //
 // Byte 0 is not used, byte 1 chooses the cuts; the rest is what a server sends.
-#include "pool/redis/pubsub/push_reader.h"
+#include "proxy/pool/redis/pubsub/push_reader.h"
 
 #include <cstddef>
 #include <cstdint>

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <utility>
 
-#include "convergence/log/replica.h"
 #include "fuzz/fuzz_support.h"
+#include "ring/log/replica.h"
 
 namespace kvferry::convergence::log {
 namespace {

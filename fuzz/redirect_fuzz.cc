@@ -1,12 +1,12 @@
 // A parsed redirect has a valid slot, views the input, and reads the same when it is written again.
-#include "backend/redirect.h"
+#include "proxy/backend/redirect.h"
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 
 #include "fuzz/fuzz_support.h"
-#include "placement/key_hash.h"
+#include "proxy/placement/key_hash.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using kvferry::backend::parse_redirect;

@@ -2,7 +2,7 @@
 //
 // Byte 0 names the rule, the rest is replies with a byte 0x1e between them. What is no reply, or an
 // error, is left out: links and RedisBroadcast see to that.
-#include "fanout/redis_merge.h"
+#include "proxy/fanout/redis_merge.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -12,11 +12,11 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/redis_commands/command_names.h"
+#include "core/protocol/resp/array_walker.h"
+#include "core/protocol/resp/reply_scanner.h"
 #include "fuzz/fuzz_support.h"
-#include "pool/redis/scan_cursor.h"
-#include "protocol/redis_commands/command_names.h"
-#include "protocol/resp/array_walker.h"
-#include "protocol/resp/reply_scanner.h"
+#include "proxy/pool/redis/scan_cursor.h"
 
 namespace kvferry::pool {
 namespace {

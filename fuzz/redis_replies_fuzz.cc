@@ -10,13 +10,13 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/key_places.h"
+#include "core/protocol/redis_commands/learned_commands.h"
+#include "core/protocol/redis_commands/reply_lifter.h"
+#include "core/protocol/resp/reply_scanner.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/redis_commands/command_errors.h"
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/redis_commands/key_places.h"
-#include "protocol/redis_commands/learned_commands.h"
-#include "protocol/redis_commands/reply_lifter.h"
-#include "protocol/resp/reply_scanner.h"
 
 namespace kvferry::redis {
 namespace {

@@ -1,6 +1,6 @@
 // ReplyCursor ends a value where ReplyScanner does, and returns only views into its input. The
 // words of an array, and the keys of an invalidation, give the same bytes when written again.
-#include "protocol/resp/reply_cursor.h"
+#include "core/protocol/resp/reply_cursor.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/resp/reply_scanner.h"
+#include "core/protocol/resp/request_writer.h"
 #include "fuzz/fuzz_support.h"
-#include "pool/redis/tracking/invalidation_feed.h"
-#include "protocol/resp/reply_scanner.h"
-#include "protocol/resp/request_writer.h"
+#include "proxy/pool/redis/tracking/invalidation_feed.h"
 
 namespace kvferry::resp {
 namespace {

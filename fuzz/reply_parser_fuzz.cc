@@ -2,7 +2,7 @@
 // scanner of a merge finds the same items in them.
 //
 // Byte 0 chooses the kind of reply, byte 1 the cuts; the rest is what a backend sends.
-#include "protocol/memcache/reply_parser.h"
+#include "core/protocol/memcache/reply_parser.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/memcache/value_scanner.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/memcache/value_scanner.h"
 
 namespace kvferry::memcache {
 namespace {

@@ -2,7 +2,7 @@
 // and what was accepted is accepted again alone.
 //
 // Byte 0 chooses limits, byte 1 the cuts; the rest is what a client sends.
-#include "protocol/memcache/request_parser.h"
+#include "core/protocol/memcache/request_parser.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/memcache/token_walker.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/memcache/token_walker.h"
 #include "tests/support/held_stream.h"
 
 namespace kvferry::memcache {

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/resp/reply_scanner.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/resp/reply_scanner.h"
 
 namespace kvferry::resp {
 namespace {

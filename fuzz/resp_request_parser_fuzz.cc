@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/resp/pipeline_keys.h"
+#include "core/protocol/resp/request_parser.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/resp/pipeline_keys.h"
-#include "protocol/resp/request_parser.h"
 #include "tests/support/held_stream.h"
 
 namespace kvferry::resp {

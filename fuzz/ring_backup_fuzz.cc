@@ -7,13 +7,13 @@
 #include <string>
 #include <string_view>
 
-#include "cli/backup/backup_file.h"
-#include "cli/backup/staged_file.h"
-#include "cli/redis_connection.h"
-#include "convergence/model/backup.h"
-#include "convergence/model/batch.h"
-#include "convergence/stores/values.h"
 #include "fuzz/fuzz_support.h"
+#include "ring/model/backup.h"
+#include "ring/model/batch.h"
+#include "ring/stores/values.h"
+#include "server/cli/backup/backup_file.h"
+#include "server/cli/backup/staged_file.h"
+#include "server/cli/redis_connection.h"
 
 namespace kvferry::cli {
 namespace {

@@ -13,8 +13,8 @@
 #include <string_view>
 
 #include "fuzz/fuzz_support.h"
-#include "store/snapshot_reader.h"
-#include "store/snapshot_writer.h"
+#include "store/cache/snapshot_reader.h"
+#include "store/cache/snapshot_writer.h"
 
 namespace kvferry::store {
 namespace {

@@ -1,12 +1,12 @@
 // DNS responses with SRV records: the servers are distinct and sorted, and have usable addresses
 // and weights.
-#include "net/srv_answer.h"
+#include "core/net/srv_answer.h"
 
 #include <string>
 
 #include "fuzz/fuzz_support.h"
-#include "placement/address_pattern.h"
-#include "topology/dns_servers.h"
+#include "proxy/placement/address_pattern.h"
+#include "proxy/topology/dns_servers.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using kvferry::fuzz::require;

@@ -7,14 +7,14 @@
 #include <string_view>
 #include <vector>
 
-#include "convergence/stores/dialect.h"
-#include "convergence/stores/memcached_dump.h"
-#include "convergence/stores/redis_log/redis_recorder.h"
-#include "convergence/stores/resp_text.h"
-#include "convergence/stores/saved_state.h"
-#include "convergence/stores/values.h"
+#include "core/protocol/memcache/request_parser.h"
 #include "fuzz/fuzz_support.h"
-#include "protocol/memcache/request_parser.h"
+#include "ring/stores/dialect.h"
+#include "ring/stores/memcached_dump.h"
+#include "ring/stores/redis_log/redis_recorder.h"
+#include "ring/stores/resp_text.h"
+#include "ring/stores/saved_state.h"
+#include "ring/stores/values.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -2,7 +2,7 @@
 //
 // The first byte chooses between a store that must keep everything and one that has to evict; the
 // others are what random decisions are made of.
-#include "tests/unit/store/store_model.h"
+#include "tests/unit/store/cache/store_model.h"
 
 #include <cstddef>
 #include <cstdint>

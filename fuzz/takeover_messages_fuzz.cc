@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "core/takeover/messages.h"
 #include "fuzz/fuzz_support.h"
-#include "takeover/messages.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   namespace takeover = kvferry::takeover;

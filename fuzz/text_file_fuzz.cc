@@ -1,12 +1,12 @@
 // Decoded text has no CRLF, and text that was converted from UTF-16 is valid UTF-8.
-#include "base/text_file.h"
+#include "core/base/text_file.h"
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
-#include "base/json_text.h"
+#include "core/base/json_text.h"
 #include "fuzz/fuzz_support.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -8,11 +8,11 @@
 #include <string_view>
 
 #include "fuzz/fuzz_support.h"
-#include "placement/address_pattern.h"
-#include "topology/cluster_view.h"
-#include "topology/layout_servers.h"
-#include "topology/role_replies.h"
-#include "topology/sentinel_replies.h"
+#include "proxy/placement/address_pattern.h"
+#include "proxy/topology/cluster_view.h"
+#include "proxy/topology/layout_servers.h"
+#include "proxy/topology/role_replies.h"
+#include "proxy/topology/sentinel_replies.h"
 
 namespace {
 

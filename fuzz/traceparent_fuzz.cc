@@ -1,6 +1,6 @@
 // The trace context of a peer's frame: an accepted text names valid ids, and composing them again
 // gives the same text apart from its flags.
-#include "observe/traceparent.h"
+#include "proxy/observe/traceparent.h"
 
 #include <cstddef>
 #include <cstdint>

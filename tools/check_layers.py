@@ -25,7 +25,7 @@ INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
 PUBLIC_INCLUDE = re.compile(r"^\s*#\s*include\s+<kvferry/")
 # An installed header may include its siblings and the standard library, whose headers have no suffix.
 FOREIGN_INCLUDE = re.compile(r"^\s*#\s*include\s+(?!<kvferry/\w+\.h>|<\w+>)")
-PUBLIC_MODULES = {"embed", "cli"}  # These may include the installed headers.
+PUBLIC_MODULES = {"server/embed", "server/cli"}  # These may include the installed headers.
 USING_NAMESPACE = re.compile(r"^\s*using\s+namespace\b")
 # An open end needs the number of an issue right behind it.
 OPEN_END = re.compile(r"\b(?:TODO|FIXME|XXX)\b(?!\(#\d+\))")

@@ -62,7 +62,7 @@ def affected_targets(targets: list[Target], paths: list[str] | None) -> list[Tar
     if paths is None or any(path.startswith(SHARED_INPUTS) for path in inputs):
         return targets
     known = {folder for target in targets for folder in target.folders}
-    inputs = [path.replace("include/kvferry/", "src/embed/") for path in inputs]
+    inputs = [path.replace("include/kvferry/", "src/server/embed/") for path in inputs]
     folders = {next((str(parent) for parent in Path(path).parents if str(parent) in known), "") for path in inputs}
     changed = {target.name for target in targets if target.folders & folders}
     return [target for target in targets if target.name in changed or target.dependencies & changed]

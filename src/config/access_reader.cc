@@ -6,15 +6,15 @@
 #include <optional>
 #include <utility>
 
-#include "base/text.h"
-#include "base/text_file.h"
 #include "config/advice/idle_keys.h"
 #include "config/reader.h"
 #include "config/syntax/secret.h"
 #include "config/syntax/suggest.h"
-#include "protocol/redis_commands/command_ids.h"
-#include "protocol/redis_commands/command_names.h"
-#include "protocol/redis_commands/command_table.h"
+#include "core/base/text.h"
+#include "core/base/text_file.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_names.h"
+#include "core/protocol/redis_commands/command_table.h"
 
 namespace kvferry::config {
 namespace {

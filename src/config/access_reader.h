@@ -11,12 +11,12 @@
 #include <string_view>
 #include <vector>
 
-#include "acl/command_rules.h"
-#include "acl/user_list.h"
-#include "base/result.h"
 #include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/problem.h"
+#include "core/base/result.h"
+#include "proxy/acl/command_rules.h"
+#include "proxy/acl/user_list.h"
 
 namespace kvferry::config {
 

@@ -16,10 +16,10 @@
 #include <string>
 #include <type_traits>
 
-#include "base/clock.h"
 #include "config/keys/key_table.h"
 #include "config/pools/pool_draft.h"
 #include "config/writer.h"
+#include "core/base/clock.h"
 
 namespace kvferry::config {
 

@@ -8,8 +8,6 @@
 #include <strings.h>
 #include <system_error>
 
-#include "base/result.h"
-#include "base/text_file.h"
 #include "config/access_reader.h"
 #include "config/advice/key_advice.h"
 #include "config/advice/model_advice.h"
@@ -22,6 +20,8 @@
 #include "config/syntax/source.h"
 #include "config/syntax/suggest.h"
 #include "config/syntax/yaml_tree.h"
+#include "core/base/result.h"
+#include "core/base/text_file.h"
 
 namespace kvferry::config {
 namespace {

@@ -11,13 +11,13 @@
 #include <string_view>
 #include <vector>
 
-#include "backend/options.h"
-#include "base/clock.h"
-#include "base/log.h"
 #include "config/problem.h"
-#include "net/tls_options.h"
-#include "protocol/redis_commands/extra_commands.h"
-#include "route/route_spec.h"
+#include "core/base/clock.h"
+#include "core/base/log.h"
+#include "core/net/tls_options.h"
+#include "core/protocol/redis_commands/extra_commands.h"
+#include "proxy/backend/options.h"
+#include "proxy/route/route_spec.h"
 
 namespace kvferry::config {
 

@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-#include "base/json_text.h"
+#include "core/base/json_text.h"
 
 namespace kvferry::config {
 namespace {

@@ -4,14 +4,14 @@
 #include <fmt/format.h>
 #include <utility>
 
-#include "base/check.h"
-#include "base/number_text.h"
 #include "config/choices.h"
 #include "config/keys/key_sections.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/secret.h"
 #include "config/syntax/suggest.h"
 #include "config/syntax/variables.h"
+#include "core/base/check.h"
+#include "core/base/number_text.h"
 
 namespace kvferry::config {
 namespace {

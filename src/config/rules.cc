@@ -12,7 +12,7 @@
 #include "config/pools/credentials_reader.h"
 #include "config/pools/topology_rules.h"
 #include "config/syntax/address_text.h"
-#include "placement/server_label.h"
+#include "proxy/placement/server_label.h"
 
 namespace kvferry::config {
 namespace {

@@ -11,7 +11,7 @@
 #include "config/field.h"
 #include "config/reader.h"
 #include "config/syntax/secret.h"
-#include "net/tls_context.h"
+#include "core/net/tls_context.h"
 
 namespace kvferry::config {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "config/keys/key_table.h"
 #include "config/problem.h"
-#include "net/tls_options.h"
+#include "core/net/tls_options.h"
 
 namespace kvferry::config {
 

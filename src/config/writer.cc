@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/text.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/secret.h"
+#include "core/base/check.h"
+#include "core/base/text.h"
 
 namespace kvferry::config {
 

@@ -13,10 +13,10 @@
 #include <type_traits>
 #include <vector>
 
-#include "base/clock.h"
 #include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/syntax/yaml_text.h"
+#include "core/base/clock.h"
 
 namespace kvferry::config {
 

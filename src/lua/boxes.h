@@ -10,9 +10,9 @@
 // Threads: the worker that owns the Lua state.
 #pragma once
 
+#include "core/request/route_reply.h"
+#include "core/request/route_request.h"
 #include "lua/stack.h"
-#include "request/route_reply.h"
-#include "request/route_request.h"
 
 namespace kvferry::lua {
 

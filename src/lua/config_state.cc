@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/text_file.h"
+#include "core/base/text_file.h"
 #include "lua/bindings/config_numbers.h"
 #include "lua/bindings/constants.h"
 #include "lua/log_line.h"

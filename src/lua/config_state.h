@@ -16,14 +16,14 @@
 #include <utility>
 #include <vector>
 
-#include "base/clock.h"
-#include "base/result.h"
+#include "core/base/clock.h"
+#include "core/base/result.h"
+#include "core/net/tls_context.h"
 #include "lua/config_value.h"
 #include "lua/globals.h"
 #include "lua/vm.h"
 #include "lua/worker_state.h"
-#include "net/tls_context.h"
-#include "pool/mcp/mcp_options.h"
+#include "proxy/pool/mcp/mcp_options.h"
 
 namespace kvferry::lua {
 

@@ -14,10 +14,10 @@
 
 #include <lua.hpp>
 
-#include "base/result.h"
-#include "pool/mcp/mcp_options.h"
+#include "core/base/result.h"
+#include "proxy/pool/mcp/mcp_options.h"
+#include "proxy/route/token_bucket.h"
 #include "ring/topology/consistency.h"
-#include "route/token_bucket.h"
 
 namespace kvferry::lua {
 

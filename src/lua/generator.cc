@@ -5,13 +5,13 @@
 #include <span>
 #include <utility>
 
-#include "base/check.h"
-#include "base/prefetch.h"
+#include "core/base/check.h"
+#include "core/base/prefetch.h"
+#include "core/request/redis_answers.h"
 #include "lua/native_hook.h"
 #include "lua/script_slot.h"
 #include "lua/worker_state.h"
-#include "pool/mcp/mcp_pool.h"
-#include "request/redis_answers.h"
+#include "proxy/pool/mcp/mcp_pool.h"
 
 namespace kvferry::lua {
 

@@ -17,13 +17,13 @@
 #include <string_view>
 #include <vector>
 
-#include "base/object_pool.h"
+#include "core/base/object_pool.h"
+#include "core/net/loop.h"
 #include "lua/hookable.h"
 #include "lua/plain_function.h"
 #include "lua/stack.h"
 #include "lua/tickets.h"
-#include "net/loop.h"
-#include "route/route_child.h"
+#include "proxy/route/route_child.h"
 
 namespace kvferry::lua {
 

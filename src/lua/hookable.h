@@ -11,10 +11,10 @@
 #include <cstdint>
 #include <string_view>
 
-#include "call/call.h"
-#include "fanout/multiget.h"
-#include "protocol/memcache/request.h"
-#include "route/routing_target.h"
+#include "core/call/call.h"
+#include "core/protocol/memcache/request.h"
+#include "proxy/fanout/multiget.h"
+#include "proxy/route/routing_target.h"
 
 namespace kvferry::pool {
 class McpPool;

@@ -5,12 +5,12 @@
 #include <set>
 #include <utility>
 
-#include "call/wide_get.h"
-#include "fanout/redis_parts.h"
-#include "fanout/split_get.h"
-#include "protocol/redis_commands/command_traits.h"
-#include "request/redis_answers.h"
-#include "request/route_command.h"
+#include "core/call/wide_get.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "core/request/redis_answers.h"
+#include "core/request/route_command.h"
+#include "proxy/fanout/redis_parts.h"
+#include "proxy/fanout/split_get.h"
 
 namespace kvferry::lua {
 

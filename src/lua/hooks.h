@@ -23,13 +23,13 @@
 #include <utility>
 #include <vector>
 
-#include "call/call.h"
-#include "call/target.h"
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
 #include "lua/hookable.h"
 #include "lua/passed_gets.h"
 #include "lua/redis_hooks.h"
 #include "lua/script_stats.h"
-#include "net/loop.h"
 
 namespace kvferry::lua {
 

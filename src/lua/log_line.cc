@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "call/answerer.h"
+#include "core/call/answerer.h"
 #include "lua/bindings/redis_objects.h"
 
 namespace kvferry::lua {

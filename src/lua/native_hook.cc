@@ -6,12 +6,12 @@
 #include <random>
 #include <utility>
 
-#include "base/check.h"
+#include "core/base/check.h"
 #include "lua/generator.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
-#include "pool/mcp/mcp_pool.h"
-#include "route/replicating_routes.h"
+#include "proxy/pool/mcp/mcp_pool.h"
+#include "proxy/route/replicating_routes.h"
 
 namespace kvferry::lua {
 

@@ -16,7 +16,7 @@
 
 #include "lua/hookable.h"
 #include "lua/stack.h"
-#include "route/route_factory.h"
+#include "proxy/route/route_factory.h"
 
 namespace kvferry::lua {
 

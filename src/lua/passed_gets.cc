@@ -1,8 +1,8 @@
 #include "lua/passed_gets.h"
 
-#include "fanout/split_get.h"
-#include "protocol/memcache/line_check.h"
-#include "protocol/memcache/token_walker.h"
+#include "core/protocol/memcache/line_check.h"
+#include "core/protocol/memcache/token_walker.h"
+#include "proxy/fanout/split_get.h"
 
 namespace kvferry::lua {
 

@@ -8,10 +8,10 @@
 // Threads:   one worker.
 #pragma once
 
+#include "core/net/loop.h"
 #include "lua/hookable.h"
 #include "lua/script_stats.h"
-#include "net/loop.h"
-#include "pool/mcp/mcp_gets.h"
+#include "proxy/pool/mcp/mcp_gets.h"
 
 namespace kvferry::lua {
 

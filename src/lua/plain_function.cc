@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "request/route_request.h"
+#include "core/request/route_request.h"
 
 namespace kvferry::lua {
 

@@ -17,12 +17,12 @@
 #include <string_view>
 #include <vector>
 
-#include "base/delegate.h"
-#include "call/call.h"
-#include "call/target.h"
+#include "core/base/delegate.h"
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/request/redis_ask.h"
 #include "lua/script_stats.h"
 #include "lua/stack.h"
-#include "request/redis_ask.h"
 
 namespace kvferry::lua {
 

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "base/text.h"
+#include "core/base/text.h"
+#include "core/protocol/redis_commands/command_names.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "core/request/redis_ask.h"
 #include "lua/stack.h"
-#include "protocol/redis_commands/command_names.h"
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/redis_commands/command_traits.h"
-#include "request/redis_ask.h"
-#include "route/command_choice.h"
+#include "proxy/route/command_choice.h"
 
 namespace kvferry::lua {
 

@@ -17,7 +17,7 @@
 
 #include <lua.hpp>
 
-#include "protocol/redis_commands/command.h"
+#include "core/protocol/redis_commands/command.h"
 
 namespace kvferry::lua {
 

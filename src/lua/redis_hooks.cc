@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <string_view>
 
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/resp/words.h"
-#include "request/route_command.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/resp/words.h"
+#include "core/request/route_command.h"
 
 namespace kvferry::lua {
 

@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
+#include "core/request/redis_ask.h"
 #include "lua/hookable.h"
 #include "lua/redis_cover.h"
-#include "request/redis_ask.h"
 
 namespace kvferry::lua {
 

@@ -5,12 +5,12 @@
 #include <memory>
 #include <utility>
 
+#include "core/request/redis_answers.h"
+#include "core/request/route_command.h"
 #include "lua/native_hook.h"
 #include "lua/redis_cover.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
-#include "request/redis_answers.h"
-#include "request/route_command.h"
 
 namespace kvferry::lua {
 

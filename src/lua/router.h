@@ -14,10 +14,10 @@
 #include <unordered_map>
 #include <vector>
 
-#include "fanout/redis_divider.h"
 #include "lua/generator.h"
 #include "lua/hookable.h"
 #include "lua/redis_hooks.h"
+#include "proxy/fanout/redis_divider.h"
 
 namespace kvferry::lua {
 

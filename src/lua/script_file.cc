@@ -8,8 +8,8 @@
 #include <string_view>
 #include <sys/stat.h>
 
-#include "base/number_text.h"
-#include "base/text_file.h"
+#include "core/base/number_text.h"
+#include "core/base/text_file.h"
 #include "lua/stack.h"
 
 namespace kvferry::lua {

@@ -3,8 +3,8 @@
 
 #include <utility>
 
-#include "base/check.h"
-#include "base/prefetch.h"
+#include "core/base/check.h"
+#include "core/base/prefetch.h"
 #include "lua/generator.h"
 #include "lua/worker_state.h"
 

@@ -21,14 +21,14 @@
 #include <string_view>
 #include <vector>
 
-#include "call/call.h"
-#include "call/target.h"
+#include "core/call/call.h"
+#include "core/call/target.h"
 #include "lua/boxes.h"
 #include "lua/plain_function.h"
 #include "lua/stack.h"
 #include "lua/tickets.h"
-#include "route/context.h"
-#include "route/routing_target.h"
+#include "proxy/route/context.h"
+#include "proxy/route/routing_target.h"
 
 namespace kvferry::lua {
 

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/check.h"
-#include "base/printable.h"
+#include "core/base/check.h"
+#include "core/base/printable.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/generator.h"
 #include "lua/script_slot.h"

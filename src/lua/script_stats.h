@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "base/counter.h"
-#include "protocol/memcache/command.h"
+#include "core/base/counter.h"
+#include "core/protocol/memcache/command.h"
 
 namespace kvferry::lua {
 

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "base/check.h"
+#include "core/base/check.h"
 #include "lua/bindings/string_patterns.h"
 #include "lua/script_file.h"
 

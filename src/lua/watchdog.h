@@ -11,7 +11,7 @@
 #include <csignal>
 #include <ctime>
 
-#include "base/delegate.h"
+#include "core/base/delegate.h"
 
 namespace kvferry::lua {
 

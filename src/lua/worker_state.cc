@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "call/answerer.h"
+#include "core/call/answerer.h"
 #include "lua/boxes.h"
 #include "lua/config_state.h"
 #include "lua/log_line.h"

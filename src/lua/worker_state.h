@@ -17,9 +17,11 @@
 #include <unordered_set>
 #include <vector>
 
-#include "base/result.h"
-#include "call/call.h"
-#include "call/target.h"
+#include "core/base/result.h"
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
+#include "core/request/route_reply.h"
 #include "lua/bindings/constants.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/config_value.h"
@@ -30,9 +32,7 @@
 #include "lua/script_stats.h"
 #include "lua/tickets.h"
 #include "lua/vm.h"
-#include "net/loop.h"
-#include "request/route_reply.h"
-#include "route/routing_target.h"
+#include "proxy/route/routing_target.h"
 
 namespace kvferry::local {
 class NearStores;

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/unit/ring/replication/ring_request.h"
+#include "tests/unit/ring/dynomite/ring_request.h"
 
 namespace kvferry::sim {
 

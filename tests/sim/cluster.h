@@ -19,8 +19,8 @@
 #include <tuple>
 #include <vector>
 
-#include "base/memory_budget.h"
-#include "ring/replication/coordinator.h"
+#include "core/base/memory_budget.h"
+#include "ring/dynomite/coordinator.h"
 #include "tests/sim/gossip_ring.h"
 
 namespace kvferry::sim {

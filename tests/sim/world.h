@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/clock.h"
+#include "core/base/clock.h"
 
 namespace kvferry::sim {
 

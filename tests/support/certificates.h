@@ -9,7 +9,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include "base/check.h"
+#include "core/base/check.h"
 
 namespace kvferry::test {
 

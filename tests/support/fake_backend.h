@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
-#include "net/loop.h"
-#include "net/stream.h"
+#include "core/net/loop.h"
+#include "core/net/stream.h"
 
 namespace kvferry::test {
 

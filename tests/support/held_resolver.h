@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "net/address.h"
-#include "net/resolver.h"
+#include "core/net/address.h"
+#include "core/net/resolver.h"
 
 namespace kvferry::test {
 

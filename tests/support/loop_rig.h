@@ -10,11 +10,11 @@
 
 #include <gtest/gtest.h>
 
-#include "base/check.h"
-#include "base/memory_budget.h"
-#include "net/address.h"
-#include "net/loop.h"
-#include "net/timer.h"
+#include "core/base/check.h"
+#include "core/base/memory_budget.h"
+#include "core/net/address.h"
+#include "core/net/loop.h"
+#include "core/net/timer.h"
 #include "tests/support/usable_engines.h"
 
 namespace kvferry::test {

@@ -7,7 +7,7 @@
 
 #include <lua.hpp>
 
-#include "base/check.h"
+#include "core/base/check.h"
 #include "lua/stack.h"
 #include "lua/vm.h"
 

@@ -7,10 +7,10 @@
 
 #include <gtest/gtest.h>
 
-#include "call/call.h"
-#include "call/target.h"
-#include "net/loop.h"
-#include "protocol/memcache/request_parser.h"
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
+#include "core/protocol/memcache/request_parser.h"
 
 namespace kvferry::test {
 

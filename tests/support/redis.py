@@ -12,7 +12,7 @@ from support.process import Process, is_listening, wait_for
 from support.wire import Wire, pattern_of
 
 DATA = Path(__file__).resolve().parents[1] / "data" / "redis"
-COMMANDS = Path(__file__).resolve().parents[2] / "src" / "protocol" / "redis_commands" / "commands.csv"
+COMMANDS = Path(__file__).resolve().parents[2] / "src" / "core" / "protocol" / "redis_commands" / "commands.csv"
 AGGREGATES = {b"*": 1, b"~": 1, b">": 1, b"%": 2}
 COUNTED = b"$=!"  # Types whose bytes are counted.
 

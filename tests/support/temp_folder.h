@@ -9,7 +9,7 @@
 #include <string_view>
 #include <system_error>
 
-#include "base/check.h"
+#include "core/base/check.h"
 
 namespace kvferry::test {
 

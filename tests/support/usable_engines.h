@@ -4,7 +4,7 @@
 #include <iostream>
 #include <vector>
 
-#include "net/uring_support.h"
+#include "core/net/uring_support.h"
 
 namespace kvferry::net {
 

@@ -25,7 +25,7 @@ def test_browsers_get_the_page_and_other_clients_the_list_of_routes(kvferry):
         assert admin.request("", **headers)[2].startswith("kvferry admin\n\nGET /  this list\n")
     status, fields, page = admin.request("", Accept=BROWSER_ACCEPTS)
     assert (status, fields.get_content_type()) == (200, "text/html")
-    assert page == (ROOT / "src/dashboard/web/index.html").read_text()
+    assert page == (ROOT / "src/server/dashboard/web/index.html").read_text()
     policy = fields["Content-Security-Policy"]
     assert policy.startswith("default-src 'none';") and not re.search(r"unsafe|\*|https?:|data:", policy)
 
@@ -34,7 +34,7 @@ def test_only_the_files_need_no_token(kvferry):
     admin = AdminPort("s3cret")
     kvferry(store() + "kvferry:\n" + admin.settings)
     assert admin.request("", Accept=BROWSER_ACCEPTS)[0] == 200
-    files = [file for file in (ROOT / "src/dashboard/web").iterdir() if file.suffix in (".js", ".css", ".svg")]
+    files = [file for file in (ROOT / "src/server/dashboard/web").iterdir() if file.suffix in (".js", ".css", ".svg")]
     assert files
     for file in files:
         assert admin.request("dashboard/" + file.name)[::2] == (200, file.read_text())

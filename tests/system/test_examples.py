@@ -70,7 +70,7 @@ def test_the_embedding_example_builds_against_a_moved_installation_and_runs(tmp_
     assert {file.parent for file in EMBED_FILES} == {EXAMPLES / "embed"}
     assert sum(len(file.read_text().splitlines()) for file in EMBED_FILES) <= EMBED_LINES_MAX
     build = kvferry_support.program().parent
-    if not (build / "src/embed/cmake_install.cmake").exists():
+    if not (build / "src/server/embed/cmake_install.cmake").exists():
         pytest.skip("the program is not in its build folder, which has the library")
 
     def call(*argv):

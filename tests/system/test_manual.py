@@ -39,7 +39,7 @@ def test_the_store_has_the_listed_commands_and_no_others_for_data(client):
     listed = set(re.findall(r"`(\w+)`", table.lower()))
     client.command("AUTH", "secret")
     served = set()
-    for row in csv.DictReader((ROOT / "src/protocol/redis_commands/commands.csv").read_text().splitlines()):
+    for row in csv.DictReader((ROOT / "src/core/protocol/redis_commands/commands.csv").read_text().splitlines()):
         if row["name"] in listed or {"read", "write"} & set(row["categories"].split()):
             words = row["name"].split("|")
             reply = client.command(*words, *["1"] * (abs(int(row["arity"])) - len(words)))

@@ -1,6 +1,6 @@
 """Every command of the table, to a redis-server and to kvferry before another one of the same contents: the replies are equal byte for byte.
 
-Each row of src/protocol/redis_commands/commands.csv gets requests that are written down (tests/data/redis/arguments.txt), ones with wrong counts, and
+Each row of src/core/protocol/redis_commands/commands.csv gets requests that are written down (tests/data/redis/arguments.txt), ones with wrong counts, and
 ones by chance; in both versions of the protocol, in one piece, byte by byte and as lines. Then comes a mixture of all in pipelines.
 What is meant to differ is read from docs/compatibility.md: any other difference is a failure, and so is a row there without one.
 The same runs through a ring of three nodes, with requests in one piece and a fifth of the mixture.

@@ -420,7 +420,7 @@ def test_status_warns_of_a_peer_certificate_that_expires_soon(tmp_path):
                          re.MULTILINE)
 
 
-# The following functions encode the structs of src/convergence/members/messages.h.
+# The following functions encode the structs of src/ring/members/messages.h.
 HELLO_FRAME = 67
 HELLO_EPOCH = 2 ** 64 - 1
 REFUSAL = b"-"

@@ -17,7 +17,7 @@ def target(name, folder, *dependencies):
 TARGETS = [
     target("kvf_base", "src/base"), target("base_test", "tests/unit/base", "kvf_base"),
     target("kvf_lua", "src/lua", "kvf_base"), target("lua_test", "tests/unit/lua", "kvf_lua", "kvf_base"),
-    target("kvf_embed", "src/embed", "kvf_base"), target("embed_test", "tests/unit/embed", "kvf_embed", "kvf_base"),
+    target("kvf_embed", "src/server/embed", "kvf_base"), target("embed_test", "tests/unit/embed", "kvf_embed", "kvf_base"),
 ]
 EVERY_TEST = ["base_test", "lua_test", "embed_test"]
 

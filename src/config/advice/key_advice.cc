@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/text.h"
 #include "config/pools/pool_reader.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/suggest.h"
+#include "core/base/text.h"
 
 namespace kvferry::config {
 namespace {

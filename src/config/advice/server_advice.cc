@@ -12,7 +12,7 @@
 
 #include "config/syntax/address_text.h"
 #include "config/syntax/source.h"
-#include "placement/address_pattern.h"
+#include "proxy/placement/address_pattern.h"
 
 namespace kvferry::config {
 namespace {

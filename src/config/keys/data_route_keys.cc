@@ -3,7 +3,7 @@
 
 #include "config/choices.h"
 #include "config/routes/route_arguments.h"
-#include "placement/mcrouter_hash.h"
+#include "proxy/placement/mcrouter_hash.h"
 
 namespace kvferry::config {
 namespace {

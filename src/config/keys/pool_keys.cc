@@ -4,7 +4,6 @@
 #include <span>
 #include <vector>
 
-#include "base/clock.h"
 #include "config/access_reader.h"
 #include "config/choices.h"
 #include "config/field.h"
@@ -17,7 +16,8 @@
 #include "config/routes/route_arguments.h"
 #include "config/syntax/output_limit_text.h"
 #include "config/tls_reader.h"
-#include "placement/mcrouter_hash.h"
+#include "core/base/clock.h"
+#include "proxy/placement/mcrouter_hash.h"
 
 namespace kvferry::config {
 namespace {

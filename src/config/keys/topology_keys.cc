@@ -16,8 +16,8 @@
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
 #include "config/writer.h"
-#include "placement/address_pattern.h"
-#include "placement/server_label.h"
+#include "proxy/placement/address_pattern.h"
+#include "proxy/placement/server_label.h"
 
 namespace kvferry::config {
 namespace {

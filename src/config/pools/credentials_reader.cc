@@ -8,7 +8,7 @@
 #include "config/field.h"
 #include "config/pools/pool_reader.h"
 #include "config/reader.h"
-#include "placement/server_match.h"
+#include "proxy/placement/server_match.h"
 
 namespace kvferry::config {
 namespace {

@@ -6,12 +6,12 @@
 #include <string_view>
 #include <utility>
 
-#include "base/text.h"
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/reader.h"
-#include "protocol/redis_commands/command_names.h"
-#include "protocol/redis_commands/command_table.h"
+#include "core/base/text.h"
+#include "core/protocol/redis_commands/command_names.h"
+#include "core/protocol/redis_commands/command_table.h"
 
 namespace kvferry::config {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "config/keys/key_table.h"
 #include "config/model.h"
-#include "protocol/redis_commands/extra_commands.h"
+#include "core/protocol/redis_commands/extra_commands.h"
 
 namespace kvferry::config {
 

@@ -9,7 +9,7 @@
 
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
-#include "protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/command_table.h"
 
 namespace kvferry::config {
 namespace {

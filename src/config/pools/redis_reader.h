@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "backend/options.h"
 #include "config/keys/key_table.h"
 #include "config/reader.h"
+#include "proxy/backend/options.h"
 
 namespace kvferry::config {
 

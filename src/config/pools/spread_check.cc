@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 #include <vector>
 
-#include "placement/hash_range.h"
-#include "placement/placement.h"
+#include "proxy/placement/hash_range.h"
+#include "proxy/placement/placement.h"
 
 namespace kvferry::config {
 namespace {

@@ -10,10 +10,10 @@
 #include <string>
 #include <string_view>
 
-#include "backend/options.h"
 #include "config/problem.h"
 #include "config/reader.h"
 #include "config/syntax/yaml_tree.h"
+#include "proxy/backend/options.h"
 
 namespace kvferry::config {
 

@@ -7,10 +7,10 @@
 
 #include <string_view>
 
-#include "backend/options.h"
-#include "base/clock.h"
 #include "config/keys/key_table.h"
 #include "config/pools/pool_draft.h"
+#include "core/base/clock.h"
+#include "proxy/backend/options.h"
 
 namespace kvferry::config {
 

@@ -9,7 +9,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/text_file.h"
 #include "config/advice/idle_keys.h"
 #include "config/advice/server_advice.h"
 #include "config/keys/key_table.h"
@@ -20,6 +19,7 @@
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/source.h"
+#include "core/base/text_file.h"
 
 namespace kvferry::config {
 namespace {

@@ -5,10 +5,10 @@
 #include <optional>
 #include <vector>
 
-#include "base/check.h"
 #include "config/ring/convergence_rules.h"
 #include "config/ring/durable_node_keys.h"
 #include "config/show.h"
+#include "core/base/check.h"
 
 namespace kvferry::config {
 namespace {

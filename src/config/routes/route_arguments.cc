@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <set>
 
-#include "route/keys/routing_prefix.h"
+#include "proxy/route/keys/routing_prefix.h"
 
 namespace kvferry::config {
 namespace {

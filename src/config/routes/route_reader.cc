@@ -7,8 +7,8 @@
 #include "config/advice/idle_keys.h"
 #include "config/routes/route_rules.h"
 #include "config/syntax/suggest.h"
-#include "route/command_choice.h"
-#include "route/tracking/varying_routes.h"
+#include "proxy/route/command_choice.h"
+#include "proxy/route/tracking/varying_routes.h"
 
 namespace kvferry::config {
 namespace {

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <fmt/format.h>
 
-#include "base/number_text.h"
 #include "config/advice/idle_keys.h"
-#include "route/keys/child_placement.h"
-#include "route/keys/routing_prefix.h"
-#include "route/tiers/tier_depth.h"
+#include "core/base/number_text.h"
+#include "proxy/route/keys/child_placement.h"
+#include "proxy/route/keys/routing_prefix.h"
+#include "proxy/route/tiers/tier_depth.h"
 
 namespace kvferry::config {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string_view>
 
-#include "base/check.h"
 #include "config/routes/route_reader.h"
+#include "core/base/check.h"
 
 namespace kvferry::config {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "config/model.h"
 #include "config/writer.h"
-#include "route/route_spec.h"
+#include "proxy/route/route_spec.h"
 
 namespace kvferry::config {
 

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <utility>
 
-#include "base/number_text.h"
-#include "base/text.h"
 #include "config/syntax/scalar.h"
+#include "core/base/number_text.h"
+#include "core/base/text.h"
 
 namespace kvferry::config {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "backend/options.h"
 #include "config/model.h"
+#include "proxy/backend/options.h"
 
 namespace kvferry::config {
 

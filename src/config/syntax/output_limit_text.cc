@@ -4,8 +4,8 @@
 #include <fmt/format.h>
 #include <vector>
 
-#include "base/text.h"
 #include "config/syntax/scalar.h"
+#include "core/base/text.h"
 
 namespace kvferry::config {
 

@@ -7,7 +7,7 @@
 #include <ranges>
 #include <span>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace kvferry::config {
 namespace {

@@ -7,9 +7,9 @@
 #include <string_view>
 #include <sys/stat.h>
 
-#include "base/text.h"
-#include "base/text_file.h"
 #include "config/syntax/scalar.h"
+#include "core/base/text.h"
+#include "core/base/text_file.h"
 
 namespace kvferry::config {
 namespace {

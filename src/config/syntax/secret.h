@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
 #include "config/model.h"
+#include "core/base/result.h"
 
 namespace kvferry::config {
 

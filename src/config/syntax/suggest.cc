@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace kvferry::config {
 

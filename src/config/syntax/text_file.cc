@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/file_sync.h"
+#include "core/base/file_sync.h"
 
 namespace kvferry::config {
 

@@ -1,4 +1,4 @@
-// Replaces a small file atomically. base/text_file.h reads such files.
+// Replaces a small file atomically. core/base/text_file.h reads such files.
 //
 // Threads: control thread.
 #pragma once
@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace kvferry::config {
 

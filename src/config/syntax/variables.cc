@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/json_text.h"
 #include "config/keys/key_table.h"
 #include "config/syntax/scalar.h"
+#include "core/base/json_text.h"
 
 namespace kvferry::config {
 namespace {

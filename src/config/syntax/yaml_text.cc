@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/json_text.h"
-#include "base/text_file.h"
+#include "core/base/check.h"
+#include "core/base/json_text.h"
+#include "core/base/text_file.h"
 
 namespace kvferry::config {
 namespace {

@@ -6,8 +6,8 @@
 #include <utility>
 #include <yaml.h>
 
-#include "base/text_file.h"
 #include "config/syntax/variables.h"
+#include "core/base/text_file.h"
 
 namespace kvferry::config {
 namespace {

@@ -4,15 +4,15 @@
 #include <memory>
 #include <utility>
 
-#include "base/text_file.h"
 #include "config/choices.h"
+#include "core/base/text_file.h"
 #include "lua/bindings/config_numbers.h"
 #include "lua/bindings/option_warnings.h"
 #include "lua/bindings/redis_pools.h"
 #include "lua/config_state.h"
 #include "lua/stack.h"
-#include "placement/hash_range.h"
-#include "placement/key_hash.h"
+#include "proxy/placement/hash_range.h"
+#include "proxy/placement/key_hash.h"
 
 namespace kvferry::lua {
 

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <limits>
 
-#include "base/clock.h"
+#include "core/base/clock.h"
 #include "lua/stack.h"
 
 namespace kvferry::lua {

@@ -3,9 +3,9 @@
 #include <array>
 #include <cstddef>
 
+#include "core/request/route_reply.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/stack.h"
-#include "request/route_reply.h"
 
 namespace kvferry::lua {
 namespace {
@@ -96,7 +96,7 @@ constexpr std::array kNamedNumbers = {
     named("MCMC_CODE_SERVER_ERROR", AnswerCode::ServerError),
     NamedNumber{"MCMC_ERR", -1},
     NamedNumber{"P_OK", 0},
-    // WaitMode of route/context.h.
+    // WaitMode of proxy/route/context.h.
     NamedNumber{"WAIT_ANY", 1},
     NamedNumber{"WAIT_OK", 2},
     NamedNumber{"WAIT_GOOD", 3},

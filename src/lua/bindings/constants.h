@@ -6,7 +6,7 @@
 
 #include <lua.hpp>
 
-#include "protocol/memcache/command.h"
+#include "core/protocol/memcache/command.h"
 
 namespace kvferry::lua {
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "protocol/memcache/number.h"
-#include "protocol/resp/integer.h"
-#include "protocol/resp/words.h"
-#include "request/redis_type.h"
+#include "core/protocol/memcache/number.h"
+#include "core/protocol/resp/integer.h"
+#include "core/protocol/resp/words.h"
+#include "core/request/redis_type.h"
 
 namespace kvferry::lua {
 namespace {

@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include "request/route_reply.h"
-#include "request/route_request.h"
+#include "core/request/route_reply.h"
+#include "core/request/route_request.h"
 
 namespace kvferry::lua {
 

@@ -4,9 +4,9 @@
 #include <array>
 #include <charconv>
 
-#include "base/check.h"
-#include "base/line_end.h"
-#include "request/null_answer.h"
+#include "core/base/check.h"
+#include "core/base/line_end.h"
+#include "core/request/null_answer.h"
 
 namespace kvferry::lua {
 namespace {

@@ -18,9 +18,9 @@
 #include <string_view>
 #include <vector>
 
-#include "protocol/resp/reply_writer.h"
-#include "request/route_reply.h"
-#include "request/route_request.h"
+#include "core/protocol/resp/reply_writer.h"
+#include "core/request/route_reply.h"
+#include "core/request/route_request.h"
 
 namespace kvferry::lua {
 

@@ -1,9 +1,9 @@
 // Mutators that write commands and replies of Redis.
-#include "base/line_end.h"
-#include "call/target.h"
+#include "core/base/line_end.h"
+#include "core/call/target.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/resp/integer.h"
 #include "lua/bindings/mutator.h"
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/resp/integer.h"
 
 namespace kvferry::lua {
 

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/text.h"
 #include "config/keys/key_table.h"
 #include "config/syntax/suggest.h"
+#include "core/base/text.h"
 #include "lua/config_state.h"
 
 namespace kvferry::lua {

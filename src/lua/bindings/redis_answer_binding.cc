@@ -5,14 +5,14 @@
 #include <cmath>
 #include <memory>
 
+#include "core/protocol/resp/reply_writer.h"
+#include "core/request/redis_answers.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/box_type.h"
 #include "lua/boxes.h"
 #include "lua/script_slot.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
-#include "protocol/resp/reply_writer.h"
-#include "request/redis_answers.h"
 
 namespace kvferry::lua {
 

@@ -1,9 +1,9 @@
 #include <iterator>
 
+#include "core/protocol/redis_commands/command_table.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/redis_cover.h"
 #include "lua/stack.h"
-#include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::lua {
 

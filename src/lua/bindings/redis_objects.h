@@ -13,11 +13,11 @@
 #include <string_view>
 #include <vector>
 
+#include "core/protocol/resp/reply_writer.h"
+#include "core/request/redis_type.h"
+#include "core/request/route_command.h"
+#include "core/request/route_reply.h"
 #include "lua/stack.h"
-#include "protocol/resp/reply_writer.h"
-#include "request/redis_type.h"
-#include "request/route_command.h"
-#include "request/route_reply.h"
 
 namespace kvferry::lua {
 

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <utility>
 
-#include "base/number_text.h"
 #include "config/pools/pool_reader.h"
-#include "placement/server_label.h"
+#include "core/base/number_text.h"
+#include "proxy/placement/server_label.h"
 
 namespace kvferry::lua {
 

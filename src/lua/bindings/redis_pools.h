@@ -12,7 +12,7 @@
 
 #include "lua/config_value.h"
 #include "lua/stack.h"
-#include "pool/mcp/mcp_options.h"
+#include "proxy/pool/mcp/mcp_options.h"
 
 namespace kvferry::lua {
 

@@ -5,15 +5,15 @@
 #include <string_view>
 #include <vector>
 
-#include "base/text.h"
+#include "core/base/text.h"
+#include "core/protocol/redis_commands/command_names.h"
+#include "core/protocol/resp/integer.h"
+#include "core/request/key_effect.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/boxes.h"
 #include "lua/redis_cover.h"
 #include "lua/script_slot.h"
 #include "lua/worker_state.h"
-#include "protocol/redis_commands/command_names.h"
-#include "protocol/resp/integer.h"
-#include "request/key_effect.h"
 
 namespace kvferry::lua {
 

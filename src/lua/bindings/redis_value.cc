@@ -4,11 +4,11 @@
 // fit; what does not is taken for an end.
 #include <algorithm>
 
-#include "base/line_end.h"
-#include "base/number_text.h"
+#include "core/base/line_end.h"
+#include "core/base/number_text.h"
+#include "core/protocol/resp/integer.h"
+#include "core/protocol/resp/reply_scanner.h"
 #include "lua/bindings/redis_objects.h"
-#include "protocol/resp/integer.h"
-#include "protocol/resp/reply_scanner.h"
 
 namespace kvferry::lua {
 

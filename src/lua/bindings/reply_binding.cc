@@ -1,6 +1,6 @@
 #include <memory>
 
-#include "call/answerer.h"
+#include "core/call/answerer.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/box_type.h"
 #include "lua/boxes.h"

@@ -1,6 +1,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "core/protocol/memcache/number.h"
 #include "lua/bindings/constants.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/box_type.h"
@@ -10,7 +11,6 @@
 #include "lua/stack.h"
 #include "lua/tickets.h"
 #include "lua/worker_state.h"
-#include "protocol/memcache/number.h"
 
 namespace kvferry::lua {
 namespace {

@@ -8,8 +8,8 @@
 #include <optional>
 #include <string_view>
 
+#include "core/request/route_request.h"
 #include "lua/stack.h"
-#include "request/route_request.h"
 
 namespace kvferry::lua {
 

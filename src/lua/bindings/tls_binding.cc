@@ -6,9 +6,9 @@
 #include <utility>
 #include <variant>
 
+#include "core/net/tls_context.h"
 #include "lua/config_state.h"
 #include "lua/stack.h"
-#include "net/tls_context.h"
 
 namespace kvferry::lua {
 namespace {

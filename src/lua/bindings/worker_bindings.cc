@@ -4,6 +4,7 @@
 #include <limits>
 #include <memory>
 
+#include "core/protocol/memcache/line_check.h"
 #include "lua/bindings/ring_levels.h"
 #include "lua/boxes.h"
 #include "lua/log_line.h"
@@ -11,7 +12,6 @@
 #include "lua/router.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
-#include "protocol/memcache/line_check.h"
 
 namespace kvferry::lua {
 

@@ -23,8 +23,8 @@
 #include <string>
 #include <vector>
 
-#include "base/clock.h"
-#include "base/result.h"
+#include "core/base/clock.h"
+#include "core/base/result.h"
 #include "ring/discovery/etcd_messages.h"
 #include "ring/membership/seeds.h"
 

@@ -6,9 +6,9 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "base/json_text.h"
-#include "base/number_text.h"
-#include "protocol/memcache/base64.h"
+#include "core/base/json_text.h"
+#include "core/base/number_text.h"
+#include "core/protocol/memcache/base64.h"
 
 namespace kvferry::ring::etcd {
 namespace {

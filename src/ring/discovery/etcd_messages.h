@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/clock.h"
-#include "base/result.h"
+#include "core/base/clock.h"
+#include "core/base/result.h"
 
 namespace kvferry::ring::etcd {
 

@@ -13,10 +13,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "net/loop.h"
-#include "net/resolver.h"
-#include "protocol/http/response_parser.h"
+#include "core/base/result.h"
+#include "core/net/loop.h"
+#include "core/net/resolver.h"
+#include "core/protocol/http/response_parser.h"
 #include "ring/membership/seed_options.h"
 
 namespace kvferry::ring {

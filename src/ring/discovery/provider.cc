@@ -6,7 +6,7 @@
 #include <utility>
 #include <variant>
 
-#include "base/text_file.h"
+#include "core/base/text_file.h"
 #include "ring/discovery/etcd_provider.h"
 #include "ring/discovery/polled_provider.h"
 #include "ring/discovery/seed_overlay.h"

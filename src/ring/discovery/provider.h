@@ -14,11 +14,11 @@
 #include <string>
 #include <vector>
 
-#include "backend/backoff.h"
-#include "base/log.h"
-#include "base/result.h"
-#include "net/loop.h"
-#include "net/tls_context.h"
+#include "core/base/log.h"
+#include "core/base/result.h"
+#include "core/net/loop.h"
+#include "core/net/tls_context.h"
+#include "proxy/backend/backoff.h"
 #include "ring/discovery/http_client.h"
 #include "ring/membership/node_config.h"
 

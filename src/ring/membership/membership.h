@@ -34,8 +34,8 @@
 #include <tuple>
 #include <vector>
 
-#include "base/clock.h"
-#include "protocol/dnode/gossip.h"
+#include "core/base/clock.h"
+#include "core/protocol/dnode/gossip.h"
 #include "ring/membership/membership_clock.h"
 #include "ring/membership/membership_states.h"
 #include "ring/membership/phi.h"

@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "base/clock.h"
+#include "core/base/clock.h"
 
 namespace kvferry::ring {
 

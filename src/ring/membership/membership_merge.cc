@@ -1,7 +1,7 @@
 // What others say comes into a Membership here.
 #include <algorithm>
 
-#include "base/check.h"
+#include "core/base/check.h"
 #include "ring/membership/membership.h"
 
 namespace kvferry::ring {

@@ -15,7 +15,7 @@
 #include <optional>
 #include <string_view>
 
-#include "protocol/dnode/gossip.h"
+#include "core/protocol/dnode/gossip.h"
 
 namespace kvferry::ring {
 

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/clock.h"
+#include "core/base/clock.h"
 #include "ring/membership/seed_options.h"
 #include "ring/membership/seeds.h"
 #include "ring/topology/bucket_types.h"

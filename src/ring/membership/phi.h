@@ -14,7 +14,7 @@
 #include <cstdint>
 #include <numbers>
 
-#include "base/clock.h"
+#include "core/base/clock.h"
 
 namespace kvferry::ring {
 

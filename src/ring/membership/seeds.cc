@@ -7,10 +7,10 @@
 #include <tuple>
 #include <utility>
 
-#include "base/number_text.h"
-#include "base/text.h"
-#include "base/text_file.h"
-#include "protocol/dnode/gossip.h"
+#include "core/base/number_text.h"
+#include "core/base/text.h"
+#include "core/base/text_file.h"
+#include "core/protocol/dnode/gossip.h"
 
 namespace kvferry::ring {
 namespace {

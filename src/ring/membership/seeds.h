@@ -22,7 +22,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "ring/topology/token.h"
 
 namespace kvferry::ring {

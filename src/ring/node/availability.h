@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "convergence/model/report.h"
+#include "ring/model/report.h"
 #include "ring/node/node_plan.h"
 #include "ring/node/ring_figures.h"
 #include "ring/topology/replica_counts.h"

@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
-#include "convergence/model/codec.h"
-#include "convergence/service/engine_runner.h"
-#include "convergence/service/importer.h"
+#include "ring/model/codec.h"
+#include "ring/service/engine_runner.h"
+#include "ring/service/importer.h"
 
 namespace kvferry::ring {
 namespace {

@@ -1,5 +1,5 @@
 // The console paths for `kvferry ring backup` and `restore` (stats_listen). Each takes a POST, and
-// the bodies are the messages of convergence/model/backup.h. The number is their version.
+// the bodies are the messages of ring/model/backup.h. The number is their version.
 //
 // Errors:  a malformed body gets status 400. Other errors travel in the reply.
 // Threads: control.
@@ -7,7 +7,7 @@
 
 #include <memory>
 
-#include "admin/admin_server.h"
+#include "core/admin/admin_server.h"
 
 namespace kvferry::convergence {
 class Hub;

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <utility>
 
-#include "base/check.h"
-#include "protocol/http/query.h"
+#include "core/base/check.h"
+#include "core/protocol/http/query.h"
 #include "ring/membership/node_config.h"
 #include "ring/node/convergence_json.h"
 

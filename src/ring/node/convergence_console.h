@@ -11,9 +11,9 @@
 
 #include <string>
 
-#include "admin/admin_server.h"
-#include "base/result.h"
-#include "convergence/model/report.h"
+#include "core/admin/admin_server.h"
+#include "core/base/result.h"
+#include "ring/model/report.h"
 
 namespace kvferry::ring {
 

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/json_text.h"
+#include "core/base/json_text.h"
 
 namespace kvferry::ring {
 namespace {

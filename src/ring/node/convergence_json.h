@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "convergence/model/report.h"
+#include "core/base/result.h"
+#include "ring/model/report.h"
 
 namespace kvferry::ring {
 

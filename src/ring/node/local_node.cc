@@ -4,13 +4,13 @@
 #include <optional>
 #include <utility>
 
-#include "backend/backoff.h"
-#include "base/text.h"
-#include "pool/redis/resp3_upgrader.h"
-#include "protocol/redis_commands/command_ids.h"
-#include "protocol/redis_commands/request.h"
+#include "core/base/text.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/request.h"
+#include "proxy/backend/backoff.h"
+#include "proxy/pool/redis/resp3_upgrader.h"
+#include "ring/dynomite/c_compat.h"
 #include "ring/node/peer_options.h"
-#include "ring/replication/c_compat.h"
 
 namespace kvferry::ring {
 

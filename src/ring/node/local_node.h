@@ -18,10 +18,12 @@
 #include <string_view>
 #include <vector>
 
-#include "call/target.h"
-#include "convergence/service/worker_service.h"
-#include "net/timer.h"
-#include "pool/pool_context.h"
+#include "core/call/target.h"
+#include "core/net/timer.h"
+#include "proxy/pool/pool_context.h"
+#include "ring/dynomite/coordinator.h"
+#include "ring/dynomite/request_plan.h"
+#include "ring/dynomite/ring_nodes.h"
 #include "ring/node/node_channels.h"
 #include "ring/node/node_plan.h"
 #include "ring/node/own_store.h"
@@ -29,9 +31,7 @@
 #include "ring/peer/peer_node.h"
 #include "ring/peer/peer_service.h"
 #include "ring/peer/peer_stats.h"
-#include "ring/replication/coordinator.h"
-#include "ring/replication/request_plan.h"
-#include "ring/replication/ring_nodes.h"
+#include "ring/service/worker_service.h"
 
 namespace kvferry::ring {
 

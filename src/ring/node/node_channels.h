@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "call/target.h"
-#include "pool/pool_context.h"
+#include "core/call/target.h"
+#include "proxy/pool/pool_context.h"
 #include "ring/node/publisher.h"
 
 namespace kvferry::ring {

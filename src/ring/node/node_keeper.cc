@@ -7,8 +7,8 @@
 #include <unistd.h>
 #include <utility>
 
-#include "net/listen_address.h"
-#include "protocol/dnode/session_key.h"
+#include "core/net/listen_address.h"
+#include "core/protocol/dnode/session_key.h"
 #include "ring/node/peer_tls.h"
 #include "ring/peer/throttle.h"
 

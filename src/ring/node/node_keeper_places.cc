@@ -7,9 +7,9 @@
 #include <string_view>
 #include <utility>
 
-#include "base/number_text.h"
-#include "convergence/engine/engine.h"
-#include "convergence/engine/layout.h"
+#include "core/base/number_text.h"
+#include "ring/engine/engine.h"
+#include "ring/engine/layout.h"
 #include "ring/node/node_keeper.h"
 
 namespace kvferry::ring {

@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
-#include "net/address.h"
-#include "net/tls_context.h"
+#include "core/net/address.h"
+#include "core/net/tls_context.h"
+#include "ring/dynomite/request_plan.h"
 #include "ring/membership/membership_states.h"
 #include "ring/membership/node_config.h"
-#include "ring/replication/request_plan.h"
 #include "ring/topology/ring.h"
 
 namespace kvferry::convergence {

@@ -2,11 +2,11 @@
 
 #include <utility>
 
-#include "protocol/memcache/effect.h"
-#include "protocol/redis_commands/effect.h"
-#include "protocol/redis_commands/request.h"
-#include "request/redis_ask.h"
-#include "request/remote_failure.h"
+#include "core/protocol/memcache/effect.h"
+#include "core/protocol/redis_commands/effect.h"
+#include "core/protocol/redis_commands/request.h"
+#include "core/request/redis_ask.h"
+#include "core/request/remote_failure.h"
 
 namespace kvferry::ring {
 namespace {

@@ -15,12 +15,12 @@
 #include <deque>
 #include <memory>
 
-#include "call/call.h"
-#include "call/target.h"
-#include "request/route_request.h"
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/request/route_request.h"
+#include "ring/dynomite/failure.h"
 #include "ring/membership/membership_states.h"
 #include "ring/membership/node_config.h"
-#include "ring/replication/failure.h"
 
 namespace kvferry::ring {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string>
 
-#include "convergence/engine/layout.h"
-#include "convergence/model/codec.h"
+#include "ring/engine/layout.h"
+#include "ring/model/codec.h"
 
 namespace kvferry::ring {
 namespace {

@@ -6,10 +6,10 @@
 
 #include <cstdint>
 
-#include "convergence/service/engine_runner.h"
 #include "ring/node/node_plan.h"
 #include "ring/peer/peer_link.h"
 #include "ring/peer/peer_node.h"
+#include "ring/service/engine_runner.h"
 
 namespace kvferry::ring {
 

@@ -6,7 +6,7 @@
 // Threads: the control thread, because it reads files.
 #pragma once
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "ring/node/node_plan.h"
 
 namespace kvferry::ring {

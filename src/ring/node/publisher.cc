@@ -4,10 +4,10 @@
 #include <array>
 #include <utility>
 
-#include "fanout/redis_merge.h"
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/redis_commands/command_traits.h"
-#include "ring/replication/failure.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "proxy/fanout/redis_merge.h"
+#include "ring/dynomite/failure.h"
 
 namespace kvferry::ring {
 

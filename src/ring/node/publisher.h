@@ -20,12 +20,12 @@
 #include <string>
 #include <vector>
 
-#include "base/clock.h"
-#include "base/object_pool.h"
-#include "call/target.h"
-#include "net/loop.h"
-#include "net/timer.h"
-#include "protocol/redis_commands/request.h"
+#include "core/base/clock.h"
+#include "core/base/object_pool.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
+#include "core/net/timer.h"
+#include "core/protocol/redis_commands/request.h"
 #include "ring/peer/slot_queue.h"
 
 namespace kvferry::ring {

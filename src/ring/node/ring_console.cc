@@ -6,8 +6,8 @@
 #include <string_view>
 #include <utility>
 
-#include "base/number_text.h"
-#include "net/listen_address.h"
+#include "core/base/number_text.h"
+#include "core/net/listen_address.h"
 #include "ring/node/ring_info.h"
 #include "ring/topology/consistency.h"
 

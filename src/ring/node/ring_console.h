@@ -11,10 +11,10 @@
 #include <functional>
 #include <memory>
 
-#include "admin/admin_server.h"
-#include "admin/metrics_model.h"
-#include "base/result.h"
-#include "net/loop.h"
+#include "core/admin/admin_server.h"
+#include "core/admin/metrics_model.h"
+#include "core/base/result.h"
+#include "core/net/loop.h"
 #include "ring/node/convergence_console.h"
 #include "ring/node/node_keeper.h"
 

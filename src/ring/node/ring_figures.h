@@ -13,9 +13,9 @@
 #include <string_view>
 #include <utility>
 
-#include "base/counter.h"
-#include "base/histogram.h"
-#include "ring/replication/decision.h"
+#include "core/base/counter.h"
+#include "core/base/histogram.h"
+#include "ring/dynomite/decision.h"
 
 namespace kvferry::ring {
 

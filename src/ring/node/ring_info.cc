@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/command_table.h"
 
 namespace kvferry::ring {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <string>
 
-#include "admin/metrics_model.h"
-#include "base/histogram.h"
+#include "core/admin/metrics_model.h"
+#include "core/base/histogram.h"
 #include "ring/node/node_plan.h"
 
 namespace kvferry::ring {

@@ -7,10 +7,10 @@
 #include <array>
 #include <cstdint>
 
-#include "admin/metrics_model.h"
-#include "convergence/model/report.h"
+#include "core/admin/metrics_model.h"
 #include "ring/discovery/provider.h"
 #include "ring/membership/membership.h"
+#include "ring/model/report.h"
 #include "ring/node/availability.h"
 #include "ring/node/ring_figures.h"
 

@@ -2,7 +2,7 @@
 
 #include <limits>
 
-#include "protocol/resp/short_reply.h"
+#include "core/protocol/resp/short_reply.h"
 
 namespace kvferry::ring {
 

@@ -1,5 +1,5 @@
 // A MessageMeter finds the end of a Redis or memcached message. Ring nodes need it because the
-// length in a frame header may be wrong (protocol/dnode/frame.h).
+// length in a frame header may be wrong (core/protocol/dnode/frame.h).
 //
 // Lifetime: a meter copies no bytes, so a parsed request points into the caller's input.
 // Threads: one at a time.
@@ -10,10 +10,10 @@
 #include <span>
 #include <string_view>
 
-#include "protocol/memcache/any_reply_parser.h"
-#include "protocol/memcache/request_parser.h"
-#include "protocol/resp/reply_scanner.h"
-#include "protocol/resp/request_parser.h"
+#include "core/protocol/memcache/any_reply_parser.h"
+#include "core/protocol/memcache/request_parser.h"
+#include "core/protocol/resp/reply_scanner.h"
+#include "core/protocol/resp/request_parser.h"
 
 namespace kvferry::ring {
 

@@ -4,11 +4,11 @@
 #include <cerrno>
 #include <utility>
 
-#include "base/check.h"
-#include "base/prefetch.h"
-#include "base/result.h"
-#include "call/target.h"
-#include "call/tracer.h"
+#include "core/base/check.h"
+#include "core/base/prefetch.h"
+#include "core/base/result.h"
+#include "core/call/target.h"
+#include "core/call/tracer.h"
 
 namespace kvferry::ring {
 

@@ -18,7 +18,7 @@
 // The link refuses requests once the backlog of a late peer takes an eighth of `memory_limit`, or
 // three quarters of that limit are in use, so that one peer cannot make the node refuse clients.
 //
-// Source: protocol/dnode; docs/cluster-wire.md.
+// Source: core/protocol/dnode; docs/cluster-wire.md.
 // Lifetime: a call must stay alive until it is answered. The host must outlive the link, and must
 // not destroy it inside a callback.
 // Threads: one worker.
@@ -33,19 +33,19 @@
 #include <string_view>
 #include <utility>
 
-#include "backend/backoff.h"
-#include "base/carry_buffer.h"
-#include "base/clock.h"
-#include "call/call.h"
-#include "net/loop.h"
-#include "net/stream.h"
-#include "net/timer.h"
-#include "net/tls_context.h"
+#include "core/base/carry_buffer.h"
+#include "core/base/clock.h"
+#include "core/call/call.h"
+#include "core/net/loop.h"
+#include "core/net/stream.h"
+#include "core/net/timer.h"
+#include "core/net/tls_context.h"
+#include "proxy/backend/backoff.h"
+#include "ring/dynomite/failure.h"
 #include "ring/peer/message_meter.h"
 #include "ring/peer/peer_stats.h"
 #include "ring/peer/peer_wire.h"
 #include "ring/peer/slot_queue.h"
-#include "ring/replication/failure.h"
 
 namespace kvferry::ring {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "backend/request_bytes.h"
-#include "base/check.h"
-#include "protocol/memcache/effect.h"
-#include "protocol/redis_commands/effect.h"
-#include "protocol/redis_commands/request.h"
+#include "core/base/check.h"
+#include "core/protocol/memcache/effect.h"
+#include "core/protocol/redis_commands/effect.h"
+#include "core/protocol/redis_commands/request.h"
+#include "proxy/backend/request_bytes.h"
 
 namespace kvferry::ring {
 

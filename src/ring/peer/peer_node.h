@@ -18,12 +18,12 @@
 #include <string_view>
 #include <vector>
 
-#include "base/clock.h"
-#include "call/target.h"
+#include "core/base/clock.h"
+#include "core/call/target.h"
+#include "ring/dynomite/failure.h"
 #include "ring/peer/peer_gossip_link.h"
 #include "ring/peer/peer_link.h"
 #include "ring/peer/throttle.h"
-#include "ring/replication/failure.h"
 
 namespace kvferry::ring {
 

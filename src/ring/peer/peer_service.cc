@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/check.h"
-#include "protocol/redis_commands/command_errors.h"
-#include "protocol/redis_commands/command_ids.h"
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/redis_commands/request.h"
-#include "protocol/resp/request_writer.h"
-#include "ring/replication/failure.h"
+#include "core/base/check.h"
+#include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/request.h"
+#include "core/protocol/resp/request_writer.h"
+#include "ring/dynomite/failure.h"
 
 namespace kvferry::ring {
 

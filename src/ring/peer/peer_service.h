@@ -19,10 +19,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/fd.h"
-#include "call/target.h"
-#include "net/address.h"
-#include "net/loop.h"
+#include "core/base/fd.h"
+#include "core/call/target.h"
+#include "core/net/address.h"
+#include "core/net/loop.h"
 #include "ring/peer/peer_session.h"
 
 namespace kvferry::ring {

@@ -2,12 +2,12 @@
 
 #include <utility>
 
-#include "base/check.h"
-#include "base/result.h"
-#include "call/tracer.h"
-#include "net/socket.h"
-#include "protocol/resp/request_writer.h"
-#include "ring/replication/failure.h"
+#include "core/base/check.h"
+#include "core/base/result.h"
+#include "core/call/tracer.h"
+#include "core/net/socket.h"
+#include "core/protocol/resp/request_writer.h"
+#include "ring/dynomite/failure.h"
 
 namespace kvferry::ring {
 

@@ -13,7 +13,7 @@
 // A malformed request gets an error and ends the connection. If the peer encrypts its requests, the
 // replies are encrypted too.
 //
-// Source: protocol/dnode; docs/cluster-wire.md.
+// Source: core/protocol/dnode; docs/cluster-wire.md.
 // Lifetime: the session owns its calls, and lives until the last is answered, even if the peer has
 // disconnected.
 // Threads: one worker.
@@ -27,14 +27,14 @@
 #include <string_view>
 #include <vector>
 
-#include "base/byte_chain.h"
-#include "base/carry_buffer.h"
-#include "base/clock.h"
-#include "base/slots.h"
-#include "call/call.h"
-#include "net/loop.h"
-#include "net/stream.h"
-#include "net/timer.h"
+#include "core/base/byte_chain.h"
+#include "core/base/carry_buffer.h"
+#include "core/base/clock.h"
+#include "core/base/slots.h"
+#include "core/call/call.h"
+#include "core/net/loop.h"
+#include "core/net/stream.h"
+#include "core/net/timer.h"
 #include "ring/peer/message_meter.h"
 #include "ring/peer/peer_stats.h"
 #include "ring/peer/peer_wire.h"

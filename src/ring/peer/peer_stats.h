@@ -3,8 +3,8 @@
 // Threads:   one worker writes, any thread reads.
 #pragma once
 
-#include "base/counter.h"
-#include "base/histogram.h"
+#include "core/base/counter.h"
+#include "core/base/histogram.h"
 
 namespace kvferry::ring {
 

@@ -1,7 +1,7 @@
 #include "ring/peer/peer_wire.h"
 
-#include "base/check.h"
-#include "protocol/dnode/gossip.h"
+#include "core/base/check.h"
+#include "core/protocol/dnode/gossip.h"
 
 namespace kvferry::ring {
 

@@ -12,10 +12,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/byte_chain.h"
-#include "base/result.h"
-#include "protocol/dnode/frame_parser.h"
-#include "protocol/dnode/payload_cipher.h"
+#include "core/base/byte_chain.h"
+#include "core/base/result.h"
+#include "core/protocol/dnode/frame_parser.h"
+#include "core/protocol/dnode/payload_cipher.h"
 #include "ring/peer/message_meter.h"
 
 namespace kvferry::ring {

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/check.h"
-#include "base/prefetch.h"
+#include "core/base/check.h"
+#include "core/base/prefetch.h"
 
 namespace kvferry::ring {
 

@@ -15,12 +15,12 @@
 #include <string>
 #include <string_view>
 
-#include "base/clock.h"
-#include "base/delegate.h"
-#include "call/call.h"
-#include "net/loop.h"
-#include "net/timer.h"
-#include "protocol/dnode/frame.h"
+#include "core/base/clock.h"
+#include "core/base/delegate.h"
+#include "core/call/call.h"
+#include "core/net/loop.h"
+#include "core/net/timer.h"
+#include "core/protocol/dnode/frame.h"
 
 namespace kvferry::ring {
 

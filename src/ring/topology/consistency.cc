@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace kvferry::ring {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/clock.h"
+#include "core/base/clock.h"
 
 namespace kvferry::ring {
 

@@ -3,11 +3,11 @@
 #include <bit>
 #include <cstddef>
 
-#include "placement/hash_blockwise.h"
-#include "placement/hash_bytewise.h"
-#include "placement/hash_crc.h"
-#include "placement/hash_md5.h"
-#include "placement/little_endian.h"
+#include "proxy/placement/hash_blockwise.h"
+#include "proxy/placement/hash_bytewise.h"
+#include "proxy/placement/hash_crc.h"
+#include "proxy/placement/hash_md5.h"
+#include "proxy/placement/little_endian.h"
 
 namespace kvferry::ring {
 namespace {

@@ -1,8 +1,8 @@
 // These functions hash a key to its position on the ring, as Netflix Dynomite does.
 //
-// Most are the twemproxy hashes that pools use (placement/key_hash.h), but they read bytes above
-// 0x7f differently, so `fnv1a_64` gives different results in a ring and in a pool. murmur3 and
-// murmur3_x64_64 come from Dynomite's rewrite. The original accepts the name murmur3, but then
+// Most are the twemproxy hashes that pools use (proxy/placement/key_hash.h), but they read bytes
+// above 0x7f differently, so `fnv1a_64` gives different results in a ring and in a pool. murmur3
+// and murmur3_x64_64 come from Dynomite's rewrite. The original accepts the name murmur3, but then
 // sends every key to the lowest token of each rack.
 //
 // Source: observed on running nodes (tests/data/ring/tokens.csv).

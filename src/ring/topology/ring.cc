@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-#include "placement/key_hash.h"
+#include "proxy/placement/key_hash.h"
 
 namespace kvferry::ring {
 namespace {

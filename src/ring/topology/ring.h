@@ -27,8 +27,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "placement/hash_ring.h"
+#include "core/base/result.h"
+#include "proxy/placement/hash_ring.h"
 #include "ring/topology/key_hash.h"
 #include "ring/topology/token.h"
 

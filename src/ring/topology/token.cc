@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "base/number_text.h"
+#include "core/base/number_text.h"
 
 namespace kvferry::ring {
 namespace {

@@ -5,8 +5,8 @@
 #include <ranges>
 #include <utility>
 
-#include "convergence/engine/ranges/batch_errand.h"
-#include "convergence/model/codec.h"
+#include "ring/engine/ranges/batch_errand.h"
+#include "ring/model/codec.h"
 #include "tests/sim/convergence/describe.h"
 
 namespace kvferry::convergence::sim {

@@ -4,8 +4,8 @@
 #include <ranges>
 #include <utility>
 
-#include "convergence/engine/ranges/batch_errand.h"
-#include "convergence/model/compound.h"
+#include "ring/engine/ranges/batch_errand.h"
+#include "ring/model/compound.h"
 #include "tests/sim/convergence/clients.h"
 #include "tests/sim/convergence/describe.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "convergence/model/codec.h"
+#include "ring/model/codec.h"
 
 namespace kvferry::convergence::sim {
 namespace {

@@ -9,8 +9,8 @@
 #include <tuple>
 #include <vector>
 
-#include "base/clock.h"
-#include "convergence/model/version.h"
+#include "core/base/clock.h"
+#include "ring/model/version.h"
 
 namespace kvferry::convergence::sim {
 

@@ -4,10 +4,10 @@
 #include <array>
 #include <fmt/format.h>
 
-#include "convergence/engine/ranges/courier.h"
-#include "convergence/members/messages.h"
-#include "convergence/model/codec.h"
-#include "convergence/model/messages.h"
+#include "ring/engine/ranges/courier.h"
+#include "ring/members/messages.h"
+#include "ring/model/codec.h"
+#include "ring/model/messages.h"
 #include "tests/sim/convergence/run.h"
 
 namespace kvferry::convergence::sim {

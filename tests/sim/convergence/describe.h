@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "convergence/model/environment.h"
-#include "convergence/model/version.h"
+#include "ring/model/environment.h"
+#include "ring/model/version.h"
 #include "tests/sim/convergence/commands.h"
 
 namespace kvferry::convergence::sim {

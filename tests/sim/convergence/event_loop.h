@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/callback.h"
+#include "core/base/callback.h"
 #include "tests/sim/world.h"
 
 namespace kvferry::convergence::sim {

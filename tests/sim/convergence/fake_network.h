@@ -17,9 +17,9 @@
 #include <utility>
 #include <vector>
 
-#include "convergence/engine/engine.h"
-#include "convergence/engine/ranges/courier.h"
-#include "convergence/model/environment.h"
+#include "ring/engine/engine.h"
+#include "ring/engine/ranges/courier.h"
+#include "ring/model/environment.h"
 #include "tests/sim/convergence/event_loop.h"
 #include "tests/sim/convergence/run.h"
 

@@ -4,7 +4,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "convergence/model/codec.h"
+#include "ring/model/codec.h"
 #include "tests/sim/convergence/describe.h"
 
 namespace kvferry::convergence::sim {

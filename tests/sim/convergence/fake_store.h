@@ -1,6 +1,6 @@
 // StoreServer and FakeStore: a machine's data, and one process's connection to it.
 //
-// FakeStore gives only the guarantees of convergence/model/store.h. It may execute calls in another
+// FakeStore gives only the guarantees of ring/model/store.h. It may execute calls in another
 // order than it received them, and it reports a caller that breaks the rules of that header.
 #pragma once
 
@@ -11,8 +11,8 @@
 #include <set>
 #include <string>
 
-#include "convergence/model/batch.h"
-#include "convergence/model/store.h"
+#include "ring/model/batch.h"
+#include "ring/model/store.h"
 #include "tests/sim/convergence/commands.h"
 #include "tests/sim/convergence/event_loop.h"
 #include "tests/sim/convergence/run.h"

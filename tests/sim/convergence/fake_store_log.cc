@@ -3,7 +3,7 @@
 #include <ranges>
 #include <utility>
 
-#include "base/check.h"
+#include "core/base/check.h"
 #include "tests/sim/convergence/fake_store.h"
 
 namespace kvferry::convergence::sim {

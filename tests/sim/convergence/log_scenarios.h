@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "convergence/model/settings.h"
+#include "ring/model/settings.h"
 
 namespace kvferry::convergence::sim {
 

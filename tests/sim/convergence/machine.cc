@@ -2,9 +2,9 @@
 
 #include <array>
 
-#include "convergence/engine/layout.h"
-#include "convergence/engine/ranges/tenures.h"
-#include "convergence/hints/open_hints.h"
+#include "ring/engine/layout.h"
+#include "ring/engine/ranges/tenures.h"
+#include "ring/hints/open_hints.h"
 #include "tests/sim/convergence/describe.h"
 
 namespace kvferry::convergence::sim {

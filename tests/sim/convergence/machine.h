@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "convergence/engine/engine.h"
+#include "ring/engine/engine.h"
 #include "tests/sim/convergence/event_loop.h"
 #include "tests/sim/convergence/fake_network.h"
 #include "tests/sim/convergence/fake_store.h"

@@ -4,7 +4,7 @@
 #include <tuple>
 #include <vector>
 
-#include "convergence/engine/layout.h"
+#include "ring/engine/layout.h"
 #include "tests/sim/convergence/mistakes.h"
 
 namespace kvferry::convergence::sim {

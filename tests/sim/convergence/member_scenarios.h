@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-#include "convergence/engine/engine.h"
+#include "ring/engine/engine.h"
 #include "tests/sim/convergence/log_stage.h"
 
 namespace kvferry::convergence::sim {

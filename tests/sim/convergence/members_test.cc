@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "convergence/members/messages.h"
-#include "convergence/model/codec.h"
+#include "ring/members/messages.h"
+#include "ring/model/codec.h"
 #include "tests/sim/convergence/member_scenarios.h"
 #include "tests/sim/convergence/mistakes.h"
 

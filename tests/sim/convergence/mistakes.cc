@@ -7,7 +7,7 @@
 #include <tuple>
 #include <utility>
 
-#include "convergence/engine/layout.h"
+#include "ring/engine/layout.h"
 
 namespace kvferry::convergence::sim {
 namespace {

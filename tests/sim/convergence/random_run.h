@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "convergence/model/settings.h"
+#include "ring/model/settings.h"
 #include "tests/sim/convergence/run.h"
 
 namespace kvferry::convergence::sim {

@@ -4,7 +4,7 @@
 #include <string>
 #include <tuple>
 
-#include "convergence/engine/layout.h"
+#include "ring/engine/layout.h"
 
 namespace kvferry::convergence::sim {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/clock.h"
+#include "core/base/clock.h"
 #include "tests/sim/world.h"
 
 namespace kvferry::convergence::sim {

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "convergence/model/codec.h"
-#include "convergence/model/messages.h"
+#include "ring/model/codec.h"
+#include "ring/model/messages.h"
 #include "tests/sim/convergence/stage.h"
 
 namespace kvferry::convergence::sim {

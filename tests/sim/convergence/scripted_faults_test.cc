@@ -6,9 +6,9 @@
 
 #include <gtest/gtest.h>
 
-#include "convergence/members/messages.h"
-#include "convergence/model/codec.h"
-#include "convergence/model/messages.h"
+#include "ring/members/messages.h"
+#include "ring/model/codec.h"
+#include "ring/model/messages.h"
 #include "tests/sim/convergence/log_stage.h"
 #include "tests/sim/convergence/stage.h"
 

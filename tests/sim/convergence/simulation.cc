@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "convergence/model/codec.h"
-#include "convergence/model/messages.h"
+#include "ring/model/codec.h"
+#include "ring/model/messages.h"
 #include "tests/sim/convergence/describe.h"
 
 namespace kvferry::convergence::sim {

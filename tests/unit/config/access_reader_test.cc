@@ -7,9 +7,9 @@
 
 #include <gtest/gtest.h>
 
-#include "base/text_file.h"
 #include "config/loader.h"
 #include "config/syntax/text_file.h"
+#include "core/base/text_file.h"
 #include "tests/support/temp_folder.h"
 
 namespace kvferry::config::access_reader_test {

@@ -5,9 +5,9 @@
 
 #include <gtest/gtest.h>
 
-#include "base/text_file.h"
 #include "config/loader.h"
 #include "config/show.h"
+#include "core/base/text_file.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::config::damage_test {

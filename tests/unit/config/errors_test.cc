@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/text_file.h"
 #include "config/loader.h"
+#include "core/base/text_file.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::config::errors_test {

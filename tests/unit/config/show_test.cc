@@ -4,12 +4,12 @@
 
 #include <gtest/gtest.h>
 
-#include "base/text_file.h"
 #include "config/document.h"
 #include "config/keys/key_sections.h"
 #include "config/keys/key_table.h"
 #include "config/loader.h"
 #include "config/ring/dynomite_reader.h"
+#include "core/base/text_file.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::config::show_test {

@@ -4,7 +4,7 @@
 
 #include "lua/worker_state.h"
 #include "tests/unit/lua/worker_rig.h"
-#include "tests/unit/pool/mcp/mcp_rig.h"
+#include "tests/unit/proxy/pool/mcp/mcp_rig.h"
 
 namespace kvferry::lua::passed_gets_test {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "lua/config_state.h"
 #include "lua/worker_state.h"
-#include "tests/unit/route/redis_rig.h"
+#include "tests/unit/proxy/route/redis_rig.h"
 
 namespace kvferry::lua {
 

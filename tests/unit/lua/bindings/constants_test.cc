@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "route/context.h"
+#include "proxy/route/context.h"
 #include "tests/unit/lua/plain_state.h"
 
 namespace kvferry::lua::constants_test {

@@ -1,8 +1,8 @@
 #include <gtest/gtest.h>
 
+#include "core/protocol/memcache/request_parser.h"
 #include "lua/bindings/constants.h"
 #include "lua/boxes.h"
-#include "protocol/memcache/request_parser.h"
 #include "tests/unit/lua/plain_state.h"
 
 namespace kvferry::lua::request_binding_test {

@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "ring/node/convergence_json.h"
-#include "tests/unit/net/loop_fixture.h"
+#include "tests/unit/core/net/loop_fixture.h"
 #include "tests/unit/ring/node/report_sample.h"
 
 namespace kvferry::ring::convergence_console_test {

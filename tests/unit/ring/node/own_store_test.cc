@@ -7,8 +7,8 @@
 
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
-#include "tests/unit/ring/replication/fake_replica.h"
-#include "tests/unit/ring/replication/ring_request.h"
+#include "tests/unit/ring/dynomite/fake_replica.h"
+#include "tests/unit/ring/dynomite/ring_request.h"
 
 namespace kvferry::ring::own_store_test {
 namespace {

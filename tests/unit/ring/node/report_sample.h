@@ -1,7 +1,7 @@
 // A convergence report with a different value in every field.
 #pragma once
 
-#include "convergence/model/report.h"
+#include "ring/model/report.h"
 
 namespace kvferry::ring {
 

@@ -10,15 +10,15 @@
 #include <utility>
 #include <vector>
 
-#include "base/check.h"
-#include "call/call.h"
-#include "net/loop.h"
+#include "core/base/check.h"
+#include "core/call/call.h"
+#include "core/net/loop.h"
 #include "ring/peer/peer_link.h"
 #include "ring/peer/peer_session.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
 #include "tests/support/tests_folder.h"
-#include "tests/unit/protocol/dnode/ring_key_file.h"
+#include "tests/unit/core/protocol/dnode/ring_key_file.h"
 
 namespace kvferry::ring::test {
 

@@ -6,9 +6,9 @@
 
 #include <gtest/gtest.h>
 
-#include "protocol/redis_commands/command_table.h"
-#include "protocol/redis_commands/request.h"
-#include "protocol/resp/request_writer.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/request.h"
+#include "core/protocol/resp/request_writer.h"
 #include "ring/peer/peer_node.h"
 #include "tests/unit/ring/peer/peer_rig.h"
 

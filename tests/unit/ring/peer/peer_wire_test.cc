@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/memory_budget.h"
-#include "protocol/dnode/gossip.h"
+#include "core/base/memory_budget.h"
+#include "core/protocol/dnode/gossip.h"
 #include "tests/support/splitter.h"
 #include "tests/support/tests_folder.h"
 #include "tests/unit/ring/peer/peer_rig.h"

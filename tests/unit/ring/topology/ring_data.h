@@ -11,7 +11,7 @@
 #include "ring/topology/key_hash.h"
 #include "ring/topology/ring.h"
 #include "ring/topology/token.h"
-#include "tests/unit/placement/placement_data.h"
+#include "tests/unit/proxy/placement/placement_data.h"
 
 namespace kvferry::ring {
 

@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "ring/topology/ring.h"
-#include "tests/unit/placement/placement_data.h"
+#include "tests/unit/proxy/placement/placement_data.h"
 #include "tests/unit/ring/topology/ring_data.h"
 
 namespace kvferry::ring::ring_vectors_test {

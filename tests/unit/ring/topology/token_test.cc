@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/unit/placement/placement_data.h"
+#include "tests/unit/proxy/placement/placement_data.h"
 
 namespace kvferry::ring::token_test {
 namespace {

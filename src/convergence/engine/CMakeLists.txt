@@ -1,1 +1,0 @@
-kvferry_library(convergence_engine DEPS base resp ring_topology convergence_model convergence_hints convergence_log convergence_members)

@@ -1,1 +1,0 @@
-kvferry_library(convergence_log DEPS base convergence_model)

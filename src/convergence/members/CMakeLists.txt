@@ -1,1 +1,0 @@
-kvferry_library(convergence_members DEPS base convergence_model)

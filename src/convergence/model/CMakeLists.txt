@@ -1,3 +1,0 @@
-kvferry_library(convergence_model
-  DEPS base ring_topology
-  LIBS PkgConfig::xxhash)

@@ -1,1 +1,0 @@
-kvferry_library(convergence_service DEPS base net memcache resp redis_commands dnode call backend request fanout pool ring_topology ring_replication ring_peer convergence_model convergence_hints convergence_engine convergence_stores)

@@ -1,0 +1,249 @@
+#include "core/admin/admin_server.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/admin/connection.h"
+#include "core/admin/metrics_writer.h"
+#include "core/base/check.h"
+
+namespace kvferry::admin {
+
+namespace {
+
+constexpr std::string_view kBrowserText =
+    "this command changes the server, so web browsers may not send it; use a client such as curl, "
+    "without Origin, Referer, Accept-Language, Sec-Fetch-Site or a browser's User-Agent\n";
+
+constexpr std::string_view kBearer = "Bearer ";
+constexpr std::string_view kHealthPath = "/healthz";
+
+/// HEAD is answered by the route of GET.
+std::string_view route_method(const http::Request& request) noexcept {
+  return request.method == "HEAD" ? std::string_view("GET") : request.method;
+}
+
+bool has_bearer(const http::Request& request, std::string_view token) noexcept {
+  const std::string_view given = request.field("authorization").value_or("");
+  return given.starts_with(kBearer) && is_same_token(given.substr(kBearer.size()), token);
+}
+
+http::Response token_demand() {
+  return {.status = 401,
+          .body = "this needs the admin token: Authorization: Bearer TOKEN\n",
+          .fields = {{"WWW-Authenticate", "Bearer"}}};
+}
+
+bool is_on_this_host(const net::Address& peer) {
+  if (peer.is_unix()) {
+    return true;
+  }
+  const std::string text = peer.to_string();
+  return text.starts_with("127.") || text.starts_with("[::1]") || text.starts_with("[::ffff:127.");
+}
+
+std::optional<http::Response> data_refusal(const DataAccess& access, const http::Request& request,
+                                           const net::Address& peer) {
+  if (!access.token.empty()) {
+    return has_bearer(request, access.token) ? std::nullopt : std::optional(token_demand());
+  }
+  if (!access.has_passwords && is_on_this_host(peer)) {
+    return std::nullopt;
+  }
+  return http::Response{
+      .status = 403,
+      .body = std::string(access.has_passwords ? "this server's clients need passwords"
+                                               : "the request comes from another host") +
+              ", so access to all data needs a token; set `token` under `admin` in the server's "
+              "file\n"};
+}
+
+}  // namespace
+
+bool is_from_browser(const http::Request& request) noexcept {
+  // Pages of the same origin count too, because a hostile site can point its own host name at this
+  // server. Such a page can avoid Origin, Referer and Sec-Fetch-Site, and some browsers let it set
+  // User-Agent, but it cannot remove Accept-Language. Node.js sends that field too, along with a
+  // lone Sec-Fetch-Mode, which no page can cause.
+  // PowerShell imitates a browser's User-Agent, but names itself there too.
+  const std::string_view agent = request.field("user-agent").value_or("");
+  return request.field("origin") || request.field("referer") || request.field("sec-fetch-site") ||
+         (agent.starts_with("Mozilla/") && agent.find("PowerShell/") == std::string_view::npos) ||
+         (request.field("accept-language") && !request.field("sec-fetch-mode"));
+}
+
+bool is_same_token(std::string_view given, std::string_view token) noexcept {
+  unsigned difference = given.size() == token.size() ? 0 : 1;
+  for (std::size_t i = 0; i < given.size(); ++i) {
+    const char expected = token.empty() ? '\0' : token[i % token.size()];
+    difference |= static_cast<unsigned char>(given[i] ^ expected);
+  }
+  return difference == 0;
+}
+
+AdminServer::AdminServer(net::Loop& loop, AdminOptions options)
+    : loop_(loop), options_(std::move(options)) {}
+
+AdminServer::~AdminServer() = default;
+
+base::Result<std::unique_ptr<AdminServer>> AdminServer::open(net::Loop& loop,
+                                                             const AdminOptions& options) {
+  std::unique_ptr<AdminServer> server(new AdminServer(loop, options));
+  const net::ListenOptions listen{.reuse_port = options.reuse_port};
+  auto listener = loop.listen(options.listen, listen, *server);
+  if (!listener) {
+    return std::move(listener).error();
+  }
+  server->listener_ = std::move(listener).value();
+  server->add_route(
+      "GET", "/",
+      [raw = server.get()](const http::Request&) {
+        return http::Response{.body = "kvferry admin\n\n" + raw->list_routes()};
+      },
+      "this list");
+  server->add_route(
+      "GET", std::string(kHealthPath),
+      [raw = server.get()](const http::Request&) {
+        return raw->is_draining_ ? http::Response{.status = 503, .body = "draining\n"}
+                                 : http::Response{.body = "ok\n"};
+      },
+      "200 while serving, 503 while draining");
+  return server;
+}
+
+void AdminServer::add_route(std::string method, std::string path, Handler handler,
+                            std::string help) {
+  KVF_CHECK(path.starts_with('/') && handler != nullptr);
+  routes_.push_back({.method = std::move(method),
+                     .path = std::move(path),
+                     .handler = std::move(handler),
+                     .help = std::move(help)});
+}
+
+void AdminServer::add_tree(std::string path, Handler handler, std::string help) {
+  KVF_CHECK(path.starts_with('/') && handler != nullptr);
+  routes_.push_back({.method = "GET",
+                     .path = std::move(path),
+                     .handler = std::move(handler),
+                     .help = std::move(help),
+                     .kind = RouteKind::Tree});
+}
+
+void AdminServer::add_action(std::string path, Handler handler, std::string help) {
+  KVF_CHECK(path.starts_with('/') && handler != nullptr);
+  routes_.push_back({.method = "POST",
+                     .path = std::move(path),
+                     .handler = std::move(handler),
+                     .help = std::move(help),
+                     .kind = RouteKind::Action});
+}
+
+void AdminServer::add_data_route(std::string path, Handler handler, std::string help) {
+  add_action(std::move(path), std::move(handler), std::move(help));
+  routes_.back().kind = RouteKind::Data;
+}
+
+void AdminServer::on_accepted(net::StreamPtr stream, const net::Address& peer) {
+  if (connections_.size() >= options_.connections_max) {
+    ++rejected_;
+    return;
+  }
+  connections_.emplace_back(*this, std::move(stream), peer);
+}
+
+void AdminServer::forget(Connection& connection) {
+  const auto found = std::ranges::find_if(
+      connections_, [&](const Connection& one) { return &one == &connection; });
+  KVF_CHECK(found != connections_.end());
+  connections_.erase(found);
+}
+
+bool AdminServer::is_allowed(const http::Request& request) const noexcept {
+  return options_.token.empty() || request.path == kHealthPath || request.path == kReadinessPath ||
+         has_bearer(request, options_.token);
+}
+
+std::string AdminServer::list_routes() const {
+  std::string text;
+  for (const Route& route : routes_) {
+    text += route.method + " " + route.path;
+    if (!route.help.empty()) {
+      text += "  " + route.help;
+    }
+    text += '\n';
+  }
+  return text;
+}
+
+http::Response AdminServer::run(const Route& route, const http::Request& request,
+                                const net::Address& peer) const {
+  if (route.kind == RouteKind::Exact && route.method == "GET") {
+    return route.handler(request);
+  }
+  if (is_from_browser(request)) {
+    return {.status = 403, .body = std::string(kBrowserText)};
+  }
+  const bool is_data = route.kind == RouteKind::Data;
+  if (auto refusal = is_data ? data_refusal(data_access_, request, peer) : std::nullopt) {
+    return std::move(*refusal);
+  }
+  if (options_.log != nullptr && (!is_data || route.throttle.allows(loop_.now()))) {
+    base::log_admin_command(*options_.log, "http", peer.is_unix() ? "unix:0" : peer.to_string(),
+                            std::string(request.method) + " " + std::string(request.path));
+  }
+  return route.handler(request);
+}
+
+http::Response AdminServer::answer(const http::Request& request, const net::Address& peer) const {
+  if (options_.serve_static_file != nullptr) {
+    if (std::optional<http::Response> file = options_.serve_static_file(request)) {
+      return std::move(*file);
+    }
+  }
+  if (!is_allowed(request)) {
+    return token_demand();
+  }
+  std::string allowed;
+  for (const Route& route : routes_) {
+    const bool is_prefix = route.kind != RouteKind::Exact && route.path.ends_with('/');
+    if (is_prefix ? !request.path.starts_with(route.path) : request.path != route.path) {
+      continue;
+    }
+    if (route.kind == RouteKind::Tree && (request.method == "GET" || request.method == "POST")) {
+      return run(route, request, peer);
+    }
+    if (route.kind == RouteKind::Tree && route.path != request.path) {
+      continue;
+    }
+    if (route.method == route_method(request)) {
+      return run(route, request, peer);
+    }
+    allowed += (allowed.empty() ? "" : ", ") + route.method;
+    allowed += route.method == "GET" ? ", HEAD" : "";
+  }
+  if (!allowed.empty()) {
+    return {.status = 405,
+            .body = "this path allows only " + allowed + "\n",
+            .fields = {{"Allow", allowed}}};
+  }
+  return {.status = 404, .body = "no such path; the routes are\n\n" + list_routes()};
+}
+
+void add_state_routes(AdminServer& server, std::function<MetricsModel()> collect) {
+  server.add_route(
+      "GET", "/metrics",
+      [collect](const http::Request&) {
+        return http::Response{.content_type = std::string(kMetricsContentType),
+                              .body = compose_metrics(collect())};
+      },
+      "metrics for Prometheus");
+  server.add_route(
+      "GET", "/stats.json",
+      [collect = std::move(collect)](const http::Request&) {
+        return http::Response{.content_type = "application/json",
+                              .body = compose_state_json(collect())};
+      },
+      "the same state as JSON");
+}
+
+}  // namespace kvferry::admin

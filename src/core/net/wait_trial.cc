@@ -1,0 +1,56 @@
+#include "core/net/wait_trial.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace kvferry::net {
+namespace {
+
+/// A loop that uses less of its CPU than this has nothing to gain.
+constexpr double kBusyShareMin = 0.65;
+constexpr int kBusyWindowsMin = 3;
+/// Waiting must raise throughput by this factor.
+constexpr double kSpeedupMin = 1.1;
+/// A trial that has gained this much has succeeded. It also bounds the credit for bad windows.
+constexpr double kGainMax = 2.0;
+/// One window can lose this much to the scheduler alone.
+constexpr double kLossMax = 0.45;
+
+}  // namespace
+
+void WaitTrial::note(const Sample& sample) noexcept {
+  const Sample before = std::exchange(last_, sample);
+  const std::chrono::duration<double> length = sample.time - before.time;
+  const double rate =
+      static_cast<double>(sample.work - std::min(before.work, sample.work)) / length.count();
+  if (is_running_) {
+    judge(rate, sample.time);
+    return;
+  }
+  if (rate == 0 || sample.cpu_time - before.cpu_time < kBusyShareMin * length) {
+    busy_windows_ = 0;
+    return;
+  }
+  busy_windows_ = std::min(busy_windows_ + 1, kBusyWindowsMin);
+  plain_rate_ += (rate - plain_rate_) / busy_windows_;
+  if (busy_windows_ == kBusyWindowsMin && sample.time - changed_ >= pause_) {
+    is_running_ = true;
+    has_succeeded_ = false;
+    gain_ = 0;
+    changed_ = sample.time;
+  }
+}
+
+void WaitTrial::judge(double rate, base::SteadyTime now) noexcept {
+  gain_ = std::min(gain_ + (rate / plain_rate_) - kSpeedupMin, kGainMax);
+  has_succeeded_ = has_succeeded_ || gain_ >= kGainMax;
+  if (gain_ < -kLossMax || now - changed_ >= kTrialLengthMax) {
+    is_running_ = false;
+    busy_windows_ = 0;
+    changed_ = now;
+    pause_ = has_succeeded_ ? kTrialPauseMin : std::min(2 * pause_, kTrialPauseMax);
+  }
+}
+
+}  // namespace kvferry::net

@@ -1,0 +1,26 @@
+// read_command_reply() learns the commands that the built-in table lacks from a backend's reply to
+// COMMAND, and chooses their routing:
+//
+//   with keys at known positions    to the shard of the keys, or split if a tip allows it
+//   without keys                    to any shard, or to all if a tip asks for it
+//   blocking                        blocks at the shard of the keys
+//   admin, pubsub, connection       refused, because they affect one server or a shared connection
+//
+// Source:    redis.io, COMMAND and "Command tips". Servers before 7.0 report less.
+// Threads:   The function is pure.
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "core/protocol/redis_commands/extra_commands.h"
+
+namespace kvferry::redis {
+
+/// Parses a complete RESP2 or RESP3 reply. Returns false if it is malformed, and `commands` then
+/// holds those that came before the error. Commands whose keys cannot be located are skipped and
+/// stay unknown. A built-in command is included only if the backend extends its arity.
+/// It appends to `commands`.
+bool read_command_reply(std::string_view reply, std::vector<CommandDefinition>& commands);
+
+}  // namespace kvferry::redis

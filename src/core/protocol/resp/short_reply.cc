@@ -1,0 +1,93 @@
+#include "core/protocol/resp/short_reply.h"
+
+#include <algorithm>
+#include <cstring>
+
+namespace kvferry::resp {
+
+namespace {
+
+constexpr std::string_view kNullBulk = "$-1\r\n";
+constexpr std::string_view kNullOfVersionThree = "_\r\n";
+constexpr std::string_view kOkLine = "+OK\r\n";
+
+/// Unlike starts_with(), this compiles to a comparison of constant size.
+inline bool has_prefix(std::string_view bytes, std::string_view prefix) noexcept {
+  return bytes.size() >= prefix.size() &&
+         std::memcmp(bytes.data(), prefix.data(), prefix.size()) == 0;
+}
+
+inline bool has_line_end_at(std::string_view bytes, std::size_t at) noexcept {
+  return at + 2 <= bytes.size() && std::memcmp(bytes.data() + at, "\r\n", 2) == 0;
+}
+
+std::size_t short_line_size(std::string_view bytes) noexcept {
+  const std::size_t end = bytes.substr(0, kShortLineBytesMax).find('\n');
+  return end == std::string_view::npos || bytes[end - 1] != '\r' ? 0 : end + 1;
+}
+
+/// Reads the number of a line such as "$12\r\n" and returns the size of the line, or 0.
+inline std::size_t short_head_size(std::string_view bytes, std::size_t& number) noexcept {
+  const std::size_t end = std::min(bytes.size(), kShortDigitsMax + 1);
+  std::size_t at = 1;
+  number = 0;
+  while (at < end && bytes[at] >= '0' && bytes[at] <= '9') {
+    number = number * 10 + static_cast<std::size_t>(bytes[at] - '0');
+    ++at;
+  }
+  const bool is_number = at == 2 || (at > 2 && bytes[1] != '0');
+  return is_number && has_line_end_at(bytes, at) ? at + 2 : 0;
+}
+
+inline std::size_t short_bulk_size(std::string_view bytes) noexcept {
+  std::size_t length = 0;
+  const std::size_t head_bytes = short_head_size(bytes, length);
+  if (head_bytes == 0) {
+    return has_prefix(bytes, kNullBulk) ? kNullBulk.size() : 0;
+  }
+  return has_line_end_at(bytes, head_bytes + length) ? head_bytes + length + 2 : 0;
+}
+
+}  // namespace
+
+std::size_t short_reply_size(std::string_view bytes) noexcept {
+  switch (bytes.front()) {
+    case '$':
+      return short_bulk_size(bytes);
+    case '+':
+      return has_prefix(bytes, kOkLine) ? kOkLine.size() : short_line_size(bytes);
+    case '-':
+    case ':':
+      return short_line_size(bytes);
+    case '_':
+      return has_prefix(bytes, kNullOfVersionThree) ? kNullOfVersionThree.size() : 0;
+    default:
+      return 0;
+  }
+}
+
+ShortArray find_short_array(std::string_view bytes) noexcept {
+  std::size_t count = 0;
+  std::size_t at = short_head_size(bytes, count);
+  if (at == 0) {
+    return {};
+  }
+  std::uint32_t null_count = 0;
+  for (std::size_t left = count; left != 0; --left) {
+    if (at == bytes.size()) {
+      return {};
+    }
+    const std::string_view rest(bytes.data() + at, bytes.size() - at);
+    const std::size_t size = rest[0] == '$' ? short_bulk_size(rest) : short_reply_size(rest);
+    if (size == 0) {
+      return {};
+    }
+    null_count += rest[0] == '_' || (rest[0] == '$' && rest[1] == '-') ? 1U : 0U;
+    at += size;
+  }
+  return {.size_bytes = at,
+          .element_count = static_cast<std::uint32_t>(count),
+          .null_count = null_count};
+}
+
+}  // namespace kvferry::resp

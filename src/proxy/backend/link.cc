@@ -1,0 +1,496 @@
+// Link: how a connection begins and ends, and how calls are queued on it.
+#include "proxy/backend/link.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/call/tracer.h"
+
+namespace kvferry::backend {
+
+using call::Call;
+using call::Flow;
+
+namespace {
+
+constexpr std::string_view kRedisQuestion = "*1\r\n$4\r\nPING\r\n";
+constexpr std::string_view kMemcacheQuestion = "version\r\n";
+/// A path to the backend on which nothing is confirmed for `timeout` is given up, but not before.
+constexpr base::Millis kConfirmMin{1000};
+/// Without stall_timeout a reply may be late by so many times the pool's timeout, ...
+constexpr int kStallTimeouts = 3;
+/// ... and by this at least.
+constexpr base::Millis kStallMin{1000};
+/// A full queue is the backend's fault, not that of a burst, once its oldest call is this old.
+constexpr base::Millis kBehindAge{1000};
+
+constexpr std::string_view kSpared =
+    "the circuit breaker is open because most calls to the backend fail";
+
+/// A backend that has come back is to be used within the pool's retry time.
+base::Millis backoff_max(const PoolOptions& options) {
+  return std::min(options.backoff_max, std::max(options.backoff_min, options.retry_timeout));
+}
+
+base::Millis stall_time(const PoolOptions& options) {
+  if (options.stall_timeout || !options.timeout) {
+    return options.stall_timeout.value_or(base::Millis(0));
+  }
+  return std::max(*options.timeout * kStallTimeouts, kStallMin);
+}
+
+}  // namespace
+
+Link::Link(LinkHost& host, net::Loop& loop, Use use)
+    : host_(host),
+      loop_(loop),
+      stats_(host.stats()),
+      is_timed_(use != Use::Pinned),
+      use_(use),
+      deadline_timer_(net::Timer::Callback::to<&Link::on_deadline>(this)),
+      timer_(net::Timer::Callback::to<&Link::on_timer>(this)),
+      resume_task_(net::Task::Callback::to<&Link::continue_delivery>(this)),
+      backoff_(host.options().backoff_min, backoff_max(host.options())) {
+  if (host.options().protocol == Protocol::Redis) {
+    resp_ = std::make_unique<RespReader>();
+  }
+  follow_options();
+}
+
+Link::~Link() {
+  KVF_CHECK(calls_.empty());
+}
+
+void Link::follow_options() {
+  const PoolOptions& options = host_.options();
+  const base::Millis reply = options.timeout.value_or(base::Millis(0));
+  limits_ = {.inflight = is_spared_ ? 0 : options.max_inflight,
+             .queue_bytes = options.max_queue_bytes,
+             .reply = reply,
+             .queue = options.queue_timeout.value_or(reply),
+             .stall = stall_time(options)};
+  limits_.has_times = (limits_.reply + limits_.queue + limits_.stall).count() != 0;
+  deadline_timer_.cancel();
+  arm_deadline();
+  const bool is_waiting = phase_ == Phase::Down && timer_.is_armed();
+  if (backoff_.set_limits(options.backoff_min, backoff_max(options)) && is_waiting) {
+    loop_.timers().arm(timer_, loop_.now() + backoff_.wait(host_.random()));
+  }
+}
+
+void Link::spare(bool is_spared) {
+  is_spared_ = is_spared;
+  limits_.inflight = is_spared ? 0 : host_.options().max_inflight;
+}
+
+std::optional<FailureKind> Link::look_closely() {
+  const bool is_full = inflight_ >= host_.options().max_inflight ||
+                       queued_bytes() >= limits_.queue_bytes || !host_.may_pass();
+  return is_full ? std::optional(FailureKind::Overload) : std::nullopt;
+}
+
+Failure Link::explain(FailureKind refusal) const {
+  if (refusal == FailureKind::Overload) {
+    const bool is_late = (late_ != nullptr && !late_->empty()) ||
+                         (!calls_.empty() && age(calls_.front()->sent_at_ms) >= kBehindAge);
+    return {.kind = refusal,
+            .detail = is_spared_ ? kSpared : std::string_view(),
+            .is_backend_behind = is_spared_ || is_late};
+  }
+  const bool is_of_attempt = refusal == FailureKind::Down || refusal == FailureKind::ConnectRefused;
+  if (is_of_attempt && lacked_descriptor_) {
+    return {.kind = FailureKind::ConnectRefused, .error = EMFILE};
+  }
+  if (is_of_attempt && is_lockout(refusal_)) {
+    return handshake_failure(refusal_, {});
+  }
+  return {.kind = refusal};
+}
+
+void Link::set_reply_time(base::Millis time_max) {
+  limits_.reply = time_max;
+  limits_.has_times = (limits_.reply + limits_.queue + limits_.stall).count() != 0;
+  deadline_timer_.cancel();
+  arm_deadline();
+}
+
+std::uint32_t Link::now_ms() const {
+  const auto since_epoch = loop_.now().time_since_epoch();
+  return static_cast<std::uint32_t>(std::chrono::duration_cast<base::Millis>(since_epoch).count());
+}
+
+std::optional<FailureKind> Link::prepare() {
+  if (phase_ == Phase::Idle) {
+    check();
+    return std::nullopt;
+  }
+  if (phase_ == Phase::Down && is_retired_) {
+    return FailureKind::Draining;
+  }
+  if (backoff_.is_failing()) {
+    // An attempt after a failure is made, or will be, whether or not anybody waits for it.
+    const bool may_wait = host_.awaits_return() && refusal_ != GreetingRefusal::NotInSync;
+    return may_wait ? std::nullopt : std::optional(FailureKind::Down);
+  }
+  if (phase_ == Phase::Down) {
+    if (!host_.address().is_set()) {
+      return FailureKind::Unresolved;
+    }
+    if (!awaits_turn_) {
+      connect();
+    }
+    if (phase_ == Phase::Down && !awaits_turn_ && !host_.awaits_return()) {
+      return FailureKind::ConnectRefused;
+    }
+  }
+  return std::nullopt;
+}
+
+void Link::commit(Call& call) {
+  if (call.origin.trace != 0) [[unlikely]] {
+    call::trace_call(call, call::Callee::Backend, host_.label());
+  }
+  call.sent_at_ms = now_ms();
+  call.source = this;
+  call.written_to = written_;
+  calls_.push_back(call);
+  ++inflight_;
+  stats_.requests.add(1);
+  stats_.inflight.add(1);
+  if (phase_ == Phase::Up) [[likely]] {
+    stream_->mark_dirty();
+  }
+  if (limits_.has_times && !deadline_timer_.is_armed()) {
+    arm_deadline();
+  }
+}
+
+void Link::commit_upload(Call& call) {
+  KVF_CHECK(use_ == Use::Exclusive && upload_ == nullptr);
+  call.body_sink = this;
+  upload_ = &call;
+  is_upload_paused_ = false;
+  commit(call);
+}
+
+void Link::connect() {
+  // Who has a connection of its own does not wait for others, but counts.
+  const base::Nanos wait =
+      std::exchange(awaits_turn_, false) ? base::Nanos(0) : host_.reserve_connection();
+  if (wait.count() != 0 && use_ == Use::Shared) {
+    awaits_turn_ = true;
+    loop_.timers().arm(timer_, loop_.now() + wait);
+    return;
+  }
+  const base::Millis confirm_max =
+      limits_.reply.count() == 0 ? base::Millis(0) : std::max(limits_.reply, kConfirmMin);
+  auto opened = loop_.connect(
+      host_.address(),
+      // Who waits for something to come is to hear that the server is gone.
+      net::ConnectOptions{.keepalive = host_.options().tcpkeepalive || use_ == Use::Pinned,
+                          .confirm_max = confirm_max},
+      *this);
+  if (!opened || !host_.secure(**opened)) {
+    const bool lacks_descriptor = !opened && opened.error().code() == base::ErrorCode::Exhausted;
+    fail(Failure{.kind = FailureKind::ConnectRefused,
+                 .error = lacks_descriptor ? EMFILE : 0,
+                 .may_have_run = false});
+    return;
+  }
+  stream_ = std::move(opened).value();
+  if (use_ == Use::Shared || (use_ == Use::Exclusive && host_.keeps_uploads())) {
+    stream_->keep_sent(kept_);
+  }
+  // Half of the window is when a paused upload goes on.
+  stream_->set_drain_notice(use_ == Use::Exclusive ? kUploadWindowBytes : 0);
+  phase_ = Phase::Connecting;
+  is_proven_ = false;
+  owes_word_ = true;
+  kept_from_ = answered_to_;
+  greet();
+  loop_.timers().arm(timer_, loop_.now() + host_.options().connect_timeout);
+}
+
+/// The first bytes of a connection are those of the greeting, if there is one.
+void Link::greet() {
+  const Greeting& greeting = host_.greeting();
+  steps_ = greeting.steps;
+  step_count_ = greeting.step_count;
+  step_ = 0;
+  ask(greeting.bytes);
+  if (resp_ != nullptr && host_.awaits_return()) {
+    // A server that has just started may still be loading its data.
+    steps_.at(step_count_++) = Greeting::Step::Ping;
+    ask(kRedisQuestion);
+  }
+}
+
+/// The connection has been unused for so long that it may have ended without a sign.
+void Link::check() {
+  stats_.links_up.sub(1);
+  deadline_timer_.cancel();
+  phase_ = Phase::Connecting;
+  is_checking_ = true;
+  output_ = &held_;
+  steps_.front() = Greeting::Step::Ping;
+  step_count_ = 1;
+  step_ = 0;
+  obstacles_ |= kGreet;
+  ask(resp_ != nullptr ? kRedisQuestion : kMemcacheQuestion);
+  // Half of the time of the call that waits is left for another connection.
+  const base::Millis connect_max = host_.options().connect_timeout;
+  const base::Millis half = limits_.queue / 2;
+  loop_.timers().arm(timer_,
+                     loop_.now() + (half.count() == 0 ? connect_max : std::min(half, connect_max)));
+}
+
+/// Says something that no call has asked for.
+void Link::ask(std::string_view bytes) {
+  stream_->write(bytes);
+  kept_from_ -= bytes.size();
+}
+
+void Link::preconnect() {
+  if (phase_ == Phase::Down && !backoff_.is_failing() && !is_retired_ && !awaits_turn_ &&
+      host_.address().is_set()) {
+    connect();
+  }
+}
+
+void Link::clear_backoff() {
+  if (backoff_.is_failing() && phase_ == Phase::Down) {
+    backoff_.on_success();
+    timer_.cancel();
+    awaits_turn_ = false;
+    if (!calls_.empty()) {
+      preconnect();
+    }
+  }
+}
+
+void Link::adopt_unsent(Link& from) {
+  if (from.is_connected() || from.calls_.empty()) {
+    return;
+  }
+  base::ByteChain bytes = std::exchange(from.held_, base::ByteChain{});
+  CallFifo calls = std::exchange(from.calls_, CallFifo{});
+  std::uint64_t begin = std::exchange(from.answered_to_, 0);
+  from.written_ = 0;
+  from.inflight_ = 0;
+  output_->splice(loop_.blocks(), bytes);
+  while (Call* call = calls.pop_front()) {
+    const std::uint64_t end = call->written_to;
+    queue_again(*call, end - std::exchange(begin, end));
+  }
+  if (phase_ == Phase::Up) {
+    stream_->mark_dirty();
+  }
+  preconnect();
+  if (!deadline_timer_.is_armed()) {
+    arm_deadline();
+  }
+}
+
+void Link::keep_house() {
+  const base::Millis idle_max = host_.options().idle_check;
+  release_answered();
+  if (written_ != written_before_ || inflight_ != 0 || phase_ != Phase::Up) {
+    written_before_ = written_;
+    idle_since_ = loop_.now();
+  } else if (idle_max.count() != 0 && loop_.now() - idle_since_ >= idle_max) {
+    phase_ = Phase::Idle;
+  }
+}
+
+void Link::rest() {
+  if (is_connected() && calls_.empty()) {
+    backoff_.on_success();
+    close_stream();
+  }
+}
+
+void Link::retire() {
+  is_retired_ = true;
+  if (calls_.empty()) {
+    close_stream();
+  } else if (phase_ == Phase::Down) {
+    shut(FailureKind::Draining);
+  }
+}
+
+void Link::shut(FailureKind kind) {
+  fail(Failure{.kind = kind, .error = 0, .may_have_run = is_connected()});
+}
+
+bool Link::has_client(call::ClientId client) const {
+  for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
+    if (call->origin.client == client) {
+      return true;
+    }
+  }
+  return false;
+}
+
+void Link::on_connected() {
+  KVF_CHECK(phase_ == Phase::Connecting);
+  if (step_count_ == 0) {
+    on_up();
+  } else {
+    obstacles_ |= kGreet;
+  }
+}
+
+void Link::on_up() {
+  // A read that has waited for this connection may follow a delete that has failed meanwhile.
+  for (const Call* call = host_.is_withheld() ? calls_.front() : nullptr; call != nullptr;
+       call = call->next_at_target) {
+    if (!call->origin.is_delete) {
+      backoff_.on_success();
+      fail(Failure{.kind = FailureKind::Draining, .detail = kWithheld.detail});
+      return;
+    }
+  }
+  obstacles_ &= static_cast<std::uint8_t>(~kGreet);
+  stream_->output().splice(stream_->blocks(), held_);
+  stream_->mark_dirty();
+  output_ = &stream_->output();
+  phase_ = Phase::Up;
+  idle_since_ = loop_.now();
+  stats_.links_up.add(1);
+  if (!std::exchange(is_checking_, false)) {
+    connected_at_ = loop_.now();
+    gauge_ = {};  // The server may be another one, at another distance.
+    stats_.connects.add(1);
+  }
+  timer_.cancel();
+  // What waited for a connection waits for a reply now, which may take another time.
+  deadline_timer_.cancel();
+  arm_deadline();
+}
+
+void Link::on_end() {
+  on_closed(ECONNRESET);
+}
+
+void Link::on_closed(int error) {
+  if (error == ECONNRESET && phase_ != Phase::Down) {
+    stats_.links_ended.add(1);
+  }
+  if (is_connected() && inflight_ == 0 && has_lasted()) {
+    // Closed while idle: no failure, the next call connects anew.
+    backoff_.on_success();
+    close_stream();
+    host_.on_link_lost(*this);
+    host_.on_link_empty(*this);
+    return;
+  }
+  if (phase_ == Phase::Connecting && !is_checking_) {
+    fail(Failure{
+        .kind = error == ETIMEDOUT ? FailureKind::ConnectTimeout : FailureKind::ConnectRefused,
+        .error = error,
+        .may_have_run = false});
+  } else if (phase_ != Phase::Down) {
+    fail(Failure{.kind = FailureKind::Closed, .error = error, .may_have_run = true});
+  }
+}
+
+QueueSample Link::queues() const {
+  QueueSample sample{.unsent_bytes = queued_bytes()};
+  // The output may also hold a greeting, or the overhead of TLS.
+  const std::uint64_t sent_to = written_ - std::min(sample.unsent_bytes, written_ - answered_to_);
+  sample.awaited_bytes = calls_.empty() ? 0 : sent_to - answered_to_;
+  if (sample.unsent_bytes != 0) {
+    for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
+      sample.unsent_calls += call->written_to > sent_to ? 1 : 0;
+    }
+  }
+  return sample;
+}
+
+bool Link::has_lasted() const {
+  return is_proven_ || loop_.now() - connected_at_ >= host_.options().backoff_max;
+}
+
+void Link::close_stream() {
+  if (is_connected()) {
+    stats_.links_up.sub(1);
+  }
+  phase_ = Phase::Down;
+  stream_.reset();
+  timer_.cancel();
+  deadline_timer_.cancel();
+  resume_task_.cancel();
+  is_in_reply_ = is_passed_on_ = is_discarding_ = is_checking_ = awaits_turn_ = false;
+  obstacles_ = 0;
+  parser_.start(memcache::ReplyKind::Line);
+  if (resp_ != nullptr) {
+    resp_->restart();
+  }
+  if (late_ != nullptr) {
+    inflight_ -= static_cast<std::uint32_t>(late_->size());
+    late_->clear();
+  }
+  output_ = &held_;
+  kept_.clear();
+  if (is_delivering_) {
+    obstacles_ = kCut;
+  } else {
+    carry_.clear();
+  }
+}
+
+Flow Link::on_body(Call& call, std::string_view bytes, bool is_last) {
+  KVF_DCHECK(&call == upload_);
+  call.sent_at_ms = now_ms();
+  stats_.bytes_sent.add(bytes.size());
+  write(bytes);
+  call.written_to = written_;
+  if (written_ - answered_to_ > kUploadKeptBytesMax) {
+    kept_from_ += kept_.size();
+    kept_.clear();
+  }
+  if (phase_ == Phase::Up) {
+    stream_->mark_dirty();
+  }
+  if (is_last) {
+    upload_ = nullptr;
+    call.body_sink = nullptr;
+    return Flow::Continue;
+  }
+  if (queued_bytes() > kUploadWindowBytes) {
+    is_upload_paused_ = true;
+    if (!deadline_timer_.is_armed()) {
+      arm_deadline();
+    }
+    return Flow::Pause;
+  }
+  return Flow::Continue;
+}
+
+void Link::on_body_lost(Call& call) {
+  KVF_DCHECK(&call == upload_);
+  static_cast<void>(call);
+  // The backend waits for bytes that will not come. Closing tells it; it is not the backend's
+  // failure.
+  shut(FailureKind::Draining);
+}
+
+bool Link::abandon_stalled_upload(base::Millis silence) {
+  if (upload_ == nullptr || is_upload_paused_ || age(upload_->sent_at_ms) < silence) {
+    return false;
+  }
+  fail(Failure{.kind = FailureKind::Draining,
+               .detail = "the rest of the value did not come in time"});
+  return true;
+}
+
+void Link::on_drained() {
+  if (upload_ != nullptr && std::exchange(is_upload_paused_, false)) {
+    upload_->sent_at_ms = now_ms();  // The client was not silent by its own choice.
+    upload_->body_source->resume_body(*upload_);
+  }
+}
+
+}  // namespace kvferry::backend

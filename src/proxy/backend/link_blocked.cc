@@ -1,0 +1,114 @@
+// Link: what becomes of calls behind a reply that its client does not take.
+//
+// A server answers in order, so the others would wait for that client. What they read is asked
+// again on another connection, at once, and dropped when it comes here. A session that has sent a
+// write stays with all of its calls: nobody knows when that write runs, and what follows must not
+// overtake it.
+//
+// Several clients that do not read take turns at the front of one link after the other. So a read
+// may move again; but not one of a long pipeline, which may be the next to block, and which the
+// server would have to answer once more each time.
+#include <memory>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "proxy/backend/link.h"
+#include "proxy/backend/sent_requests.h"
+
+namespace kvferry::backend {
+
+using call::Call;
+
+namespace {
+
+/// The reads of a session with at most so many calls on a link move more often than `retries` ...
+constexpr std::size_t kShortPipelineCalls = 64;
+/// ... but only so often.
+constexpr std::uint32_t kMovesMax = 16;
+
+}  // namespace
+
+void Link::on_stalled() {
+  host_.on_link_stalled(*this);
+  loop_.timers().arm(timer_, loop_.now() + kStallNotice);
+  is_timed_ = false;  // From here on its times are those of a client.
+  if (is_blocking_others()) {
+    ask_elsewhere();
+  }
+  for (Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
+    call->sent_at_ms = now_ms();  // It is the client's time, not the server's.
+  }
+  if (is_blocking_others()) {
+    calls_.front()->sink->on_blocked(*calls_.front());
+  }
+}
+
+bool Link::is_blocking_others() const {
+  const Call& front = *calls_.front();
+  for (const Call* call = front.next_at_target; call != nullptr; call = call->next_at_target) {
+    if (call->origin.client != front.origin.client) {
+      return true;
+    }
+  }
+  return false;
+}
+
+void Link::ask_elsewhere() {
+  const PoolOptions& options = host_.options();
+  if (use_ != Use::Shared || !options.retry_reads || options.retries == 0) {
+    return;
+  }
+  const std::uint64_t answered = answered_to_ - kept_from_;
+  if (answered > kept_.size()) {
+    return;  // The kernel has not said yet how much it took; the next notice comes soon.
+  }
+  base::ByteChain copy;
+  copy.append(loop_.blocks(), kept_);
+  copy.consume(answered);
+  const std::string bytes = take_all(copy);
+  const SentRequests requests(options.protocol, calls_.front(), answered_to_, bytes);
+
+  const std::uint64_t front_client = calls_.front()->origin.client;
+  std::unordered_set<std::uint64_t> staying = {front_client};
+  std::unordered_map<std::uint64_t, std::size_t> calls_of_client;
+  std::size_t number = 0;
+  for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
+    const bool is_short = ++calls_of_client[call->origin.client] <= kShortPipelineCalls;
+    const bool may_move =
+        call->repeats < options.retries || (is_short && call->repeats < kMovesMax);
+    if (number++ >= requests.size() || requests.has_write(call->origin.client) || !may_move) {
+      staying.insert(call->origin.client);
+    }
+  }
+
+  std::vector<std::pair<Call*, std::string_view>> moving;
+  CallFifo calls = std::exchange(calls_, CallFifo{});
+  std::string_view rest = bytes;
+  std::uint64_t begin = answered_to_;
+  while (Call* call = calls.pop_front()) {
+    const std::uint64_t size = call->written_to - std::exchange(begin, call->written_to);
+    const std::string_view request = rest.substr(0, size);
+    rest.remove_prefix(request.size());
+    if (staying.contains(call->origin.client)) {
+      calls_.push_back(*call);
+      continue;
+    }
+    if (stand_ins_ == nullptr) {
+      stand_ins_ = std::make_unique<StandIns>();
+    }
+    Call& stand_in = stand_ins_->add(*call);
+    stand_in.origin.client = front_client;  // Which waits here in any case.
+    stand_in.repeats = kNeverAgain;
+    calls_.push_back(stand_in);
+    moving.emplace_back(call, request);
+  }
+  for (const auto& [call, request] : moving) {
+    ++call->repeats;
+    stats_.repeats.add(1);
+    host_.ask_again(*call, request);
+  }
+}
+
+}  // namespace kvferry::backend

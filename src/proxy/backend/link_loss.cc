@@ -1,0 +1,215 @@
+// Link: what becomes of calls when a connection, or an attempt at one, has failed.
+//
+//   never sent          -> wait for the next connection, where one is to be had in time
+//   sent, may repeat    -> are sent again on it (retries, retry_reads, retry_writes)
+//   everything else     -> fails, and is told whether the request may have run
+//
+// What goes on keeps its order. A read is not repeated when its session has sent a write behind it:
+// it would see what that write left.
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <utility>
+
+#include "core/base/check.h"
+#include "proxy/backend/link.h"
+#include "proxy/backend/sent_requests.h"
+
+namespace kvferry::backend {
+
+using call::Call;
+using call::ReplyPart;
+using memcache::ReplyCode;
+
+void Link::fail(const Failure& failure, bool is_front_damaged) {
+  const bool was_checking = is_checking_;
+  const bool was_usable = was_checking || (is_connected() && has_lasted());
+  const bool is_reply_cut = is_passed_on_ && is_in_reply_;
+  lacked_descriptor_ = failure.error == EMFILE;
+  refusal_ = failure.refusal;
+  Remains remains = take_remains();
+  const std::uint64_t begin = answered_to_;
+  const std::uint64_t sent_to = remains.is_known ? begin + remains.sent.size() : written_;
+  close_stream();
+  const bool is_ours = failure.kind != FailureKind::Draining && !is_retired_;
+  if (is_ours && failure.error != ETIMEDOUT && failure.error != ECONNRESET) {
+    stats_.links_failed.add(1);
+  }
+  if (is_ours && was_usable) {
+    host_.on_link_lost(*this);
+  } else if (is_ours) {
+    await_next_attempt(failure);
+  }
+  if (is_ours && !was_checking) {
+    host_.on_link_failed(*this, failure);
+  }
+  // Answers may bring new calls to this very link; those belong to its next connection.
+  CallFifo lost = std::exchange(calls_, CallFifo{});
+  const bool had_calls = !lost.empty();
+  inflight_ = 0;
+  written_ = answered_to_ = 0;
+  // Calls do not wait for a server that rejects the login, or for a replica's full sync.
+  const bool is_declined =
+      is_lockout(failure.refusal) || failure.refusal == GreetingRefusal::NotInSync;
+  const bool has_future = is_ours && remains.is_known && !is_declined && host_.wants_reconnect() &&
+                          (!backoff_.is_failing() || host_.awaits_return());
+  if (has_future && had_calls) {
+    keep_calls(lost, remains, begin, is_reply_cut || is_front_damaged);
+    if (!calls_.empty()) {
+      preconnect();
+      arm_deadline();
+    }
+  }
+  answer_lost(lost, failure, sent_to, is_reply_cut);
+  if (had_calls && calls_.empty()) {
+    host_.on_link_empty(*this);
+  }
+}
+
+void Link::stop_sending() {
+  is_retired_ = true;
+  // Bytes that io_uring or TLS has taken from the output cannot be recalled, so they count as sent.
+  const std::uint64_t sent_to = written_ - output_->size();
+  bool is_between_requests = sent_to == answered_to_;
+  for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
+    is_between_requests = is_between_requests || call->written_to == sent_to;
+  }
+  if (!is_connected() || upload_ != nullptr || !is_between_requests) {
+    shut(FailureKind::Draining);
+    return;
+  }
+  stream_->output().clear();
+  written_ = sent_to;
+  CallFifo calls = std::exchange(calls_, CallFifo{});
+  CallFifo unsent;
+  while (Call* call = calls.pop_front()) {
+    const bool is_sent = call->written_to <= sent_to;
+    (is_sent ? calls_ : unsent).push_back(*call);
+    inflight_ -= is_sent ? 0 : 1;
+    if (is_sent) {
+      call->repeats = kNeverAgain;  // ask_elsewhere() would send it to this server again.
+    }
+  }
+  retire();
+  answer_lost(unsent, Failure{.kind = FailureKind::Draining}, sent_to, false);
+}
+
+Link::Remains Link::take_remains() {
+  Remains remains;
+  if (!is_connected()) {
+    remains.unsent = std::exchange(held_, base::ByteChain{});
+    remains.is_known = true;
+    return remains;
+  }
+  if (use_ != Use::Shared || calls_.empty()) {
+    return remains;  // Of a streamed request nothing is kept, and what is pinned has no next one.
+  }
+  stream_->take_back(remains.unsent);
+  const std::uint64_t answered = answered_to_ - kept_from_;
+  remains.is_known =
+      kept_from_ + kept_.size() + remains.unsent.size() == written_ && answered <= kept_.size();
+  if (remains.is_known) {
+    kept_.consume(answered);
+    remains.sent = take_all(kept_);
+  }
+  return remains;
+}
+
+void Link::await_next_attempt(const Failure& failure) {
+  // While calls wait for the server they are not to wait for us as well.
+  base::Millis wait = host_.awaits_return() ? backoff_.on_absence(host_.random())
+                                            : backoff_.on_failure(host_.random());
+  if (is_lockout(failure.refusal)) {
+    wait = std::max(wait, kCredentialsRetryMin);
+  }
+  loop_.timers().arm(timer_, loop_.now() + wait);
+}
+
+/// Takes those of `calls` that go on out of them. `begin` is where the first request begins.
+void Link::keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin,
+                      bool is_front_spoilt) {
+  const SentRequests requests(host_.options().protocol, calls.front(), begin, remains.sent);
+  std::string_view sent = remains.sent;
+  CallFifo lost;
+  for (std::size_t number = 0; Call* call = calls.pop_front(); ++number) {
+    const std::uint64_t size = call->written_to - std::exchange(begin, call->written_to);
+    if (number == 0 && requests.size() == 0 && (is_front_spoilt || call->repeats == kNeverAgain)) {
+      // The first of its requests were answered before the last had left. The next connection would
+      // return more replies than the call still counts.
+      remains.unsent.consume(size - std::exchange(sent, {}).size());
+      lost.push_back(*call);
+      continue;
+    }
+    if (number >= requests.size()) {
+      // What had left of it was not enough to run.
+      held_.append(loop_.blocks(), std::exchange(sent, {}));
+      held_.splice(loop_.blocks(), remains.unsent);
+      queue_again(*call, size);
+      continue;
+    }
+    const std::string_view request = sent.substr(0, size);
+    sent.remove_prefix(size);
+    const bool is_spoilt = is_front_spoilt && number == 0;
+    if (!is_spoilt && may_repeat(*call, requests.effect(number, call->origin.client))) {
+      ++call->repeats;
+      stats_.repeats.add(1);
+      held_.append(loop_.blocks(), request);
+      queue_again(*call, size);
+    } else {
+      lost.push_back(*call);
+    }
+  }
+  calls = lost;
+}
+
+bool Link::may_repeat(const Call& call, base::Effect effect) {
+  const PoolOptions& options = host_.options();
+  const bool is_wanted =
+      (effect == base::Effect::Read && options.retry_reads) ||
+      (effect == base::Effect::IdempotentWrite && options.retry_writes == RetryWrites::Idempotent);
+  const bool is_in_time = limits_.reply.count() == 0 || age(call.sent_at_ms) < limits_.reply;
+  return is_wanted && is_in_time && call.repeats < options.retries && host_.may_repeat();
+}
+
+/// `call`, whose request of `bytes` stands at the end of the output, waits for its reply here.
+void Link::queue_again(Call& call, std::uint64_t bytes) {
+  written_ += bytes;
+  call.written_to = written_;
+  call.source = this;
+  calls_.push_back(call);
+  ++inflight_;
+}
+
+/// `calls` have failed. Requests up to `sent_to` may have run; the reply to the first call may have
+/// been cut after a part of it was passed on.
+void Link::answer_lost(CallFifo& calls, const Failure& failure, std::uint64_t sent_to,
+                       bool is_reply_cut) {
+  enum Progress : std::size_t { kNotSent, kSent, kSentBefore };
+  std::array<std::string, 3> lines;  // By Progress; each is composed once.
+  bool is_broken = is_reply_cut;
+  while (Call* call = calls.pop_front()) {
+    if (call == upload_) {
+      std::exchange(upload_, nullptr)->body_sink = nullptr;
+    }
+    stats_.inflight.sub(1);
+    stats_.failures[static_cast<std::size_t>(failure.kind)].add(1);
+    const bool is_sent = is_broken || call->written_to <= sent_to;
+    const Progress progress = is_sent ? kSent : call->repeats != 0 ? kSentBefore : kNotSent;
+    Failure reported = failure;
+    reported.may_have_run = progress != kNotSent;
+    reported.kind = progress == kSentBefore ? FailureKind::Closed : failure.kind;
+    std::string& line = lines.at(progress);
+    if (line.empty()) {
+      line = host_.failure_line(reported);
+    }
+    call->sink->on_reply(*call, ReplyPart{.bytes = is_broken ? std::string_view{} : line,
+                                          .code = ReplyCode::ServerError,
+                                          .is_first = !is_broken,
+                                          .is_last = true,
+                                          .is_broken = is_broken,
+                                          .failure = reported.summary()});
+    is_broken = false;
+  }
+}
+
+}  // namespace kvferry::backend

@@ -1,0 +1,155 @@
+// Link: replies of Redis servers, which are framed rather than read.
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/base/prefetch.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "proxy/backend/link.h"
+
+namespace kvferry::backend {
+namespace {
+
+/// The size of a merge's state for about ten keys.
+constexpr std::size_t kMergeBytesFetched = 8 * base::kCacheLineBytes;
+
+/// An array is often a part of a merge, whose state is larger than what hand_over() fetches. Each
+/// step reads what the step for the call before has fetched.
+void prefetch_merges_behind(const call::Call& call, std::string_view reply) {
+  const call::Call* const next = call.next_at_target;
+  if (reply.front() != '*' || next == nullptr) {
+    return;
+  }
+  next->sink->prefetch(*next);
+  if (const call::Call* const second = next->next_at_target; second != nullptr) {
+    base::prefetch(second->sink, kMergeBytesFetched);
+    base::prefetch(second->next_at_target, offsetof(call::Call, brief));
+  }
+}
+
+bool starts_error(const RespChunk& chunk) {
+  return chunk.is_first && chunk.code == memcache::ReplyCode::ServerError;
+}
+
+/// Counts a complete reply if `command` is one for which a null value means a miss. An error, and
+/// QUEUED inside a transaction, count as nothing.
+void count_lookups(redis::CommandId command, const RespChunk& chunk,
+                   const resp::ReplyScanner& scanner, LookupCounts& counts) {
+  const bool is_value = chunk.code == memcache::ReplyCode::Value;
+  if (!chunk.is_last || (!is_value && chunk.code != memcache::ReplyCode::NotFound)) {
+    return;
+  }
+  if (command == redis::Id::Get || command == redis::Id::Hget || command == redis::Id::Getex ||
+      command == redis::Id::Getdel) {
+    (is_value ? counts.hits : counts.misses).add(1);
+  } else if (is_value && (command == redis::Id::Mget || command == redis::Id::Hmget)) {
+    const std::uint32_t keys = scanner.element_count();
+    counts.add(keys, keys - std::min(keys, scanner.null_count()));
+  }
+}
+
+/// Whether `refusal`, in the reply to `call`, concerns the connection and not only that call.
+bool refuses_connection(GreetingRefusal refusal, const call::Call& call,
+                        const RedisOptions& options, bool has_worked) {
+  const bool is_clients_login = options.is_of_client || options.auth_mode != AuthMode::Proxy;
+  if (refusal == GreetingRefusal::None ||
+      (refusal == GreetingRefusal::Credentials && is_clients_login)) {
+    return false;
+  }
+  // Once the connection has worked, the error may be one that a script has made up.
+  return !has_worked || (refusal == GreetingRefusal::Credentials &&
+                         redis::command(call.redis_command).key_rule != redis::KeyRule::Script);
+}
+
+/// Returns whether `chunk` ends a reply that further replies to the same call follow. Such a chunk
+/// is not the call's last, and the sink sees by the count which reply has ended.
+bool count_off_reply(call::Call& call, memcache::ReplyChunk& chunk) {
+  if (!chunk.is_last || call.reply_count == 1) [[likely]] {
+    return false;
+  }
+  chunk.is_last = false;
+  --call.reply_count;
+  call.repeats = Link::kNeverAgain;  // All of its requests would run again, for fewer replies.
+  return true;
+}
+
+}  // namespace
+
+using call::Call;
+
+std::size_t Link::deliver_resp(std::string_view bytes) {
+  RespReader& reader = *resp_;
+  std::size_t taken = 0;
+  while (taken < bytes.size()) {
+    if ((obstacles_ & (kCut | kPaused)) != 0) [[unlikely]] {
+      break;
+    }
+    const std::string_view rest = bytes.substr(taken);
+    Call* const call = calls_.front();
+    const bool is_other = (obstacles_ & (kGreet | kLate)) != 0;
+    if (call == nullptr && !is_other && reader.is_between() && rest.front() != '>') [[unlikely]] {
+      // At its first byte already: the rest of it must not answer a call that comes meanwhile.
+      fail_as_stray(rest);
+      return bytes.size();
+    }
+    const RespReader::Outcome parsed = reader.next(rest);
+    if (parsed.is_need_more()) {
+      break;
+    }
+    if (parsed.is_failed()) {
+      fail(Failure{.kind = FailureKind::BadReply,
+                   .error = 0,
+                   .may_have_run = !is_other,
+                   .evidence = rest},
+           !is_other);
+      return bytes.size();
+    }
+    const RespChunk& chunk = parsed.value();
+    taken += chunk.size_bytes;
+    if (chunk.is_push) [[unlikely]] {
+      continue;
+    }
+    memcache::ReplyChunk handed{.size_bytes = chunk.size_bytes,
+                                .code = chunk.code,
+                                .is_first = chunk.is_first,
+                                .is_last = chunk.is_last};
+    if (is_other) [[unlikely]] {
+      take_other(handed, rest.substr(0, chunk.size_bytes));
+      continue;
+    }
+    KVF_CHECK(call != nullptr);  // Without one only pushes begin.
+    if (starts_error(chunk) && fail_if_refused(*call, rest.substr(0, chunk.size_bytes)))
+        [[unlikely]] {
+      return bytes.size();
+    }
+    if (chunk.is_first) {
+      is_in_reply_ = true;
+      is_passed_on_ = false;
+    }
+    count_lookups(call->redis_command, chunk, reader.scanner(), stats_.redis_lookups);
+    const bool is_end_of_one = count_off_reply(*call, handed);
+    if (handed.is_last) [[likely]] {
+      prefetch_merges_behind(*call, rest);
+    }
+    hand_over(*call, handed, rest.substr(0, chunk.size_bytes));
+    if (is_end_of_one) [[unlikely]] {
+      is_in_reply_ = false;
+    }
+  }
+  return (obstacles_ & kCut) != 0 ? bytes.size() : taken;
+}
+
+/// Any other error is reported to the host, which may follow a redirect.
+bool Link::fail_if_refused(const Call& call, std::string_view error) {
+  const GreetingRefusal refusal = connection_refusal(error);
+  if (refuses_connection(refusal, call, host_.options().redis, is_proven_)) {
+    fail(handshake_failure(refusal, error));
+    return true;
+  }
+  host_.on_error_reply(*calls_.front(), error);
+  return false;
+}
+
+}  // namespace kvferry::backend

@@ -1,0 +1,191 @@
+// Link: what its two timers are for.
+//
+//   timer_            Down: the next attempt. Connecting: connect_timeout. Up, while the front call
+//                     is paused: the notice that others wait behind it.
+//   deadline_timer_   The front call has waited for as long as it may, or the backend has owed a
+//                     reply for stall_timeout.
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "core/base/check.h"
+#include "proxy/backend/link.h"
+
+namespace kvferry::backend {
+
+using base::Millis;
+using call::Call;
+
+void Link::on_timer() {
+  switch (phase_) {
+    case Phase::Down:
+      if (refusal_ == GreetingRefusal::NotInSync && !awaits_turn_) {
+        backoff_.on_success();  // The server may have become a primary, so only a call tries again.
+      } else if (!is_retired_ && host_.wants_reconnect()) {
+        connect();
+      } else if (awaits_turn_) {
+        shut(FailureKind::Draining);  // The backend was taken out of use meanwhile.
+      }
+      return;
+    case Phase::Connecting:
+      fail(Failure{.kind = FailureKind::ConnectTimeout, .error = ETIMEDOUT, .may_have_run = false});
+      return;
+    case Phase::Idle:
+    case Phase::Up:
+      if (is_paused()) {
+        on_stalled();
+      }
+      return;
+  }
+}
+
+/// How long the front call may wait; 0: for ever. Even a pool without a timeout does not wait for
+/// ever for a backend that takes no more of a body: others wait for this connection.
+Millis Link::call_time_max() const {
+  if (!is_connected()) {
+    return limits_.queue;
+  }
+  if (limits_.reply.count() == 0 && upload_ != nullptr && is_upload_paused_) {
+    return host_.options().body_timeout;
+  }
+  return limits_.reply;
+}
+
+/// How long the backend has owed its oldest reply. Calls may be older than the connection that they
+/// were sent on.
+Millis Link::debt_age() const {
+  const bool is_late = late_ != nullptr && !late_->empty();
+  if (!is_late && calls_.empty()) {
+    return Millis(0);
+  }
+  const auto here = std::chrono::duration_cast<Millis>(loop_.now() - connected_at_);
+  return std::min(age(is_late ? late_->front().sent_at_ms : calls_.front()->sent_at_ms), here);
+}
+
+void Link::arm_deadline() {
+  const Millis time_max = call_time_max();
+  const bool is_owed = is_connected() && inflight_ != 0 && use_ == Use::Shared;
+  Millis left = Millis::max();
+  if (!calls_.empty() && time_max.count() != 0) {
+    left = time_max - age(calls_.front()->sent_at_ms);
+  }
+  if (is_owed && limits_.stall.count() != 0) {
+    left = std::min(left, limits_.stall - debt_age());
+  }
+  if (left == Millis::max()) {
+    return;
+  }
+  if (time_max.count() != 0) {
+    left = std::min(left, time_max);  // A call that comes meanwhile finds the timer armed.
+  }
+  loop_.timers().arm(deadline_timer_, loop_.now() + std::max(left, Millis(0)));
+}
+
+void Link::on_deadline() {
+  if (is_paused()) {
+    return;  // It is the client's time; armed again when the reply goes on.
+  }
+  if (use_ == Use::Pinned) {
+    expire_front();
+  } else if (!is_connected()) {
+    expire_unsent();
+  } else if (use_ == Use::Exclusive) {
+    expire_front();
+  } else {
+    expire_replies();
+  }
+}
+
+/// Calls wait for a connection that does not come.
+void Link::expire_unsent() {
+  const bool had_calls = !calls_.empty();
+  while (!is_connected() && !calls_.empty() && limits_.queue.count() != 0 &&
+         age(calls_.front()->sent_at_ms) >= limits_.queue) {
+    Call& call = *calls_.pop_front();
+    // Of an exclusive link what has come of the body goes too.
+    held_.consume(use_ == Use::Exclusive ? held_.size() : call.written_to - answered_to_);
+    answered_to_ = call.written_to;
+    --inflight_;
+    CallFifo late;
+    late.push_back(call);
+    answer_lost(late, Failure{.kind = FailureKind::Timeout, .error = ETIMEDOUT}, 0, false);
+  }
+  if (had_calls && calls_.empty()) {
+    host_.on_link_empty(*this);
+  }
+  arm_deadline();
+}
+
+/// The connection ends with a call that has run out of time.
+void Link::expire_front() {
+  const Millis time_max = call_time_max();
+  const Call* const head = calls_.front();
+  if (time_max.count() == 0 || head == nullptr) {
+    return;  // Armed again by the next commit().
+  }
+  if (head == upload_ && !is_upload_paused_) {
+    // The backend waits for the client's next bytes; the time is not its own.
+    loop_.timers().arm(deadline_timer_, loop_.now() + time_max);
+  } else if (age(head->sent_at_ms) >= time_max) {
+    fail(Failure{.kind = FailureKind::Timeout, .error = ETIMEDOUT, .may_have_run = true});
+  } else {
+    arm_deadline();
+  }
+}
+
+void Link::expire_replies() {
+  if (limits_.stall.count() != 0 && inflight_ != 0 && debt_age() >= limits_.stall) {
+    fail(Failure{.kind = FailureKind::Closed, .error = ETIMEDOUT, .may_have_run = true});
+    return;
+  }
+  const auto is_late = [this] {
+    return phase_ == Phase::Up && !calls_.empty() && limits_.reply.count() != 0 &&
+           age(calls_.front()->sent_at_ms) >= limits_.reply;
+  };
+  if (is_late()) {
+    note_lateness();
+  }
+  while (is_late()) {
+    give_up(*calls_.front());
+  }
+  if (calls_.empty()) {
+    if (is_retired_) {
+      close_stream();
+    }
+    host_.on_link_empty(*this);
+  }
+  arm_deadline();
+}
+
+/// Tells the host that the backend is silent: once in each `timeout`, as if it had been asked
+/// again.
+void Link::note_lateness() {
+  if (loop_.now() - late_since_ >= limits_.reply) {
+    late_since_ = loop_.now();
+    owes_word_ = true;
+    host_.on_link_failed(
+        *this, Failure{.kind = FailureKind::Timeout, .error = ETIMEDOUT, .may_have_run = true});
+  }
+}
+
+/// Answers the front call, which has waited for too long. Its reply is dropped when it comes.
+void Link::give_up(Call& call) {
+  if (late_ == nullptr) {
+    late_ = std::make_unique<LateReplies>();
+  }
+  late_->add({.command = call.command,
+              .kind = call.reply_kind,
+              .sent_at_ms = call.sent_at_ms,
+              .count = call.reply_count});
+  obstacles_ |= kLate;
+  const bool is_reply_cut = std::exchange(is_passed_on_, false) && is_in_reply_;
+  is_discarding_ = false;
+  calls_.pop_front();
+  answered_to_ = call.written_to;
+  CallFifo late;
+  late.push_back(call);
+  answer_lost(late, Failure{.kind = FailureKind::Timeout, .error = ETIMEDOUT}, call.written_to,
+              is_reply_cut);
+}
+
+}  // namespace kvferry::backend

@@ -1,0 +1,77 @@
+// SplitGet: splits a multi-key get into one request for each key, and merges the replies in key
+// order.
+//
+// Routes decide for one key at a time, so each part looks like a request of its own. A failed part
+// contributes its error line, and one END closes the merged reply, which then carries the failure
+// of the first part that failed.
+//
+// By default call::kGetWindowKeys parts are in flight. Each reply makes room for the next key.
+//
+// Source:    docs/protocols.md, "Multi-key gets".
+// Lifetime:  It owns itself until the last part is answered.
+// Threads:   One worker.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/call/wide_get.h"
+#include "core/protocol/memcache/token_walker.h"
+
+namespace kvferry::fanout {
+
+class SplitGet final : public call::ReplySink {
+ public:
+  /// The maximum length of the text before the first key: a command and its exptime, or spaces.
+  static constexpr std::size_t kHeadBytesMax = 20;
+
+  /// Answers `call` when all parts, each sent to `target`, are answered. `target` must live until
+  /// then. At most `window_keys` parts are in flight; it must not be below the default.
+  static void start(call::CallPool& calls, call::Call& call, const memcache::Request& request,
+                    call::Target& target, std::uint32_t window_keys = call::kGetWindowKeys);
+  /// The same with a target that exists for this get alone. It is destroyed before `call` is
+  /// answered.
+  static void start(call::CallPool& calls, call::Call& call, const memcache::Request& request,
+                    std::unique_ptr<call::Target> target);
+
+  // call::ReplySink
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+
+ private:
+  struct Part {
+    std::string bytes;
+    call::Failure failure;
+  };
+
+  SplitGet(call::CallPool& calls, call::Call& call, const memcache::Request& request,
+           call::Target& target, std::unique_ptr<call::Target> owned_target);
+  ~SplitGet() = default;
+  static void launch(call::CallPool& calls, call::Call& call, const memcache::Request& request,
+                     call::Target& target, std::unique_ptr<call::Target> owned_target,
+                     std::uint32_t window_keys);
+  /// Fills the window, and finishes when no part is left. This object may be gone afterwards.
+  void advance();
+  void send_next();
+  void finish();
+
+  call::CallPool& calls_;
+  call::Call& call_;
+  call::Target& target_;
+  std::unique_ptr<call::Target> owned_target_;  // Null if target_ is borrowed.
+  memcache::Command command_;
+  std::string key_text_;      // A copy of the keys, because the client's bytes do not last.
+  memcache::KeyWalker keys_;  // The keys of key_text_ that have not been sent.
+  std::string line_;          // The request of the part that is being sent.
+  std::size_t head_bytes_;    // The length of the text before the key in line_.
+  std::vector<Part> parts_;
+  std::uint32_t window_keys_ = 0;
+  std::uint32_t next_part_ = 0;
+  std::uint32_t inflight_ = 0;
+  bool is_sending_ = false;  // advance() is on the stack and sees replies that arrive meanwhile.
+};
+
+}  // namespace kvferry::fanout

@@ -1,0 +1,260 @@
+// The CLUSTER subcommands and ASKING, both for listeners that emulate a Redis Cluster and for those
+// that do not.
+#include <algorithm>
+#include <cstdint>
+#include <fmt/format.h>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/resp/integer.h"
+#include "core/protocol/resp/words.h"
+#include "proxy/front/redis/commands/cluster_face.h"
+#include "proxy/front/redis/commands/resp_handlers.h"
+#include "proxy/front/redis/commands/slot_scan.h"
+#include "proxy/front/redis/redis_host.h"
+
+namespace kvferry::front {
+
+using resp::ReplyWriter;
+
+namespace {
+
+constexpr std::string_view kNoCluster = "ERR This instance has cluster support disabled";
+constexpr std::string_view kNoInteger = "ERR value is not an integer or out of range";
+
+/// Redis Cluster nodes run their bus on the client port plus this offset. kvferry has no bus, but
+/// CLUSTER NODES must show a port.
+constexpr std::uint32_t kBusPortDistance = 10'000;
+
+/// Returns the emulated nodes. If the listener emulates no cluster, this writes the error and
+/// returns none.
+std::vector<ClusterNode> nodes_for(const CommandContext& context, ReplyWriter& reply) {
+  if (context.options.cluster == nullptr) {
+    reply.error(kNoCluster);
+    return {};
+  }
+  return context.options.cluster->nodes(context.connection.local_address());
+}
+
+void write_shard(const std::vector<ClusterNode>& nodes, std::size_t index, ReplyWriter& reply) {
+  const ClusterNode& node = nodes[index];
+  reply.map(2);
+  reply.bulk("slots");
+  reply.array(2);
+  reply.integer(first_slot(index, nodes.size()));
+  reply.integer(std::int64_t{first_slot(index + 1, nodes.size())} - 1);
+  reply.bulk("nodes");
+  reply.array(1);
+  reply.map(7);
+  reply.bulk("id");
+  reply.bulk(node.id);
+  reply.bulk("port");
+  reply.integer(node.port);
+  reply.bulk("ip");
+  reply.bulk(node.host);
+  reply.bulk("endpoint");
+  reply.bulk(node.host);
+  reply.bulk("role");
+  reply.bulk("master");
+  reply.bulk("replication-offset");
+  reply.integer(0);
+  reply.bulk("health");
+  reply.bulk("online");
+}
+
+void asking(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  if (context.options.cluster == nullptr) {
+    reply.error(kNoCluster);
+  } else {
+    reply.simple("OK");  // It has no effect, because kvferry never redirects.
+  }
+}
+
+void cluster_info(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  if (context.options.cluster == nullptr) {
+    reply.verbatim("txt", "cluster_enabled:0\r\n");
+    return;
+  }
+  const std::size_t count =
+      context.options.cluster->nodes(context.connection.local_address()).size();
+  reply.verbatim("txt", fmt::format("cluster_state:ok\r\n"
+                                    "cluster_slots_assigned:{0}\r\n"
+                                    "cluster_slots_ok:{0}\r\n"
+                                    "cluster_slots_pfail:0\r\n"
+                                    "cluster_slots_fail:0\r\n"
+                                    "cluster_known_nodes:{1}\r\n"
+                                    "cluster_size:{1}\r\n"
+                                    "cluster_current_epoch:1\r\n"
+                                    "cluster_my_epoch:1\r\n",
+                                    kClusterSlots, count));
+}
+
+void cluster_key_slot(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  reply.integer(
+      context.worker.redis_host == nullptr ? 0 : context.worker.redis_host->key_slot(args[2]));
+}
+
+void cluster_my_id(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  if (const auto nodes = nodes_for(context, reply); !nodes.empty()) {
+    reply.bulk(nodes[find_self(nodes, context.connection.local_address())].id);
+  }
+}
+
+void cluster_nodes(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  const std::vector<ClusterNode> nodes = nodes_for(context, reply);
+  if (nodes.empty()) {
+    return;
+  }
+  const std::size_t self = find_self(nodes, context.connection.local_address());
+  std::string text;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    text +=
+        fmt::format("{} {}:{}@{} {}master - 0 0 1 connected {}-{}\n", nodes[i].id, nodes[i].host,
+                    nodes[i].port, nodes[i].port + kBusPortDistance, i == self ? "myself," : "",
+                    first_slot(i, nodes.size()), first_slot(i + 1, nodes.size()) - 1);
+  }
+  reply.verbatim("txt", text);
+}
+
+/// An emulated node has no replicas. An unknown node is an error.
+void cluster_replicas(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  for (const std::vector<ClusterNode> nodes = nodes_for(context, reply);
+       const ClusterNode& node : nodes) {
+    if (resp::is_word(args[2], node.id)) {
+      reply.array(0);
+      return;
+    }
+  }
+  if (context.options.cluster != nullptr) {
+    reply.error(std::string("ERR Unknown node ").append(args[2]));
+  }
+}
+
+void cluster_shards(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  const std::vector<ClusterNode> nodes = nodes_for(context, reply);
+  if (nodes.empty()) {
+    return;
+  }
+  reply.array(nodes.size());
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    write_shard(nodes, i, reply);
+  }
+}
+
+void cluster_slots(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  const std::vector<ClusterNode> nodes = nodes_for(context, reply);
+  if (nodes.empty()) {
+    return;
+  }
+  reply.array(nodes.size());
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    reply.array(3);
+    reply.integer(first_slot(i, nodes.size()));
+    reply.integer(std::int64_t{first_slot(i + 1, nodes.size())} - 1);
+    reply.array(4);
+    reply.bulk(nodes[i].host);
+    reply.integer(nodes[i].port);
+    reply.bulk(nodes[i].id);
+    reply.map(0);
+  }
+}
+
+void cluster_links(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  if (context.options.cluster == nullptr) {
+    reply.error(kNoCluster);
+  } else {
+    reply.array(0);
+  }
+}
+
+bool is_slot(std::int64_t number) {
+  return number >= 0 && number < std::int64_t{kClusterSlots};
+}
+
+/// Scans all keys for those in `slot`. The client's later requests wait until the scan ends.
+void scan_slot(const CommandContext& context, std::uint16_t slot, std::size_t keys_max,
+               std::function<std::string(const std::vector<std::string>&)> compose) {
+  const Service& service = context.service;
+  RedisHost* const host = context.worker.redis_host;
+  const auto is_wanted = [host, slot](std::string_view key) {
+    return host != nullptr && host->key_slot(key) == slot;
+  };
+  SlotScan::start({.loop = context.worker.loop,
+                   .calls = context.worker.calls,
+                   .target = context.connection.target_finder(),
+                   .database = context.database,
+                   .is_wanted = is_wanted,
+                   .is_ending = [&service] { return service.is_draining(); },
+                   .keys_max = keys_max,
+                   .compose = std::move(compose)},
+                  context.connection.defer_reply());
+  context.connection.hold_later_requests();
+}
+
+void cluster_count_keys_in_slot(const CommandContext& context, CommandArgs args,
+                                ReplyWriter& reply) {
+  std::int64_t slot = 0;
+  if (context.options.cluster == nullptr) {
+    reply.error(kNoCluster);
+  } else if (!resp::read_integer(args[2], slot)) {
+    reply.error(kNoInteger);
+  } else if (!is_slot(slot)) {
+    reply.error("ERR Invalid slot");
+  } else {
+    scan_slot(context, static_cast<std::uint16_t>(slot), kSlotKeysMax,
+              [](const std::vector<std::string>& keys) {
+                return ":" + std::to_string(keys.size()) + "\r\n";
+              });
+  }
+}
+
+void cluster_get_keys_in_slot(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  std::int64_t slot = 0;
+  std::int64_t count = 0;
+  if (context.options.cluster == nullptr) {
+    reply.error(kNoCluster);
+  } else if (!resp::read_integer(args[2], slot) || !resp::read_integer(args[3], count)) {
+    reply.error(kNoInteger);
+  } else if (!is_slot(slot) || count < 0) {
+    reply.error("ERR Invalid slot or number of keys");
+  } else {
+    const auto keys_max = std::min<std::uint64_t>(static_cast<std::uint64_t>(count), kSlotKeysMax);
+    scan_slot(context, static_cast<std::uint16_t>(slot), keys_max,
+              [](const std::vector<std::string>& keys) {
+                std::string text;
+                ReplyWriter writer(resp::Version::Two, text);
+                writer.array(keys.size());
+                for (const std::string& key : keys) {
+                  writer.bulk(key);
+                }
+                return text;
+              });
+  }
+}
+
+constexpr CommandHandler kClusterHandlers[] = {
+    {redis::Id::Asking, asking, HookAccess::Allowed},
+    {redis::Id::ClusterCountkeysinslot, cluster_count_keys_in_slot},
+    {redis::Id::ClusterGetkeysinslot, cluster_get_keys_in_slot},
+    {redis::Id::ClusterInfo, cluster_info, HookAccess::Allowed},
+    {redis::Id::ClusterKeyslot, cluster_key_slot, HookAccess::Allowed},
+    {redis::Id::ClusterLinks, cluster_links, HookAccess::Allowed},
+    {redis::Id::ClusterMyid, cluster_my_id, HookAccess::Allowed},
+    {redis::Id::ClusterMyshardid, cluster_my_id, HookAccess::Allowed},
+    {redis::Id::ClusterNodes, cluster_nodes, HookAccess::Allowed},
+    {redis::Id::ClusterReplicas, cluster_replicas, HookAccess::Allowed},
+    {redis::Id::ClusterShards, cluster_shards, HookAccess::Allowed},
+    {redis::Id::ClusterSlaves, cluster_replicas, HookAccess::Allowed},
+    {redis::Id::ClusterSlots, cluster_slots, HookAccess::Allowed},
+};
+
+}  // namespace
+
+std::span<const CommandHandler> cluster_handlers() {
+  return kClusterHandlers;
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,169 @@
+#include "proxy/front/redis/commands/resp_info_command.h"
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/resp/integer.h"
+#include "core/protocol/resp/reply_cursor.h"
+#include "core/protocol/resp/request_writer.h"
+#include "core/protocol/resp/words.h"
+#include "proxy/front/redis/commands/resp_operator_commands.h"
+#include "proxy/front/redis/redis_host.h"
+
+namespace kvferry::front {
+namespace {
+
+/// The text of INFO without the lines of its Keyspace section.
+struct KeyspaceGap {
+  std::string before;
+  std::string after;
+
+  std::string filled_with(std::string_view lines) const {
+    return before + std::string(lines) + after;
+  }
+};
+
+/// Returns nothing if `text` has no Keyspace section.
+std::optional<KeyspaceGap> cut_keyspace(const std::string& text) {
+  constexpr std::string_view kTitle = "# Keyspace\r\n";
+  const std::size_t title = text.find(kTitle);
+  if (title == std::string::npos) {
+    return std::nullopt;
+  }
+  const std::size_t begin = title + kTitle.size();
+  const std::size_t end = std::min(text.find("\r\n#", begin), text.size());
+  return KeyspaceGap{.before = text.substr(0, begin), .after = text.substr(end)};
+}
+
+std::string info_reply(resp::Version version, std::string_view text) {
+  std::string reply;
+  resp::ReplyWriter(version, reply).verbatim("txt", text);
+  return reply;
+}
+
+/// Defers the reply until the backends have reported their key counts.
+void defer_for_keyspace(const CommandContext& context, RedisHost& host, KeyspaceGap gap) {
+  const std::shared_ptr<LaterReply> later = context.defer_to_any_thread();
+  const bool is_asked = host.count_keys(
+      context.options,
+      [later, version = context.version, gap = std::move(gap)](std::string_view lines) {
+        later->answer(info_reply(version, gap.filled_with(lines)));
+      });
+  if (!is_asked) {
+    later->answer("-UNAVAIL kvferry: this pool no longer exists\r\n",
+                  call::not_sent(call::FailureKind::Draining));
+  }
+}
+
+/// Returns the digits of `blocked_clients` within `text`, or an empty view.
+std::string_view blocked_count_in(std::string_view text) {
+  constexpr std::string_view kField = "\nblocked_clients:";
+  const std::size_t field = text.find(kField);
+  text.remove_prefix(field == std::string_view::npos ? text.size() : field + kField.size());
+  return text.substr(0, text.find('\r'));
+}
+
+/// A ring's clients block in the node, so the store does not count them.
+std::string with_own_blocked_clients(std::string_view store_text, std::string_view own_text) {
+  std::string text(store_text);
+  const std::string_view digits = blocked_count_in(store_text);
+  std::int64_t stored = 0;
+  std::int64_t own = 0;
+  if (resp::read_integer(digits, stored) && resp::read_integer(blocked_count_in(own_text), own) &&
+      !__builtin_add_overflow(stored, own, &own)) {
+    text.replace(static_cast<std::size_t>(digits.data() - store_text.data()), digits.size(),
+                 std::to_string(own));
+  }
+  return text;
+}
+
+/// Receives the store's reply to INFO and answers the client. It deletes itself afterwards.
+class StoreInfoCall final : public call::ReplySink {
+ public:
+  /// The client receives `own_text` if the store fails or refuses the command.
+  static void start(const CommandContext& context, RedisHost& host, CommandArgs args,
+                    std::string own_text) {
+    // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): on_reply() deletes it
+    auto* const self = new StoreInfoCall(context, std::move(own_text));
+    call::Call& call = self->calls_.acquire_child(self->parent_, *self);
+    call.redis_command = redis::Id::Info;
+    std::string request;
+    resp::append_request(args, request);
+    host.ask_store_server(context.options, call, request);
+  }
+
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
+    reply_ += part.bytes;
+    if (!part.is_last) {
+      return call::Flow::Continue;
+    }
+    calls_.release(call);
+    std::string_view text;
+    const bool is_text = !part.is_broken && resp::ReplyCursor(reply_).text(text);
+    call::answer(
+        parent_,
+        info_reply(version_, is_text ? with_own_blocked_clients(text, own_text_) : own_text_),
+        memcache::ReplyCode::Value);
+    delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
+    return call::Flow::Continue;
+  }
+
+ private:
+  StoreInfoCall(const CommandContext& context, std::string own_text)
+      : calls_(context.worker.calls),
+        parent_(context.connection.defer_reply()),
+        version_(context.version),
+        own_text_(std::move(own_text)) {}
+
+  call::CallPool& calls_;
+  call::Call& parent_;
+  resp::Version version_;
+  std::string own_text_;
+  std::string reply_;
+};
+
+/// Whether `name` is a section that kvferry has and Redis does not.
+bool is_proxy_section(std::string_view name) {
+  constexpr std::array<std::string_view, 5> kNames = {"backends", "latency", "pools",
+                                                      "serverlatency", "slowlog"};
+  return std::ranges::any_of(kNames,
+                             [name](std::string_view own) { return resp::is_word(name, own); });
+}
+
+}  // namespace
+
+void answer_info(const CommandContext& context, CommandArgs args, resp::ReplyWriter& reply) {
+  if (args.size() > 2 && resp::is_word(args[1], "backend")) {
+    // INFO BACKEND <label> [section] becomes INFO [section] at that backend.
+    std::vector<std::string_view> words(args.begin() + 2, args.end());
+    const std::string_view label = std::exchange(words.front(), "info");
+    send_to_backend(context, label, words);
+    return;
+  }
+  RedisHost* const host = context.worker.redis_host;
+  if (host == nullptr) {
+    reply.verbatim("txt", {});
+    return;
+  }
+  const CommandArgs sections = args.subspan(1);
+  std::string text;
+  host->info(context.options, sections, text);
+  std::optional<KeyspaceGap> gap = cut_keyspace(text);
+  if (host->has_sole_store_server(context.options) &&
+      std::ranges::none_of(sections, is_proxy_section)) {
+    StoreInfoCall::start(context, *host, args,
+                         gap ? gap->filled_with("servers_missing:1\r\n") : text);
+  } else if (context.options.sums_keyspace && gap) {
+    defer_for_keyspace(context, *host, std::move(*gap));
+  } else {
+    reply.verbatim("txt", text);
+  }
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,60 @@
+// RespBlocking runs the blocking commands of one Redis client, such as BLPOP, each on a pin of its
+// own (core/call/redis_pin.h). It needs only Target::pin() from the target.
+//
+// A blocking command starts when all earlier requests are answered, and later ones wait for it.
+//
+// A pin is a backend connection reserved for one client.
+//
+// Lifetime:  The connection outlives it.
+// Threads:   It is used on one worker. Any thread may drop an UnblockAnswer.
+#pragma once
+
+#include <memory>
+#include <utility>
+
+#include "core/call/call.h"
+#include "core/call/redis_pin.h"
+#include "proxy/front/redis/later_reply.h"
+
+namespace kvferry::front {
+
+class RespConnection;
+
+/// The reply to CLIENT UNBLOCK, which travels to the blocked client's worker. It is sent when the
+/// last reference is dropped, so a client that has disconnected meanwhile counts as not blocked.
+struct UnblockAnswer {
+  explicit UnblockAnswer(std::shared_ptr<LaterReply> later) : reply(std::move(later)) {}
+  UnblockAnswer(const UnblockAnswer&) = delete;
+  UnblockAnswer& operator=(const UnblockAnswer&) = delete;
+  ~UnblockAnswer() { reply->answer(has_unblocked ? ":1\r\n" : ":0\r\n"); }
+
+  std::shared_ptr<LaterReply> reply;
+  bool has_unblocked = false;
+};
+
+class RespBlocking {
+ public:
+  explicit RespBlocking(RespConnection& connection) : connection_(connection) {}
+
+  bool is_blocked() const { return call_ != nullptr; }
+  /// Sends, rejects or puts off the current request, which is a blocking command.
+  void send(const redis::Request& request);
+  /// Call this with the last part of every reply, before its latency is measured.
+  void on_reply(const call::Call& call) {
+    if (&call == call_) [[unlikely]] {
+      release();
+    }
+  }
+  /// Releases the pin. A command that is still blocked fails before this returns.
+  void release();
+  /// Runs CLIENT UNBLOCK for this client, if it is blocked. It keeps `answer` until the result is
+  /// in.
+  void unblock(call::Unblocking how, const std::shared_ptr<UnblockAnswer>& answer);
+
+ private:
+  RespConnection& connection_;
+  call::RedisPinPtr pin_;
+  call::Call* call_ = nullptr;
+};
+
+}  // namespace kvferry::front

@@ -1,0 +1,332 @@
+// Parses the requests of a Redis client, receives its replies, and moves it in an upgrade in place.
+#include "proxy/front/redis/resp_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/base/line_end.h"
+#include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "proxy/front/redis/resp_lookup.h"
+#include "proxy/front/redis/resp_subscriber.h"
+#include "proxy/front/redis/tracking/resp_tracking.h"
+
+namespace kvferry::front {
+
+using call::Call;
+using call::Flow;
+using memcache::ReplyCode;
+using takeover::ClientProtocol;
+
+namespace {
+
+constexpr std::string_view kTooLargeError =
+    "ERR kvferry: the request exceeds this listener's size limit";
+
+}  // namespace
+
+RespClient::RespClient(Session& session)
+    : RespConnection(session),
+      parser_(options().parser),
+      login_(*this, parser_),
+      window_(worker().budget.limit_bytes()),
+      blocking_(*this) {
+  card_->set_client(this);
+}
+
+RespClient::~RespClient() = default;
+
+RespTransaction& RespClient::transaction() {
+  if (transaction_ == nullptr) {
+    transaction_ = std::make_unique<RespTransaction>(*this, service_.resp_keys_);
+  }
+  return *transaction_;
+}
+
+void RespClient::let_go() {
+  blocking_.release();
+  if (transaction_ != nullptr) {
+    transaction_->abandon_pin();
+  }
+}
+
+void RespClient::note_buffers() {
+  if (session_.stream_ != nullptr) {
+    card_->note_buffers(session_.carry_.size(), session_.stream_->output_bytes());
+  }
+}
+
+std::size_t RespClient::consume(std::string_view bytes) {
+  if (streamed_left_ != 0) [[unlikely]] {
+    return take_streamed(bytes);
+  }
+  const auto parsed = parser_.parse(bytes);
+  if (parsed.is_need_more()) {
+    const bool is_too_large = bytes.size() > options().gather_bytes_max;
+    const bool is_too_much = bytes.size() >= call::kApartBytesMin && worker().budget.is_exhausted();
+    if ((is_too_large || is_too_much) && intake_ == Intake::Whole) [[unlikely]] {
+      // Its arguments are short, or were to be waited for; there are more of them than are kept.
+      parser_.rewind();
+      parser_.skip();
+      refusal_ = is_too_large ? kTooLargeError : kMemoryError;
+      stats().memory_refusals.add(static_cast<std::uint64_t>(!is_too_large));
+      intake_ = Intake::Discard;
+      return consume(bytes);
+    }
+    return 0;
+  }
+  if (parsed.is_failed()) {
+    return on_parse_failure(parsed.error(), bytes.size());
+  }
+  const resp::RequestRun& run = parsed.value();
+  if (intake_ != Intake::Whole) [[unlikely]] {
+    return go_on(run, bytes);
+  }
+  if (worker().console->pause.is_on() && waits_for_pause(run)) [[unlikely]] {
+    parser_.rewind();
+    return 0;
+  }
+  if (run.streamed_bytes != 0) [[unlikely]] {
+    return begin_long_request(run, bytes);
+  }
+  const bool is_large = run.size_bytes >= call::kApartBytesMin;
+  if (is_large && !run.args.empty() && !is_in_multi() && has_outstanding()) [[unlikely]] {
+    parser_.rewind();
+    session_.hold(Session::kBarrier);
+    return 0;
+  }
+  if (run.args.empty()) [[unlikely]] {
+    return run.size_bytes;
+  }
+  if (service_.prefetch_) {
+    lookahead_.on_request(bytes, run.size_bytes, service_.prefetch_);
+  }
+  ++session_.turn_requests_;
+  dispatch(run.args, run.is_inline ? std::string_view{} : bytes.substr(0, run.size_bytes));
+  session_.hold_if_full();
+  if (window_.is_full(session_.inflight_)) [[unlikely]] {
+    session_.hold(Session::kInflight);
+  }
+  was_put_off_ = std::exchange(is_put_off_, false);
+  if (was_put_off_) [[unlikely]] {
+    parser_.rewind();
+    return 0;
+  }
+  if (is_large) [[unlikely]] {
+    hold_later_requests();
+  }
+  return run.size_bytes;
+}
+
+/// A request whose first long argument has been announced.
+std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::string_view bytes) {
+  if (may_stream(run)) {
+    if (has_outstanding()) {
+      // Its bytes go another way than those before it.
+      parser_.rewind();
+      session_.hold(Session::kBarrier);
+      return 0;
+    }
+    return begin_stream(run, bytes);
+  }
+  if (run.size_bytes + run.streamed_bytes > options().gather_bytes_max) {
+    return begin_discard(run, kTooLargeError);
+  }
+  if (worker().budget.is_exhausted()) {
+    stats().memory_refusals.add(1);
+    return begin_discard(run, kMemoryError);
+  }
+  parser_.gather();
+  return consume(bytes);
+}
+
+/// Whether the target needs no more of the request than what is there.
+bool RespClient::may_stream(const resp::RequestRun& run) {
+  if (!options().streams_values || !login_.is_authenticated() || is_in_multi() ||
+      run.args.size() < 2 || mute_ != Mute::Off || worker().budget.is_exhausted()) {
+    return false;
+  }
+  const redis::Resolution found = look_up_command(options(), run.args, run.arg_count);
+  return found.state == redis::Resolution::State::Known &&
+         found.command->routing == redis::Routing::SingleKey && found.command->first_key > 0 &&
+         static_cast<std::size_t>(found.command->first_key) < run.args.size() &&
+         redis::has_good_count(*found.command, run.arg_count) && may_begin(*found.command, run);
+}
+
+std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_view bytes) {
+  intake_ = Intake::Stream;
+  streamed_left_ = run.streamed_bytes + base::kLineEndBytes;
+  is_last_run_ = run.is_last();
+  const redis::Command& command = *look_up_command(options(), run.args, run.arg_count).command;
+  stats().resp.of(command.id).calls.add(1);
+  if (is_monitored()) [[unlikely]] {
+    request_log().monitor_streamed(command, run);
+  }
+  Call& call = make_call(command.id);
+  keep_brief(call, bytes.substr(0, run.size_bytes));
+  call.body_source = &session_;
+  session_.body_call_ = &call;
+  const std::size_t size_bytes = run.size_bytes;
+  const redis::Request request{.command = command,
+                               .args = run.args,
+                               .arg_count = run.arg_count,
+                               .bytes = bytes.substr(0, size_bytes),
+                               .version = version_,
+                               .database = database_};
+  if (observe::Sampler* const sampler = service_.sampler_.get()) {
+    sampler->observe(call, request, run.streamed_bytes);
+  }
+  if (tracking_ != nullptr) [[unlikely]] {
+    tracking_->on_request(call, request);
+    tracking_->on_dispatched(command);
+  }
+  target().send(call, request);
+  session_.on_body_begun();
+  return size_bytes;
+}
+
+std::size_t RespClient::begin_discard(const resp::RequestRun& run, std::string_view refusal) {
+  intake_ = Intake::Discard;
+  refusal_ = refusal;
+  streamed_left_ = run.streamed_bytes + base::kLineEndBytes;
+  is_last_run_ = run.is_last();
+  if (!is_last_run_) {
+    parser_.skip();
+  }
+  return run.size_bytes;
+}
+
+/// Another run of a request of which a part was taken already.
+std::size_t RespClient::go_on(const resp::RequestRun& run, std::string_view bytes) {
+  const std::size_t size_bytes = run.size_bytes;
+  const bool is_whole_end = run.is_last() && run.streamed_bytes == 0;
+  is_last_run_ = run.is_last();
+  streamed_left_ = run.streamed_bytes == 0 ? 0 : run.streamed_bytes + base::kLineEndBytes;
+  take_piece(bytes.substr(0, size_bytes), is_whole_end);
+  return size_bytes;
+}
+
+std::size_t RespClient::take_streamed(std::string_view bytes) {
+  const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(streamed_left_, bytes.size()));
+  streamed_left_ -= part;
+  take_piece(bytes.substr(0, part), streamed_left_ == 0 && is_last_run_);
+  return part;
+}
+
+/// Forwards or drops the next bytes of a request that has been consumed in part.
+void RespClient::take_piece(std::string_view bytes, bool is_last) {
+  if (intake_ != Intake::Stream) {
+    intake_ = is_last ? Intake::Whole : intake_;
+    if (is_last && !refusal_.empty()) {
+      ++session_.turn_requests_;
+      reject(redis::unknown_command(), std::exchange(refusal_, {}));
+    }
+    return;
+  }
+  Call& call = *session_.body_call_;
+  if (is_last) {
+    intake_ = Intake::Whole;
+    session_.forget_body();
+    session_.hold(Session::kBarrier);
+  }
+  const Flow flow = call.body_sink->on_body(call, bytes, is_last);
+  session_.on_body_taken(flow, bytes.size());
+}
+
+void RespClient::drop_rest() {
+  if (intake_ == Intake::Stream) {
+    intake_ = Intake::Discard;
+    refusal_.clear();
+    if (!is_last_run_) {
+      parser_.skip();
+    }
+  }
+}
+
+/// Nobody knows where the next request begins: the client is told and left.
+std::size_t RespClient::on_parse_failure(const resp::ParseFailure& failure,
+                                         std::size_t size_bytes) {
+  stats().parse_errors.add(1);
+  if (intake_ == Intake::Stream) {
+    session_.end();  // The taker of the body learns that the rest does not come.
+    return size_bytes;
+  }
+  std::string line;
+  resp::append_error_line(failure, line);
+  if (!line.empty()) {
+    session_.answer_with(line, ReplyCode::ClientError);
+  }
+  close_after_reply();
+  return size_bytes;
+}
+
+Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
+  if (part.is_first) {
+    call.is_hidden = call.quiet != call::Quiet::No;
+  }
+  window_.on_reply_part(part.bytes.size(), part.is_last);
+  if (part.is_last) {
+    blocking_.on_reply(call);
+    if (tracking_ != nullptr) [[unlikely]] {
+      tracking_->on_reply(call, memcache::is_error(part.code));
+    }
+    RespCommandStats& counts = stats().resp.of(call.redis_command);
+    const base::Nanos taken = loop().now() - call.origin.started;
+    counts.latency.record(taken);
+    if (taken == base::Nanos(0) && !part.failure) {
+      loop().batcher().note_immediate_reply();
+    }
+    if (worker().console->is_late(taken)) [[unlikely]] {
+      request_log().record_forwarded(call, taken);
+    }
+    if (memcache::is_error(part.code)) [[unlikely]] {
+      counts.failed.add(1);
+      stats().forward_errors.add(part.failure ? 1 : 0);
+      stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");
+    }
+    stats().replies[static_cast<std::size_t>(part.code)].add(1);
+    if (transaction_ != nullptr) [[unlikely]] {
+      transaction_->on_reply(call, part);
+    }
+  }
+  return session_.take_reply(call, part);
+}
+
+bool RespClient::is_mid_exchange() const {
+  return is_in_multi() || (transaction_ != nullptr && transaction_->is_bound()) ||
+         mute_ == Mute::Next || mute_ == Mute::This;
+}
+
+void RespClient::export_state(takeover::ClientState& state) const {
+  state.protocol = version_ == resp::Version::Two ? ClientProtocol::Resp2 : ClientProtocol::Resp3;
+  state.database = database_;
+  state.is_muted = mute_ == Mute::On;
+  const ClientCard::Texts texts = card_->texts();
+  state.id = card_->id();
+  state.name = texts.name;
+  state.lib_name = texts.lib_name;
+  state.lib_version = texts.lib_version;
+  login_.export_state(state);
+}
+
+bool RespClient::import_state(const takeover::ClientState& state) {
+  if (state.database >= options().databases || state.is_passthrough != options().passes_logins) {
+    return false;
+  }
+  if (state.id != 0) {
+    card_->set_client(nullptr);
+    card_ = worker().clients->renumber(*card_, state.id);
+    card_->set_client(this);
+    card_->edit_texts([&state](ClientCard::Texts& texts) {
+      texts.name = state.name;
+      texts.lib_name = state.lib_name;
+      texts.lib_version = state.lib_version;
+    });
+  }
+  set_version(state.protocol == ClientProtocol::Resp2 ? resp::Version::Two : resp::Version::Three);
+  set_database(static_cast<std::uint32_t>(state.database));
+  mute_ = state.is_muted ? Mute::On : Mute::Off;
+  return login_.import_state(state);
+}
+
+}  // namespace kvferry::front

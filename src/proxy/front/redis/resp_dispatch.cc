@@ -1,0 +1,390 @@
+// Decides whether a request of a Redis client is refused, answered locally or sent to the target.
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/request.h"
+#include "core/protocol/redis_commands/waiting.h"
+#include "core/protocol/resp/request_writer.h"
+#include "proxy/front/admin_commands.h"
+#include "proxy/front/redis/commands/resp_handlers.h"
+#include "proxy/front/redis/redis_host.h"
+#include "proxy/front/redis/resp_client.h"
+#include "proxy/front/redis/resp_lookup.h"
+#include "proxy/front/redis/resp_subscriber.h"
+#include "proxy/front/redis/tracking/resp_tracking.h"
+
+namespace kvferry::front {
+
+using call::Call;
+using redis::Command;
+using redis::Id;
+using redis::InMulti;
+using redis::Routing;
+
+namespace {
+
+constexpr std::string_view kUnauthenticated = "NOAUTH Authentication required.";
+
+/// "CLUSTER ADDSLOTS" of "cluster|addslots".
+std::string capitals_of(std::string_view name) {
+  std::string text(name);
+  for (char& byte : text) {
+    byte = byte == '|'                  ? ' '
+           : byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A')
+                                        : byte;
+  }
+  return text;
+}
+
+/// Returns the error for a command that the proxy refuses, with a hint for operators.
+std::string refusal_of(const Command& command, const RespOptions& options) {
+  std::string text = RespConnection::refused_text(command);
+  if (options.has_servers) {
+    text.append("; operators may use KVFERRY BACKEND <label> ").append(capitals_of(command.name));
+  }
+  return text;
+}
+
+/// Whether `request`, which the command table refuses inside a transaction, is about the whole
+/// server and `target` has only one. PUBSUB stays refused, because its reply needs correction.
+bool runs_on_sole_server(call::Target& target, const redis::Request& request) {
+  const Command& command = request.command;
+  const bool is_about_server = command.routing == Routing::Broadcast
+                                   ? (command.flags & redis::kPubSub) == 0
+                                   : command.id == Id::Info;
+  call::BlockPlace place;
+  return is_about_server && target.join(request, place).empty() && place.is_sole_server;
+}
+
+}  // namespace
+
+void RespClient::dispatch(Args args, std::string_view bytes) {
+  is_silent_ = mute_ == Mute::On || mute_ == Mute::This;
+  if (mute_ == Mute::Next) [[unlikely]] {
+    mute_ = Mute::This;  // The command that said so is answered with nothing either.
+    is_silent_ = true;
+  }
+  const redis::Resolution found =
+      look_up_command(options(), args, static_cast<std::uint32_t>(args.size()));
+  const Command& command = *found.command;
+  card_->note_command(command.id, steady_ms(loop().now()));
+  if (!login_.is_authenticated() && (command.flags & redis::kNoAuth) == 0) [[unlikely]] {
+    reject(command, kUnauthenticated);
+  } else if (!check_name_and_arity(options(), found, args, service_.resp_scratch_)) [[unlikely]] {
+    reject(command, service_.resp_scratch_);
+  } else if (subscriber_ != nullptr && !is_served_now(command)) [[unlikely]] {
+    refuse_now(found, args);
+  } else if (login_.access().is_free() && !command.is_gated) [[likely]] {
+    run(command, args, bytes);
+  } else if (may_run(command, args)) {
+    if (command.is_gated) {
+      service_.report_admin_command(session_, "redis", describe_admin_command(command, args));
+    }
+    run(command, args, bytes);
+  }
+  if (mute_ == Mute::This && !is_put_off_) [[unlikely]] {
+    mute_ = Mute::Off;
+  }
+  if (tracking_ != nullptr) [[unlikely]] {
+    tracking_->on_dispatched(command);
+  }
+}
+
+/// Runs a command that has passed all checks.
+void RespClient::run(const Command& command, Args args, std::string_view bytes) {
+  // UNWATCH is queued like other commands, and has no effect there.
+  if (is_in_multi() &&
+      (command.in_multi == InMulti::Queued || command.in_multi == InMulti::NoEffect ||
+       command.in_multi == InMulti::Refused)) [[unlikely]] {
+    run_in_transaction(request_of(command, args, bytes));
+    return;
+  }
+  const bool is_ours = command.routing == Routing::Local || command.routing == Routing::Session;
+  const bool is_hooked = is_ours && options().hooked != nullptr && (*options().hooked)[command.id];
+  if (command.routing == Routing::Refused) [[unlikely]] {
+    reject(command, refusal_of(command, options()));
+    return;
+  }
+  if (is_monitored() && !was_put_off_ && command.id != Id::Exec) [[unlikely]] {
+    request_log().monitor(command, args);
+  }
+  if (is_ours && !is_hooked && command.id != Id::Watch) [[unlikely]] {
+    answer_here(command, args);
+    return;
+  }
+  const redis::Request request = request_of(command, args, bytes);
+  const bool may_block =
+      command.routing == Routing::Blocked || (command.flags & redis::kBlocking) != 0;
+  if (is_hooked) [[unlikely]] {
+    send_hooked(request);
+  } else if (is_ours) [[unlikely]] {
+    has_pinned_ = true;
+    transaction().watch(request);
+  } else if (may_block && redis::waiting_of(command, args).is_possible) [[unlikely]] {
+    has_pinned_ = true;
+    blocking_.send(request);
+  } else if (transaction_ != nullptr && transaction_->is_bound()) [[unlikely]] {
+    transaction_->send(request);
+  } else {
+    send(request);
+  }
+}
+
+void RespClient::run_in_transaction(const redis::Request& request) {
+  if (request.command.in_multi == InMulti::Refused && !runs_on_sole_server(target(), request)) {
+    reject(request.command, std::string("ERR kvferry: ")
+                                .append(request.command.name)
+                                .append(" is not allowed inside a transaction"));
+    return;
+  }
+  has_pinned_ = has_pinned_ || options().transactions.mode == TransactionMode::Session;
+  if (transaction_->queue(request) && tracking_ != nullptr) {
+    tracking_->on_queued(request);
+  }
+}
+
+/// Implements ConnectionControl for the duration of one command. It lives on the stack, so that a
+/// connection needs no second vtable pointer.
+class RespClient::Control final : public ConnectionControl {
+ public:
+  Control(RespClient& client, const Command& command) : client_(client), command_(command) {}
+
+  Call& defer_reply() override { return client_.make_call(command_.id); }
+  void hold_later_requests() override { client_.hold_later_requests(); }
+  void close_after_reply() override { client_.close_after_reply(); }
+  void set_reply_mode(ReplyMode mode) override {
+    if (mode == ReplyMode::On) {
+      client_.mute_ = Mute::Off;
+      client_.is_silent_ = false;
+    } else if (client_.mute_ != Mute::On) {
+      client_.mute_ = mode == ReplyMode::Off ? Mute::On : Mute::Next;
+    }
+  }
+  void publish_buffer_sizes() override { client_.note_buffers(); }
+  bool revalidate_user() override { return client_.may_stay(); }
+  std::string local_address() const override { return client_.local_address(); }
+  call::Target& target() const override { return client_.target(); }
+  std::function<call::Target*()> target_finder() const override {
+    const Service& service = client_.service_;
+    if (client_.login_.is_passthrough()) {
+      return [login = client_.login_.backend_login()] { return &login->target(); };
+    }
+    if (client_.own_target_ == nullptr) {
+      return [&service] { return service.target_; };
+    }
+    return [&service, pool = client_.login_.access().user().additions().pool] {
+      return service.context_.commands.redis_pool(pool);
+    };
+  }
+
+ private:
+  RespClient& client_;
+  const Command& command_;
+};
+
+void RespClient::run_handler(const CommandHandler& handler, const Command& command, Args args,
+                             resp::ReplyWriter& reply) {
+  Control control(*this, command);
+  handler.run({.service = service_,
+               .worker = worker(),
+               .options = options(),
+               .access = login_.access(),
+               .card = *card_,
+               .version = version_,
+               .database = database_,
+               .is_subscribed = is_subscribed(),
+               .is_auth_passthrough = login_.is_passthrough(),
+               .connection = control},
+              args, reply);
+}
+
+/// PROXY is an alias of KVFERRY.
+void RespClient::dispatch_as_kvferry(Args args) {
+  std::vector<std::string_view> words(args.begin(), args.end());
+  words.front() = "kvferry";
+  dispatch(words, {});
+  service_.resp_reply_.clear();  // The nested dispatch has already sent this reply.
+}
+
+/// The answer that the session has to a request which a script is looking at.
+class RespClient::HookedAnswer final : public OwnAnswer {
+ public:
+  HookedAnswer(RespClient& client, const redis::Request& request)
+      : client_(client), request_(request) {}
+
+  std::uint64_t client_id() const override { return request_.client_id; }
+  const Command& command() const override { return request_.command; }
+  bool append_to(std::string& reply) override {
+    const CommandHandler* const handler = find_handler(request_.command);
+    if (handler == nullptr || handler->hook_access == HookAccess::Denied) {
+      return false;
+    }
+    resp::ReplyWriter writer(client_.version_, reply);
+    client_.run_handler(*handler, request_.command, request_.args, writer);
+    return true;
+  }
+
+ private:
+  RespClient& client_;
+  const redis::Request& request_;
+};
+
+/// A command of the session that a script answers, which may ask for the usual answer.
+void RespClient::send_hooked(const redis::Request& request) {
+  HookedAnswer own(*this, request);
+  RedisHost* const host = worker().redis_host;
+  if (host != nullptr) {
+    host->lend(&own);
+  }
+  send(request);
+  if (host != nullptr) {
+    host->lend(nullptr);
+  }
+}
+
+void RespClient::answer_here(const Command& command, Args args) {
+  std::string& text = service_.resp_reply_;
+  text.clear();
+  resp::ReplyWriter reply(version_, text);
+  if (const CommandHandler* const handler = find_handler(command)) {
+    run_handler(*handler, command, args, reply);
+  } else if (!run_state_command(command, args, reply)) {
+    reject(command,
+           std::string("ERR kvferry: '").append(command.name).append("' is not available here"));
+    return;
+  }
+  RespCommandStats& counts = stats().resp.of(command.id);
+  counts.calls.add(is_put_off_ ? 0 : 1);
+  if (text.empty()) {
+    return;  // It is answered later, or with nothing.
+  }
+  counts.latency.record(base::Nanos(0));
+  counts.failed.add(text.front() == '-' ? 1 : 0);
+  if (worker().console->is_late(base::Nanos(0))) {
+    request_log().record_local(command, args);
+  }
+  answer(text);
+}
+
+/// What a target is sent; valid until the next one is made.
+redis::Request RespClient::request_of(const Command& command, Args args, std::string_view bytes) {
+  if (bytes.empty()) {  // It came inline.
+    std::string& scratch = service_.resp_scratch_;
+    scratch.clear();
+    resp::append_request(args, scratch);
+    bytes = scratch;
+  }
+  return {.command = command,
+          .args = args,
+          .arg_count = static_cast<std::uint32_t>(args.size()),
+          .bytes = bytes,
+          .version = version_,
+          .database = database_,
+          .client_id = card_->id()};
+}
+
+void RespClient::send(const redis::Request& request) {
+  if (can_afford(request.command)) [[likely]] {
+    target().send(make_call_for(request), request);
+  }
+}
+
+Call& RespClient::make_call_for(const redis::Request& request) {
+  Call& call = make_call(request.command.id);
+  keep_brief(call, request.bytes);
+  if (tracking_ != nullptr) [[unlikely]] {
+    tracking_->on_request(call, request);
+  }
+  if (observe::Sampler* const sampler = service_.sampler_.get()) [[unlikely]] {
+    sampler->observe(call, request);
+  }
+  return call;
+}
+
+void RespClient::reject(const Command& command, std::string_view error) {
+  stats().resp.of(command.id).rejected.add(1);
+  if (transaction_ != nullptr) {
+    transaction_->fail();
+  }
+  std::string& text = service_.resp_reply_;
+  text.clear();
+  resp::ReplyWriter(version_, text).error(error);
+  answer(text);
+}
+
+/// Runs a command that changes the state of the connection. Returns false for any other command.
+bool RespClient::run_state_command(const Command& command, Args args, resp::ReplyWriter& reply) {
+  switch (command.id) {
+    case Id::Auth:
+      login_.auth(args, prepare_login(), service_.resp_reply_);
+      return true;
+    case Id::ClientCaching:
+      client_caching(args, reply);
+      return true;
+    case Id::ClientGetredir:
+      client_get_redirect(reply);
+      return true;
+    case Id::ClientTracking:
+      client_tracking(args, reply);
+      return true;
+    case Id::ClientTrackinginfo:
+      client_tracking_info(reply);
+      return true;
+    case Id::Discard:
+      transaction().discard(reply);
+      return true;
+    case Id::Exec:
+      exec(args, reply);
+      return true;
+    case Id::Hello:
+      hello(args, reply);
+      return true;
+    case Id::Monitor:
+      monitor(reply);
+      return true;
+    case Id::Multi:
+      multi(reply);
+      return true;
+    case Id::Proxy:
+      dispatch_as_kvferry(args);
+      return true;
+    case Id::Reset:
+      reset(reply);
+      return true;
+    case Id::Select:
+      select(args, reply);
+      return true;
+    case Id::Subscribe:
+    case Id::Psubscribe:
+    case Id::Ssubscribe:
+      subscribe(command, args, reply);
+      return true;
+    case Id::Unsubscribe:
+    case Id::Punsubscribe:
+    case Id::Sunsubscribe:
+      unsubscribe(command, args);
+      return true;
+    default:
+      return run_simple_command(command, reply);
+  }
+}
+
+/// Continues run_state_command() with the commands whose reply is always OK.
+bool RespClient::run_simple_command(const Command& command, resp::ReplyWriter& reply) {
+  if (command.id == Id::Quit) {
+    close_after_reply();
+  } else if (command.id == Id::Readonly || command.id == Id::Readwrite) {
+    allows_replicas_ = command.id == Id::Readonly;
+  } else if (command.id == Id::Unwatch) {
+    transaction().unwatch();
+  } else {
+    return false;
+  }
+  reply.simple("OK");
+  return true;
+}
+
+}  // namespace kvferry::front

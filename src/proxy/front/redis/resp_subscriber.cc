@@ -1,0 +1,233 @@
+#include "proxy/front/redis/resp_subscriber.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "core/call/target.h"
+#include "proxy/front/redis/resp_client.h"
+#include "proxy/front/session.h"
+
+namespace kvferry::front {
+
+using call::ChannelKind;
+using call::SubscriptionHub;
+using resp::ReplyWriter;
+
+namespace {
+
+constexpr std::array<std::string_view, call::kChannelKinds> kJoined = {"subscribe", "psubscribe",
+                                                                       "ssubscribe"};
+constexpr std::array<std::string_view, call::kChannelKinds> kLeft = {"unsubscribe", "punsubscribe",
+                                                                     "sunsubscribe"};
+
+/// How all channels begin that `name` stands for.
+std::string_view beginning_of(ChannelKind kind, std::string_view name) {
+  return kind == ChannelKind::Pattern ? name.substr(0, name.find_first_of("*?[\\")) : name;
+}
+
+}  // namespace
+
+/// What the client hears at one hub.
+class RespSubscriber::Ear final : public call::Subscriber {
+ public:
+  Ear(RespSubscriber& owner, SubscriptionHub& hub)
+      : session_(owner.session_),
+        client_(owner.client_),
+        owner_(owner),
+        hub_(&hub),
+        version_(owner.version_) {}
+  ~Ear() override {
+    if (hub_ != nullptr) {
+      hub_->forget(*this);
+    }
+  }
+
+  /// Null once it hears nothing there: then the hub may go.
+  SubscriptionHub* hub() const noexcept { return hub_; }
+  void set_version(resp::Version version) noexcept { version_ = version; }
+  void leave(ChannelKind kind, std::string_view name) {
+    if (hub_ != nullptr) {
+      hub_->unsubscribe(*this, kind, name);
+      let_go_of_hub();
+    }
+  }
+
+  // call::Subscriber
+  void on_message(call::MessageText& message) override {
+    if (session_.phase_ != Session::Phase::Open || is_over_) [[unlikely]] {
+      return;
+    }
+    const std::size_t unread_bytes = session_.push(message.in(version_));
+    if (unread_bytes >= kOutputLimitBytesMin) [[unlikely]] {
+      is_over_ = !client_.may_get_more(unread_bytes);
+    }
+  }
+  void on_joined(const call::Channel& channel) override { owner_.on_joined(channel); }
+  void on_subscribed(std::string_view error) override {
+    let_go_of_hub();
+    owner_.on_subscribed(error);
+  }
+  void on_dropped() override {
+    hub_ = nullptr;
+    owner_.publish_counts();
+    session_.end();
+  }
+
+ private:
+  void let_go_of_hub() noexcept { hub_ = hears_any() ? hub_ : nullptr; }
+
+  Session& session_;
+  RespClient& client_;
+  RespSubscriber& owner_;
+  SubscriptionHub* hub_;
+  resp::Version version_;
+  bool is_over_ = false;  // The client has left too much unread, and is about to be closed.
+};
+
+RespSubscriber::RespSubscriber(Session& session, RespClient& client)
+    : session_(session), client_(client), version_(client.version()) {}
+
+RespSubscriber::~RespSubscriber() {
+  client_.card().note_subscriptions({});
+}
+
+void RespSubscriber::publish_counts() const {
+  std::array<std::uint32_t, call::kChannelKinds> counts{};
+  for (const ChannelKind kind : call::kAllChannelKinds) {
+    counts[static_cast<std::size_t>(kind)] = static_cast<std::uint32_t>(count(kind));
+  }
+  client_.card().note_subscriptions(counts);
+}
+
+void RespSubscriber::set_version(resp::Version version) noexcept {
+  version_ = version;
+  for (const auto& ear : ears_) {
+    ear->set_version(version);
+  }
+}
+
+bool RespSubscriber::hears_any() const noexcept {
+  return std::ranges::any_of(ears_, [](const auto& ear) { return ear->hears_any(); });
+}
+
+std::size_t RespSubscriber::count(ChannelKind kind) const noexcept {
+  std::size_t count = 0;
+  for (const auto& ear : ears_) {
+    count += ear->count(kind);
+  }
+  return count;
+}
+
+std::vector<call::Channel*> RespSubscriber::channels(ChannelKind kind) const {
+  std::vector<call::Channel*> all;
+  for (const auto& ear : ears_) {
+    const std::vector<call::Channel*> heard = ear->channels(kind);
+    all.insert(all.end(), heard.begin(), heard.end());
+  }
+  return all;
+}
+
+std::size_t RespSubscriber::told_count(ChannelKind kind) const {
+  return kind == ChannelKind::Shard ? count(ChannelKind::Shard)
+                                    : count(ChannelKind::Channel) + count(ChannelKind::Pattern);
+}
+
+RespSubscriber::Ear& RespSubscriber::ear_at(SubscriptionHub& hub) {
+  const auto found = std::ranges::find(ears_, &hub, [](const auto& ear) { return ear->hub(); });
+  return found != ears_.end() ? **found : *ears_.emplace_back(std::make_unique<Ear>(*this, hub));
+}
+
+bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& target) {
+  std::vector<Part> parts;
+  for (const std::string_view name : names) {
+    SubscriptionHub* const hub = target.hub(beginning_of(kind, name));
+    if (hub == nullptr) {
+      return false;
+    }
+    auto part = std::ranges::find(parts, hub, &Part::hub);
+    if (part == parts.end()) {
+      part = parts.insert(part, Part{.hub = hub, .names = {}});
+    }
+    part->names.emplace_back(name);
+  }
+  std::erase_if(ears_, [](const auto& ear) { return ear->hub() == nullptr; });
+  std::ranges::reverse(parts);
+  parts_ = std::move(parts);
+  kind_ = kind;
+  is_waiting_ = true;
+  ask_next();
+  if (is_waiting_) {
+    session_.hold(Session::kHub);
+  }
+  return true;
+}
+
+void RespSubscriber::ask_next() {
+  const Part part = std::move(parts_.back());
+  parts_.pop_back();
+  const std::vector<std::string_view> names(part.names.begin(), part.names.end());
+  part.hub->subscribe(ear_at(*part.hub), kind_, names);
+}
+
+void RespSubscriber::on_joined(const call::Channel& channel) {
+  ReplyWriter writer(version_, joined_);
+  writer.push(3);
+  writer.bulk(kJoined[static_cast<std::size_t>(channel.kind)]);
+  writer.bulk(channel.name);
+  writer.integer(static_cast<std::int64_t>(told_count(channel.kind)));
+}
+
+void RespSubscriber::on_subscribed(std::string_view error) {
+  if (error.empty() && !parts_.empty()) {
+    ask_next();
+    return;
+  }
+  parts_.clear();
+  is_waiting_ = false;
+  // What other hubs have joined before this one refused stays, and is told.
+  std::string text = std::exchange(joined_, {});
+  text.append(error);
+  if (session_.phase_ == Session::Phase::Open) {
+    session_.write(text);
+  }
+  publish_counts();
+  session_.unhold(Session::kHub);
+}
+
+void RespSubscriber::unsubscribe(ChannelKind kind, Names names, std::string& text) {
+  std::vector<std::string> all;  // Of its own: a channel may go with its last subscriber.
+  if (names.empty()) {
+    for (const call::Channel* const channel : channels(kind)) {
+      all.push_back(channel->name);
+    }
+  } else {
+    all.assign(names.begin(), names.end());
+  }
+  ReplyWriter writer(version_, text);
+  for (const std::string_view name : all) {
+    for (const auto& ear : ears_) {
+      ear->leave(kind, name);
+    }
+    write_left(kind, &name, writer);
+  }
+  if (all.empty()) {
+    write_left(kind, nullptr, writer);
+  }
+  publish_counts();
+}
+
+/// `name` is null if the client had no subscription to end.
+void RespSubscriber::write_left(ChannelKind kind, const std::string_view* name,
+                                ReplyWriter& writer) const {
+  writer.push(3);
+  writer.bulk(kLeft[static_cast<std::size_t>(kind)]);
+  if (name == nullptr) {
+    writer.null();
+  } else {
+    writer.bulk(*name);
+  }
+  writer.integer(static_cast<std::int64_t>(told_count(kind)));
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,87 @@
+// RespSubscriber holds the subscriptions of one Redis client, and delivers their messages.
+//
+// SUBSCRIBE starts when all earlier requests are answered, and later ones wait for it. So no
+// message precedes its confirmation, and each request sees the mode that earlier ones have set.
+// Messages are written between whole replies (Session::push).
+//
+// If routes lead channels to several pools, the client has one Ear at the hub of each. SUBSCRIBE
+// asks the hubs in turn, and is answered after the last one.
+//
+// A hub delivers the published messages of one pool or store, and an Ear is a subscriber there.
+//
+// Lifetime:  Its RespClient owns it while the client has subscriptions.
+// Threads:   It is used on one worker.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/call/subscriptions.h"
+#include "core/protocol/resp/reply_writer.h"
+
+namespace kvferry::call {
+class Target;
+}
+
+namespace kvferry::front {
+
+class RespClient;
+class Session;
+
+class RespSubscriber final {
+ public:
+  using Names = std::span<const std::string_view>;
+
+  RespSubscriber(Session& session, RespClient& client);
+  ~RespSubscriber();
+  RespSubscriber(const RespSubscriber&) = delete;
+  RespSubscriber& operator=(const RespSubscriber&) = delete;
+
+  /// Subscribes to `names` at the hubs of `target`. Returns false, and does nothing, if a name has
+  /// no hub.
+  bool subscribe(call::ChannelKind kind, Names names, call::Target& target);
+  /// Unsubscribes from `names`, or from all of `kind` if it is empty, and appends the
+  /// confirmations.
+  void unsubscribe(call::ChannelKind kind, Names names, std::string& text);
+  /// Sets the protocol version of later messages.
+  void set_version(resp::Version version) noexcept;
+
+  /// Returns whether the client has any subscription.
+  bool hears_any() const noexcept;
+  /// Returns the subscriptions of `kind`. The pointers are valid until the subscriptions change.
+  std::vector<call::Channel*> channels(call::ChannelKind kind) const;
+
+ private:
+  class Ear;
+  /// The names that the current SUBSCRIBE has yet to send to one hub.
+  struct Part {
+    call::SubscriptionHub* hub;
+    std::vector<std::string> names;
+  };
+
+  std::size_t count(call::ChannelKind kind) const noexcept;
+  /// Returns the count in a confirmation. Shard channels are counted separately.
+  std::size_t told_count(call::ChannelKind kind) const;
+  void publish_counts() const;
+  void write_left(call::ChannelKind kind, const std::string_view* name,
+                  resp::ReplyWriter& writer) const;
+  Ear& ear_at(call::SubscriptionHub& hub);
+  void ask_next();
+  void on_joined(const call::Channel& channel);
+  void on_subscribed(std::string_view error);
+
+  Session& session_;
+  RespClient& client_;
+  std::vector<std::unique_ptr<Ear>> ears_;
+  resp::Version version_;
+  bool is_waiting_ = false;   // A hub has yet to confirm.
+  call::ChannelKind kind_{};  // The kind of the current SUBSCRIBE.
+  std::vector<Part> parts_;   // The next part is last.
+  std::string joined_;        // The confirmations so far.
+};
+
+}  // namespace kvferry::front

@@ -1,0 +1,131 @@
+// Publish/subscribe: the commands of a client that listens, and what it may leave unread.
+#include <string>
+
+#include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "proxy/front/redis/redis_host.h"
+#include "proxy/front/redis/resp_client.h"
+#include "proxy/front/redis/resp_subscriber.h"
+
+namespace kvferry::front {
+
+using call::ChannelKind;
+using redis::Id;
+using resp::ReplyWriter;
+
+namespace {
+
+/// How often a client above its soft limit is looked at.
+constexpr base::Millis kOutputLookInterval{1000};
+
+ChannelKind kind_of(const redis::Command& command) {
+  if (command.id == Id::Psubscribe || command.id == Id::Punsubscribe) {
+    return ChannelKind::Pattern;
+  }
+  const bool is_shard = command.id == Id::Ssubscribe || command.id == Id::Sunsubscribe;
+  return is_shard ? ChannelKind::Shard : ChannelKind::Channel;
+}
+
+}  // namespace
+
+bool RespClient::is_subscribed() const {
+  return subscriber_ != nullptr && subscriber_->hears_any();
+}
+
+/// In version 2 nothing would tell a message from the reply to another command.
+bool RespClient::is_served_now(const redis::Command& command) const {
+  return version_ == resp::Version::Three || !is_subscribed() ||
+         command.name.ends_with("subscribe") || command.id == Id::Ping || command.id == Id::Quit ||
+         command.id == Id::Reset;
+}
+
+void RespClient::refuse_now(const redis::Resolution& found, Args args) {
+  std::string text;
+  if (found.state == redis::Resolution::State::UnknownCommand) {
+    redis::append_unknown_command(args, text);
+  } else {
+    text = std::string("ERR Can't execute '")
+               .append(found.command->name)
+               .append(
+                   "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are "
+                   "allowed in this context");
+  }
+  reject(*found.command, text);
+}
+
+/// It goes by itself when all before it is answered; see resp_subscriber.h.
+void RespClient::subscribe(const redis::Command& command, Args args, ReplyWriter& reply) {
+  if (has_outstanding()) {
+    put_off();
+    return;
+  }
+  if (worker().budget.is_exhausted()) {
+    stats().memory_refusals.add(1);
+    reply.error(kMemoryError);
+    return;
+  }
+  if (!is_subscribed()) {
+    subscriber_ = std::make_unique<RespSubscriber>(session_, *this);
+  }
+  if (!subscriber_->subscribe(kind_of(command), args.subspan(1), target())) {
+    reply.error("ERR kvferry: this listener does not support subscriptions to this channel");
+  }
+}
+
+void RespClient::unsubscribe(const redis::Command& command, Args args) {
+  if (subscriber_ == nullptr) {
+    subscriber_ = std::make_unique<RespSubscriber>(session_, *this);
+  }
+  std::string text;
+  subscriber_->unsubscribe(kind_of(command), args.subspan(1), text);
+  if (!is_subscribed()) {
+    subscriber_.reset();
+  }
+  // Told whatever CLIENT REPLY has said, as messages are.
+  session_.answer_with(text, memcache::ReplyCode::Value);
+}
+
+void RespClient::leave_hub() {
+  subscriber_.reset();
+}
+
+/// Whether the client, which has not read `unread_bytes`, may go on; else it is closed soon.
+bool RespClient::may_get_more(std::size_t unread_bytes, bool is_pushed) {
+  const bool listens = is_pushed || is_subscribed();
+  const OutputLimits& limits = options().output_limits;
+  const OutputLimit& limit = listens ? limits.pubsub : limits.normal;
+  // Nothing slows those down who publish: what is not read takes memory from everybody.
+  const bool takes_too_much =
+      listens && unread_bytes > kOutputWindowBytes && worker().budget.is_exhausted();
+  if (output_watch_ == nullptr) {
+    if (limit.hard_bytes == 0 && limit.soft_bytes == 0 && !takes_too_much) {
+      return true;
+    }
+    output_watch_ = std::make_unique<OutputWatch>(*this);
+  }
+  if (output_watch_->is_over) {
+    return false;
+  }
+  const OutputGuard::Verdict verdict = output_watch_->guard.look(limit, unread_bytes, loop().now());
+  output_watch_->is_over = takes_too_much || verdict == OutputGuard::Verdict::Over;
+  if (output_watch_->is_over) {
+    // Not now: others are being told the same message.
+    loop().timers().arm(output_watch_->timer, loop().now());
+  } else if (verdict == OutputGuard::Verdict::Watch && !output_watch_->timer.is_armed()) {
+    loop().timers().arm(output_watch_->timer, loop().now() + kOutputLookInterval);
+  }
+  return !output_watch_->is_over;
+}
+
+void RespClient::on_output_timer() {
+  if (output_watch_->is_over || !may_get_more(session_.unread_bytes())) {
+    stats().clients_over_limit.add(1);
+    if (RedisHost* const host = worker().redis_host) {
+      host->on_output_limit(peer_text(session_.peer()), session_.unread_bytes());
+    }
+    session_.abort("output_limit");
+  }
+}
+
+}  // namespace kvferry::front

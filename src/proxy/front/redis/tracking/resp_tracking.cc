@@ -1,0 +1,297 @@
+#include "proxy/front/redis/tracking/resp_tracking.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/key_spec.h"
+#include "proxy/acl/user.h"
+
+namespace kvferry::front {
+
+RespClient::Tracking::Tracking(RespClient& client)
+    : client_(client),
+      watch_(*this),
+      task_(net::Task::Callback::to<&Tracking::run_task>(this)),
+      rules_seen_(client.login_.access().changes()) {
+  client_.stats().resp.tracking_clients.add(1);
+}
+
+RespClient::Tracking::~Tracking() {
+  client_.stats().resp.tracking_clients.sub(1);
+}
+
+/// Returns the target of the client's requests, apart from a slow lane, or null if it is gone.
+call::Target* RespClient::Tracking::home_target() const {
+  if (client_.login_.is_passthrough()) {
+    const call::RedisLoginPtr& login = client_.login_.backend_login();
+    return login == nullptr ? nullptr : &login->target();
+  }
+  const Service& service = client_.service_;
+  const std::string& pool = client_.login_.access().user().additions().pool;
+  return pool.empty() ? service.target_ : service.context_.commands.redis_pool(pool);
+}
+
+/// Moves the watch to the present target. Returns the error text if that cannot be watched.
+std::string_view RespClient::Tracking::follow_target() {
+  call::Target* const target = home_target();
+  if (watch_.is_bound() && target == watched_target_) {
+    return {};
+  }
+  if (watch_.is_bound()) {
+    on_all_changed();
+  }
+  watched_target_ = target;
+  return watch_.bind(dynamic_cast<call::Trackable*>(target), scope_);
+}
+
+std::string_view RespClient::Tracking::prepare(const TrackingMode& mode) {
+  const auto scope = mode.is_broadcast ? call::WatchScope::AllKeys : call::WatchScope::WatchedKeys;
+  if (std::exchange(scope_, scope) != scope) {
+    watch_.bind(nullptr, scope_);
+  }
+  const std::string_view error = follow_target();
+  return error.empty() ? watch_.refusal() : error;
+}
+
+bool RespClient::Tracking::holds_for_start() {
+  is_holding_ = watch_.is_starting();
+  if (is_holding_) {
+    client_.session_.hold(Session::kHub);
+  }
+  return is_holding_;
+}
+
+void RespClient::Tracking::set_mode(TrackingMode mode) {
+  mode_ = std::move(mode);
+  is_redirect_broken_ = false;
+  publish_mode();
+}
+
+void RespClient::Tracking::publish_mode() const {
+  client_.card_->edit_texts([this](ClientCard::Texts& texts) {
+    texts.tracking_flags.assign("t")
+        .append(is_redirect_broken_ ? "R" : "")
+        .append(mode_.is_broadcast ? "B" : "");
+    texts.redirect = static_cast<std::int64_t>(mode_.redirect);
+  });
+}
+
+/// Calls `visit(use, key)` for each key that matters to tracking, and once for a flush.
+template <typename Visit>
+void RespClient::Tracking::for_each_key(const redis::Request& request, Visit visit) {
+  const KeyUse use = key_use_of(request);
+  const bool is_read = use == KeyUse::Read || use == KeyUse::BlockingRead;
+  const bool is_cached =
+      mode_.is_opt_in ? is_default_reversed_ : !(mode_.is_opt_out && is_default_reversed_);
+  if (use == KeyUse::Flush) {
+    visit(use, std::string_view());
+  } else if (use != KeyUse::None && (!is_read || is_cached)) {
+    redis::find_keys(request.command, request.args, request.arg_count, places_);
+    for (const redis::KeyPlace& place : places_.all()) {
+      visit(use, request.args[place.index]);
+    }
+  }
+}
+
+void RespClient::Tracking::begin_call(call::Call& call) {
+  // A replica or a near cache could return a value whose change has already been reported.
+  call.origin.needs_primary = true;
+  call.origin.is_tracked = true;
+  if (!follow_target().empty()) {
+    check_target();
+  }
+}
+
+void RespClient::Tracking::on_request(call::Call& call, const redis::Request& request) {
+  if (!mode_.is_on || client_.is_in_multi()) {
+    return;
+  }
+  begin_call(call);
+  for_each_key(request, [this](KeyUse use, std::string_view key) { use_key(use, key); });
+}
+
+void RespClient::Tracking::on_queued(const redis::Request& request) {
+  for_each_key(request, [this](KeyUse use, std::string_view key) {
+    // Nothing blocks in a transaction, and the errors of its commands are not seen here.
+    const KeyUse queued_use = use == KeyUse::BlockingRead   ? KeyUse::Read
+                              : use == KeyUse::CertainWrite ? KeyUse::Write
+                                                            : use;
+    queued_.push_back({.use = queued_use, .key = std::string(key)});
+  });
+}
+
+void RespClient::Tracking::on_exec(call::Call& call) {
+  if (!mode_.is_on) {
+    return;
+  }
+  begin_call(call);
+  for (const QueuedKey& queued : std::exchange(queued_, {})) {
+    use_key(queued.use, queued.key);
+  }
+}
+
+void RespClient::Tracking::use_key(KeyUse use, std::string_view key) {
+  if (use == KeyUse::Flush) {
+    on_all_changed();
+    return;
+  }
+  if (mode_.is_broadcast && !mode_.has_prefix_of(key)) {
+    return;
+  }
+  if (use == KeyUse::BlockingRead) {
+    after_blocking_.add_key(key);
+  } else if (use != KeyUse::Read) {
+    on_own_write(use, key);
+  } else if ((mode_.is_broadcast && !may_read(key)) || !watch_.watch(key)) {
+    // STRLEN and its like need only the right to write, but such a key is not broadcast.
+    invalidate(key);
+  }
+}
+
+/// The server's report may arrive after the reply, when the client could already have read its own
+/// cache. The reports do not name the writer, so NOLOOP can only hide a write by ending the watch,
+/// which is safe only if the client knows that the key has changed.
+void RespClient::Tracking::on_own_write(KeyUse use, std::string_view key) {
+  if (mode_.is_broadcast) {
+    if (!mode_.is_no_loop) {
+      invalidate(key);
+    }
+  } else if (!mode_.is_no_loop) {
+    if (watch_.unwatch(key)) {
+      invalidate(key);
+    }
+  } else if (use == KeyUse::CertainWrite && watch_.unwatch(key)) {
+    suppressed_at_ = loop().now();
+  }
+}
+
+void RespClient::Tracking::on_dispatched(const redis::Command& command) {
+  if (is_default_reversed_ && !client_.is_put_off_ && !client_.is_in_multi() &&
+      !command.name.starts_with("client|")) {
+    is_default_reversed_ = false;
+  }
+}
+
+void RespClient::Tracking::on_reply(const call::Call& call, bool is_error) {
+  if (is_error && suppressed_at_ && call.origin.started <= *suppressed_at_) {
+    on_all_changed();  // The failed write may have left a key unchanged and unwatched.
+  }
+  if (!queue_.is_empty() || !after_blocking_.is_empty()) {
+    loop().defer(task_);
+  }
+}
+
+/// Returns whether the key patterns of the client's user allow it to read `key`.
+bool RespClient::Tracking::may_read(std::string_view key) {
+  // No rule can deny RESET, so only the key decides the result.
+  const redis::Command& reset = redis::command(redis::Id::Reset);
+  const std::array<std::string_view, 2> args = {reset.name, key};
+  checked_key_.clear();
+  checked_key_.add(1, redis::kAccessAccess);
+  const acl::Ask ask{.command = reset, .args = args, .keys = checked_key_};
+  return std::ranges::any_of(
+      client_.login_.access().user().selectors(),
+      [&ask](const acl::Selector& selector) { return !selector.check(ask); });
+}
+
+void RespClient::Tracking::invalidate(std::string_view key) {
+  queue_.add_key(key, loop().now());
+  loop().defer(task_);
+}
+
+void RespClient::Tracking::on_key_changed(std::string_view key) {
+  if (!mode_.is_on || (mode_.is_broadcast && !mode_.has_prefix_of(key))) {
+    return;
+  }
+  const std::uint64_t rules = client_.login_.access().changes();
+  if (!mode_.is_broadcast || may_read(key)) {
+    invalidate(key);
+  } else if (std::exchange(rules_seen_, rules) != rules) {
+    on_all_changed();  // The client may have cached the key under its earlier rights.
+  }
+}
+
+void RespClient::Tracking::on_all_changed() {
+  if (mode_.is_on) {
+    queue_.add_everything(loop().now());
+  }
+  loop().defer(task_);
+}
+
+void RespClient::Tracking::on_source_started() {
+  if (mode_.is_broadcast) {
+    on_all_changed();  // The client has moved to this source, and has missed changes meanwhile.
+  }
+  loop().defer(task_);
+}
+
+/// It runs before the flush of the event-loop iteration, so a reply and the invalidations that
+/// waited for it leave in one write.
+void RespClient::Tracking::run_task() {
+  Session& session = client_.session_;
+  if (session.phase_ == Session::Phase::Dead) {
+    return;
+  }
+  const bool is_watched = follow_target().empty();
+  if (is_holding_ && !watch_.is_starting()) {
+    is_holding_ = false;
+    session.unhold(Session::kHub);
+  }
+  send_due();
+  if (mode_.is_on && !is_watched && session.phase_ == Session::Phase::Open) {
+    session.end();  // A client empties its cache when it loses the connection.
+  }
+}
+
+void RespClient::Tracking::send_due() {
+  const call::Call* const oldest = client_.session_.queue_.front();
+  const bool is_blocked = client_.blocking_.is_blocked();
+  std::optional<base::SteadyTime> oldest_request;
+  if (oldest != nullptr && !is_blocked) {
+    oldest_request = oldest->origin.started;
+  }
+  Invalidation due = queue_.take_due(oldest_request);
+  if (!is_blocked) {
+    due.add(std::exchange(after_blocking_, {}));
+  }
+  if (!due.is_empty()) {
+    due.divide(mode_);
+    send(std::move(due));
+  }
+}
+
+void RespClient::Tracking::send(Invalidation invalidation) {
+  const bool has_pushes = client_.version_ == resp::Version::Three;
+  if (mode_.redirect == 0) {
+    if (has_pushes) {
+      client_.push_tracking_message(invalidation.encode(client_.version_));
+    }
+    return;
+  }
+  if (const auto card = client_.worker().clients->find(mode_.redirect)) {
+    ClientCard::post(card, [invalidation = std::move(invalidation)](RespClient& receiver) {
+      if (receiver.version_ == resp::Version::Three || receiver.is_subscribed()) {
+        receiver.push_tracking_message(invalidation.encode(receiver.version_));
+      }
+    });
+    return;
+  }
+  if (!std::exchange(is_redirect_broken_, true)) {
+    publish_mode();
+  }
+  if (has_pushes) {
+    std::string text;
+    resp::ReplyWriter writer(client_.version_, text);
+    writer.push(2);
+    writer.bulk("tracking-redir-broken");
+    writer.integer(static_cast<std::int64_t>(mode_.redirect));
+    client_.push_tracking_message(text);
+  }
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,108 @@
+// RespOptions configures how a listener serves Redis clients.
+//
+// Threads: These are plain values.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/base/clock.h"
+#include "core/protocol/redis_commands/extra_commands.h"
+#include "core/protocol/resp/request_parser.h"
+#include "proxy/acl/command_rules.h"
+#include "proxy/acl/password.h"
+#include "proxy/front/output_limit.h"
+
+namespace kvferry::front {
+
+class ClusterFace;
+
+/// The default size limit of a request that cannot be streamed, and so must be buffered.
+inline constexpr std::uint64_t kGatherBytesMaxDefault = std::uint64_t{512} << 20;
+
+/// Selects where the commands between MULTI and EXEC are queued.
+enum class TransactionMode : std::uint8_t {
+  Buffered,  // The proxy queues them, and sends them all at EXEC.
+  Session,   // The backend queues them, on a connection reserved for the client.
+  Off,       // MULTI and WATCH are refused.
+};
+
+struct TransactionOptions {
+  TransactionMode mode = TransactionMode::Buffered;
+  std::uint32_t commands_max = 10'000;
+  std::uint64_t bytes_max = std::uint64_t{64} << 20;  // For its commands, and for WATCH requests.
+  /// Queued commands and watches are dropped when the client is idle for this long, if it is set.
+  std::optional<base::Millis> idle_max = base::Millis(60'000);
+};
+
+/// The default time within which a client must log in, if a login is required.
+inline constexpr base::Millis kHandshakeTimeoutDefault{10'000};
+
+/// The listener's command rules, which apply whatever a client's ACL rules are.
+struct CommandLimits {
+  acl::CommandRules denied;  // No client may run these.
+  acl::CommandRules open;    // Administrative commands that every client may run.
+
+  friend bool operator==(const CommandLimits&, const CommandLimits&) = default;
+};
+
+/// Selects the reply to HELLO 3 on a listener without RESP3.
+enum class HelloRefusal : std::uint8_t {
+  NoProto,         // Like a server that supports only RESP2.
+  UnknownCommand,  // Like a server that predates HELLO.
+};
+
+struct RespOptions {
+  /// A client whose first byte is '*' is served as a Redis client.
+  bool is_served = false;
+  /// Every client is served as a Redis client, unless it opens with memcached's binary protocol.
+  /// This allows inline requests.
+  bool is_only = false;
+  resp::ParserLimits parser;
+  std::uint64_t gather_bytes_max = kGatherBytesMaxDefault;
+  std::uint32_t databases = 16;
+  /// Unknown commands go to the target, which takes their first argument as the key.
+  bool passes_unknown = true;
+  /// Commands in addition to the built-in table. It may be null.
+  std::shared_ptr<const redis::ExtraCommands> extra_commands{};
+  /// A large value of a single-key command is forwarded as it arrives.
+  bool streams_values = true;
+  TransactionOptions transactions;
+  OutputLimits output_limits{};
+  /// Replaces the default user's passwords on this listener, like twemproxy's redis_auth.
+  std::optional<acl::PasswordHash> password{};
+  /// The backends authenticate the clients and check their permissions.
+  bool passes_logins = false;
+  /// These commands use separate backend connections. It may be null.
+  std::shared_ptr<const acl::CommandRules> slow_commands{};
+  /// INFO asks the backends for their key counts and reports the sum.
+  bool sums_keyspace = false;
+  std::shared_ptr<const CommandLimits> limits{};  // It may be null.
+  base::Millis handshake_timeout = kHandshakeTimeoutDefault;
+  bool speaks_version_three = true;
+  HelloRefusal hello_refusal = HelloRefusal::NoProto;
+  /// Marks, by id, the local commands that go to the target instead. It may be null.
+  std::shared_ptr<const std::vector<bool>> hooked{};
+  /// The pool behind the listener, or empty for the embedded store.
+  std::string pool;
+  /// Routes or scripts decide where each command goes.
+  bool is_routed = false;
+  /// The listener belongs to a ring, and `pool` is the store of this node.
+  bool is_ring = false;
+  /// Operators may send commands to a single backend with KVFERRY BACKEND.
+  bool has_servers = false;
+  /// If this is set, the listener emulates a Redis Cluster instead of a single server.
+  std::shared_ptr<const ClusterFace> cluster;
+  // The server name and version that clients are shown.
+  std::string server_name = "redis";
+  std::string server_version = "7.0.15";
+  base::Seconds idle_timeout{0};  // ServiceOptions::idle_timeout, for CONFIG GET.
+
+  /// Whether the embedded store holds all data of this listener.
+  bool serves_store() const noexcept { return pool.empty() && !is_routed; }
+};
+
+}  // namespace kvferry::front

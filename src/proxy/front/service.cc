@@ -1,0 +1,208 @@
+#include "proxy/front/service.h"
+
+#include <new>
+#include <sys/socket.h>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/net/socket.h"
+#include "proxy/front/redis/console.h"
+#include "proxy/front/session.h"
+#include "proxy/front/traffic_stats.h"
+
+namespace kvferry::front {
+namespace {
+
+/// Room for replies to clients of Redis that is kept from one second to the next.
+constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
+constexpr std::string_view kTooManyLine = "ERROR Too many open connections\r\n";
+constexpr std::string_view kRespTooManyLine = "-ERR max number of clients reached\r\n";
+
+}  // namespace
+
+std::size_t session_bytes() noexcept {
+  return sizeof(Session);
+}
+
+Service::Service(const ServiceContext& context, ServiceOptions options, call::Target& target,
+                 ClientLimit& process_limit, std::shared_ptr<ClientLimit> listener_limit)
+    : context_(context),
+      options_(std::move(options)),
+      target_(&target),
+      process_limit_(process_limit),
+      listener_limit_(std::move(listener_limit)),
+      stats_(std::make_shared<ServiceStats>()) {}
+
+Service::~Service() {
+  KVF_CHECK(live_ == 0);
+}
+
+void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
+  const PeerAddress peer = PeerAddress::of(address, stream->fd());
+  if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
+    hub->write(watch::Stream::ConnEvents, conn_new_fields(peer));
+  }
+  const bool has_entered_listener = listener_limit_->try_enter();
+  const bool has_entered = has_entered_listener && process_limit_.try_enter();
+  if (has_entered_listener && !has_entered) {
+    listener_limit_->leave();
+  }
+  if (options_.tls != nullptr && !(has_entered && stream->start_tls(options_.tls))) {
+    refuse_handshake(peer, has_entered);
+    return;
+  }
+  const std::string_view refusal = options_.resp.is_only ? kRespTooManyLine : kTooManyLine;
+  // A refused session lingers until its client has read the line. Descriptors are numbered from the
+  // lowest free one, so one beyond the limit of clients may belong to the reserve for backends.
+  if (!has_entered && process_limit_.max() != 0 &&
+      static_cast<std::size_t>(stream->fd()) >= process_limit_.max()) {
+    static_cast<void>(
+        ::send(stream->fd(), refusal.data(), refusal.size(), MSG_DONTWAIT | MSG_NOSIGNAL));
+    refuse_handshake(peer, false);
+    return;
+  }
+  if (options_.has_keepalive && !address.is_unix()) {
+    net::set_keepalive(stream->fd());
+  }
+  auto* session = new (context_.sessions.acquire())
+      Session(*this, std::move(stream), next_client_id_++, has_entered);
+  session->set_peer(peer);
+  sessions_.push_back(*session);
+  ++live_;
+  if (!has_entered) {
+    stats_->connections_rejected.add(1);
+    session->reject(refusal);
+    return;
+  }
+  stats_->connections.add(1);
+  stats_->connections_accepted.add(1);
+  if (options_.resp.is_only) {
+    session->await_first_login();
+  }
+  if (is_draining_) {
+    session->drain();
+  }
+}
+
+/// A client that is refused is worth no handshake, and can read no line without one.
+void Service::refuse_handshake(const PeerAddress& peer, bool has_entered) {
+  if (has_entered) {
+    listener_limit_->leave();
+    process_limit_.leave();
+  }
+  stats_->connections_rejected.add(1);
+  if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
+    hub->write(watch::Stream::ConnEvents, conn_close_fields(peer, "error"));
+  }
+}
+
+void Service::configure(const ServiceOptions& options, call::Target& target) {
+  const auto value = [](const std::shared_ptr<const CommandLimits>& limits) {
+    return limits == nullptr ? CommandLimits() : *limits;
+  };
+  if (&target != target_ || (options.resp.limits != options_.resp.limits &&
+                             value(options.resp.limits) != value(options_.resp.limits))) {
+    for (Session* session = sessions_.front(); session != nullptr;
+         session = sessions_.next(*session)) {
+      session->check_again();
+    }
+  }
+  if (options.max_age != options_.max_age) {
+    ages_from_ = context_.loop.now();
+  }
+  options_ = options;
+  target_ = &target;
+}
+
+void Service::release(Session& session) {
+  if (session.is_counted()) {
+    stats_->connections.sub(1);
+    listener_limit_->leave();
+    process_limit_.leave();
+  }
+  session.unlink();
+  --live_;
+  session.~Session();
+  context_.sessions.release(&session);
+}
+
+bool Service::compose_stats(std::string_view words, std::string& out) const {
+  const TrafficSources traffic{
+      .sampler = sampler_.get(),
+      .slow_log = context_.console == nullptr ? nullptr : &context_.console->slow_log,
+      .pool_id = pool_id_,
+      .is_admin = options_.allows_admin,
+      .now = context_.loop.now()};
+  return compose_traffic_stats(traffic, words, out) || context_.commands.stats(words, out);
+}
+
+void Service::report_closed(const Session& session, std::string_view reason) const {
+  if (session.is_counted()) {
+    (reason == "normal" ? stats_->connections_ended : stats_->connections_aborted).add(1);
+  }
+  if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
+    hub->write(watch::Stream::ConnEvents, conn_close_fields(session.peer(), reason));
+  }
+}
+
+void Service::report_admin_command(const Session& session, std::string_view via,
+                                   std::string_view command) const {
+  if (!command.empty()) {
+    context_.commands.on_admin_command(via, peer_text(session.peer()), command);
+  }
+}
+
+void Service::drain() {
+  if (!std::exchange(is_draining_, true)) {
+    reads_until_ = context_.loop.now() + options_.body_timeout;
+  }
+  for (Session* session = sessions_.front(); session != nullptr;) {
+    Session* next = sessions_.next(*session);
+    session->drain();
+    session = next;
+  }
+}
+
+void Service::close_all() {
+  is_draining_ = true;
+  for (Session* session = sessions_.front(); session != nullptr;) {
+    Session* next = sessions_.next(*session);
+    session->abort("shutdown");
+    session = next;
+  }
+}
+
+BinaryDesk& Service::binary_desk() {
+  if (binary_desk_ == nullptr) {
+    binary_desk_ = std::make_unique<BinaryDesk>(context_.budget);
+  }
+  return *binary_desk_;
+}
+
+void Service::keep_house() {
+  if (binary_desk_ != nullptr) {
+    binary_desk_->trim();
+  }
+  for (std::string* const text : {&resp_reply_, &resp_scratch_}) {
+    if (text->capacity() > kScratchBytesKept) {
+      std::string().swap(*text);
+    }
+  }
+  if (options_.max_age.count() != 0) {
+    for_each_session(&Session::end_if_aged);
+  }
+  if (options_.idle_timeout.count() == 0) {
+    return;
+  }
+  const base::SteadyTime oldest = context_.loop.now() - options_.idle_timeout;
+  for (Session* session = sessions_.front(); session != nullptr;) {
+    Session* next = sessions_.next(*session);
+    if (session->is_idle_since(oldest)) {
+      stats_->idle_kicks.add(1);
+      session->abort("idle_timeout");
+    }
+    session = next;
+  }
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,314 @@
+// Life of a session: how it begins, holds, and ends.
+#include "proxy/front/session.h"
+
+#include <utility>
+
+#include "proxy/front/redis/resp_client.h"
+
+namespace kvferry::front {
+
+using call::Call;
+
+namespace {
+
+/// A client that has not logged in cannot make the session buffer more than a login.
+constexpr memcache::ParserLimits kLoginLimits{.value_bytes_max = kAuthenticationBytesMax,
+                                              .close_on_long_line = true};
+
+}  // namespace
+
+Session::Session(Service& service, net::StreamPtr stream, call::ClientId client_id, bool is_counted)
+    : service_(service),
+      stream_(std::move(stream)),
+      parser_(service.options_.credentials != nullptr ? kLoginLimits : service.options_.parser),
+      task_(net::Task::Callback::to<&Session::continue_parsing>(this)),
+      client_id_(client_id),
+      listed_(stream_->fd(), service.context_.loop.now()),
+      opened_at_(service.context_.loop.now()),
+      is_counted_(is_counted) {
+  is_locked_ = service.options_.credentials != nullptr;
+  stream_->set_handler(*this);
+  stream_->set_drain_notice(kOutputWindowBytes);
+  service_.stats_->open_connections.add(listed_);
+}
+
+Session::~Session() {
+  service_.stats_->open_connections.remove(listed_);
+}
+
+void Session::reject(std::string_view line) {
+  phase_ = Phase::Ending;
+  stream_->write(line);
+  release_if_done();
+}
+
+void Session::await_first_login() {
+  const auto& users = service_.context_.users->users();
+  const acl::User& user = *users->default_user();
+  if (service_.options_.resp.passes_logins) {
+    return;  // Whether it has to is not known yet.
+  }
+  if (service_.options_.resp.password || !user.is_on() || !user.needs_no_password()) {
+    await_login();
+  }
+}
+
+/// From the begin of the connection, or from RESET on.
+void Session::await_login() {
+  const base::Millis timeout = service_.options_.resp.handshake_timeout;
+  if (login_timer_ != nullptr || timeout.count() == 0) {
+    return;
+  }
+  login_timer_ =
+      std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::on_login_late>(this));
+  net::Loop& loop = service_.context_.loop;
+  loop.timers().arm(*login_timer_, loop.now() + timeout);
+}
+
+void Session::on_login_late() {
+  service_.stats_->logins_late.add(1);
+  abort("idle_timeout");
+}
+
+void Session::check_again() {
+  if (resp_ != nullptr) {
+    resp_->check_again();
+  }
+}
+
+void Session::write(std::string_view bytes) {
+  service_.stats_->bytes_sent.add(bytes.size());
+  stream_->write(bytes);
+}
+
+/// It waits for messages or log lines, and need not say anything.
+bool Session::is_listening() const {
+  return watcher_ != nullptr || (resp_ != nullptr && resp_->is_subscribed());
+}
+
+void Session::unhold(Hold reason) {
+  if ((holds_ & reason) == 0) {
+    return;
+  }
+  holds_ = static_cast<std::uint8_t>(holds_ & ~reason);
+  if (!is_held() && phase_ == Phase::Open) {
+    service_.context_.loop.defer(task_);
+  }
+}
+
+void Session::continue_parsing() {
+  holds_ = static_cast<std::uint8_t>(holds_ & ~kTurn);
+  if (phase_ != Phase::Open) {
+    return;
+  }
+  turn_requests_ = 0;
+  is_parsing_ = true;
+  carry_.feed(service_.context_.loop.blocks(), {},
+              [this](std::string_view view) { return consume(view); });
+  is_parsing_ = false;
+  after_input();
+}
+
+void Session::after_input() {
+  if (phase_ != Phase::Open) {
+    carry_.clear();
+    release_if_done();
+    return;
+  }
+  if (end_if_ready() || !guard_unfinished() ||
+      (service_.options_.max_age.count() != 0 && end_if_aged())) {
+    return;
+  }
+  if (room_.bytes() > kOutputWindowBytes && is_memory_above(kRoomMemoryPercent)) [[unlikely]] {
+    room_.reset();
+  }
+  if (stream_->output_bytes() > room_.bytes()) {
+    hold(kOutput);
+    guard_output();
+    watch_output();
+  }
+  listed_.set_state(state_after_input());
+  update_reading();
+}
+
+ConnectionState Session::state_after_input() const {
+  if (watcher_ != nullptr) {
+    return ConnectionState::Watching;
+  }
+  if ((holds_ & kOutput) != 0) {
+    return ConnectionState::Writing;
+  }
+  const bool is_partial = is_in_body() || (holds_ == 0 && !carry_.empty());
+  return is_partial ? ConnectionState::ReadingRequest : ConnectionState::AwaitingRequest;
+}
+
+void Session::update_reading() {
+  const bool can_take = !is_held() || (holds_ == kTurn && carry_.empty());
+  // The end of a client is seen by reading only, and one that waits at a server must not outlive
+  // it there.
+  const bool listens_for_end = is_waiting() && carry_.size() < kWaitingBytesMax;
+  const bool wants_input = can_take || listens_for_end;
+  if (wants_input && stream_->is_reading_paused()) {
+    stream_->resume_reading();
+  } else if (!wants_input && !stream_->is_reading_paused()) {
+    stream_->pause_reading();
+  }
+}
+
+/// The last request of a client of Redis waits at a server until something comes.
+bool Session::is_waiting() const {
+  return resp_ != nullptr && resp_->blocking().is_blocked();
+}
+
+/// Some of a request that is longer than its begin has been taken, and some has not come.
+bool Session::is_in_body() const {
+  return body_call_ != nullptr || (skip_left_ != 0 && watcher_ == nullptr) ||
+         (resp_ != nullptr && resp_->is_in_request());
+}
+
+void Session::end() {
+  if (phase_ != Phase::Open) {
+    return;
+  }
+  phase_ = Phase::Ending;
+  if (!is_parsing_) {
+    carry_.clear();
+  }
+  if (body_call_ != nullptr) {
+    Call& call = *forget_body();
+    body_left_ = 0;
+    if (call.body_sink != nullptr) {
+      call.body_sink->on_body_lost(call);
+      return;  // Answered within that call, which ended this session if it was the last.
+    }
+  }
+  release_if_done();
+}
+
+void Session::on_end() {
+  // What was received before is still answered: `printf ... | nc` half-closes at once.
+  has_ended_ = true;
+  if (phase_ != Phase::Dead) {
+    end_if_ready();
+  }
+}
+
+void Session::drain() {
+  is_draining_ = true;
+  if ((holds_ & kPaused) != 0) {
+    unhold(kPaused);  // What has waited is answered; parsing goes on, and ends this session then.
+    return;
+  }
+  if (phase_ == Phase::Open && !end_if_ready() && guard_unfinished()) {
+    update_reading();
+  }
+}
+
+/// Whether no more requests of this client are to be started.
+bool Session::is_input_over() const {
+  if (holds_ != 0 && !carry_.empty()) {
+    return false;
+  }
+  if (has_ended_) {
+    return true;
+  }
+  if (!is_draining_ || is_in_body()) {
+    return false;
+  }
+  // One that has said nothing yet came too late, and one that never pauses may not stay for ever.
+  return wire_ == Wire::Unknown || service_.context_.loop.now() >= service_.reads_until_ ||
+         (carry_.empty() && !stream_->has_waiting_input());
+}
+
+/// Ends a session that gets no new requests once what it has received was started. A body in
+/// progress is waited for unless its sender is gone.
+bool Session::end_if_ready() {
+  if (has_ended_ && is_waiting()) {
+    die("normal",
+        Farewell::SendOutput);  // What it waits for is for somebody else. A server does so.
+    return true;
+  }
+  if (phase_ != Phase::Open || !is_input_over()) {
+    return false;
+  }
+  end();
+  return true;
+}
+
+void Session::on_closed(int error) {
+  die(error == 0 && !has_lost_framing_ ? "normal" : "error");
+}
+
+void Session::abort(std::string_view reason) {
+  die(reason);
+}
+
+void Session::die(std::string_view reason, Farewell farewell) {
+  if (phase_ == Phase::Dead) {
+    return;
+  }
+  phase_ = Phase::Dead;
+  watcher_.reset();
+  if (resp_ != nullptr) {
+    resp_->leave_hub();
+  }
+  service_.report_closed(*this, reason);
+  service_.stats_->open_connections.remove(listed_);  // The descriptor may be reused from here on.
+  if (farewell == Farewell::SendOutput) {
+    net::Stream::leave(std::move(stream_));
+  }
+  stream_.reset();
+  stall_timer_.reset();
+  login_timer_.reset();
+  dump_timer_.reset();
+  look_timer_.reset();
+  task_.cancel();
+  if (!is_parsing_) {
+    carry_.clear();
+  }
+  const bool was_parsing =
+      std::exchange(is_parsing_, true);  // Keeps this alive while calls are answered below.
+  if (body_call_ != nullptr) {
+    Call& call = *forget_body();
+    body_left_ = 0;
+    if (call.body_sink != nullptr) {
+      call.body_sink->on_body_lost(call);
+    }
+  }
+  if (resp_ != nullptr) {
+    resp_->let_go();
+  }
+  discard_paused();
+  pass_stashes();  // Those that were only waiting for their turn.
+  is_parsing_ = was_parsing;
+  release_if_done();
+}
+
+/// Sources that wait for this client go on and drop what is left.
+void Session::discard_paused() {
+  // Each may answer at once and so change the queue: begin anew after each.
+  for (Call* call = queue_.front(); call != nullptr;) {
+    if (std::exchange(call->is_paused, false)) {
+      call->source->discard(*call);
+      call = queue_.front();
+    } else {
+      call = call->next_at_owner;
+    }
+  }
+}
+
+void Session::release_if_done() {
+  if (!queue_.empty() || is_parsing_ || phase_ == Phase::Open) {
+    return;
+  }
+  if (phase_ == Phase::Ending) {
+    if (stream_->output_bytes() != 0) {
+      arm_stall_timer();  // A client that does not read may not stay for ever.
+    }
+    stream_->close_after_output();
+    return;
+  }
+  service_.release(*this);
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,283 @@
+// Session serves one client connection: it turns requests into calls, and writes their replies in
+// request order. README.md describes its back-pressure and how it closes.
+//
+//   Open --on_end, quit, drain--> Ending --queue empty, output sent--> (gone)
+//     \__________________________________ on_closed, broken reply --> Dead --queue empty--> (gone)
+//
+// A call is one request in flight to the listener's pool, route or store.
+//
+// Lifetime:  Its Service destroys it when the connection has closed and no call is outstanding.
+// Threads:   It is used on one worker.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+
+#include "core/base/carry_buffer.h"
+#include "core/base/intrusive_list.h"
+#include "core/call/call.h"
+#include "core/net/loop.h"
+#include "core/net/stream.h"
+#include "core/net/timer.h"
+#include "core/protocol/memcache/request_parser.h"
+#include "core/protocol/memcache_binary/request.h"
+#include "core/takeover/client_state.h"
+#include "proxy/front/connection_list.h"
+#include "proxy/front/output_room.h"
+#include "proxy/front/peer.h"
+#include "proxy/front/service.h"
+#include "proxy/front/watcher.h"
+
+namespace kvferry::front {
+
+class RespClient;
+
+/// With this much unsent output, a client's requests wait and a streamed reply is paused.
+inline constexpr std::size_t kOutputWindowBytes = std::size_t{256} * 1024;
+/// A client in a blocking command may send this much more. Then reading stops until the reply.
+inline constexpr std::size_t kWaitingBytesMax = std::size_t{1} << 20;
+/// This much of a streamed value must arrive to restart ServiceOptions::body_timeout, because a
+/// client that trickles bytes holds a backend connection as long as one that sends nothing.
+inline constexpr std::size_t kBodyProgressBytes = std::size_t{16} * 1024;
+
+class Session final : public net::StreamHandler,
+                      public call::ReplySink,
+                      public call::BodySource,
+                      public base::ListHook<SessionTag> {
+ public:
+  Session(Service& service, net::StreamPtr stream, call::ClientId client_id, bool is_counted);
+  ~Session();
+
+  /// Writes `line` and closes the connection without serving a request.
+  void reject(std::string_view line);
+  /// Closes the connection at the first pause in the client's requests, once all are answered.
+  /// Requests that wait in the socket, and the rest of a partial request, are still served.
+  void drain();
+  /// Closes the connection at once. `reason` appears in `watch connevents`.
+  void abort(std::string_view reason = "error");
+  /// Ends the session, and returns true, if it has reached the maximum age and has no request,
+  /// reply, transaction or subscription open. The listener must have a maximum age.
+  bool end_if_aged();
+  void set_peer(const PeerAddress& peer) { peer_ = peer; }
+  /// Starts the handshake timeout of a Redis client, if it has to log in.
+  void await_first_login();
+  /// Makes the next request pass all permission checks, because the listener's options changed.
+  void check_again();
+  const PeerAddress& peer() const { return peer_; }
+  bool is_counted() const { return is_counted_; }
+  bool is_idle_since(base::SteadyTime time) const {
+    return queue_.empty() && listed_.last_active() < time && phase_ == Phase::Open &&
+           !is_listening();
+  }
+
+  // An upgrade in place: session_takeover.cc.
+
+  /// Starts no request after the current one, or after the open transaction. Returns true once the
+  /// session has settled; until then, call it again in a later event-loop iteration.
+  bool pause_for_takeover();
+  void resume_after_takeover();
+  /// Fills in `state` and returns the socket, or -1 if the connection cannot move. The session is
+  /// unchanged and keeps the socket.
+  int export_state(takeover::ClientState& state) const;
+  /// Continues a connection of another process. Returns false if the session ends instead.
+  bool import_state(const takeover::ClientState& state);
+  /// Ends the session so that no write that has not run yet is ever acknowledged.
+  void end_without_further_requests();
+
+  // net::StreamHandler
+  void on_data(std::string_view bytes) override;
+  void on_end() override;
+  void on_closed(int error) override;
+  void on_drained() override;
+
+  // call::ReplySink
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void on_blocked(call::Call& call) override;
+
+  // call::BodySource
+  void resume_body(call::Call& call) override;
+  void discard_body(call::Call& call) override;
+
+ private:
+  // These classes are the Redis side of a session.
+  friend class RespClient;
+  friend class RespConnection;
+  friend class RespSubscriber;
+
+  enum class Phase : std::uint8_t { Open, Ending, Dead };
+  /// The client's protocol, which its first byte selects.
+  enum class Wire : std::uint8_t { Unknown, Text, Binary, Resp };
+  /// Each bit is a reason to stop parsing.
+  enum Hold : std::uint8_t {
+    kInflight = 1,
+    kOutput = 2,
+    kBarrier = 4,
+    kBody = 8,
+    kTurn = 16,
+    kPaused = 32,     // CLIENT PAUSE
+    kHub = 64,        // SUBSCRIBE or CLIENT TRACKING waits for the backends.
+    kTakeover = 128,  // An upgrade in place. It takes effect only outside is_mid_exchange().
+  };
+
+  std::size_t consume(std::string_view bytes);
+  std::size_t consume_one(std::string_view bytes);
+  std::size_t consume_line(std::string_view bytes);
+  bool begin_wire(char first);
+  std::size_t pass_body(std::string_view bytes);
+  void on_body_taken(call::Flow flow, std::size_t part_bytes);
+  void send_streamed(call::Call& call, const memcache::Request& request, std::uint64_t body_bytes);
+  void on_body_begun();
+  void await_body();
+  void await_body_after(std::size_t part_bytes);
+  void cancel_body_timer();
+  call::Call* forget_body();
+  void on_body_late();
+  bool guard_unfinished();
+  void give_up_unfinished(std::string_view line);
+  void await_login();
+  void on_login_late();
+  void limit_wait_for_dump();
+  std::size_t on_parse_failure(const memcache::ParseFailure& failure, std::string_view bytes);
+  /// Returns false if the request must wait. Nothing of it is consumed then.
+  bool dispatch(const memcache::Request& request);
+  bool dispatch_streamed(const memcache::Request& request);
+  call::Call& make_call(const memcache::Request& request);
+  call::Call& begin_call();
+  /// Passes a request with keys to the target. `call.sink` must be final.
+  void send(call::Call& call, const memcache::Request& request) {
+    if (observe::Sampler* const sampler = service_.sampler_.get()) [[unlikely]] {
+      if (sampler->exposes_keys()) {
+        call.brief.keep(request.line);  // For the slow log.
+      }
+      sampler->observe(call, request);
+    }
+    service_.target_->send(call, request);
+  }
+  void answer_locally(const memcache::Request& request);
+  void answer_stats(std::string_view words);
+  void set_verbosity(const memcache::Request& request);
+  bool administer(const memcache::Request& request);
+  bool may_flush() const;
+  void start_watching(std::string_view streams);
+  void pass_watched();
+  void answer_with(std::string_view line, memcache::ReplyCode code);
+  bool is_sound(const memcache::Request& request);
+  void authenticate(const memcache::Request& request);
+  void refuse_before_login(const memcache::ParseFailure& failure);
+  void refuse_memory(const memcache::Request& request);
+
+  // The binary protocol: session_binary.cc.
+  std::size_t consume_packet(std::string_view bytes);
+  std::size_t on_packet_failure(const memcache_binary::ParseFailure& failure);
+  bool dispatch_packet(const memcache_binary::Request& packet);
+  void send_packet(const memcache_binary::Request& packet);
+  void pass_value_of_packet(call::Call& call, std::string_view bytes);
+  void tell_of_late_packet();
+  void answer_packet(const memcache_binary::Request& packet);
+  void answer_packet_with(const memcache_binary::Request& packet, memcache_binary::Status status,
+                          std::string_view text, memcache::ReplyCode code);
+  void refuse_packet(const memcache_binary::Request& packet, memcache_binary::Status status);
+  void answer_packet_stats(const memcache_binary::Request& packet);
+  static bool may_pass_locked(const memcache_binary::Request& packet);
+  void authenticate_packet(const memcache_binary::Request& packet);
+
+  call::Flow take_reply(call::Call& call, const call::ReplyPart& part);
+  call::Flow on_front_reply(call::Call& call, const call::ReplyPart& part);
+  call::Flow on_early_reply(call::Call& call, const call::ReplyPart& part);
+  void keep(call::Call& call, std::string_view bytes);
+  void pass_stash(call::Call& call);
+  void pass_stash_whole(call::Call& call);
+  std::size_t output_window() const {
+    return is_spilling_ ? std::max(spill_bytes_max(), room_.bytes()) : room_.bytes();
+  }
+  void pop_front();
+  void pass_stashes();
+  bool hoards_memory() const;
+  bool hoards_early_replies() const;
+  void on_answered();
+  void resume_front();
+  void pause(call::Call& call);
+  void mark_paused(call::Call& call);
+
+  void hold(Hold reason) { holds_ |= reason; }
+  bool is_held() const { return holds_ != 0 && (holds_ != kTakeover || !is_mid_exchange()); }
+  void unhold(Hold reason);
+  void hold_if_full();
+  void continue_parsing();
+  void after_input();
+  ConnectionState state_after_input() const;
+  void update_reading();
+  void guard_output();
+  void arm_stall_timer();
+  void watch_output();
+  void on_output_look();
+  std::size_t output_bytes_max() const;
+  std::size_t spill_bytes_max() const;
+  bool starts_spilling();
+  bool is_memory_above(std::size_t percent) const;
+  void discard_paused();
+  bool is_in_body() const;
+  bool is_input_over() const;
+  bool is_waiting() const;
+  void drop_rest_of_body();
+  std::string_view cut_line() const;
+  bool end_if_ready();
+  void end();
+  /// Selects what happens to output that has not been sent yet.
+  enum class Farewell : std::uint8_t { DropOutput, SendOutput };
+  void die(std::string_view reason, Farewell farewell = Farewell::DropOutput);
+  void release_if_done();
+  void on_stalled();
+  void write(std::string_view bytes);
+  std::size_t push(std::string_view bytes);
+  base::ByteChain& place_of_message(std::size_t bytes);
+  std::size_t unread_bytes() const;
+  bool is_listening() const;
+  bool is_mid_exchange() const;
+  bool is_answered() const;
+  bool is_past_max_age() const;
+  bool is_movable() const;
+  bool import_protocol(const takeover::ClientState& state);
+
+  Service& service_;
+  net::StreamPtr stream_;
+  base::Fifo<call::Call, &call::Call::next_at_owner> queue_;
+  memcache::RequestParser parser_;
+  base::CarryBuffer carry_;
+  net::Task task_;
+  std::unique_ptr<net::Timer> stall_timer_;  // Only while a reply is paused for this client.
+  std::unique_ptr<net::Timer> look_timer_;   // Checks a Redis client that is not reading.
+  std::unique_ptr<net::Timer> body_timer_;   // Limits the wait for the rest of a request.
+  std::unique_ptr<net::Timer> login_timer_;  // Limits the wait for a Redis client's login.
+  std::unique_ptr<net::Timer> dump_timer_;   // Limits the silence after a refused key dump.
+  call::Call* body_call_ = nullptr;          // The call whose value is being streamed.
+  std::uint64_t body_left_ = 0;              // Its missing bytes, including the line end.
+  std::uint64_t skip_left_ = 0;              // Input bytes to discard.
+  std::size_t body_progress_bytes_ = 0;      // Bytes received since body_timer_ was armed.
+  std::size_t early_bytes_ = 0;              // Bytes of complete replies behind earlier ones.
+  std::uint32_t body_opaque_ = 0;            // The opaque of the streamed binary request.
+  memcache_binary::Opcode body_opcode_{};    // Its opcode.
+  std::unique_ptr<RespClient> resp_;         // Set for a Redis client.
+  std::unique_ptr<Watcher> watcher_;         // Set after `watch` or MONITOR.
+  PeerAddress peer_;
+  call::ClientId client_id_;
+  ConnectionEntry listed_;
+  base::SteadyTime opened_at_;
+  OutputRoom room_{kOutputWindowBytes};
+  std::uint32_t inflight_ = 0;
+  std::uint32_t turn_requests_ = 0;
+  Phase phase_ = Phase::Open;
+  Wire wire_ = Wire::Unknown;
+  std::uint8_t holds_ = 0;
+  bool is_parsing_ = false;   // consume() is running, so the session must not be destroyed.
+  bool is_spilling_ = false;  // The client blocks others, so it may buffer beyond its windows.
+  bool has_ended_ = false;    // The client will send no more.
+  bool is_locked_ = false;    // The client has yet to authenticate.
+  bool is_draining_ = false;
+  bool has_lost_framing_ = false;  // It is closed because of input that could not be parsed.
+  bool is_counted_;                // It counts against the client limits; a rejected one does not.
+};
+
+}  // namespace kvferry::front

@@ -1,0 +1,196 @@
+// Commands without a key: answered by the server that reads them.
+#include <charconv>
+#include <string>
+
+#include "core/protocol/memcache/reply_lines.h"
+#include "core/protocol/memcache/token_walker.h"
+#include "proxy/front/admin_commands.h"
+#include "proxy/front/session.h"
+
+namespace kvferry::front {
+
+using memcache::ReplyCode;
+
+namespace {
+
+constexpr std::string_view kErrorLine = "ERROR\r\n";
+constexpr std::string_view kBadLine = "CLIENT_ERROR bad command line format\r\n";
+/// After a refused or failed dump, a client that sends nothing more for this long is closed.
+constexpr base::Millis kRefusedDumpWait{2'000};
+constexpr std::string_view kUnauthenticatedLine = "CLIENT_ERROR unauthenticated\r\n";
+
+/// The words after the command, blanks at both ends cut off.
+std::string_view arguments_of(const memcache::Request& request) {
+  memcache::TokenWalker walker(request.line_text());
+  walker.next();
+  std::string_view rest = walker.rest();
+  while (rest.starts_with(' ')) {
+    rest.remove_prefix(1);
+  }
+  while (rest.ends_with(' ')) {
+    rest.remove_suffix(1);
+  }
+  return rest;
+}
+
+/// The commands of lru_crawler that list what the store holds.
+bool is_dump(const memcache::Request& request) {
+  const std::string_view word = memcache::token_at(request.line_text(), 1);
+  return word == "metadump" || word == "mgdump";
+}
+
+}  // namespace
+
+void Session::answer_locally(const memcache::Request& request) {
+  switch (request.command) {
+    case memcache::Command::Mn:
+      answer_with("MN\r\n", ReplyCode::MetaMn);
+      return;
+    case memcache::Command::Version: {
+      std::string line = "VERSION ";
+      line.append(service_.context_.commands.version()).append("\r\n");
+      answer_with(line, ReplyCode::Version);
+      return;
+    }
+    case memcache::Command::Quit:
+      if (!arguments_of(request).empty() && !service_.options_.quits_with_words) {
+        break;  // Not even noreply is known to it.
+      }
+      phase_ = Phase::Ending;
+      return;
+    case memcache::Command::Stats:
+      answer_stats(arguments_of(request));
+      return;
+    case memcache::Command::Verbosity:
+      set_verbosity(request);
+      return;
+    case memcache::Command::LruCrawler:
+      if (is_dump(request) && service_.options_.allows_admin) {
+        service_.target_->send(make_call(request), request);
+        return;
+      }
+      if (is_dump(request)) {
+        limit_wait_for_dump();
+      } else if (service_.options_.allows_admin && administer(request)) {
+        return;
+      }
+      break;
+    case memcache::Command::FlushAll:
+      if (may_flush()) {
+        service_.report_admin_command(*this, "memcached", request.line_text());
+        service_.target_->send(make_call(request), request);
+        return;
+      }
+      break;
+    case memcache::Command::Watch:
+      start_watching(arguments_of(request));
+      return;
+    default:
+      if (service_.options_.allows_admin && administer(request)) {
+        return;
+      }
+      break;
+  }
+  if (!request.noreply || request.command == memcache::Command::Quit) {
+    answer_with(kErrorLine, ReplyCode::Error);
+  }
+}
+
+/// memcached-tool skips every line until END, so only a close ends its wait.
+void Session::limit_wait_for_dump() {
+  net::Loop& loop = service_.context_.loop;
+  dump_timer_ = std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::end>(this));
+  loop.timers().arm(*dump_timer_, loop.now() + kRefusedDumpWait);
+}
+
+bool Session::may_flush() const {
+  return service_.options_.allows_admin ||
+         (service_.options_.allows_local_flush && is_local(peer_));
+}
+
+bool Session::administer(const memcache::Request& request) {
+  std::string reply;
+  if (!service_.context_.commands.administer(request, reply)) {
+    return false;
+  }
+  if (reply.empty() || memcache::find_reply_code(reply) == ReplyCode::Ok) {
+    service_.report_admin_command(*this, "memcached", request.line_text());
+  }
+  if (!request.noreply && !reply.empty()) {
+    answer_with(reply, memcache::find_reply_code(reply) == ReplyCode::Ok ? ReplyCode::Ok
+                                                                         : ReplyCode::Error);
+  }
+  return true;
+}
+
+/// A client logs in with a set (of any key) whose value is "user password". Until then its other
+/// requests get an error, and the connection stays open.
+void Session::authenticate(const memcache::Request& request) {
+  if (request.command == memcache::Command::Quit) {
+    phase_ = Phase::Ending;
+    return;
+  }
+  if (request.command != memcache::Command::Set) {
+    answer_with(kUnauthenticatedLine, ReplyCode::ClientError);
+    return;
+  }
+  if (request.value.find(' ') == std::string_view::npos) {
+    answer_with("CLIENT_ERROR bad authentication token format\r\n", ReplyCode::ClientError);
+    return;
+  }
+  // A listener may have lost its credentials since; then everybody may.
+  const auto& credentials = service_.options_.credentials;
+  is_locked_ = credentials != nullptr && !credentials->allow(request.value);
+  service_.stats_->authentications.add(1);
+  if (is_locked_) {
+    service_.stats_->authentications_failed.add(1);
+    answer_with("CLIENT_ERROR authentication failure\r\n", ReplyCode::ClientError);
+  } else {
+    parser_ = memcache::RequestParser(service_.options_.parser);
+    answer_with(memcache::kStored.text, memcache::kStored.code);
+  }
+}
+
+void Session::refuse_before_login(const memcache::ParseFailure& failure) {
+  std::string_view line = kUnauthenticatedLine;
+  if (failure.command == memcache::Command::Set) {
+    if (failure.error == memcache::RequestError::TooLarge) {
+      line = "CLIENT_ERROR auth token too long\r\n";
+    } else if (failure.error == memcache::RequestError::BadDataChunk) {
+      line = "CLIENT_ERROR bad command line termination\r\n";
+    }
+  }
+  answer_with(line, ReplyCode::ClientError);
+}
+
+void Session::answer_stats(std::string_view words) {
+  listed_.set_state(ConnectionState::RunningStats);
+  std::string reply;
+  if (service_.compose_stats(words, reply)) {
+    if (is_stats_change(reply)) {
+      service_.report_admin_command(*this, "memcached", "stats " + std::string(words));
+    }
+    answer_with(reply, ReplyCode::Other);
+  } else {
+    answer_with(kErrorLine, ReplyCode::Error);
+  }
+}
+
+void Session::set_verbosity(const memcache::Request& request) {
+  const std::string_view word = memcache::token_at(request.line_text(), 1);
+  unsigned level = 0;
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), level);
+  if (word.empty() || error != std::errc{} || end != word.data() + word.size()) {
+    if (!request.noreply) {
+      answer_with(kBadLine, ReplyCode::ClientError);
+    }
+    return;
+  }
+  service_.report_admin_command(*this, "memcached", request.line_text());
+  service_.context_.commands.set_verbosity(level);
+  if (!request.noreply) {
+    answer_with("OK\r\n", ReplyCode::Ok);
+  }
+}
+
+}  // namespace kvferry::front

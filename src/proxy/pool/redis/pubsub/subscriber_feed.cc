@@ -1,0 +1,498 @@
+#include "proxy/pool/redis/pubsub/subscriber_feed.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/net/tls_context.h"
+#include "core/protocol/resp/request_writer.h"
+#include "proxy/backend/server_credentials.h"
+#include "proxy/pool/redis/fleet/displacement.h"
+
+namespace kvferry::pool {
+
+namespace {
+
+using Phase = Tap::Phase;
+
+constexpr std::array<std::string_view, call::kChannelKinds> kSubscribe = {"SUBSCRIBE", "PSUBSCRIBE",
+                                                                          "SSUBSCRIBE"};
+constexpr std::array<std::string_view, call::kChannelKinds> kUnsubscribe = {
+    "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"};
+/// A greeting is answered with shorter lines.
+constexpr std::size_t kGreetingLineBytesMax = std::size_t{64} * 1024;
+
+/// Whether connections that are made now speak TLS as one with `before` does. Files that were read
+/// anew are for new connections.
+bool is_same_tls(const net::TlsContextPtr& before, const net::TlsContextPtr& now) {
+  return (before == nullptr) == (now == nullptr) &&
+         (before == nullptr || before->options() == now->options());
+}
+
+}  // namespace
+
+SubscriberFeed::SubscriberFeed(FeedHost& host, net::Loop& loop, RedisBackend& backend,
+                               std::uint64_t random_seed)
+    : host_(host),
+      loop_(loop),
+      backend_(backend),
+      timer_(net::Timer::Callback::to<&SubscriberFeed::on_timer>(this)),
+      sync_task_(net::Task::Callback::to<&SubscriberFeed::sync>(this)),
+      go_on_task_(net::Task::Callback::to<&SubscriberFeed::go_on>(this)),
+      backoff_(options().backoff_min, options().backoff_max),
+      random_state_(random_seed | 1) {}
+
+SubscriberFeed::~SubscriberFeed() {
+  KVF_CHECK(taps_.empty());
+}
+
+backend::Greeting SubscriberFeed::greeting() const {
+  return backend::redis_greeting(backend::login_of(options(), backend_.server()),
+                                 resp::Version::Two, 0);
+}
+
+bool SubscriberFeed::wants_connection() {
+  for (Tap* tap = taps_.front(); tap != nullptr; tap = taps_.next(*tap)) {
+    if (tap->is_wanted) {
+      return true;
+    }
+  }
+  return false;
+}
+
+void SubscriberFeed::update(Tap& tap) {
+  if (!tap.is_listed()) {
+    taps_.push_back(tap);
+  }
+  if (!tap.has_work()) {
+    work_.push_back(tap);
+  }
+  if (state_ == State::Up) {
+    loop_.defer(sync_task_);
+  } else if (state_ == State::Down && !timer_.is_armed() && tap.is_wanted) {
+    connect();
+  }
+}
+
+std::optional<backend::Failure> SubscriberFeed::refusal() const {
+  if (!backend_.address().is_set()) {
+    return backend::Failure{.kind = call::FailureKind::Unresolved};
+  }
+  if (state_ == State::Down && timer_.is_armed() && backoff_.is_failing() && !awaits_return()) {
+    return backend::Failure{.kind = call::FailureKind::Down};
+  }
+  return std::nullopt;
+}
+
+void SubscriberFeed::follow_options() {
+  backoff_.set_limits(options().backoff_min, options().backoff_max);
+  if (state_ != State::Down) {
+    const backend::Backend::Setup& setup = backend_.setup();
+    const bool is_same =
+        setup.address == address_ && is_same_tls(tls_, setup.tls) && greeting() == greeting_;
+    if (!is_same) {
+      fail(backend::Failure{.kind = call::FailureKind::Draining});
+    }
+  } else if (timer_.is_armed() && wants_connection() && !backend_.shared_health()->is_down()) {
+    connect();  // Something is known anew: an address, a probe.
+  }
+}
+
+void SubscriberFeed::shut() {
+  close_stream();
+  timer_.cancel();
+  sent_.clear();
+  while (work_.pop_front() != nullptr) {
+  }
+  while (Tap* tap = taps_.pop_front()) {
+    tap->phase = Phase::Absent;
+  }
+}
+
+void SubscriberFeed::connect() {
+  const backend::Backend::Setup& setup = backend_.setup();
+  timer_.cancel();
+  if (!setup.address.is_set()) {
+    loop_.timers().arm(timer_,
+                       loop_.now() + backoff_.on_failure(backend::next_random(random_state_)));
+    return;
+  }
+  auto opened = loop_.connect(setup.address, net::ConnectOptions{.keepalive = true}, *this);
+  if (!opened || (setup.tls != nullptr && !(*opened)->start_tls(setup.tls, setup.server.host))) {
+    // Told from the timer: whoever wants the connection is in the middle of asking for it.
+    state_ = State::Connecting;
+    loop_.timers().arm(timer_, loop_.now());
+    return;
+  }
+  stream_ = std::move(opened).value();
+  address_ = setup.address;
+  tls_ = setup.tls;
+  greeting_ = greeting();
+  greeted_ = 0;
+  state_ = State::Connecting;
+  is_proven_ = false;
+  if (!greeting_.empty()) {
+    stream_->write(greeting_.bytes);
+  }
+  loop_.timers().arm(timer_, loop_.now() + options().connect_timeout);
+}
+
+void SubscriberFeed::on_connected() {
+  if (greeting_.empty()) {
+    on_up();
+  }
+}
+
+void SubscriberFeed::on_up() {
+  state_ = State::Up;
+  has_failed_ = false;
+  backend_.stats().connects.add(1);
+  backend_.stats().links_up.add(1);
+  is_heard_ = is_asked_ = false;
+  loop_.timers().arm(timer_, loop_.now() + kFeedSilenceMax);
+  loop_.defer(sync_task_);
+}
+
+void SubscriberFeed::close_stream() {
+  if (state_ == State::Up) {
+    backend_.stats().links_up.sub(1);
+  }
+  state_ = State::Down;
+  stream_.reset();
+  timer_.cancel();
+  sync_task_.cancel();
+  go_on_task_.cancel();
+  reader_.restart();
+  has_a_break_ = false;
+  deliveries_ = 0;
+  if (is_delivering_) {
+    is_cut_ = true;
+  } else {
+    carry_.clear();
+  }
+}
+
+/// Gives the connection up, tells, and sees to the next one.
+void SubscriberFeed::fail(const backend::Failure& failure) {
+  const bool was_proven = std::exchange(is_proven_, false);
+  has_failed_ = true;
+  close_stream();
+  sent_.clear();
+  for (Tap* tap = taps_.front(); tap != nullptr; tap = taps_.next(*tap)) {
+    tap->phase = Phase::Absent;
+    if (!tap->has_work()) {
+      work_.push_back(*tap);
+    }
+  }
+  if (was_proven) {
+    awaited_until_ = loop_.now() + options().restart_wait;
+  }
+  // One that worked is replaced at once; one that never did waits longer each time, and new
+  // channels are refused meanwhile.
+  const bool is_at_once = was_proven || failure.kind == call::FailureKind::Draining;
+  const base::Millis wait =
+      is_at_once ? base::Millis(0) : backoff_.on_failure(backend::next_random(random_state_));
+  const bool is_locked_out = backend::is_lockout(failure.refusal);
+  loop_.timers().arm(
+      timer_, loop_.now() + (is_locked_out ? std::max(wait, backend::kCredentialsRetryMin) : wait));
+  if (failure.kind != call::FailureKind::Draining) {
+    backend_.note_failure(failure);
+  }
+  host_.on_feed_lost(*this, failure);
+}
+
+/// Asks for what is wanted and missing, and leaves what is there and not wanted.
+void SubscriberFeed::sync() {
+  std::array<std::vector<Tap*>, 2 * call::kChannelKinds> groups;
+  while (Tap* tap = work_.pop_front()) {
+    const bool is_missing = tap->phase == Phase::Absent && tap->is_wanted;
+    const bool is_idle = tap->phase == Phase::Present && !tap->is_wanted;
+    if (!is_missing && !is_idle) {
+      continue;  // As it should be, or on its way.
+    }
+    // A node of a cluster refuses a command with shard channels of several slots.
+    if (tap->is_alone || (tap->channel.kind == call::ChannelKind::Shard && is_of_cluster())) {
+      std::vector<Tap*> only = {tap};
+      send(only);
+      continue;
+    }
+    const auto kind = static_cast<std::size_t>(tap->channel.kind);
+    std::vector<Tap*>& group = groups[is_missing ? kind : kind + call::kChannelKinds];
+    group.push_back(tap);
+    if (group.size() == kTapsPerCommand) {
+      send(group);
+    }
+  }
+  for (std::vector<Tap*>& group : groups) {
+    if (!group.empty()) {
+      send(group);
+    }
+  }
+}
+
+/// One command about `taps`, which are of one kind and phase; leaves them empty.
+void SubscriberFeed::send(std::vector<Tap*>& taps) {
+  const bool subscribes = taps.front()->phase == Phase::Absent;
+  const auto kind = static_cast<std::size_t>(taps.front()->channel.kind);
+  std::vector<std::string_view> words = {subscribes ? kSubscribe[kind] : kUnsubscribe[kind]};
+  for (Tap* const tap : taps) {
+    words.push_back(tap->channel.name);
+    tap->phase = subscribes ? Phase::Asked : Phase::Leaving;
+  }
+  std::string bytes;
+  resp::append_request(words, bytes);
+  const bool is_fenced =
+      !subscribes && taps.front()->channel.kind == call::ChannelKind::Shard && is_of_cluster();
+  if (is_fenced) {
+    bytes += resp::kPingRequest;
+  }
+  backend_.stats().bytes_sent.add(bytes.size());
+  stream_->write(bytes);
+  sent_.push_back(Command{.taps = std::exchange(taps, {}), .is_fenced = is_fenced});
+}
+
+void SubscriberFeed::ping() {
+  stream_->write(resp::kPingRequest);
+  sent_.push_back(Command{});
+}
+
+void SubscriberFeed::on_data(std::string_view bytes) {
+  backend_.stats().bytes_received.add(bytes.size());
+  is_heard_ = true;
+  is_delivering_ = true;
+  carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return deliver(view); });
+  is_delivering_ = false;
+  if (std::exchange(is_cut_, false)) {
+    carry_.clear();
+  }
+}
+
+/// Takes whole frames from the front of `bytes`; returns how many bytes they are.
+std::size_t SubscriberFeed::deliver(std::string_view bytes) {
+  std::size_t taken = 0;
+  while (taken < bytes.size() && !has_a_break_) {
+    if (is_cut_) {
+      return bytes.size();  // Failed meanwhile: the rest belongs to nobody.
+    }
+    const std::string_view rest = bytes.substr(taken);
+    if (state_ == State::Connecting) {
+      const std::size_t part = take_greeting_reply(rest);
+      if (part == 0) {
+        break;
+      }
+      taken += part;
+      continue;
+    }
+    const PushReader::Outcome parsed = reader_.next(rest);
+    if (parsed.is_need_more()) {
+      break;
+    }
+    if (parsed.is_failed() || !take(parsed.value(), rest)) {
+      fail(backend::Failure{
+          .kind = call::FailureKind::BadReply, .may_have_run = true, .evidence = rest});
+      return bytes.size();
+    }
+    taken += parsed.value().size_bytes;
+  }
+  return is_cut_ ? bytes.size() : taken;
+}
+
+/// Returns how many bytes it took; 0: the line has not come whole.
+std::size_t SubscriberFeed::take_greeting_reply(std::string_view bytes) {
+  const std::size_t end = bytes.find("\r\n");
+  if (end == std::string_view::npos && bytes.size() < kGreetingLineBytesMax) {
+    return 0;
+  }
+  const backend::GreetingRefusal refusal =
+      backend::greeting_refusal(greeting_.steps[greeted_], bytes);
+  if (end == std::string_view::npos || refusal != backend::GreetingRefusal::None) {
+    fail(backend::handshake_failure(refusal, bytes));
+    return bytes.size();
+  }
+  if (++greeted_ == greeting_.step_count) {
+    on_up();
+  }
+  return end + 2;
+}
+
+/// False: that was not to be expected.
+bool SubscriberFeed::take(const PushFrame& frame, std::string_view bytes) {
+  switch (frame.verb) {
+    case PushFrame::Verb::Message:
+      deliveries_ += host_.on_feed_message(*this, frame, bytes.substr(0, frame.size_bytes));
+      if (deliveries_ >= kDeliveriesPerTurn) {
+        has_a_break_ = true;
+        stream_->pause_reading();
+        loop_.defer(go_on_task_);
+      }
+      return true;
+    case PushFrame::Verb::Subscribed:
+      return take_answer(frame);
+    case PushFrame::Verb::Unsubscribed:
+      if (frame.kind == call::ChannelKind::Shard && is_of_cluster()) {
+        host_.on_shard_channel_moved(*this, frame.name);
+        return true;
+      }
+      return take_answer(frame);
+    case PushFrame::Verb::Pong:
+      if (!sent_.empty() && sent_.front().is_fenced) {
+        end_fence();
+        return true;
+      }
+      if (sent_.empty() || !sent_.front().taps.empty()) {
+        return false;
+      }
+      sent_.pop_front();
+      return true;
+    case PushFrame::Verb::Error:
+      break;
+  }
+  return take_refusal(frame.name);
+}
+
+/// One tap of the command that was sent first has been dealt with.
+bool SubscriberFeed::take_answer(const PushFrame& frame) {
+  if (sent_.empty() || sent_.front().taps.empty()) {
+    return false;
+  }
+  Command& command = sent_.front();
+  Tap& tap = *command.taps[command.answered];
+  const bool is_there = frame.verb == PushFrame::Verb::Subscribed;
+  if (tap.channel.kind != frame.kind || tap.channel.name != frame.name ||
+      tap.phase != (is_there ? Phase::Asked : Phase::Leaving)) {
+    return false;
+  }
+  if (++command.answered == command.taps.size()) {
+    sent_.pop_front();
+  }
+  tap.phase = is_there ? Phase::Present : Phase::Absent;
+  if (tap.is_wanted != is_there) {
+    update(tap);  // Somebody has changed their mind meanwhile.
+  }
+  if (!is_there) {
+    host_.on_tap_absent(tap);
+    return true;
+  }
+  tap.is_alone = false;
+  if (!std::exchange(is_proven_, true)) {
+    backoff_.on_success();
+    backend_.note_well();
+  }
+  host_.on_tap_present(tap);
+  return true;
+}
+
+void SubscriberFeed::end_fence() {
+  Tap& tap = *sent_.front().taps.front();
+  sent_.pop_front();
+  tap.phase = Phase::Absent;
+  if (tap.is_wanted) {
+    update(tap);
+  }
+  host_.on_tap_absent(tap);
+}
+
+/// The command that was sent first is refused as a whole. Among several channels there may be one
+/// that the user of the pool may not hear: they are asked for one by one.
+bool SubscriberFeed::take_refusal(std::string_view line) {
+  if (sent_.empty()) {
+    return false;
+  }
+  if (sent_.front().is_fenced) {
+    // An error about the slot answers SUNSUBSCRIBE, and any other one answers PING.
+    if (displacement_of(options(), line) == Displacement::None) {
+      end_fence();
+    }
+    return true;
+  }
+  const Command command = std::move(sent_.front());
+  sent_.pop_front();
+  if (command.taps.empty()) {
+    return true;  // PING is not allowed; an answer it is nevertheless.
+  }
+  if (command.answered != 0 || command.taps.front()->phase != Phase::Asked) {
+    return false;
+  }
+  for (Tap* const tap : command.taps) {
+    tap->phase = Phase::Absent;
+    if (!tap->is_wanted) {
+      host_.on_tap_absent(*tap);
+    } else if (command.taps.size() == 1) {
+      host_.on_tap_refused(*tap, line);
+    } else {
+      tap->is_alone = true;
+      update(*tap);
+    }
+  }
+  return true;
+}
+
+/// After a break, in which the sessions of other connections had their turn.
+void SubscriberFeed::go_on() {
+  has_a_break_ = false;
+  deliveries_ = 0;
+  is_delivering_ = true;
+  carry_.feed(loop_.blocks(), {}, [this](std::string_view view) { return deliver(view); });
+  is_delivering_ = false;
+  if (std::exchange(is_cut_, false)) {
+    carry_.clear();
+  } else if (!has_a_break_ && stream_ != nullptr) {
+    stream_->resume_reading();
+  }
+}
+
+void SubscriberFeed::on_end() {
+  on_closed(ECONNRESET);
+}
+
+void SubscriberFeed::on_closed(int error) {
+  if (state_ == State::Up && taps_.empty()) {
+    close_stream();
+  } else if (state_ == State::Up) {
+    fail(backend::Failure{.kind = call::FailureKind::Closed, .error = error, .may_have_run = true});
+  } else if (state_ == State::Connecting) {
+    fail(backend::Failure{.kind = error == ETIMEDOUT ? call::FailureKind::ConnectTimeout
+                                                     : call::FailureKind::ConnectRefused,
+                          .error = error});
+  }
+}
+
+void SubscriberFeed::on_timer() {
+  switch (state_) {
+    case State::Down:
+      if (wants_connection()) {
+        connect();
+      }
+      return;
+    case State::Connecting:
+      fail(stream_ == nullptr
+               ? backend::Failure{.kind = call::FailureKind::ConnectRefused, .error = EMFILE}
+               : backend::Failure{.kind = call::FailureKind::ConnectTimeout, .error = ETIMEDOUT});
+      return;
+    case State::Up:
+      check_silence();
+      return;
+  }
+}
+
+void SubscriberFeed::check_silence() {
+  if (taps_.empty()) {
+    close_stream();
+    return;
+  }
+  if (!is_heard_ && is_asked_) {
+    fail(backend::Failure{
+        .kind = call::FailureKind::Timeout, .error = ETIMEDOUT, .may_have_run = true});
+    return;
+  }
+  is_asked_ = !is_heard_;
+  is_heard_ = false;
+  if (is_asked_) {
+    ping();
+  }
+  loop_.timers().arm(timer_, loop_.now() + kFeedSilenceMax);
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,248 @@
+#include "proxy/pool/redis/redis_scripts.h"
+
+#include <algorithm>
+#include <cstring>
+#include <functional>
+#include <new>
+#include <optional>
+#include <span>
+
+#include "core/protocol/redis_commands/block_requests.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/resp/request_writer.h"
+#include "proxy/pool/redis/redis_script_call.h"
+
+namespace kvferry::pool {
+
+using call::Call;
+using redis::Block;
+using redis::QueuedCommand;
+using redis::Request;
+
+namespace {
+
+/// EVAL in the place of EVALSHA.
+const redis::Command& eval_for(const redis::Command& command) {
+  return redis::command(command.id == redis::Id::EvalshaRo ? redis::Id::EvalRo : redis::Id::Eval);
+}
+
+void append_eval(const redis::Command& command, std::span<const std::string_view> args,
+                 std::string_view body, std::string& bytes) {
+  const auto write = [&](std::string_view piece) { bytes += piece; };
+  bytes += resp::LengthLine('*', args.size()).text();
+  resp::write_bulk(eval_for(command).name, write);
+  resp::write_bulk(body, write);
+  for (const std::string_view word : args.subspan(2)) {
+    resp::write_bulk(word, write);
+  }
+}
+
+/// Changes whenever the server may have lost its scripts.
+std::uint64_t epoch_of(RedisBackend& backend, const RedisShared& shared) {
+  return backend.stats().connects.get() + (shared.scripts.clears() << 40U);
+}
+
+}  // namespace
+
+ScriptUse script_use(const redis::Command& command) noexcept {
+  switch (command.id) {
+    case redis::Id::Eval:
+    case redis::Id::EvalRo:
+      return ScriptUse::Eval;
+    case redis::Id::Evalsha:
+    case redis::Id::EvalshaRo:
+      return ScriptUse::EvalSha;
+    case redis::Id::ScriptLoad:
+      return ScriptUse::Load;
+    case redis::Id::ScriptFlush:
+      return ScriptUse::Flush;
+    default:
+      return ScriptUse::None;
+  }
+}
+
+void RedisScripts::note(const Request& request) {
+  switch (script_use(request.command)) {
+    case ScriptUse::Eval:
+      remember(request.args[1]);
+      return;
+    case ScriptUse::Load:
+      remember(request.args[2]);
+      return;
+    case ScriptUse::Flush:
+      shared_.scripts.clear();
+      return;
+    case ScriptUse::EvalSha:
+    case ScriptUse::None:
+      return;
+  }
+}
+
+std::string RedisScripts::expected_reply(const Request& request) {
+  return script_use(request.command) == ScriptUse::Load
+             ? "$40\r\n" + ScriptDigest::of(request.args[2]).text() + "\r\n"
+             : std::string();
+}
+
+void RedisScripts::remember(std::string_view body) {
+  if (const std::uint64_t losses = shared_.scripts.losses(); losses != losses_) {
+    losses_ = losses;
+    remembered_.fill(0);
+  }
+  const std::size_t hash = std::hash<std::string_view>()(body) | 1U;
+  std::size_t& slot = remembered_[(hash >> 8U) % remembered_.size()];
+  if (slot != hash) {
+    slot = hash;
+    shared_.scripts.put(ScriptDigest::of(body), body);
+  }
+}
+
+void RedisScripts::note_known(RedisBackend& backend, const ScriptDigest& digest) {
+  backend.known_scripts().add(digest, epoch_of(backend, shared_), context_.loop.now());
+}
+
+/// The body when the server is to be given it before it is asked.
+std::shared_ptr<const std::string> RedisScripts::missing_body(RedisBackend& backend,
+                                                              const backend::Link& link,
+                                                              const ScriptDigest& digest) {
+  const KnownScripts::Answer answer =
+      link.phase() == backend::Link::Phase::Up
+          ? backend.known_scripts().has(digest, epoch_of(backend, shared_), context_.loop.now())
+          : KnownScripts::Answer::Unknown;
+  if (answer == KnownScripts::Answer::Known) [[likely]] {
+    return nullptr;
+  }
+  if (answer == KnownScripts::Answer::Due) {
+    shared_.scripts.find(digest);  // So it stays.
+    return nullptr;
+  }
+  return body_to_load(link, digest);
+}
+
+std::shared_ptr<const std::string> RedisScripts::body_to_load(const backend::Link& link,
+                                                              const ScriptDigest& digest) {
+  for (RedisScriptCall* call = asked_.front(); call != nullptr; call = asked_.next(*call)) {
+    if (call->loads(digest, link)) {
+      return nullptr;  // It is on its way, before this request.
+    }
+  }
+  return shared_.scripts.find(digest);
+}
+
+void RedisScripts::send(RedisBackend& backend, backend::Backend& lane, Call& parent,
+                        const Request& request) {
+  const std::optional<ScriptDigest> digest = ScriptDigest::parse(request.args[1]);
+  if (!digest) {
+    lane.forward(parent, request.bytes);  // No script has such a name: the server says so.
+    return;
+  }
+  parent.answerer = lane.answerer();
+  backend::Failure why;
+  backend::Link* const link = lane.admit(parent, why);
+  if (link == nullptr) {
+    lane.refuse(parent, why);
+    return;
+  }
+  const std::size_t size = request.bytes.size();
+  fanout::Room room;
+  char* const memory =
+      fanout::acquire_room(context_.loop.blocks(), sizeof(RedisScriptCall) + size, room);
+  char* const bytes = memory + sizeof(RedisScriptCall);
+  std::memcpy(bytes, request.bytes.data(), size);
+  auto& made = *new (memory) RedisScriptCall(*this, backend, lane, parent, *digest);
+  made.set_memory(room, {bytes, size});
+  made.ask(*link, missing_body(backend, *link, *digest));
+}
+
+template <typename Use>
+void RedisScripts::take_waiting(const RedisScriptCall& like, Use use) {
+  Calls taken;  // Apart, since `use` answers clients, who may do anything.
+  for (RedisScriptCall* call = waiting_.front(); call != nullptr;) {
+    RedisScriptCall& waiting = *call;
+    call = waiting_.next(waiting);
+    if (waiting.is_like(like)) {
+      waiting.unlink();
+      taken.push_back(waiting);
+    }
+  }
+  while (RedisScriptCall* const call = taken.pop_front()) {
+    use(*call);
+  }
+}
+
+void RedisScripts::on_missing(RedisScriptCall& missing) {
+  const auto ask_again = [](RedisScriptCall& call) { call.ask_again(); };
+  const auto give_up = [](RedisScriptCall& call) { call.give_up(); };
+  const bool is_hopeless = missing.is_elsewhere() || missing.was_loaded() ||
+                           shared_.scripts.find(missing.digest()) == nullptr;
+  std::uint32_t asked = 0;
+  for (RedisScriptCall* call = asked_.front(); call != nullptr; call = asked_.next(*call)) {
+    asked += call->is_like(missing) ? 1 : 0;
+  }
+  const std::uint32_t later = is_hopeless ? 0 : missing.later_calls();
+  if (is_hopeless || later != asked) {
+    take_waiting(missing, give_up);
+    missing.give_up();
+  } else if (later != 0) {
+    waiting_.push_back(missing);
+  } else {
+    take_waiting(missing, ask_again);
+    ask_again(missing);
+  }
+}
+
+void RedisScripts::on_run(const RedisScriptCall& answered) {
+  if (!waiting_.empty()) [[unlikely]] {
+    take_waiting(answered, [](RedisScriptCall& call) { call.give_up(); });
+  }
+}
+
+std::string RedisScripts::spell_out(const Request& request) {
+  std::string bytes;
+  const std::optional<ScriptDigest> digest = script_use(request.command) == ScriptUse::EvalSha
+                                                 ? ScriptDigest::parse(request.args[1])
+                                                 : std::nullopt;
+  const auto body = digest ? shared_.scripts.find(*digest) : nullptr;
+  if (body != nullptr) {
+    append_eval(request.command, request.args, *body, bytes);
+  }
+  return bytes;
+}
+
+bool RedisScripts::spell_out(const Block& block, SpelledBlock& spelled) {
+  const auto uses_cache = [](const QueuedCommand& queued) {
+    const ScriptUse use = script_use(*queued.command);
+    return use != ScriptUse::None && use != ScriptUse::Eval;
+  };
+  if (std::ranges::none_of(block.commands, uses_cache)) [[likely]] {
+    return false;
+  }
+  std::vector<ScriptDigest> done;
+  redis::for_each_request(block, [&](const Request& request) {
+    note(request);
+    const std::size_t begin = spelled.bytes.size();
+    const redis::Command* command = &request.command;
+    const std::optional<ScriptDigest> digest = script_use(*command) == ScriptUse::EvalSha
+                                                   ? ScriptDigest::parse(request.args[1])
+                                                   : std::nullopt;
+    // The first EVAL leaves the script with the server.
+    const bool is_new = digest && std::ranges::find(done, *digest) == done.end();
+    const auto body = is_new ? shared_.scripts.find(*digest) : nullptr;
+    if (body != nullptr) {
+      done.push_back(*digest);
+      append_eval(*command, request.args, *body, spelled.bytes);
+      command = &eval_for(*command);
+    } else {
+      spelled.bytes += request.bytes;
+    }
+    spelled.commands.push_back({.command = command,
+                                .arg_count = request.arg_count,
+                                .begin = begin,
+                                .size_bytes = spelled.bytes.size() - begin});
+    return true;
+  });
+  return !done.empty();
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,144 @@
+#include "proxy/route/bridge/bridge_route.h"
+
+#include <optional>
+#include <utility>
+
+#include "core/call/target.h"
+#include "core/protocol/memcache/reply.h"
+#include "core/protocol/resp/reply_writer.h"
+#include "proxy/fanout/redis_parts.h"
+#include "proxy/route/bridge/redis_on_cache.h"
+
+namespace kvferry::route {
+
+namespace {
+
+constexpr std::string_view kNoTransactions = "ERR kvferry: memcached has no transactions";
+constexpr std::string_view kUnwritable =
+    "ERR kvferry: this command cannot be translated for memcached";
+constexpr call::Failure kUntranslated = call::not_sent(call::FailureKind::Rejected);
+/// An answer that has grown beyond this gives its room back.
+constexpr std::size_t kAnswerBytesKept = std::size_t{4} * 1024;
+
+}  // namespace
+
+/// Commands of several keys are one for each of them: memcached has no others.
+void BridgeRoute::serve(call::Call& call, const request::RedisAsk& ask) {
+  const bool is_translated = !children().front().serves_redis() && !ask.is_block();
+  if (!is_translated || !fanout::RedisParts::start_each_key(calls(), call, *ask.request, *this)) {
+    WaitingRoute::serve(call, ask);
+  }
+}
+
+std::string_view BridgeRoute::join(const redis::Request& request, call::BlockPlace& place) {
+  return children().front().serves_redis() ? NativeRoute::join(request, place) : kNoTransactions;
+}
+
+void BridgeRoute::start(RouteRun& run) {
+  const RouteChild& child = children().front();
+  const bool is_understood =
+      run.request().is_redis() ? child.serves_redis() : child.serves_memcache();
+  if (is_understood) {
+    run.enqueue(0);
+    if (run.context().wait_for(0, std::nullopt)) {
+      on_wait_over(run);
+    }
+    return;
+  }
+  Translation& translation = translations_.take_or_make();
+  run.note = &translation;
+  if (translate(run, translation)) {
+    ask(run, translation);
+  } else {
+    answer(run, translation);
+  }
+}
+
+/// False: the answer says why there is nothing to send.
+bool BridgeRoute::translate(RouteRun& run, Translation& translation) {
+  const request::RouteCommand* const command = run.request().redis();
+  return command != nullptr ? translate_to_cache(*command, translation)
+                            : translate_to_redis(run.request(), translation);
+}
+
+bool BridgeRoute::translate_to_redis(const request::RouteRequest& request,
+                                     Translation& translation) {
+  MemcacheOp op;
+  const std::string_view refusal = read_memcache_op(request, options_.keeps_flags, op);
+  if (!refusal.empty()) {
+    translation.answer.assign(refusal);
+    translation.failure = kUntranslated;
+    return false;
+  }
+  command_.compose(op, options_.keeps_flags, translation.has_whole_script);
+  translation.asked.begin_command().assign(command_.words(), {});
+  return true;
+}
+
+bool BridgeRoute::translate_to_cache(const request::RouteCommand& command,
+                                     Translation& translation) {
+  const CommandRefusal refusal = write_cache_request(command, options_.now(), line_, value_);
+  const bool is_written = refusal.error.empty() && translation.asked.assign(line_, value_);
+  if (value_.capacity() > kAnswerBytesKept) {
+    std::string().swap(value_);
+  }
+  if (!is_written) {
+    resp::ReplyWriter(command.ask().version(), translation.answer)
+        .error(refusal.error.empty() ? kUnwritable : std::string_view(refusal.error));
+    translation.failure = refusal.error.empty() ? kUntranslated : refusal.failure;
+  }
+  return is_written;
+}
+
+void BridgeRoute::ask(RouteRun& run, Translation& translation) {
+  run.context().enqueue(0, translation.asked);
+  if (run.context().wait_for(0, std::nullopt)) {
+    on_wait_over(run);
+  }
+}
+
+void BridgeRoute::on_wait_over(RouteRun& run) {
+  if (run.note == nullptr) {
+    run.answer_with(0);
+    return;
+  }
+  auto& translation = static_cast<Translation&>(*run.note);
+  const request::RouteReply& reply = run.context().reply(0);
+  if (const request::RouteCommand* const command = run.request().redis()) {
+    translation.failure = append_redis_answer(*command, reply, translation.answer);
+    answer(run, translation);
+    return;
+  }
+  if (lacks_script(reply) && !std::exchange(translation.has_whole_script, true)) {
+    run.context().reopen(0);
+    translate_to_redis(run.request(), translation);
+    ask(run, translation);
+    return;
+  }
+  MemcacheOp op;
+  read_memcache_op(run.request(), options_.keeps_flags, op);
+  append_cache_answer(run.request(), op, options_.keeps_flags, reply, translation.answer);
+  translation.failure = reply.failure();
+  answer(run, translation);
+}
+
+void BridgeRoute::answer(RouteRun& run, Translation& translation) {
+  const std::string_view text = translation.answer;
+  const memcache::ReplyCode code = run.request().is_redis()
+                                       ? call::redis_reply_code(text[0], text[1])
+                                       : memcache::find_reply_code(text);
+  // The answer may begin much, and be the last that this route lives for.
+  RouteHost& keeper = host();
+  keeper.hold();
+  run.answer_text(text, code, translation.failure);
+  translation.asked.reset();
+  translation.answer.clear();
+  if (translation.answer.capacity() > kAnswerBytesKept) {
+    std::string().swap(translation.answer);
+  }
+  translation.has_whole_script = false;
+  translations_.put_back(translation);
+  keeper.let_go();
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,303 @@
+#include "proxy/route/bridge/redis_on_cache.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <limits>
+#include <utility>
+
+#include "core/protocol/memcache/number.h"
+#include "core/protocol/memcache/request.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/resp/integer.h"
+#include "core/protocol/resp/reply_writer.h"
+#include "core/protocol/resp/words.h"
+#include "proxy/route/bridge/memcache_op.h"
+
+namespace kvferry::route {
+
+using memcache::ReplyCode;
+using Words = request::RouteCommand::Words;
+
+namespace {
+
+constexpr std::string_view kNotANumber = "ERR value is not an integer or out of range";
+constexpr std::string_view kSyntax = "ERR syntax error";
+/// Memcached's times have 32 bits.
+constexpr std::int64_t kTimeMax = std::numeric_limits<std::int32_t>::max();
+
+enum class CacheVerb : std::uint8_t { None, Get, Set, SetNx, Delete, Exists, Count, Expire };
+
+CacheVerb kind_of(const request::RouteCommand& command) {
+  using redis::Id;
+  switch (command.command().id) {
+    case Id::Get:
+    case Id::Mget:
+      return CacheVerb::Get;
+    case Id::Set:
+    case Id::Mset:
+      return CacheVerb::Set;
+    case Id::Setnx:
+      return CacheVerb::SetNx;
+    case Id::Del:
+    case Id::Unlink:
+      return CacheVerb::Delete;
+    case Id::Exists:
+      return CacheVerb::Exists;
+    case Id::Incr:
+    case Id::Decr:
+    case Id::Incrby:
+    case Id::Decrby:
+      return CacheVerb::Count;
+    case Id::Expire:
+      return CacheVerb::Expire;
+    default:
+      return command.command().has(redis::Trait::SetsWithTtl) ? CacheVerb::Set : CacheVerb::None;
+  }
+}
+
+bool is_cache_key(std::string_view key) {
+  return !key.empty() && key.size() <= memcache::kKeyBytesMax &&
+         std::ranges::none_of(key, [](char byte) {
+           return static_cast<unsigned char>(byte) <= ' ' || byte == '\x7F';
+         });
+}
+
+/// What SET says beside its key and its value.
+struct StoreOptions {
+  std::string_view verb = "set";
+  std::int64_t exptime = 0;
+};
+
+std::int64_t seconds_of(base::WallTime now) {
+  return std::chrono::duration_cast<base::Seconds>(now.time_since_epoch()).count();
+}
+
+/// A time to live as memcached takes it. False: it is none.
+bool read_exptime(std::string_view text, bool is_millis, bool is_instant, base::WallTime now,
+                  std::int64_t& exptime) {
+  std::int64_t number = 0;
+  if (!resp::read_integer(text, number) || number <= 0) {
+    return false;
+  }
+  const std::int64_t seconds = is_millis ? number / 1000 + (number % 1000 != 0 ? 1 : 0) : number;
+  if (seconds > kTimeMax - (is_instant ? 0 : seconds_of(now))) {
+    return false;
+  }
+  if (is_instant) {
+    exptime = seconds <= seconds_of(now) ? -1 : seconds;
+  } else {
+    exptime = seconds <= kRelativeTimeMax ? seconds : seconds_of(now) + seconds;
+  }
+  return true;
+}
+
+CommandRefusal expire_error(const request::RouteCommand& command) {
+  return {std::string("ERR invalid expire time in '").append(command.name()).append("' command")};
+}
+
+CommandRefusal untranslatable(std::string error) {
+  return {.error = std::move(error), .failure = call::not_sent(call::FailureKind::Rejected)};
+}
+
+/// The options of SET, from word 3 on.
+CommandRefusal read_set_options(const request::RouteCommand& command, base::WallTime now,
+                                StoreOptions& options) {
+  const Words words = command.words();
+  for (std::size_t i = 3; i < words.size(); ++i) {
+    const std::string_view word = words[i];
+    if (resp::is_word(word, "nx")) {
+      options.verb = "add";
+      continue;
+    }
+    if (resp::is_word(word, "xx")) {
+      options.verb = "replace";
+      continue;
+    }
+    const bool is_instant = resp::is_word(word, "exat") || resp::is_word(word, "pxat");
+    if (!is_instant && !resp::is_word(word, "ex") && !resp::is_word(word, "px")) {
+      return resp::is_word(word, "get") || resp::is_word(word, "keepttl")
+                 ? untranslatable("ERR kvferry: memcached has no equivalent of this option of SET")
+                 : CommandRefusal{std::string(kSyntax)};
+    }
+    if (++i == words.size()) {
+      return {std::string(kSyntax)};
+    }
+    const bool is_millis = resp::small_letter(word.front()) == 'p';
+    if (!read_exptime(words[i], is_millis, is_instant, now, options.exptime)) {
+      return expire_error(command);
+    }
+  }
+  return {};
+}
+
+CommandRefusal write_store(const request::RouteCommand& command, base::WallTime now,
+                           std::string& line, std::string& value) {
+  const Words words = command.words();
+  const redis::CommandId id = command.command().id;
+  StoreOptions options;
+  std::string_view stored = words[2];
+  if (id == redis::Id::Set) {
+    if (CommandRefusal refusal = read_set_options(command, now, options); !refusal.error.empty()) {
+      return refusal;
+    }
+  } else if (id == redis::Id::Setnx) {
+    options.verb = "add";
+  } else if (command.command().has(redis::Trait::SetsWithTtl)) {
+    stored = words[3];
+    if (!read_exptime(words[2], command.command().has(redis::Trait::Milliseconds), false, now,
+                      options.exptime)) {
+      return expire_error(command);
+    }
+  }
+  line.assign(options.verb).append(" ").append(words[1]).append(" 0 ");
+  line.append(std::to_string(options.exptime)).append(" ");
+  line.append(std::to_string(stored.size())).append("\r\n");
+  value.assign(stored).append("\r\n");
+  return {};
+}
+
+/// Memcached counts from 0 on: numbers below it become 0.
+CommandRefusal write_count(const request::RouteCommand& command, std::string& line) {
+  const Words words = command.words();
+  std::int64_t change = 1;
+  if (words.size() > 2 && (!resp::read_integer(words[2], change) ||
+                           change == std::numeric_limits<std::int64_t>::min())) {
+    return {std::string(kNotANumber)};
+  }
+  const redis::CommandId id = command.command().id;
+  const bool is_less = (id == redis::Id::Decr || id == redis::Id::Decrby) != (change < 0);
+  const std::string amount = std::to_string(change < 0 ? -change : change);
+  line.assign("ma ").append(words[1]).append(" v N0 J").append(is_less ? "0" : amount);
+  line.append(" D").append(amount).append(is_less ? " MD\r\n" : " MI\r\n");
+  return {};
+}
+
+CommandRefusal write_expire(const request::RouteCommand& command, base::WallTime now,
+                            std::string& line) {
+  const Words words = command.words();
+  std::int64_t seconds = 0;
+  if (words.size() > 3) {
+    return untranslatable("ERR kvferry: memcached has no equivalent of the options of EXPIRE");
+  }
+  if (!resp::read_integer(words[2], seconds)) {
+    return {std::string(kNotANumber)};
+  }
+  if (seconds <= 0) {
+    line.assign("delete ").append(words[1]).append("\r\n");
+    return {};
+  }
+  std::int64_t exptime = 0;
+  if (!read_exptime(words[2], false, false, now, exptime)) {
+    return expire_error(command);
+  }
+  line.assign("touch ").append(words[1]).append(" ").append(std::to_string(exptime));
+  line.append("\r\n");
+  return {};
+}
+
+}  // namespace
+
+CommandRefusal write_cache_request(const request::RouteCommand& command, base::WallTime now,
+                                   std::string& line, std::string& value) {
+  value.clear();
+  const CacheVerb kind = command.is_block() ? CacheVerb::None : kind_of(command);
+  if (kind == CacheVerb::None) {
+    return untranslatable(std::string("ERR kvferry: memcached has no equivalent of '")
+                              .append(command.name())
+                              .append("'"));
+  }
+  const std::string_view key = command.words()[1];
+  if (!is_cache_key(key)) {
+    return untranslatable("ERR kvferry: a memcached key must have at most 250 bytes and no spaces");
+  }
+  switch (kind) {
+    case CacheVerb::Get:
+      line.assign("get ").append(key).append("\r\n");
+      return {};
+    case CacheVerb::Exists:
+      line.assign("mg ").append(key).append("\r\n");
+      return {};
+    case CacheVerb::Delete:
+      line.assign("delete ").append(key).append("\r\n");
+      return {};
+    case CacheVerb::Count:
+      return write_count(command, line);
+    case CacheVerb::Expire:
+      return write_expire(command, now, line);
+    default:
+      return write_store(command, now, line, value);
+  }
+}
+
+namespace {
+
+call::Failure append_failure(const request::RouteReply& reply, resp::ReplyWriter& writer) {
+  std::string_view line = reply.bytes();
+  line = line.substr(0, line.find('\r'));
+  if (line.empty()) {
+    writer.error("UNAVAIL kvferry: memcached did not answer; the command may have run");
+  } else if (reply.wire_code() == ReplyCode::ClientError &&
+             line.find("non-numeric") != std::string_view::npos) {
+    writer.error(kNotANumber);
+    return {};
+  } else {
+    writer.error(std::string("ERR kvferry: memcached replied: ").append(line));
+  }
+  return reply.failure() ? reply.failure() : call::outcome_unknown(call::FailureKind::Rejected);
+}
+
+void append_success(const request::RouteCommand& command, const request::RouteReply& reply,
+                    resp::ReplyWriter& writer) {
+  const ReplyCode code = reply.wire_code();
+  std::int64_t number = 0;
+  switch (kind_of(command)) {
+    case CacheVerb::Get:
+      if (command.command().id == redis::Id::Mget) {
+        writer.array(1);
+      }
+      if (reply.has_value()) {
+        writer.bulk(reply.value());
+      } else {
+        writer.null();
+      }
+      return;
+    case CacheVerb::Set:
+      if (code == ReplyCode::Stored) {
+        writer.simple("OK");
+      } else {
+        writer.null();  // NX or XX have said no.
+      }
+      return;
+    case CacheVerb::SetNx:
+      writer.integer(code == ReplyCode::Stored ? 1 : 0);
+      return;
+    case CacheVerb::Exists:
+      writer.integer(code == ReplyCode::MetaHd ? 1 : 0);
+      return;
+    case CacheVerb::Count:
+      if (memcache::read_number(reply.value(), number)) {
+        writer.integer(number);
+      } else {
+        writer.error("ERR increment or decrement would overflow");
+      }
+      return;
+    default:
+      writer.integer(code == ReplyCode::NotFound ? 0 : 1);
+      return;
+  }
+}
+
+}  // namespace
+
+call::Failure append_redis_answer(const request::RouteCommand& command,
+                                  const request::RouteReply& reply, std::string& out) {
+  resp::ReplyWriter writer(command.ask().version(), out);
+  if (!reply.is_ok()) {
+    return append_failure(reply, writer);
+  }
+  append_success(command, reply, writer);
+  return {};
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,38 @@
+// Translates Redis commands into memcached requests, and their replies back.
+//
+//   SET k v EX 60 NX     add k 0 60 1 v     STORED    +OK
+//   INCRBY k 5           ma k N0 J5 D5 v    VA 1 ...  :5
+//
+// Each command must have one key, so the caller splits multi-key commands first.
+//
+// Source:    docs/lua.md, "Bridges". memcached protocol.txt; redis.io for the commands.
+// Threads:   These are pure functions.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "core/base/clock.h"
+#include "core/request/route_command.h"
+#include "core/request/route_reply.h"
+
+namespace kvferry::route {
+
+/// Why a command cannot be translated.
+struct CommandRefusal {
+  std::string error;        // The error text, or empty if the command was translated.
+  call::Failure failure{};  // Set unless a Redis server would return the same error.
+};
+
+/// Translates `command` into a memcached request line and, if it stores, a value. Both get their
+/// line ends. `now` is needed for expiry times that memcached takes as Unix time.
+/// A success overwrites both `line` and `value`.
+CommandRefusal write_cache_request(const request::RouteCommand& command, base::WallTime now,
+                                   std::string& line, std::string& value);
+
+/// Appends the Redis reply for memcached's `reply` to that request. Returns the failure that the
+/// appended reply reports, if any.
+call::Failure append_redis_answer(const request::RouteCommand& command,
+                                  const request::RouteReply& reply, std::string& out);
+
+}  // namespace kvferry::route

@@ -1,0 +1,206 @@
+// Context tracks the sub-requests that a route or script makes for one request, their replies, and
+// the condition that it waits for. Each child has a handle with these states:
+//
+//   Idle --enqueue()--> Queued --any wait--> Active --last reply part--> Complete
+//
+// A route enqueues requests on handles, waits, inspects the replies and calls end(). Sub-requests
+// that are still in flight continue, and their replies are dropped. The context can be reused only
+// after the last one has arrived (on_settled).
+//
+// Source:    docs/lua.md, "Waiting".
+// Lifetime:  The children and the host must outlive it. Replies are valid until reset().
+// Threads:   It is used on one worker.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "core/base/clock.h"
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
+#include "core/net/timer.h"
+#include "core/request/redis_ask.h"
+#include "core/request/route_reply.h"
+#include "core/request/route_request.h"
+#include "proxy/route/route_child.h"
+
+namespace kvferry::route {
+
+/// This many handles are stored inline, which saves cache misses with thousands of requests in
+/// flight.
+inline constexpr std::uint32_t kHandlesNear = 1;
+
+/// Selects the replies that a wait counts. The numbers are part of the Lua API.
+enum class WaitMode : std::uint8_t { Any = 1, Ok = 2, Good = 3, FastGood = 4 };
+
+/// The host's classification of a reply.
+struct Verdict {
+  request::ResultClass result_class = request::ResultClass::Any;
+  bool resumes = false;  // Ends the wait, whatever its condition.
+};
+
+/// The route or script that uses a context.
+class ContextHost {
+ public:
+  /// Classifies the reply on `handle`, even after the request has ended. It must not send or wait.
+  virtual Verdict on_arrival(std::uint32_t handle, request::ResultClass natural) = 0;
+  /// Reports that the wait is satisfied or has timed out. No wait function calls this itself.
+  virtual void on_wait_over(bool has_timed_out) = 0;
+  /// Reports that the request has ended and its last sub-request is answered. The host may reset or
+  /// destroy the context here.
+  virtual void on_settled() = 0;
+  /// Announces that a reply is about to arrive; see call::ReplySink.
+  virtual void prefetch() const {}
+
+ protected:
+  ~ContextHost() = default;
+};
+
+class Context final : public call::ReplySink {
+ public:
+  /// `loop` and `calls` must outlive the context. Handle i stands for children[i], and every
+  /// `handle` argument must be below handle_count().
+  Context(net::Loop& loop, call::CallPool& calls, ContextHost& host,
+          std::span<const RouteChild> children);
+  Context(const Context&) = delete;
+  Context& operator=(const Context&) = delete;
+  /// No sub-request may be in flight.
+  ~Context();
+
+  /// Begins a request on behalf of `client`. Redis sub-requests use the settings of `session`.
+  void begin(const call::Call& client, const request::RedisSession& session = {});
+  const request::RedisSession& session() const { return session_; }
+  /// Queues `request` on `handle` for the next wait to send, unless this request has already used
+  /// the handle. `request` must live until reset().
+  void enqueue(std::uint32_t handle, request::RouteRequest& request);
+
+  // Each wait sends the queued requests in the order of their handles. If it returns true, it is
+  // already over, and on_wait_over() will not be called.
+
+  /// Waits for the reply on `handle`. It does not wait for a handle that was never sent.
+  bool wait_for(std::uint32_t handle, std::optional<base::Micros> timeout);
+  /// Waits until `count` replies that match `mode` have arrived, or no more can. done() then
+  /// returns how many matched.
+  bool wait_until(std::uint32_t count, WaitMode mode, std::optional<base::Micros> timeout);
+  /// Starts a wait that ends after `duration`.
+  void sleep(base::Micros duration);
+
+  /// Abandons the wait. Sub-requests in flight continue.
+  void cancel_wait();
+  /// Makes a complete handle idle, so that it can be sent again.
+  void reopen(std::uint32_t handle);
+
+  bool is_waiting() const { return wait_.kind != Wait::Kind::None; }
+  std::uint32_t done() const { return wait_.done; }
+
+  std::uint32_t handle_count() const { return handle_count_; }
+  bool is_used(std::uint32_t handle) const { return at(handle).state != State::Idle; }
+  bool is_complete(std::uint32_t handle) const { return at(handle).state == State::Complete; }
+  /// Returns ResultClass::None until the handle is complete.
+  request::ResultClass class_of(std::uint32_t handle) const { return at(handle).result_class; }
+  request::RouteReply& reply(std::uint32_t handle) { return at(handle).reply; }
+  /// Returns the request that was enqueued on `handle`, or null.
+  request::RouteRequest* request_of(std::uint32_t handle) { return at(handle).request; }
+  /// Returns the first Good handle, else the last Ok one, else the last complete one, if any.
+  std::optional<std::uint32_t> best_of(std::span<const std::uint32_t> handles) const;
+  /// Returns the handle with the worst class, and the last one among equals.
+  std::optional<std::uint32_t> worst_of(std::span<const std::uint32_t> handles) const;
+
+  /// Returns the failure to report for the whole request when its answer has `cause`, which may be
+  /// no failure. The request may have run if any of its sub-requests may have.
+  call::Failure overall_failure(call::Failure cause) const {
+    if (cause && !cause.may_have_run) [[unlikely]] {
+      cause.may_have_run = may_have_run();
+    }
+    return cause;
+  }
+
+  /// Ends the request. Returns true if nothing is in flight; otherwise on_settled() follows.
+  bool end();
+  /// Makes all handles idle. The request must have ended and settled.
+  void reset();
+  std::uint32_t inflight() const { return inflight_; }
+  /// Keeps the sub-requests of the current request away from the replicas of Redis pools.
+  void require_primary() { origin_.needs_primary = true; }
+  int client_fd() const { return origin_.client_fd; }
+  const call::Origin& origin() const { return origin_; }
+
+  // call::ReplySink
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void prefetch(const call::Call& call) const override;
+
+ private:
+  enum class State : std::uint8_t { Idle, Queued, Active, Complete };
+  struct Handle {
+    call::Target* target = nullptr;
+    request::RouteRequest* request = nullptr;
+    base::SteadyTime sent_at{};
+    Protocols protocols = Protocols::Memcache;  // Those that the target serves.
+    State state = State::Idle;
+    bool is_waited = false;  // A wait has already examined its reply.
+    bool is_redis = false;   // Its request and its reply are in RESP.
+    request::ResultClass result_class = request::ResultClass::None;
+    request::RouteReply reply;
+  };
+  struct Wait {
+    enum class Kind : std::uint8_t { None, Handle, Count, Sleep };
+    Kind kind = Kind::None;
+    WaitMode mode = WaitMode::Any;
+    bool is_for_all = false;  // It lasts until all its sub-requests are answered.
+    bool is_resumed = false;  // A Verdict has ended it.
+    std::uint32_t handle = 0;
+    std::uint32_t count = 0;
+    std::uint32_t done = 0;
+  };
+
+  Handle& at(std::uint32_t handle) {
+    return handle < kHandlesNear ? near_[handle] : far_[handle - kHandlesNear];
+  }
+  const Handle& at(std::uint32_t handle) const {
+    return handle < kHandlesNear ? near_[handle] : far_[handle - kHandlesNear];
+  }
+  bool may_have_run() const;
+  static bool may_have_run(const Handle& handle);
+  void make_idle(Handle& handle);
+  void send_queued();
+  void send(std::uint32_t index);
+  void send_other(std::uint32_t index);
+  call::Call& make_call(std::uint32_t index);
+  void complete(std::uint32_t index);
+  /// Counts the reply of `handle`, and returns true if that ends the wait.
+  bool judge(Handle& handle, bool resumes);
+  bool is_wait_over() const;
+  void arm(std::optional<base::Micros> timeout);
+  void finish_wait(bool has_timed_out);
+  void on_timer();
+  void on_next_turn();
+
+  // The members are in order of use, starting with the only handle that most routes need. With
+  // thousands of contexts, each reply has to load them into the CPU cache again.
+  std::array<Handle, kHandlesNear> near_;
+  net::Loop& loop_;
+  call::CallPool& calls_;
+  ContextHost& host_;
+  Wait wait_;
+  call::Origin origin_;  // The origin of the current request.
+  std::uint64_t serial_ =
+      0;  // Identifies the request, as handling a reply may end it and begin the next.
+  request::RedisSession session_;
+  std::uint32_t handle_count_;
+  std::uint32_t used_ = 0;  // Handles that are not idle.
+  std::uint32_t queued_ = 0;
+  std::uint32_t inflight_ = 0;
+  bool is_sending_ = false;  // The wait that is sending examines replies that arrive meanwhile.
+  bool has_ended_ = false;
+  bool reopened_may_have_run_ = false;  // A sub-request that reopen() has dropped may have run.
+  net::Timer timer_;
+  net::Task next_turn_;
+  std::vector<Handle> far_;
+};
+
+}  // namespace kvferry::route

@@ -1,0 +1,158 @@
+#include "proxy/route/failover_routes.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kvferry::route {
+
+namespace {
+
+std::uint32_t child_of_try(const RouteRun& run, std::uint32_t number) {
+  return run.order.empty() ? number : run.order[number];
+}
+
+ErrorClass error_class_of(const request::RouteReply& reply) {
+  if (!reply.failure()) {
+    return ErrorClass::Reply;
+  }
+  return reply.failure().kind == call::FailureKind::Timeout ? ErrorClass::Timeout
+                                                            : ErrorClass::Connection;
+}
+
+}  // namespace
+
+FailoverRoute::FailoverRoute(const RouteSetup& setup, const FailoverOptions& options)
+    : WaitingRoute(setup),
+      options_(options),
+      random_state_(options.seed | 1U),
+      saved_failovers_(options.budget_burst) {
+  const auto count = static_cast<std::uint32_t>(children().size());
+  tries_max_ = options.tries_max == 0 ? count : std::min(count, options.tries_max);
+}
+
+void FailoverRoute::start(RouteRun& run) {
+  saved_failovers_ = std::min(saved_failovers_ + options_.budget, options_.budget_burst);
+  if (options_.shuffles) {
+    shuffle(run);
+  }
+  go_on(run);
+}
+
+void FailoverRoute::shuffle(RouteRun& run) {
+  run.order.clear();
+  for (std::uint32_t i = 0; i < run.child_count(); ++i) {
+    run.order.push_back(i);
+  }
+  for (std::uint32_t i = options_.fixed_children; i + 1 < run.child_count(); ++i) {
+    random_state_ ^= random_state_ << 13U;
+    random_state_ ^= random_state_ >> 7U;
+    random_state_ ^= random_state_ << 17U;
+    const auto drawn = static_cast<std::uint32_t>((random_state_ >> 32U) % (run.child_count() - i));
+    std::swap(run.order[i], run.order[i + drawn]);
+  }
+}
+
+void FailoverRoute::go_on(RouteRun& run) {
+  for (;;) {
+    if (run.tries == tries_max_ || (run.tries == 1 && !spend_budget())) {
+      answer_without_good(run);
+      return;
+    }
+    if (run.tries != 0) {
+      host().count(RouteEvent::Repeat);
+    }
+    const std::uint32_t child = child_of_try(run, run.tries++);
+    run.enqueue(child);
+    if (!run.context().wait_for(child, options_.wait)) {
+      return;
+    }
+    if (const auto found = find_answer(run)) {
+      run.answer_with(*found);
+      return;
+    }
+  }
+}
+
+void FailoverRoute::on_wait_over(RouteRun& run) {
+  if (const auto found = find_answer(run)) {
+    run.answer_with(*found);
+    return;
+  }
+  go_on(run);
+}
+
+bool FailoverRoute::spend_budget() {
+  if (saved_failovers_ < 1) {
+    return options_.budget >= 1;
+  }
+  saved_failovers_ -= 1;
+  return true;
+}
+
+bool FailoverRoute::is_good(RouteRun& run, std::uint32_t child) const {
+  if (options_.deletes_until_found &&
+      run.context().reply(child).code() == request::AnswerCode::NotFound) {
+    const memcache::Command command = run.request().command();
+    return command != memcache::Command::Delete && command != memcache::Command::Md;
+  }
+  return options_.goes_on_after_miss ? run.is_hit(child) : run.is_ok(child);
+}
+
+std::optional<std::uint32_t> FailoverRoute::find_answer(RouteRun& run) const {
+  for (std::uint32_t i = run.tries; i > 0; --i) {
+    const std::uint32_t child = child_of_try(run, i - 1);
+    if (is_good(run, child)) {
+      return child;
+    }
+  }
+  const std::uint32_t last = child_of_try(run, run.tries - 1);
+  const auto bit = static_cast<unsigned>(error_class_of(run.context().reply(last)));
+  if (run.context().class_of(last) == request::ResultClass::Any &&
+      (options_.error_classes & (1U << bit)) == 0) {
+    return last;
+  }
+  return find_final_error(run.context(), options_.final_errors);
+}
+
+void FailoverRoute::answer_without_good(RouteRun& run) {
+  std::optional<std::uint32_t> last;
+  for (std::uint32_t i = run.tries; i > 0; --i) {
+    const std::uint32_t child = child_of_try(run, i - 1);
+    if (run.is_ok(child)) {
+      run.answer_with(child);
+      return;
+    }
+    if (!last && run.context().is_complete(child)) {
+      last = child;
+    }
+  }
+  run.answer_with(last.value_or(child_of_try(run, 0)));
+}
+
+void ZoneFailoverRoute::start(RouteRun& run) {
+  run.enqueue(0);
+  if (run.context().wait_for(0, std::nullopt)) {
+    on_wait_over(run);
+  }
+}
+
+void ZoneFailoverRoute::on_wait_over(RouteRun& run) {
+  const bool is_good = goes_on_after_miss_ ? run.is_hit(0) : run.is_ok(0);
+  if (run.tries != 0 || is_good || run.child_count() == 1 ||
+      find_final_error(run.context(), final_errors_)) {
+    answer(run);
+    return;
+  }
+  run.tries = 1;
+  host().count(RouteEvent::Repeat);
+  run.enqueue_all();  // The first is used already.
+  if (run.context().wait_until(run.child_count() - 1, WaitMode::FastGood, std::nullopt)) {
+    answer(run);
+  }
+}
+
+void ZoneFailoverRoute::answer(RouteRun& run) const {
+  answer_with_hit_or_final_error(run, goes_on_after_miss_ ? final_errors_ : FinalErrors::Ignore);
+}
+
+}  // namespace kvferry::route

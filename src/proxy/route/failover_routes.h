@@ -1,0 +1,78 @@
+// These routes try other children when one returns an error or, optionally, a miss.
+//
+// Source:    docs/routelib.md, "route_failover" and "route_zfailover".
+// Threads:   They are used on one worker.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "proxy/route/final_error.h"
+#include "proxy/route/route_spec.h"
+#include "proxy/route/waiting_route.h"
+
+namespace kvferry::route {
+
+struct FailoverOptions {
+  /// A read also fails over after a miss.
+  bool goes_on_after_miss = false;
+  /// One request is sent to at most this many children. 0 means all.
+  std::uint32_t tries_max = 0;
+  /// Each request shuffles the children after the first `fixed_children`.
+  bool shuffles = false;
+  std::uint32_t fixed_children = 0;
+  /// The timeout for each child.
+  std::optional<base::Micros> wait{};
+  std::uint64_t seed = 1;
+  FinalErrors final_errors = FinalErrors::Ignore;
+  /// A memcached delete also fails over after NOT_FOUND.
+  bool deletes_until_found = false;
+  /// An error whose ErrorClass has no bit here is final.
+  std::uint8_t error_classes = kAllErrorClasses;
+  /// Each request earns `budget` failovers, of which at most `budget_burst` are saved.
+  double budget = 1;
+  double budget_burst = 1;
+};
+
+/// Tries its children in turn until one gives a good reply. If none does, it returns the last miss,
+/// or else the last reply. It counts each try after a request's first.
+class FailoverRoute final : public WaitingRoute {
+ public:
+  FailoverRoute(const RouteSetup& setup, const FailoverOptions& options);
+
+ private:
+  void start(RouteRun& run) override;
+  void on_wait_over(RouteRun& run) override;
+
+  void go_on(RouteRun& run);
+  bool spend_budget();
+  bool is_good(RouteRun& run, std::uint32_t child) const;
+  /// Returns a child that has given a good answer or a final error, even a late one.
+  std::optional<std::uint32_t> find_answer(RouteRun& run) const;
+  void answer_without_good(RouteRun& run);
+  void shuffle(RouteRun& run);
+
+  FailoverOptions options_;
+  std::uint32_t tries_max_;
+  std::uint64_t random_state_;
+  double saved_failovers_;
+};
+
+/// Asks its first child, which is in the local zone. Without a good reply it asks all others at
+/// once, and returns the first hit, or else the best reply. It counts the requests that fail over.
+class ZoneFailoverRoute final : public WaitingRoute {
+ public:
+  ZoneFailoverRoute(const RouteSetup& setup, bool goes_on_after_miss,
+                    FinalErrors final_errors = FinalErrors::Ignore)
+      : WaitingRoute(setup), goes_on_after_miss_(goes_on_after_miss), final_errors_(final_errors) {}
+
+ private:
+  void start(RouteRun& run) override;
+  void on_wait_over(RouteRun& run) override;
+  void answer(RouteRun& run) const;
+
+  bool goes_on_after_miss_;
+  FinalErrors final_errors_;
+};
+
+}  // namespace kvferry::route

@@ -1,0 +1,97 @@
+#include "proxy/route/native_route.h"
+
+#include "core/request/null_answer.h"
+#include "core/request/redis_answers.h"
+
+namespace kvferry::route {
+
+using call::Call;
+using memcache::Request;
+
+namespace {
+
+/// Makes `call` hide the replies that a quiet or noreply request does not want to see.
+void apply_quietness(Call& call, const Request& request) {
+  if (request.quiet || request.noreply) {
+    request::RouteRequest view;
+    view.borrow(request);
+    call.quiet = view.quietness();
+  }
+}
+
+}  // namespace
+
+void NativeRoute::keep_value(Call& call, const Request& request) const {
+  // Whoever took a client's call over lets go of it with the answer, and may have counted it. A
+  // sub-request has the value of its route, which counts it.
+  if (request.value.empty() || call.outer_sink == nullptr || call.held_bytes != 0) [[likely]] {
+    return;
+  }
+  call.held_bytes = static_cast<std::uint32_t>(request.value.size());
+  setup_.host.on_kept(call.held_bytes);
+}
+
+void NativeRoute::pass(Call& call, const Request& request, const RouteChild& child) {
+  if (!child.serves_memcache()) [[unlikely]] {
+    refuse(call, request, kBackendFailureLine);
+    return;
+  }
+  if (!child.is_route) {
+    keep_value(call, request);
+  }
+  if (child.is_route || (!request.quiet && !request.noreply)) [[likely]] {
+    child.target->send(call, request);
+    return;
+  }
+  blanked_.borrow(request);
+  call.quiet = blanked_.quietness();
+  child.target->send(call, blanked_.wire());
+  blanked_.reset();
+}
+
+void NativeRoute::pass(Call& call, const request::RedisAsk& ask, const RouteChild& child) {
+  if (!child.serves_redis()) {
+    request::refuse_redis(call, request::kNoRedisError);
+    return;
+  }
+  ask.send(call, *child.target);
+}
+
+std::string_view NativeRoute::join(const redis::Request& request, call::BlockPlace& place) {
+  const bool has_child = !children().empty() && children().front().serves_redis();
+  return has_child ? children().front().target->join(request, place) : std::string_view();
+}
+
+call::Target* NativeRoute::next_target(const redis::Command& /*command*/,
+                                       std::string_view /*key*/) {
+  return !children().empty() && children().front().serves_redis() ? children().front().target
+                                                                  : nullptr;
+}
+
+void NativeRoute::answer_null(Call& call, const request::RedisAsk& ask) {
+  std::string reply;
+  request::append_empty_answer(ask, reply);
+  call::answer(call, reply, call::redis_reply_code(reply[0], reply[1]));
+}
+
+void NativeRoute::answer_line(Call& call, const Request& request, std::string_view line,
+                              memcache::ReplyCode code) {
+  apply_quietness(call, request);
+  call::answer(call, line, code);
+}
+
+void NativeRoute::refuse(Call& call, const Request& request, std::string_view line) {
+  apply_quietness(call, request);
+  call::fail(call, line, call::not_sent(call::FailureKind::Rejected));
+}
+
+void NativeRoute::answer_null(Call& call, const Request& request) {
+  const request::NullAnswer null = request::null_answer(request.command);
+  if (null.line.empty()) {
+    refuse(call, request, kBackendFailureLine);
+    return;
+  }
+  answer_line(call, request, null.line, null.code);
+}
+
+}  // namespace kvferry::route

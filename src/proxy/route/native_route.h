@@ -1,0 +1,117 @@
+// NativeRoute is the base of routing policies that run without a script. One object serves any
+// number of concurrent requests.
+//
+// A route receives client requests unchanged, or sub-requests of another route, which are already
+// blanked: their noreply or q flag is removed. A backend or the store always gets the blanked form
+// (RouteRequest::wire), so it always replies. The route sets call.quiet, which decides whether the
+// client sees that reply.
+//
+// Redis commands and transactions arrive at serve(). Their replies are never hidden.
+//
+// Source:    docs/routelib.md.
+// Lifetime:  The children and the host must outlive it. It may be destroyed only when every
+//            RouteHost::hold() has had its let_go().
+// Threads:   It is used on one worker.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
+#include "core/request/route_reply.h"
+#include "core/request/route_request.h"
+#include "proxy/route/route_child.h"
+#include "proxy/route/route_event.h"
+#include "proxy/route/routing_target.h"
+
+namespace kvferry::route {
+
+/// The owner of a route, which receives its events and accounts for its memory.
+class RouteHost {
+ public:
+  /// Reports a reply from a target whose replies are logged (call::ReplyLogging).
+  virtual void on_logged_reply(const request::RouteReply& reply,
+                               const request::RouteRequest& request, int client_fd) = 0;
+  virtual void count(RouteEvent event) = 0;
+  /// These bracket the time in which an answered request still has sub-requests in flight.
+  virtual void on_lingering() = 0;
+  virtual void on_lingered() = 0;
+  /// These report that the route holds `bytes` more, or fewer, of values and replies.
+  virtual void on_kept(std::size_t bytes) = 0;
+  virtual void on_dropped(std::size_t bytes) = 0;
+  /// These bracket the time in which a request needs the route to stay alive.
+  virtual void hold() = 0;
+  virtual void let_go() = 0;
+
+ protected:
+  ~RouteHost() = default;
+};
+
+/// A route copies this, so `loop`, `calls` and `host` must outlive the route.
+struct RouteSetup {
+  net::Loop& loop;
+  call::CallPool& calls;
+  RouteHost& host;
+  std::vector<RouteChild> children;
+};
+
+inline constexpr std::string_view kBackendFailureLine = "SERVER_ERROR backend failure\r\n";
+/// The counterpart of kBackendFailureLine for Redis clients.
+inline constexpr std::string_view kNoAnswerLine =
+    "-TIMEOUT kvferry: no reply within this route's timeout; the command may have run\r\n";
+
+class NativeRoute : public RoutingTarget {
+ public:
+  explicit NativeRoute(RouteSetup setup) : setup_(std::move(setup)) {}
+
+  /// By default a transaction must fit the first child.
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
+
+  /// Returns the child that gets a request for `key` unchanged. Returns null if the route has more
+  /// to do, or has no such child.
+  virtual const RouteChild* select(memcache::Command /*command*/, std::string_view /*key*/) const {
+    return nullptr;
+  }
+  /// Like select(), for a Redis command. Returns `self`, which stands for this route, if the route
+  /// has more to do, and null if no child matches.
+  virtual const RouteChild* pick(const redis::Command& /*command*/, std::string_view /*key*/,
+                                 const RouteChild& self) const {
+    return &self;
+  }
+
+  /// Returns this route as the child of another route, or as the root of a tree.
+  RouteChild as_child() { return {.target = this, .protocols = Protocols::Both, .is_route = true}; }
+
+ protected:
+  /// The default is the first child.
+  call::Target* next_target(const redis::Command& command, std::string_view key) override;
+
+  const RouteSetup& setup() const { return setup_; }
+  net::Loop& loop() const { return setup_.loop; }
+  call::CallPool& calls() const { return setup_.calls; }
+  RouteHost& host() const { return setup_.host; }
+  const std::vector<RouteChild>& children() const { return setup_.children; }
+
+  /// Keeps the value of a request until it is answered, for a child that is not a route.
+  void keep_value(call::Call& call, const memcache::Request& request) const;
+  /// Forwards the call itself to `child`, which answers it.
+  void pass(call::Call& call, const memcache::Request& request, const RouteChild& child);
+  static void pass(call::Call& call, const request::RedisAsk& ask, const RouteChild& child);
+  /// Answers as if no item existed.
+  static void answer_null(call::Call& call, const memcache::Request& request);
+  static void answer_null(call::Call& call, const request::RedisAsk& ask);
+  /// Answers with `line`.
+  static void answer_line(call::Call& call, const memcache::Request& request, std::string_view line,
+                          memcache::ReplyCode code);
+  /// Fails a request that this route cannot serve. `line` is a SERVER_ERROR line.
+  static void refuse(call::Call& call, const memcache::Request& request, std::string_view line);
+
+ private:
+  RouteSetup setup_;
+  request::RouteRequest blanked_;  // Used within pass() only.
+};
+
+}  // namespace kvferry::route

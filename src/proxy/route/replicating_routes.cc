@@ -1,0 +1,128 @@
+#include "proxy/route/replicating_routes.h"
+
+#include "core/request/key_effect.h"
+
+namespace kvferry::route {
+
+namespace {
+
+enum class Severity : std::uint8_t { Success, Negative, Error };
+
+Severity severity_of(const request::RouteReply& reply) {
+  using request::AnswerCode;
+  if (!reply.is_ok()) {
+    return Severity::Error;
+  }
+  const AnswerCode code = reply.code();
+  const bool is_negative = code == AnswerCode::End || code == AnswerCode::NotFound ||
+                           code == AnswerCode::NotStored || code == AnswerCode::Exists ||
+                           reply.bytes() == ":0\r\n";
+  return is_negative ? Severity::Negative : Severity::Success;
+}
+
+/// Returns how many children have replied with the outcome of `reply`.
+std::uint32_t votes_for(const request::RouteReply& reply, Context& context) {
+  std::uint32_t votes = 0;
+  for (std::uint32_t i = 0; i < context.handle_count(); ++i) {
+    const request::RouteReply& other = context.reply(i);
+    if (context.is_complete(i) && other.code() == reply.code() &&
+        severity_of(other) == severity_of(reply)) {
+      ++votes;
+    }
+  }
+  return votes;
+}
+
+}  // namespace
+
+void AllFastestRoute::start(RouteRun& run) {
+  run.enqueue_all();
+  if (run.context().wait_until(1, wants_hit_ ? WaitMode::Good : WaitMode::Ok, wait_)) {
+    on_wait_over(run);
+  }
+}
+
+void AllFastestRoute::on_wait_over(RouteRun& run) {
+  answer_with_hit_or_final_error(run, wants_hit_ ? final_errors_ : FinalErrors::Ignore);
+}
+
+void AllSyncRoute::start(RouteRun& run) {
+  run.enqueue_all();
+  if (run.context().wait_until(run.child_count(), WaitMode::Any, std::nullopt)) {
+    on_wait_over(run);
+  }
+}
+
+void AllSyncRoute::on_wait_over(RouteRun& run) {
+  std::uint32_t chosen = run.child_count() - 1;
+  for (std::uint32_t i = 0; i < run.child_count(); ++i) {
+    if (!run.is_ok(i)) {
+      run.answer_with(i);
+      return;
+    }
+    if (returns_worst_ && severity_of(run.context().reply(i)) == Severity::Negative) {
+      chosen = i;
+    }
+  }
+  run.answer_with(chosen);
+}
+
+void AllMajorityRoute::start(RouteRun& run) {
+  run.enqueue_all();
+  if (run.context().wait_until(run.child_count() / 2 + 1, WaitMode::Any, std::nullopt)) {
+    on_wait_over(run);
+  }
+}
+
+void AllMajorityRoute::on_wait_over(RouteRun& run) {
+  Context& context = run.context();
+  do {
+    std::uint32_t leader = 0;
+    std::pair<std::uint32_t, Severity> lead{};
+    for (std::uint32_t i = 0; i < run.child_count(); ++i) {
+      const std::pair rank(votes_for(context.reply(i), context), severity_of(context.reply(i)));
+      if (context.is_complete(i) && rank > lead) {
+        lead = rank;
+        leader = i;
+      }
+    }
+    if (lead.first > run.child_count() / 2 || context.inflight() == 0) {
+      run.answer_with(leader);
+      return;
+    }
+  } while (context.wait_until(1, WaitMode::Any, std::nullopt));
+}
+
+void AllAsyncRoute::start(RouteRun& run) {
+  run.enqueue_all();
+  // Only waits send. This one would be over in the next turn, which nobody needs.
+  if (!run.context().wait_until(0, WaitMode::Any, std::nullopt)) {
+    run.context().cancel_wait();
+  }
+  run.answer_null();
+}
+
+void AllAsyncRoute::on_wait_over(RouteRun& run) {
+  run.answer_null();
+}
+
+void SplitRoute::start(RouteRun& run) {
+  if (is_copied(run.request())) {
+    run.enqueue_all();
+  } else {
+    run.enqueue(0);
+  }
+  if (run.context().wait_for(0, std::nullopt)) {
+    run.answer_with(0);
+  }
+}
+
+bool SplitRoute::is_copied(const request::RouteRequest& request) const {
+  return replication().covers(request.key()) && (!writes_only_ || request::may_change(request));
+}
+
+void SplitRoute::on_wait_over(RouteRun& run) {
+  run.answer_with(0);
+}
+
+}  // namespace kvferry::route

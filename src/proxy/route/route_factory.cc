@@ -1,0 +1,202 @@
+#include "proxy/route/route_factory.h"
+
+#include <chrono>
+#include <utility>
+
+#include "core/base/number_text.h"
+#include "core/base/printable.h"
+#include "proxy/route/bridge/bridge_route.h"
+#include "proxy/route/chunks/chunks_route.h"
+#include "proxy/route/coalesce_route.h"
+#include "proxy/route/failover_routes.h"
+#include "proxy/route/keys/child_placement.h"
+#include "proxy/route/keys/hash_route.h"
+#include "proxy/route/keys/memcache_rename_route.h"
+#include "proxy/route/keys/migrate_route.h"
+#include "proxy/route/keys/regions_route.h"
+#include "proxy/route/near_route.h"
+#include "proxy/route/passing_routes.h"
+#include "proxy/route/rename_route.h"
+#include "proxy/route/replicating_routes.h"
+#include "proxy/route/selecting_routes.h"
+#include "proxy/route/sticky_order.h"
+#include "proxy/route/tiers/redis_ttl_route.h"
+#include "proxy/route/tiers/tier_route.h"
+#include "proxy/route/tracking/redis_near_route.h"
+
+namespace kvferry::route {
+
+namespace {
+
+FailoverOptions failover_options(const RouteSpec& spec, const RouteResources& resources) {
+  return {.goes_on_after_miss = spec.goes_on_after_miss,
+          .tries_max = spec.tries_max,
+          .shuffles = spec.shuffles,
+          .fixed_children = spec.fixed_children,
+          .wait = spec.wait,
+          .seed = resources.seed,
+          .final_errors = resources.final_errors,
+          .deletes_until_found = spec.deletes_until_found,
+          .error_classes = spec.error_classes,
+          .budget = spec.budget,
+          .budget_burst = static_cast<double>(spec.budget_burst)};
+}
+
+std::unique_ptr<NativeRoute> make_failover(const RouteSpec& spec, RouteSetup setup,
+                                           const RouteResources& resources) {
+  if (spec.sticky != Sticky::Off) {
+    setup.children = in_sticky_order(setup.children, spec, resources.seed);
+  }
+  return std::make_unique<FailoverRoute>(setup, failover_options(spec, resources));
+}
+
+std::unique_ptr<NativeRoute> make_split(const RouteSpec& spec, const RouteSetup& setup) {
+  return std::make_unique<SplitRoute>(
+      setup, SplitOptions{
+                 .percent = spec.percent, .writes_only = spec.writes_only, .sample = spec.sample});
+}
+
+std::unique_ptr<NativeRoute> make_ttl(const RouteSpec& spec, const RouteSetup& setup,
+                                      bool is_redis) {
+  if (std::int64_t ttl = 0;
+      is_redis && spec.ttl_mode == TtlMode::Max && base::read_number(spec.text, ttl)) {
+    return std::make_unique<RedisTtlRoute>(setup, ttl);
+  }
+  return std::make_unique<TtlRoute>(setup, spec.text, spec.ttl_mode);
+}
+
+std::unique_ptr<NativeRoute> make_rename(const RouteSpec& spec, const RouteSetup& setup,
+                                         bool is_redis) {
+  if (is_redis) {
+    return std::make_unique<RenameRoute>(setup, spec.prefixes.front(), spec.text);
+  }
+  return std::make_unique<MemcacheRenameRoute>(setup, spec);
+}
+
+std::unique_ptr<NativeRoute> make_commands(const RouteSpec& spec, const RouteSetup& setup,
+                                           bool is_redis) {
+  if (is_redis) {
+    return std::make_unique<RedisCommandRoute>(setup, spec.redis_commands);
+  }
+  return std::make_unique<CommandRoute>(setup, spec.commands);
+}
+
+std::unique_ptr<NativeRoute> make_hash(const RouteSpec& spec, const RouteSetup& setup) {
+  const auto placed = place_children(spec);
+  return placed ? std::make_unique<HashRoute>(setup, placed.value()) : nullptr;
+}
+
+std::unique_ptr<NativeRoute> make_rate_limit(const RouteSpec& spec, const RouteSetup& setup,
+                                             const SharedBucket& shared) {
+  return std::make_unique<RateLimitRoute>(setup,
+                                          shared != nullptr
+                                              ? RateLimitRoute::Bucket(shared)
+                                              : TokenBucket(spec.bucket, setup.loop.now()),
+                                          spec.fails_until_limit);
+}
+
+std::unique_ptr<NativeRoute> make_near_cache(const RouteSpec& spec, const RouteSetup& setup,
+                                             const RouteResources& resources) {
+  if (resources.near_stores == nullptr || resources.clock == nullptr) {
+    return nullptr;
+  }
+  local::NearStore store = resources.near_stores->of(resources.near_space, spec.near_memory_bytes);
+  const NearOptions options{.ttl = spec.near_ttl, .value_bytes_max = spec.near_value_bytes_max};
+  if (resources.is_redis) {
+    return std::make_unique<RedisNearRoute>(setup, std::move(store), *resources.clock, options,
+                                            resources.sources);
+  }
+  return std::make_unique<NearRoute>(setup, std::move(store), *resources.clock, options);
+}
+
+}  // namespace
+
+std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup& setup,
+                                        const RouteResources& resources) {
+  switch (spec.kind) {
+    case RouteKind::Pool:
+      return nullptr;
+    case RouteKind::Direct:
+      return std::make_unique<DirectRoute>(setup);
+    case RouteKind::Failover:
+      return make_failover(spec, setup, resources);
+    case RouteKind::ZoneFailover:
+      return std::make_unique<ZoneFailoverRoute>(setup, spec.goes_on_after_miss,
+                                                 resources.final_errors);
+    case RouteKind::AllFastest:
+      return std::make_unique<AllFastestRoute>(setup, spec.goes_on_after_miss, spec.wait,
+                                               resources.final_errors);
+    case RouteKind::AllSync:
+      return std::make_unique<AllSyncRoute>(setup, spec.returns_worst);
+    case RouteKind::AllMajority:
+      return std::make_unique<AllMajorityRoute>(setup);
+    case RouteKind::AllAsync:
+      return std::make_unique<AllAsyncRoute>(setup);
+    case RouteKind::Split:
+    case RouteKind::AllFirst:
+      return make_split(spec, setup);
+    case RouteKind::Random:
+      return std::make_unique<RandomRoute>(setup, resources.seed);
+    case RouteKind::Ttl:
+      return make_ttl(spec, setup, resources.is_redis);
+    case RouteKind::RateLimit:
+      return make_rate_limit(spec, setup, resources.bucket);
+    case RouteKind::Null:
+      return std::make_unique<NullRoute>(setup);
+    case RouteKind::Error:
+      return std::make_unique<ErrorRoute>(setup, base::printable(spec.text));
+    case RouteKind::Commands:
+      return make_commands(spec, setup, resources.is_redis);
+    case RouteKind::Prefixes:
+      return std::make_unique<PrefixRoute>(setup, spec.prefixes, spec.knows_routing_prefix);
+    case RouteKind::Regions:
+      return std::make_unique<RegionsRoute>(setup, spec);
+    case RouteKind::Hash:
+      return make_hash(spec, setup);
+    case RouteKind::WarmUp:
+    case RouteKind::Levels:
+      return std::make_unique<TierRoute>(setup, spec, resources.is_redis);
+    case RouteKind::Migrate:
+      return std::make_unique<MigrateRoute>(setup, spec, resources.is_redis,
+                                            &std::chrono::system_clock::now);
+    case RouteKind::NearCache:
+      return make_near_cache(spec, setup, resources);
+    case RouteKind::Coalesce:
+      return resources.writes == nullptr
+                 ? nullptr
+                 : std::make_unique<CoalesceRoute>(setup, *resources.writes);
+    case RouteKind::ReadWrite:
+      return std::make_unique<ReadWriteRoute>(setup);
+    case RouteKind::Rename:
+      return make_rename(spec, setup, resources.is_redis);
+    case RouteKind::Bridge:
+      return std::make_unique<BridgeRoute>(
+          setup,
+          BridgeOptions{.keeps_flags = spec.keeps_flags, .now = &std::chrono::system_clock::now});
+    case RouteKind::Chunks:
+      return std::make_unique<ChunksRoute>(setup, spec.chunk_bytes, resources.seed);
+  }
+  return nullptr;
+}
+
+bool receives_replies(RouteKind kind) noexcept {
+  switch (kind) {
+    case RouteKind::Failover:
+    case RouteKind::ZoneFailover:
+    case RouteKind::AllFastest:
+    case RouteKind::AllSync:
+    case RouteKind::AllAsync:
+    case RouteKind::Split:
+    case RouteKind::NearCache:
+    case RouteKind::AllFirst:
+    case RouteKind::AllMajority:
+    case RouteKind::Rename:
+    case RouteKind::Coalesce:
+    case RouteKind::Bridge:
+      return true;
+    default:
+      return false;
+  }
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,178 @@
+// RouteSpec describes a tree of native routes as a plain value, as it is read from a configuration.
+//
+// Source:  docs/configuration.md, "Routes". The kinds are those of docs/routelib.md.
+// Threads: These are plain values.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/clock.h"
+#include "core/protocol/memcache/command.h"
+#include "proxy/placement/placement_options.h"
+#include "proxy/route/route_event.h"
+#include "proxy/route/token_bucket.h"
+
+namespace kvferry::route {
+
+enum class RouteKind : std::uint8_t {
+  Pool,  // A leaf: the pool that `text` names.
+  Direct,
+  Failover,
+  ZoneFailover,
+  AllFastest,
+  AllSync,
+  AllAsync,
+  Split,
+  Random,
+  Ttl,
+  RateLimit,
+  Null,
+  Error,
+  Commands,
+  Prefixes,
+  NearCache,
+  Coalesce,
+  ReadWrite,
+  Rename,
+  Bridge,
+  AllFirst,
+  AllMajority,
+  WarmUp,   // The children are the cold and the warm one.
+  Levels,   // The children are the first and the second level.
+  Migrate,  // The children are the old and the new one.
+  Hash,
+  Regions,
+  Chunks,
+};
+
+/// The requests that share one random order of a failover's children.
+enum class Sticky : std::uint8_t { Off, Host, Worker };
+
+/// The classes of errors after which a failover can go on. They number the bits of a mask.
+enum class ErrorClass : std::uint8_t { Reply, Timeout, Connection };
+inline constexpr std::uint8_t kAllErrorClasses = 0b111;
+
+/// Strict is memcached's route_ttl, which refuses commands that store nothing.
+enum class TtlMode : std::uint8_t { Strict, Set, Max };
+
+/// What a Rename does with a key that has neither the old nor the new prefix.
+enum class OtherKeys : std::uint8_t { Keep, Prepend, Overwrite };
+
+/// Narrows the keys that a Split mirrors.
+struct KeySample {
+  double from = 0;  // A range of the key's hash, as fractions.
+  double to = 1;
+  std::vector<std::string> keys{};  // If there are any, only these are mirrored. They are sorted.
+
+  friend bool operator==(const KeySample&, const KeySample&) = default;
+};
+
+/// The options of WarmUp and Levels, which fill their first child from the second. Times are in
+/// seconds, and 0 means no limit.
+struct FillOptions {
+  std::uint32_t ttl_max = 0;
+  bool invalidates = true;                  // If false, writes reach only the first child.
+  std::optional<std::uint32_t> miss_ttl{};  // If set, the first child also caches misses.
+  std::uint32_t miss_refresh = 0;           // One in so many cached misses is checked again.
+
+  friend bool operator==(const FillOptions&, const FillOptions&) = default;
+};
+
+/// memcached takes a larger exptime for a Unix time.
+inline constexpr std::int64_t kRelativeTtlMax = std::int64_t{30} * 24 * 3600;
+/// The default size of the chunks of a large value.
+inline constexpr std::size_t kChunkBytesDefault = std::size_t{512} * 1024;
+
+/// The default size limit of a value in a near cache.
+inline constexpr std::size_t kNearValueBytesDefault = std::size_t{64} * 1024;
+/// The default memory limit of a near cache.
+inline constexpr std::uint64_t kNearMemoryBytesDefault = std::uint64_t{64} << 20;
+
+struct RouteSpec {
+  RouteKind kind = RouteKind::Pool;
+  /// Pool: its name. Ttl: the TTL as a client would send it. Error: the message, without a line
+  /// end. Rename: the new prefix. Regions: the local routing prefix. Failover: the salt.
+  std::string text;
+  std::vector<RouteSpec> children;
+  std::vector<std::string> zones;  // The names of the children, if they have any.
+
+  /// Prefixes: the key prefix of each child. An optional extra child gets all other keys. Rename:
+  /// one element, the old prefix. Regions: the routing prefixes of each child, separated by spaces.
+  std::vector<std::string> prefixes;
+  /// Commands: the command of each child. An optional extra child gets all other commands.
+  std::vector<memcache::Command> commands;
+  /// Like `commands`, for Redis clients. These are words for CommandChoice.
+  std::vector<std::string> redis_commands;
+
+  std::uint32_t percent = 100;  // Split: the share of keys that is mirrored.
+  bool writes_only = false;     // Split: only writes are mirrored.
+  /// Failover, ZoneFailover, AllFastest: a miss does not end a read.
+  bool goes_on_after_miss = false;
+  bool shuffles = false;             // Failover.
+  std::uint32_t fixed_children = 0;  // Failover: the leading children that are not shuffled.
+  std::uint32_t tries_max = 0;       // Failover: 0 means all children.
+  std::optional<base::Micros> wait;  // Timeout. Failover: for each child. AllFastest: for all.
+  TokenBucketOptions bucket;         // RateLimit.
+  bool is_bucket_shared = false;     // RateLimit: all workers share the bucket.
+  bool fails_until_limit = false;    // RateLimit.
+  base::Millis near_ttl{0};          // NearCache: the maximum age of a served entry.
+  std::size_t near_value_bytes_max = kNearValueBytesDefault;  // NearCache.
+  std::uint64_t near_memory_bytes = kNearMemoryBytesDefault;  // NearCache: for all its entries.
+  bool is_near_tracked = false;  // NearCache: the servers report changed keys.
+  bool keeps_flags = false;      // Bridge.
+  std::string counter;           // The name for its counters, or empty for none.
+
+  std::vector<double> weights;  // Hash and sticky Failover: empty, or a fraction for each child.
+  Sticky sticky = Sticky::Off;  // Failover.
+  bool deletes_until_found = false;               // Failover: a delete that finds nothing goes on.
+  std::uint8_t error_classes = kAllErrorClasses;  // Failover.
+  double budget = 1;                       // Failover: the share of requests that may fail over.
+  std::uint32_t budget_burst = 1000;       // Failover.
+  bool returns_worst = false;              // AllSync.
+  KeySample sample;                        // Split.
+  TtlMode ttl_mode = TtlMode::Strict;      // Ttl.
+  OtherKeys other_keys = OtherKeys::Keep;  // Rename.
+  std::string suffix;                      // Rename.
+  std::string routing_prefix;              // Rename: a routing prefix, "" to remove it, or "keep".
+  bool knows_routing_prefix = false;  // Rename, Prefixes: key prefixes come after a routing prefix.
+  bool is_unknown_local = false;      // Regions: an unknown routing prefix is no error.
+  FillOptions fill;                   // WarmUp, Levels.
+  std::int64_t start = 0;             // Migrate: a Unix time in seconds.
+  base::Millis interval = std::chrono::hours(1);  // Migrate.
+  placement::PlacementOptions placement;          // Hash.
+  std::size_t chunk_bytes = kChunkBytesDefault;   // Chunks.
+
+  friend bool operator==(const RouteSpec&, const RouteSpec&) = default;
+};
+
+/// Returns the name of the counter for `event` of `spec`, or an empty string if it has none.
+std::string counter_name(const RouteSpec& spec, RouteEvent event);
+
+/// The languages in which routes are written. Lua has `route_` before the name of each kind.
+enum class RouteLanguage : std::uint8_t { Yaml, Lua };
+
+/// Returns a warning about a route that is valid but probably not what was meant, or an empty text.
+constexpr std::string_view route_warning(RouteKind kind, std::size_t child_count,
+                                         RouteLanguage language) noexcept {
+  if (child_count == 1 && (kind == RouteKind::Failover || kind == RouteKind::ZoneFailover)) {
+    return language == RouteLanguage::Lua
+               ? "children: there is only one, so route_direct would do the same"
+               : "children: there is only one, so direct would do the same";
+  }
+  return {};
+}
+
+/// Calls `visit` for `spec` and then for every route below it, depth first.
+template <typename Visit>
+void for_each_route(const RouteSpec& spec, const Visit& visit) {
+  visit(spec);
+  for (const RouteSpec& child : spec.children) {
+    for_each_route(child, visit);
+  }
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,263 @@
+#include "proxy/route/route_tree.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/protocol/memcache/token_walker.h"
+#include "proxy/fanout/split_get.h"
+#include "proxy/route/tracking/route_sources.h"
+
+namespace kvferry::route {
+
+/// What one route tells its tree.
+class RouteTree::Host final : public RouteHost {
+ public:
+  /// Null counters: nowhere.
+  using Counters = std::array<base::Counter*, kRouteEvents>;
+
+  Host(RouteTree& tree, const Counters& counters) : tree_(tree), counters_(counters) {}
+
+  void on_logged_reply(const request::RouteReply& /*reply*/,
+                       const request::RouteRequest& /*request*/, int /*client_fd*/) override {}
+  void count(RouteEvent event) override {
+    if (base::Counter* const counter = counters_[static_cast<std::size_t>(event)]) {
+      counter->add(1);
+    }
+  }
+  void on_lingering() override {}
+  void on_lingered() override {}
+  void on_kept(std::size_t bytes) override { tree_.set_kept(tree_.kept_bytes_ + bytes); }
+  void on_dropped(std::size_t bytes) override { tree_.set_kept(tree_.kept_bytes_ - bytes); }
+  void hold() override { ++tree_.held_; }
+  void let_go() override {
+    KVF_DCHECK(tree_.held_ != 0);
+    --tree_.held_;
+  }
+
+ private:
+  RouteTree& tree_;
+  Counters counters_;
+};
+
+/// Takes the single keys of one get, and keeps the tree alive until the last one is answered.
+class RouteTree::KeyTarget final : public call::Target {
+ public:
+  explicit KeyTarget(RouteTree& tree) : tree_(tree) { ++tree_.held_; }
+  ~KeyTarget() override { --tree_.held_; }
+  KeyTarget(const KeyTarget&) = delete;
+  KeyTarget& operator=(const KeyTarget&) = delete;
+
+  using call::Target::send;
+  void send(call::Call& call, const memcache::Request& request) override {
+    tree_.root_.target->send(call, request);
+  }
+
+ private:
+  RouteTree& tree_;
+};
+
+class RouteTree::Builder {
+ public:
+  Builder(const Setup& setup, RouteTree& tree) : setup_(setup), tree_(tree), seed_(setup.seed) {}
+
+  /// `is_redis` is the protocol of the requests that reach `spec`. Each bridge above it flips that.
+  RouteChild build(const RouteSpec& spec, bool is_redis) {
+    if (spec.kind == RouteKind::Pool) {
+      return {.target = &setup_.pool(spec.text), .protocols = only(is_redis)};
+    }
+    const RouteResources resources = take_resources(spec, is_redis);
+    std::vector<RouteChild> children;
+    children.reserve(spec.children.size());
+    for (const RouteSpec& child : spec.children) {
+      children.push_back(spec.kind == RouteKind::Bridge ? build_bridged(child, !is_redis)
+                                                        : build(child, is_redis));
+    }
+    if (spec.kind == RouteKind::Direct) {
+      return children.front();
+    }
+    Host& host = tree_.hosts_.emplace_back(tree_, counters_of(spec));
+    const RouteSetup setup{
+        .loop = setup_.loop, .calls = setup_.calls, .host = host, .children = std::move(children)};
+    tree_.routes_.push_back(make_route(spec, setup, resources));
+    KVF_CHECK(tree_.routes_.back() != nullptr);
+    return tree_.routes_.back()->as_child();
+  }
+
+ private:
+  static Protocols only(bool is_redis) { return is_redis ? Protocols::Redis : Protocols::Memcache; }
+
+  /// A route accepts both protocols, but the pools below a bridge speak one. The bridge translates
+  /// only if its child reports that.
+  RouteChild build_bridged(const RouteSpec& spec, bool is_redis) {
+    RouteChild child = build(spec, is_redis);
+    child.protocols = only(is_redis);
+    return child;
+  }
+
+  Host::Counters counters_of(const RouteSpec& spec) const {
+    Host::Counters counters{};
+    for (std::size_t i = 0; i < kRouteEvents; ++i) {
+      const std::string name = counter_name(spec, static_cast<RouteEvent>(i));
+      counters[i] = name.empty() ? nullptr : setup_.counter(name);
+    }
+    return counters;
+  }
+
+  /// Buckets and near spaces are listed in the order of for_each_route(), so this must be called
+  /// for a route before it is called for the route's children.
+  RouteResources take_resources(const RouteSpec& spec, bool is_redis) {
+    return {.seed = next_seed(),
+            .is_redis = is_redis,
+            .bucket = spec.is_bucket_shared ? setup_.buckets[buckets_used_++] : nullptr,
+            .near_space = spec.kind == RouteKind::NearCache
+                              ? setup_.near_spaces[near_spaces_used_++]
+                              : local::NearSpace{},
+            .near_stores = setup_.near_stores,
+            .clock = setup_.clock,
+            .sources = spec.is_near_tracked
+                           ? std::make_shared<RouteSources>(spec.children.front(), setup_.pool)
+                           : nullptr,
+            .writes = setup_.writes,
+            .final_errors = FinalErrors::Return};
+  }
+
+  /// Routes of one tree draw apart from each other (the multiplier is that of PCG).
+  std::uint64_t next_seed() { return seed_ = seed_ * 6364136223846793005U + 1; }
+
+  const Setup& setup_;
+  RouteTree& tree_;
+  std::uint64_t seed_;
+  std::size_t buckets_used_ = 0;
+  std::size_t near_spaces_used_ = 0;
+};
+
+std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::SteadyTime now) {
+  std::vector<SharedBucket> buckets;
+  for_each_route(spec, [&](const RouteSpec& each) {
+    if (each.is_bucket_shared) {
+      buckets.push_back(std::make_shared<SharedTokenBucket>(each.bucket, now));
+    }
+  });
+  return buckets;
+}
+
+RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
+    : calls_(setup.calls), divider_(setup.calls, *this), budget_(setup.budget) {
+  if (spec.kind == RouteKind::Prefixes) {
+    prefixes_ = spec.prefixes;
+  }
+  prefixes_.emplace_back();
+  root_ = Builder(setup, *this).build(spec, setup.is_redis);
+  if (setup.is_redis) {
+    sources_ = std::make_unique<RouteSources>(spec, setup.pool);
+  }
+  if (!root_.is_route) {
+    // A pool alone takes no requests whose answer is not wanted; a route makes them plain.
+    Host& host = hosts_.emplace_back(*this, Host::Counters{});
+    routes_.push_back(std::make_unique<DirectRoute>(
+        RouteSetup{.loop = setup.loop, .calls = setup.calls, .host = host, .children = {root_}}));
+    root_ = routes_.back()->as_child();
+  }
+}
+
+RouteTree::~RouteTree() {
+  KVF_CHECK(is_idle());
+  budget_.release(charged_bytes_);
+}
+
+std::string_view RouteTree::list_sources(std::vector<call::ReachedSource>& sources) {
+  return sources_ == nullptr ? call::kNotTrackableError : sources_->list_sources(sources);
+}
+
+void RouteTree::set_kept(std::size_t bytes) {
+  kept_bytes_ = bytes;
+  if (kept_bytes_ >= charged_bytes_ + kChargeStepBytes) {
+    budget_.charge(kept_bytes_ - charged_bytes_);
+    charged_bytes_ = kept_bytes_;
+  } else if (kept_bytes_ + kChargeStepBytes <= charged_bytes_) {
+    budget_.release(charged_bytes_ - kept_bytes_);
+    charged_bytes_ = kept_bytes_;
+  }
+}
+
+void RouteTree::send(call::Call& call, const memcache::Request& request) {
+  if (request.key_count <= 1) [[likely]] {
+    send_one(call, request);
+    return;
+  }
+  if (const RouteChild* leaf = common_leaf(request)) {
+    leaf->target->send(call, request);
+    return;
+  }
+  fanout::SplitGet::start(calls_, call, request, std::make_unique<KeyTarget>(*this));
+}
+
+/// Routes of scripts show errors of requests that asked for no reply, as memcached's proxy does it.
+/// Clients of pools do not expect that: they would take the error for the next answer.
+void RouteTree::send_one(call::Call& call, const memcache::Request& request) {
+  if (request.noreply) {
+    ++held_;
+    call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
+  }
+  root_.target->send(call, request);
+}
+
+call::Flow RouteTree::on_reply(call::Call& call, const call::ReplyPart& part) {
+  --held_;
+  set_kept(kept_bytes_ - std::exchange(call.held_bytes, 0));
+  call.quiet = call::Quiet::All;
+  call.sink = call.outer_sink;
+  return call.sink->on_reply(call, part);
+}
+
+void RouteTree::on_blocked(call::Call& call) {
+  call.outer_sink->on_blocked(call);
+}
+
+call::Target* RouteTree::find_way(const redis::Command& command, std::string_view key) {
+  const RouteChild* child = &root_;
+  while (child != nullptr && child->is_route) {
+    const RouteChild* const next =
+        static_cast<const NativeRoute*>(child->target)->pick(command, key, *child);
+    if (next == child) {
+      break;
+    }
+    child = next;
+  }
+  return child != nullptr && child->serves_redis() ? child->target : nullptr;
+}
+
+void RouteTree::list_ways(const redis::Command& command, std::vector<call::Target*>& targets) {
+  for (const std::string& prefix : prefixes_) {
+    call::Target* const target = find_way(command, prefix);
+    if (target != nullptr && std::ranges::find(targets, target) == targets.end()) {
+      targets.push_back(target);
+    }
+  }
+}
+
+/// The pool that a request would be handed to as it is; null when more is to be done.
+const RouteChild* RouteTree::leaf_of(memcache::Command command, std::string_view key) const {
+  const RouteChild* child = &root_;
+  while (child != nullptr && child->is_route) {
+    child = static_cast<const NativeRoute*>(child->target)->select(command, key);
+  }
+  return child;
+}
+
+/// The same for all keys of a request.
+const RouteChild* RouteTree::common_leaf(const memcache::Request& request) const {
+  memcache::KeyWalker keys(request.keys);
+  const RouteChild* first = leaf_of(request.command, keys.next());
+  for (std::uint32_t i = 1; first != nullptr && i < request.key_count; ++i) {
+    const RouteChild* leaf = leaf_of(request.command, keys.next());
+    if (leaf == nullptr || leaf->target != first->target) {
+      return nullptr;
+    }
+  }
+  return first;
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,122 @@
+// RouteTree builds and owns the native routes of one RouteSpec. It is the target of a listener with
+// routes.
+//
+//   listener -> RouteTree -> PrefixRoute -> FailoverRoute -> pools, the store
+//
+// A multi-key get is forwarded whole if all its keys go to one pool, and is otherwise split by key
+// (SplitGet). Redis commands are divided by the routes of their keys (RedisDivider). A tree serves
+// only one of the two protocols.
+//
+// Lifetime:  The pools, counters, buckets and the budget must outlive it.
+// Threads:   It is used on one worker.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/counter.h"
+#include "core/base/memory_budget.h"
+#include "core/call/call.h"
+#include "core/call/key_changes.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
+#include "proxy/fanout/redis_divider.h"
+#include "proxy/route/native_route.h"
+#include "proxy/route/near_copies.h"
+#include "proxy/route/passing_routes.h"
+#include "proxy/route/route_factory.h"
+#include "proxy/route/route_spec.h"
+#include "proxy/route/write_generations.h"
+
+namespace kvferry::route {
+
+/// A tree charges the memory budget in steps of this size, because all workers share that counter.
+inline constexpr std::size_t kChargeStepBytes = std::size_t{64} << 10;
+
+/// Returns the buckets for the routes of `spec` that share theirs between workers, in the order of
+/// for_each_route().
+std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::SteadyTime now);
+
+class RouteTree final : public RoutingTarget,
+                        public call::Trackable,
+                        private call::ReplySink,
+                        private fanout::RedisWays {
+ public:
+  using RoutingTarget::send;
+  /// Only the constructor reads this.
+  struct Setup {
+    net::Loop& loop;
+    call::CallPool& calls;
+    base::MemoryBudget& budget;  // It is charged for the requests in flight.
+    /// Returns the pool for a name in the spec.
+    std::function<call::Target&(std::string_view name)> pool;
+    bool is_redis = false;  // The clients of the tree speak Redis, not memcached.
+    /// Returns the counter for a name, or null if it is not counted.
+    std::function<base::Counter*(std::string_view name)> counter;
+    std::span<const SharedBucket> buckets;  // The result of make_shared_buckets().
+    /// One space for each near cache of the spec, in the order of for_each_route().
+    std::span<const local::NearSpace> near_spaces{};
+    /// The stores of near caches, and their clock. Both must outlive the tree.
+    local::NearStores* near_stores = nullptr;
+    const local::StoreTarget* clock = nullptr;
+    WriteGenerations* writes = nullptr;  // For coalescing routes. Outlives the tree.
+    std::uint64_t seed = 1;              // Seeds random choices.
+  };
+
+  RouteTree(const Setup& setup, const RouteSpec& spec);
+  /// Requires is_idle().
+  ~RouteTree() override;
+
+  void send(call::Call& call, const memcache::Request& request) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override { divider_.send(call, ask); }
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
+    return divider_.join(request, place);
+  }
+  std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
+  /// Returns true if no request or sub-request is in flight.
+  bool is_idle() const { return held_ == 0; }
+
+ private:
+  class Host;
+  class Builder;
+  class KeyTarget;
+
+  // call::ReplySink, for requests with noreply.
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void on_blocked(call::Call& call) override;
+
+  // RoutingTarget
+  call::Target* next_target(const redis::Command& command, std::string_view key) override {
+    return find_way(command, key);
+  }
+
+  // RedisWays
+  call::Target* find_way(const redis::Command& command, std::string_view key) override;
+  void list_ways(const redis::Command& command, std::vector<call::Target*>& targets) override;
+
+  void set_kept(std::size_t bytes);
+  void send_one(call::Call& call, const memcache::Request& request);
+
+  const RouteChild* leaf_of(memcache::Command command, std::string_view key) const;
+  const RouteChild* common_leaf(const memcache::Request& request) const;
+
+  call::CallPool& calls_;
+  std::deque<Host> hosts_;
+  std::vector<std::unique_ptr<NativeRoute>> routes_;
+  RouteChild root_;
+  std::unique_ptr<RouteSources> sources_;  // Null unless the clients speak Redis.
+  std::vector<std::string> prefixes_;      // The root's prefixes, and "" for all other keys.
+  fanout::RedisDivider divider_;
+  std::size_t held_ = 0;
+  base::MemoryBudget& budget_;
+  std::size_t kept_bytes_ = 0;     // Values and replies held for requests in flight.
+  std::size_t charged_bytes_ = 0;  // The amount charged to the budget.
+};
+
+}  // namespace kvferry::route

@@ -1,0 +1,313 @@
+#include "proxy/route/tiers/step_route.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/request/redis_answers.h"
+#include "proxy/route/waiting_route.h"
+
+namespace kvferry::route {
+
+namespace {
+
+/// A run with more keys than this is freed with its buffers, and not reused.
+constexpr std::size_t kStepKeysKept = 16;
+/// Spreads client ids over all bits. It is 2^64 divided by the golden ratio.
+constexpr std::uint64_t kClientSpread = 0x9e3779b97f4a7c15;
+
+}  // namespace
+
+StepRun::StepRun(StepRoute& route)
+    : route_(route), timer_(net::Timer::Callback::to<&StepRun::on_awaited>(this)) {}
+
+const RouteSetup& StepRun::setup() const {
+  return route_.setup();
+}
+
+request::RouteReply& StepRun::reply(std::size_t slot) {
+  while (replies_.size() <= slot) {
+    replies_.emplace_back();
+  }
+  return replies_[slot];
+}
+
+call::Call& StepRun::make_call(std::size_t slot, const request::RouteRequest& request) {
+  call::Call& call = setup().calls.acquire_child(origin_, *this);
+  call.origin.started = setup().loop.now();
+  call.owner_index = static_cast<std::uint32_t>(slot);
+  if (const request::RouteCommand* const command = request.redis()) {
+    call.redis_command = command->command().id;
+  } else {
+    call.command = request.command();
+    call.reply_kind = memcache::reply_kind_of(call.command);
+  }
+  ++awaited_;
+  return call;
+}
+
+void StepRun::send(std::size_t child, std::size_t slot, request::RouteRequest& request) {
+  call::Target& target = *setup().children[child].target;
+  call::Call& call = make_call(slot, request);
+  // What is copied between children must not come from a replica that lags.
+  call.origin.needs_primary = origin_.needs_primary || setup().children.size() > 1;
+  if (const request::RouteCommand* const command = request.redis()) {
+    command->ask().send(call, target);
+  } else {
+    target.send(call, request.wire());
+  }
+}
+
+void StepRun::forward(std::size_t child, std::size_t slot) {
+  if (pin_ == nullptr) {
+    send(child, slot, request_);
+  } else if (const request::RedisAsk ask = request_.redis()->ask(); ask.request != nullptr) {
+    pin_->send(make_call(slot, request_), *ask.request);
+  } else {
+    pin_->execute(make_call(slot, request_), *ask.block);
+  }
+}
+
+void StepRun::send_line(std::size_t child, std::size_t slot, std::string_view line,
+                        std::string_view value) {
+  if (composed_.assign(line, value) && composed_.is_consistent()) {
+    send(child, slot, composed_);
+  } else {
+    reply(slot).fail(call::not_sent(call::FailureKind::Rejected));
+  }
+  composed_.reset();
+}
+
+void StepRun::send_words(std::size_t child, std::size_t slot, request::RouteCommand::Words words) {
+  composed_.begin_command().assign(words, request_.redis()->ask().session());
+  send(child, slot, composed_);
+  composed_.reset();
+}
+
+void StepRun::sleep(base::Millis duration) {
+  ++awaited_;
+  setup().loop.timers().arm(timer_, setup().loop.now() + duration);
+}
+
+void StepRun::keep(std::size_t bytes) {
+  kept_bytes_ += bytes;
+  setup().host.on_kept(bytes);
+}
+
+call::Flow StepRun::on_reply(call::Call& call, const call::ReplyPart& part) {
+  request::RouteReply& into = reply(call.owner_index);
+  if (request_.is_redis()) {
+    into.take(part, redis::command(call.redis_command));
+  } else {
+    into.take(part);
+  }
+  if (part.is_last) {
+    into.keep();
+    keep(into.bytes().size());
+    setup().calls.release(call);
+    on_awaited();
+  }
+  return call::Flow::Continue;
+}
+
+void StepRun::on_awaited() {
+  while (--awaited_ == 0) {
+    awaited_ = 1;  // A reply that arrives within a step must not start the next one.
+    const bool goes_on = step();
+    KVF_CHECK(goes_on || (awaited_ == 1 && is_answered()));
+    if (!goes_on) {
+      route_.finish(*this);
+      return;
+    }
+  }
+}
+
+void StepRun::answer(std::string_view bytes, memcache::ReplyCode code, call::Failure failure) {
+  call::Call& call = *std::exchange(call_, nullptr);
+  if (const call::Quiet quiet = request_.quietness(); quiet != call::Quiet::No) {
+    call.quiet = quiet;
+  }
+  call.sink->on_reply(
+      call, {.bytes = bytes, .code = code, .is_first = true, .is_last = true, .failure = failure});
+}
+
+void StepRun::answer_like(const request::RouteReply& source) {
+  if (source.is_ok() || source.type() == request::AnswerType::Error) {
+    answer(source.bytes(), source.wire_code(), source.failure());
+  } else {
+    answer(
+        request_.is_redis() ? kNoAnswerLine : kBackendFailureLine, memcache::ReplyCode::ServerError,
+        source.failure() ? source.failure() : call::outcome_unknown(call::FailureKind::BadReply));
+  }
+}
+
+void StepRun::answer_error(std::string_view text, const request::RouteReply* cause,
+                           call::Failure failure) {
+  std::string line = request_.is_redis() ? "-ERR kvferry: " : "SERVER_ERROR ";
+  line.append(text);
+  if (cause != nullptr && cause->type() == request::AnswerType::Error) {
+    const std::string_view error = cause->bytes().substr(request_.is_redis() ? 1 : 0);
+    line.append(": ").append(error.substr(0, error.find_first_of("\r\n")));
+  }
+  answer(line.append("\r\n"), memcache::ReplyCode::ServerError, failure);
+}
+
+/// Sends the requests of a pin through runs. They share the owner's pin, because the client may
+/// release it before they have sent anything.
+class StepRoute::Pin final : public call::RedisPin {
+ public:
+  Pin(StepRoute& route, call::RedisPinPtr pin) : route_(route), pin_(std::move(pin)) {
+    route_.host().hold();
+  }
+
+  bool is_lost() const override { return pin_ == nullptr || pin_->is_lost(); }
+  void send(call::Call& call, const redis::Request& request) override {
+    route_.begin(call, request::RedisAsk(request), pin_);
+  }
+  void execute(call::Call& call, const redis::Block& block) override {
+    route_.begin(call, request::RedisAsk(block), pin_);
+  }
+  void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }
+  void release() override {
+    pin_.reset();
+    RouteHost& host = route_.host();
+    delete this;  // NOLINT(cppcoreguidelines-owning-memory): its RedisPinPtr owned it
+    host.let_go();
+  }
+
+ private:
+  ~Pin() = default;
+
+  StepRoute& route_;
+  std::shared_ptr<call::RedisPin> pin_;
+};
+
+void StepRoute::send(call::Call& call, const memcache::Request& request) {
+  StepRun& run = take_run();
+  run.request_.borrow(request);
+  begin(run, call, request.size_bytes);
+}
+
+void StepRoute::serve(call::Call& call, const request::RedisAsk& ask) {
+  const bool blocks = ask.command().routing == redis::Routing::Blocked;
+  if (const std::string_view error = refusal(ask.command(), blocks); !error.empty()) {
+    request::refuse_redis(call, error);
+  } else if (blocks) {
+    pass(call, ask, children()[owner_]);
+  } else {
+    begin(call, ask, nullptr);
+  }
+}
+
+std::string_view StepRoute::join(const redis::Request& request, call::BlockPlace& place) {
+  const std::string_view error = refusal(request.command, false);
+  return error.empty() ? children()[owner_].target->join(request, place) : error;
+}
+
+call::Target* StepRoute::next_target(const redis::Command& /*command*/, std::string_view /*key*/) {
+  return children()[owner_].target;
+}
+
+call::RedisPinPtr StepRoute::pin(call::Call& call, const redis::Request& request,
+                                 call::PinUse use) {
+  const bool blocks = use == call::PinUse::Waiting;
+  if (const std::string_view error = refusal(request.command, blocks); !error.empty()) {
+    request::refuse_redis(call, error);
+    return nullptr;
+  }
+  call::RedisPinPtr inner = children()[owner_].target->pin(call, request, use);
+  if (inner == nullptr || blocks) {
+    return inner;
+  }
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): the pointer owns it
+  return call::RedisPinPtr(new Pin(*this, std::move(inner)));
+}
+
+StepRun& StepRoute::take_run() {
+  if (free_.empty()) {
+    free_.push_back(make_run());
+  }
+  StepRun& run = *free_.back();
+  run.self_ = std::move(free_.back());
+  free_.pop_back();
+  return run;
+}
+
+void StepRoute::begin(call::Call& call, const request::RedisAsk& ask,
+                      std::shared_ptr<call::RedisPin> pin) {
+  StepRun& run = take_run();
+  run.request_.borrow(ask);
+  run.pin_ = std::move(pin);
+  begin(run, call, ask.bytes().size());
+}
+
+void StepRoute::begin(StepRun& run, call::Call& call, std::size_t request_bytes) {
+  host().hold();
+  run.call_ = &call;
+  run.origin_ = call.origin;
+  run.origin_.is_routed = true;
+  run.origin_.is_unawaited = true;
+  run.request_.keep();
+  run.keep(request_bytes + sizeof(StepRun));
+  run.keys_.assign(run.request_);
+  run.awaited_ = 1;
+  const std::uint64_t client = call.origin.client * kClientSpread;
+  for (std::size_t key = 0; key < run.keys_.size(); ++key) {
+    enqueue(run, client ^ run.keys_.hash(key));
+  }
+  if (run.is_pinned()) {
+    enqueue(run, client);
+  }
+  run.on_awaited();
+}
+
+void StepRoute::enqueue(StepRun& run, std::uint64_t queue) {
+  run.queues_.push_back(queue);
+  std::vector<Tail>& bucket = tails_[queue % kTailBuckets];
+  const auto tail = std::ranges::find(bucket, queue, &Tail::queue);
+  if (tail == bucket.end()) {
+    bucket.push_back({.queue = queue, .run = &run});
+  } else if (tail->run != &run) {
+    std::exchange(tail->run, &run)->successors_.push_back(&run);
+    ++run.awaited_;
+  }
+}
+
+void StepRoute::finish(StepRun& run) {
+  for (const std::uint64_t queue : run.queues_) {
+    std::erase_if(tails_[queue % kTailBuckets],
+                  [&run](const Tail& tail) { return tail.run == &run; });
+  }
+  run.queues_.clear();
+  run.pin_.reset();
+  run.request_.reset();
+  for (request::RouteReply& reply : run.replies_) {
+    reply.reset();
+  }
+  host().on_dropped(std::exchange(run.kept_bytes_, 0));
+  wake_successors(run);
+  std::unique_ptr<StepRun> owned = std::move(run.self_);
+  if (free_.size() < kFreeRunsMax && run.keys_.size() <= kStepKeysKept) {
+    free_.push_back(std::move(owned));
+  }
+  host().let_go();
+}
+
+/// A successor may finish at once. The list keeps a long queue of such runs off the stack.
+void StepRoute::wake_successors(StepRun& run) {
+  waking_.insert(waking_.end(), run.successors_.rbegin(), run.successors_.rend());
+  run.successors_.clear();
+  if (std::exchange(is_waking_, true)) {
+    return;
+  }
+  while (!waking_.empty()) {
+    StepRun* const next = waking_.back();
+    waking_.pop_back();
+    next->on_awaited();
+  }
+  is_waking_ = false;
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,133 @@
+// StepRoute is the base of routes that serve a request in steps. Each step sends any number of
+// sub-requests, and the next one starts when all of them are answered. Unlike a RouteRun, a StepRun
+// can have many sub-requests at one child, and can go on after it has answered the client.
+//
+//   Free --request--> Queued --the client's earlier runs for its keys finish--> Stepping --> Free
+//
+// One child is the route's owner. It runs the client's writes, and has its pins and channels.
+//
+// Lifetime: A run owns itself until it finishes. The route then keeps it for a later request.
+// Threads:  They are used on one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <initializer_list>
+#include <memory>
+#include <vector>
+
+#include "core/net/timer.h"
+#include "proxy/route/native_route.h"
+#include "proxy/route/tiers/request_keys.h"
+
+namespace kvferry::route {
+
+class StepRoute;
+
+class StepRun : public call::ReplySink {
+ public:
+  explicit StepRun(StepRoute& route);
+  virtual ~StepRun() = default;
+
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) final;
+
+ protected:
+  /// Runs the next step. Returns false if the run has answered and has nothing in flight.
+  virtual bool step() = 0;
+
+  const request::RouteRequest& asked() const { return request_; }
+  const RequestKeys& keys() const { return keys_; }
+  bool is_pinned() const { return pin_ != nullptr; }
+  const RouteSetup& setup() const;
+  /// Each reply arrives in the slot that its request names, and replaces the one before.
+  request::RouteReply& reply(std::size_t slot);
+
+  /// Sends the client's request, on its pin if it has one.
+  void forward(std::size_t child, std::size_t slot);
+  /// Sends a memcached request. Both texts include their line ends.
+  void send_line(std::size_t child, std::size_t slot, std::string_view line,
+                 std::string_view value = {});
+  void send_words(std::size_t child, std::size_t slot, request::RouteCommand::Words words);
+  void send_words(std::size_t child, std::size_t slot,
+                  std::initializer_list<std::string_view> words) {
+    send_words(child, slot, request::RouteCommand::Words(words.begin(), words.size()));
+  }
+  /// Delays the next step.
+  void sleep(base::Millis duration);
+
+  bool is_answered() const { return call_ == nullptr; }
+  void answer(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
+  void answer_like(const request::RouteReply& source);
+  /// Answers with `text` as an error of the client's protocol, followed by that of `cause`.
+  void answer_error(std::string_view text, const request::RouteReply* cause, call::Failure failure);
+
+ private:
+  friend class StepRoute;
+
+  call::Call& make_call(std::size_t slot, const request::RouteRequest& request);
+  void send(std::size_t child, std::size_t slot, request::RouteRequest& request);
+  void keep(std::size_t bytes);
+  void on_awaited();
+
+  StepRoute& route_;
+  std::unique_ptr<StepRun> self_;
+  call::Call* call_ = nullptr;
+  call::Origin origin_;
+  std::shared_ptr<call::RedisPin> pin_;
+  request::RouteRequest request_;
+  request::RouteRequest composed_;
+  RequestKeys keys_;
+  std::deque<request::RouteReply> replies_;
+  std::vector<std::uint64_t> queues_;  // The ids of the queues in which it stands.
+  std::vector<StepRun*> successors_;
+  std::size_t awaited_ = 0;  // The earlier runs, replies and timers before the next step.
+  std::size_t kept_bytes_ = 0;
+  net::Timer timer_;
+};
+
+class StepRoute : public NativeRoute {
+ public:
+  StepRoute(const RouteSetup& setup, std::size_t owner) : NativeRoute(setup), owner_(owner) {}
+
+  using RoutingTarget::send;
+  void send(call::Call& call, const memcache::Request& request) final;
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) final;
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) final;
+  std::size_t owner() const { return owner_; }
+
+ protected:
+  virtual std::unique_ptr<StepRun> make_run() = 0;
+  /// Returns the error for a command that the route cannot serve, or an empty text. A blocking
+  /// command that it accepts goes straight to the owner.
+  virtual std::string_view refusal(const redis::Command& command, bool blocks) const = 0;
+
+ private:
+  friend class StepRun;
+  class Pin;
+
+  /// The last run of one client for one key, or for one pin.
+  struct Tail {
+    std::uint64_t queue = 0;
+    StepRun* run = nullptr;
+  };
+  static constexpr std::size_t kTailBuckets = 1024;
+
+  void serve(call::Call& call, const request::RedisAsk& ask) final;
+  call::Target* next_target(const redis::Command& command, std::string_view key) final;
+
+  StepRun& take_run();
+  void begin(StepRun& run, call::Call& call, std::size_t request_bytes);
+  void begin(call::Call& call, const request::RedisAsk& ask, std::shared_ptr<call::RedisPin> pin);
+  void enqueue(StepRun& run, std::uint64_t queue);
+  void finish(StepRun& run);
+  void wake_successors(StepRun& run);
+
+  std::size_t owner_;
+  std::vector<std::unique_ptr<StepRun>> free_;
+  std::vector<std::vector<Tail>> tails_{kTailBuckets};
+  std::vector<StepRun*> waking_;
+  bool is_waking_ = false;
+};
+
+}  // namespace kvferry::route

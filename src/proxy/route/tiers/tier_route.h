@@ -1,0 +1,38 @@
+// TierRoute reads its front child first, and fills it from its back child. The front owns the
+// writes in a warm-up, and the back owns them with two cache levels.
+//
+// Source:  docs/routes.md.
+// Threads: It is used on one worker.
+#pragma once
+
+#include "proxy/route/route_spec.h"
+#include "proxy/route/tiers/step_route.h"
+
+namespace kvferry::route {
+
+class TierRoute final : public StepRoute {
+ public:
+  static constexpr std::size_t kFront = 0;
+  static constexpr std::size_t kBack = 1;
+
+  /// `spec` is of the kind WarmUp or Levels. The route serves only the protocol that is given here.
+  TierRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_redis);
+
+  const FillOptions& options() const { return options_; }
+  std::uint32_t tier() const { return tier_; }
+  /// Counts a cached miss, and returns whether it is to be looked up again.
+  bool count_cached_miss() {
+    return options_.miss_refresh != 0 && ++cached_misses_ % options_.miss_refresh == 0;
+  }
+
+ private:
+  std::unique_ptr<StepRun> make_run() override;
+  std::string_view refusal(const redis::Command& command, bool blocks) const override;
+
+  FillOptions options_;
+  std::uint32_t tier_;
+  bool is_redis_;
+  std::uint64_t cached_misses_ = 0;
+};
+
+}  // namespace kvferry::route

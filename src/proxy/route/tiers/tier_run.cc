@@ -1,0 +1,206 @@
+#include "proxy/route/tiers/tier_run.h"
+
+#include <utility>
+
+#include "proxy/route/final_error.h"
+
+namespace kvferry::route {
+
+namespace {
+
+/// The fill that a write waits for may belong to another worker, so the write polls.
+constexpr base::Millis kFillPollInterval{1};
+
+}  // namespace
+
+bool TierRun::step() {
+  const Step current = next_ == nullptr ? &TierRun::start : std::exchange(next_, nullptr);
+  (this->*current)();
+  return next_ != nullptr;
+}
+
+void TierRun::start() {
+  plan_ = keys().size() == 0 ? Plan{} : make_plan();
+  tries_ = 0;
+  states_.clear();
+  for (std::size_t key = 0; key < keys().size(); ++key) {
+    states_.push_back({.gate = FillGate(keys().hash(key), tiers_.tier())});
+  }
+  next_ = plan_.copying == Copying::None ? &TierRun::begin_writes : &TierRun::attempt;
+}
+
+void TierRun::attempt() {
+  has_conflict_ = false;
+  failed_key_.reset();
+  for (KeyState& state : states_) {
+    state.gate.observe();
+  }
+  if (plan_.reads_front) {
+    ask_front();
+  }
+  next_ = plan_.reads_front ? &TierRun::on_front : &TierRun::send_probes;
+}
+
+void TierRun::on_front() {
+  const Found found = found_in_front();
+  if (tries_ == 0) {
+    setup().host.count(found == Found::Item || found == Found::CachedMiss ? RouteEvent::Hit
+                                                                          : RouteEvent::Miss);
+  }
+  if (found == Found::Nothing) {
+    next_ = &TierRun::send_probes;
+  } else if (found == Found::Error && plan_.falls_back &&
+             !(is_front_owner() && is_final_error(reply(kMainSlot)))) {
+    forward(kBack, kMainSlot);
+    next_ = &TierRun::on_fallen_back;
+  } else {
+    answer_from(kMainSlot);
+    if (found == Found::CachedMiss && tiers_.count_cached_miss()) {
+      next_ = &TierRun::send_probes;
+    }
+  }
+}
+
+void TierRun::on_fallen_back() {
+  answer_like(reply(kMainSlot));
+}
+
+void TierRun::send_probes() {
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    reply(status_slot(key)).reset();
+    if (!plan_.reads_front || states_.size() > 1) {
+      probe(key);
+    }
+  }
+  next_ = &TierRun::send_fetches;
+}
+
+void TierRun::send_fetches() {
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    states_[key].is_fetched = !reply(status_slot(key)).bytes().starts_with(":1");
+    if (states_[key].is_fetched) {
+      fetch(key);
+    }
+  }
+  next_ = &TierRun::on_fetched;
+}
+
+void TierRun::on_fetched() {
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    if (states_[key].is_fetched) {
+      fetch_more(key);
+    }
+  }
+  next_ = &TierRun::send_fills;
+}
+
+void TierRun::send_fills() {
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    if (states_[key].is_fetched) {
+      fill_if_allowed(key);
+    }
+  }
+  // A write may have moved the key to the front after the miss there. The front is then read again.
+  const bool may_have_moved =
+      is_front_owner() && !reply(value_slot(0)).is_hit() && !states_[0].gate.is_undisturbed();
+  if (plan_.is_plain && !is_answered() && !may_have_moved) {
+    answer_from(value_slot(0));
+  }
+  next_ = &TierRun::on_filled;
+}
+
+void TierRun::fill_if_allowed(std::size_t key) {
+  const Found found = found_in_back(key);
+  const bool caches_miss = found == Found::Nothing && options().miss_ttl && plan_.reads_front;
+  if (found == Found::Error) {
+    failed_key_ = key;
+  } else if ((found == Found::Item || caches_miss) && states_[key].gate.try_begin_fill()) {
+    fill(key, is_answered());  // Only the refresh of a cached miss has answered by now.
+  } else if (found == Found::Item) {
+    has_conflict_ = true;
+  }
+}
+
+void TierRun::on_filled() {
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    const request::RouteReply& status = reply(status_slot(key));
+    if (states_[key].gate.end_fill() && !status.is_ok() &&
+        !status.bytes().starts_with("-BUSYKEY")) {
+      failed_key_ = key;
+    }
+  }
+  if (is_answered()) {
+    return;
+  }
+  if (plan_.copying != Copying::Required || (!failed_key_ && !has_conflict_)) {
+    next_ = &TierRun::begin_writes;
+  } else if (failed_key_ && plan_.reads_front && asked().is_redis() && states_.size() == 1) {
+    forward(kBack, kMainSlot);
+    next_ = &TierRun::on_fallen_back;
+  } else if (failed_key_) {
+    answer_error("cannot copy the key from the route's second cache",
+                 &reply(status_slot(*failed_key_)), call::not_sent(call::FailureKind::Rejected));
+  } else if (++tries_ == kCopyTriesMax) {
+    answer_error("concurrent writes keep the key from being copied; try again", nullptr,
+                 call::not_sent(call::FailureKind::Overload));
+  } else {
+    sleep(tries_ * kFillPollInterval);
+    next_ = &TierRun::attempt;
+  }
+}
+
+void TierRun::begin_writes() {
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    if (keys().is_written(key)) {
+      states_[key].gate.begin_write();
+    }
+  }
+  next_ = &TierRun::send_to_owner;
+}
+
+void TierRun::send_to_owner() {
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    if (keys().is_written(key) && states_[key].gate.is_filling()) {
+      sleep(kFillPollInterval);
+      next_ = &TierRun::send_to_owner;
+      return;
+    }
+  }
+  forward(tiers_.owner(), kMainSlot);
+  next_ = &TierRun::invalidate;
+}
+
+void TierRun::invalidate() {
+  // A refused Redis write has changed nothing, and the back may have the only item. memcached
+  // drops the old item when it cannot store a new one.
+  const request::RouteReply& outcome = reply(kMainSlot);
+  const bool keeps_back = asked().is_redis() && is_front_owner() &&
+                          plan_.copying != Copying::Required && !outcome.is_ok() &&
+                          !outcome.failure().may_have_run;
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    reply(status_slot(key)).reset();
+    if (keys().is_written(key) && options().invalidates && !keeps_back) {
+      erase(is_front_owner() ? kBack : kFront, key);
+    }
+  }
+  next_ = &TierRun::on_done;
+}
+
+void TierRun::on_done() {
+  const request::RouteReply* failed = nullptr;
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    if (keys().is_written(key)) {
+      states_[key].gate.end_write();
+      const request::RouteReply& status = reply(status_slot(key));
+      failed = status.is_complete() && !status.is_ok() ? &status : failed;
+    }
+  }
+  if (failed != nullptr && reply(kMainSlot).is_ok()) {
+    answer_error("the write has run, but the route's other cache may keep the old value", failed,
+                 call::outcome_unknown(call::FailureKind::Rejected));
+  } else {
+    answer_from(kMainSlot);
+  }
+}
+
+}  // namespace kvferry::route

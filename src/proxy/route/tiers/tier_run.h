@@ -1,0 +1,115 @@
+// TierRun serves one request of a TierRoute. It decides the order of the steps, and a subclass
+// supplies the commands of its protocol. A request skips the parts that its Plan does not need.
+//
+//   read the front --miss--> probe, fetch and fill --> forward to the owner --> invalidate
+//
+// Threads: It is used on one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "proxy/route/tiers/fill_gate.h"
+#include "proxy/route/tiers/tier_route.h"
+
+namespace kvferry::route {
+
+/// A request fails if concurrent writes have prevented this many attempts to copy its key. The
+/// pause before an attempt grows by a millisecond each time.
+inline constexpr std::uint32_t kCopyTriesMax = 100;
+
+class TierRun : public StepRun {
+ public:
+  explicit TierRun(TierRoute& route) : StepRun(route), tiers_(route) {}
+
+ protected:
+  static constexpr std::size_t kFront = TierRoute::kFront;
+  static constexpr std::size_t kBack = TierRoute::kBack;
+
+  /// Whether the keys that the front lacks are copied there before the owner gets the request.
+  enum class Copying : std::uint8_t { None, Tried, Required };
+  struct Plan {
+    bool reads_front = false;  // A hit in the front answers the request.
+    bool is_plain = false;     // The reply to fetch() has all that the request asks for.
+    bool falls_back = false;   // The back may answer if the front fails.
+    Copying copying = Copying::None;
+  };
+  enum class Found : std::uint8_t {
+    Item,
+    Nothing,
+    CachedMiss,  // Only in the front.
+    Uncopyable,  // Only in the back: an item that is stale, or whose TTL is unknown.
+    Error,
+  };
+
+  // The reply to the client's request has slot 0, and each key has four more.
+  static constexpr std::size_t kMainSlot = 0;
+  static std::size_t value_slot(std::size_t key) { return 1 + 4 * key; }
+  static std::size_t status_slot(std::size_t key) { return 2 + 4 * key; }
+  static std::size_t ttl_slot(std::size_t key) { return 3 + 4 * key; }
+  static std::size_t dump_slot(std::size_t key) { return 4 + 4 * key; }
+
+  virtual Plan make_plan() = 0;
+  virtual void ask_front() = 0;
+  virtual Found found_in_front() = 0;
+  /// May ask the front whether it has `key`. It leaves ":1" in the status slot if so.
+  virtual void probe(std::size_t /*key*/) {}
+  /// Reads `key` and its TTL from the back, into the value slot.
+  virtual void fetch(std::size_t key) = 0;
+  /// Sends a second request if the reply to fetch() calls for one.
+  virtual void fetch_more(std::size_t key) = 0;
+  /// With an Error, it leaves that error in the status slot.
+  virtual Found found_in_back(std::size_t key) = 0;
+  /// Stores the fetched item, or a cached miss, in the front. The reply goes to the status slot.
+  virtual void fill(std::size_t key, bool replaces) = 0;
+  /// Deletes `key`. The reply goes to the status slot.
+  virtual void erase(std::size_t child, std::size_t key) = 0;
+  /// Answers from the reply to ask_front(), fetch() or the client's request.
+  virtual void answer_from(std::size_t slot) { answer_like(reply(slot)); }
+
+  const Plan& plan() const { return plan_; }
+  const FillOptions& options() const { return tiers_.options(); }
+  bool is_front_owner() const { return tiers_.owner() == kFront; }
+
+ private:
+  using Step = void (TierRun::*)();
+  struct KeyState {
+    FillGate gate;
+    bool is_fetched = false;
+  };
+
+  bool step() final;
+
+  // Each step sets `next_`, unless it is the last.
+  void start();
+  void attempt();
+  void on_front();
+  void send_probes();
+  void send_fetches();
+  void on_fetched();
+  void send_fills();
+  void on_filled();
+  void begin_writes();
+  void send_to_owner();
+  void invalidate();
+  void on_done();
+  void on_fallen_back();
+
+  void fill_if_allowed(std::size_t key);
+
+  TierRoute& tiers_;
+  Step next_ = nullptr;
+  Plan plan_;
+  std::vector<KeyState> states_;
+  std::uint32_t tries_ = 0;
+  bool has_conflict_ = false;              // A write has prevented a fill of this attempt.
+  std::optional<std::size_t> failed_key_;  // A key that this attempt could not copy.
+};
+
+std::unique_ptr<StepRun> make_memcache_tier_run(TierRoute& route);
+std::unique_ptr<StepRun> make_redis_tier_run(TierRoute& route);
+
+}  // namespace kvferry::route

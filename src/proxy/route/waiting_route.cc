@@ -1,0 +1,225 @@
+#include "proxy/route/waiting_route.h"
+
+#include <algorithm>
+#include <numeric>
+#include <string>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/call/answerer.h"
+#include "core/request/null_answer.h"
+#include "core/request/redis_answers.h"
+
+namespace kvferry::route {
+
+using call::Call;
+using call::FailureKind;
+using call::ReplyOrigin;
+using memcache::ReplyCode;
+using memcache::Request;
+
+RouteRun::RouteRun(WaitingRoute& route)
+    : route_(route), context_(route.loop(), route.calls(), *this, route.children()) {
+  order.reserve(route.children().size());
+}
+
+void RouteRun::begin(Call& call, const Request& request) {
+  // Always a copy of its own: some sub-requests may last longer than the one that this is part of.
+  request_.borrow(call.shared_request == nullptr
+                      ? request
+                      : static_cast<request::RouteRequest*>(call.shared_request)->shown());
+  start(call, request.value.size(), {});
+}
+
+void RouteRun::begin(Call& call, const request::RedisAsk& ask) {
+  request_.borrow(ask);
+  start(call, ask.bytes().size(), ask.session());
+}
+
+void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSession& session) {
+  call_ = &call;
+  context_.begin(call, session);
+  route_.host().hold();
+  keep(call.held_bytes == 0 ? value_bytes : 0);  // Else somebody before has counted it.
+  const std::uint64_t serial = serial_;
+  route_.start(*this);
+  if (serial_ == serial) {
+    request_.keep();  // It is not over, and the client's bytes go.
+  }
+}
+
+request::RouteRequest& RouteRun::side_request() {
+  if (side_request_ == nullptr) {
+    side_request_ = std::make_unique<request::RouteRequest>();
+  }
+  side_request_->reset();
+  return *side_request_;
+}
+
+void RouteRun::keep(std::size_t bytes) {
+  if (bytes != 0) {
+    kept_bytes_ += bytes;
+    route_.host().on_kept(bytes);
+  }
+}
+
+void RouteRun::enqueue_all() {
+  for (std::uint32_t i = 0; i < child_count(); ++i) {
+    enqueue(i);
+  }
+}
+
+Verdict RouteRun::on_arrival(std::uint32_t handle, request::ResultClass natural) {
+  const request::RouteReply& reply = context_.reply(handle);
+  if (reply.answerer != nullptr && reply.answerer->logging.is_on) [[unlikely]] {
+    route_.host().on_logged_reply(reply, *context_.request_of(handle), context_.client_fd());
+  }
+  keep(reply.bytes().size());
+  return {.result_class = natural, .resumes = false};
+}
+
+void RouteRun::on_wait_over(bool /*has_timed_out*/) {
+  route_.on_wait_over(*this);
+}
+
+void RouteRun::answer_with(std::uint32_t child) {
+  if (!context_.is_complete(child)) {
+    answer_failure(call::outcome_unknown(FailureKind::Timeout));
+    return;
+  }
+  answer_like(context_.reply(child));
+}
+
+void RouteRun::answer_like(const request::RouteReply& reply) {
+  if (reply.origin() == ReplyOrigin::Script) {
+    answer(reply.bytes(), ReplyCode::Other, ReplyOrigin::Script);
+  } else if (reply.is_empty() || (!reply.is_ok() && reply.type() != request::AnswerType::Error)) {
+    answer_failure(reply.failure() ? reply.failure()
+                                   : call::outcome_unknown(FailureKind::BadReply));
+  } else {
+    answer(reply.bytes(), reply.wire_code(), ReplyOrigin::Answerer, reply.failure());
+  }
+}
+
+void RouteRun::answer_text(std::string_view bytes, ReplyCode code, call::Failure failure) {
+  answer(bytes, code, ReplyOrigin::Answerer, failure);
+}
+
+void RouteRun::answer_with_best() {
+  answer_with(context_.best_of(route_.indexes_).value_or(0));
+}
+
+void RouteRun::answer_null() {
+  if (const request::RouteCommand* const command = request_.redis()) {
+    std::string reply;
+    request::append_empty_answer(command->ask(), reply);
+    answer(reply, call::redis_reply_code(reply[0], reply[1]), ReplyOrigin::Answerer);
+    return;
+  }
+  const request::NullAnswer null = request::null_answer(request_.command());
+  if (null.line.empty()) {
+    answer_failure(call::not_sent(FailureKind::Rejected));
+  } else {
+    answer(null.line, null.code, ReplyOrigin::Answerer);
+  }
+}
+
+void RouteRun::answer_failure(call::Failure failure) {
+  answer(request_.is_redis() ? kNoAnswerLine : kBackendFailureLine, ReplyCode::ServerError,
+         ReplyOrigin::Failure, failure);
+}
+
+void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin,
+                      call::Failure failure) {
+  Call& call = *std::exchange(call_, nullptr);
+  if (const call::Quiet quiet = request_.quietness(); quiet != call::Quiet::No) {
+    call.quiet = quiet;  // Otherwise somebody before may have set it.
+  }
+  // Before the answer, which may begin much.
+  const bool is_settled = context_.end();
+  if (!is_settled) {
+    route_.host().on_lingering();
+  }
+  call.sink->on_reply(call, call::ReplyPart{.bytes = bytes,
+                                            .code = code,
+                                            .is_first = true,
+                                            .is_last = true,
+                                            .origin = origin,
+                                            .failure = context_.overall_failure(failure)});
+  if (is_settled) {
+    free();
+  }
+}
+
+void RouteRun::on_settled() {
+  route_.host().on_lingered();
+  free();
+}
+
+void RouteRun::free() {
+  ++serial_;
+  context_.reset();
+  request_.reset();
+  tries = 0;
+  mark = 0;
+  note = nullptr;
+  RouteHost& host = route_.host();
+  host.on_dropped(std::exchange(kept_bytes_, 0));
+  route_.put_back(*this);
+  host.let_go();  // The route may go from here on.
+}
+
+WaitingRoute::WaitingRoute(const RouteSetup& setup)
+    : NativeRoute(setup), trim_task_(net::Task::Callback::to<&WaitingRoute::trim>(this)) {
+  indexes_.resize(children().size());
+  std::iota(indexes_.begin(), indexes_.end(), 0U);
+}
+
+WaitingRoute::~WaitingRoute() {
+  KVF_CHECK(free_.size() == runs_.size());
+}
+
+void WaitingRoute::send(Call& call, const Request& request) {
+  take_run().begin(call, request);
+}
+
+void WaitingRoute::serve(Call& call, const request::RedisAsk& ask) {
+  if (ask.command().routing == redis::Routing::Blocked) {
+    pass(call, ask, children().front());
+  } else {
+    take_run().begin(call, ask);
+  }
+}
+
+RouteRun& WaitingRoute::take_run() {
+  if (free_.empty()) {
+    runs_.push_back(std::make_unique<RouteRun>(*this));
+    free_.reserve(runs_.size());
+    free_.push_back(runs_.back().get());
+  }
+  RouteRun& run = *free_.back();
+  free_.pop_back();
+  return run;
+}
+
+void WaitingRoute::put_back(RouteRun& run) {
+  free_.push_back(&run);
+  // It is on the stack, so that it cannot go here.
+  if (free_.size() > kFreeRunsMax && !trim_task_.is_queued()) {
+    loop().defer(trim_task_);
+  }
+}
+
+void WaitingRoute::trim() {
+  if (free_.size() <= kFreeRunsMax) {
+    return;
+  }
+  std::sort(free_.begin(), free_.end());
+  const auto surplus_end = free_.begin() + static_cast<std::ptrdiff_t>(free_.size() - kFreeRunsMax);
+  std::erase_if(runs_, [&](const std::unique_ptr<RouteRun>& run) {
+    return std::binary_search(free_.begin(), surplus_end, run.get());
+  });
+  free_.erase(free_.begin(), surplus_end);
+}
+
+}  // namespace kvferry::route

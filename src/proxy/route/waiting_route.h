@@ -1,0 +1,136 @@
+// WaitingRoute is the base of routes that send sub-requests and inspect their replies. A RouteRun
+// holds the state of one request in such a route.
+//
+//   Free --begin()--> Running --answer_...()--> Answered --last sub-request answered--> Free
+//
+// Handle i of a run's context is child i of the route. A blocking Redis command goes to the first
+// child alone, because it would otherwise pop an element from each.
+//
+// Lifetime:  The route owns its runs, and reuses them for later requests.
+// Threads:   It is used on one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "core/net/loop.h"
+#include "proxy/route/context.h"
+#include "proxy/route/native_route.h"
+
+namespace kvferry::route {
+
+/// A route keeps this many free runs. It frees the others at the end of the event-loop iteration.
+inline constexpr std::size_t kFreeRunsMax = 256;
+
+class WaitingRoute;
+
+/// The base of the state that a route attaches to a run.
+class RunNote {
+ protected:
+  ~RunNote() = default;
+};
+
+class RouteRun final : private ContextHost {
+ public:
+  explicit RouteRun(WaitingRoute& route);
+
+  /// Both overloads start the run for a request. `call` must live until it is answered.
+  void begin(call::Call& call, const memcache::Request& request);
+  void begin(call::Call& call, const request::RedisAsk& ask);
+  /// Queues the request for `child`. The next wait sends it.
+  void enqueue(std::uint32_t child) { context_.enqueue(child, request_); }
+  void enqueue_all();
+  Context& context() { return context_; }
+  request::RouteRequest& request() { return request_; }
+  /// Returns a second, empty request, which the route may compose and send beside the client's.
+  request::RouteRequest& side_request();
+  std::uint32_t child_count() const { return context_.handle_count(); }
+  /// Returns true if `child` has replied with neither an error nor a miss.
+  bool is_hit(std::uint32_t child) const {
+    return context_.class_of(child) == request::ResultClass::Good;
+  }
+  /// Returns true if `child` has replied without an error.
+  bool is_ok(std::uint32_t child) const {
+    return is_hit(child) || context_.class_of(child) == request::ResultClass::Ok;
+  }
+
+  // Each of these answers the client and ends the run, which must not be used afterwards.
+
+  /// Answers with the reply of `child`, or with a failure if it has not replied.
+  void answer_with(std::uint32_t child);
+  /// Answers with `reply`, which may belong to another run.
+  void answer_like(const request::RouteReply& reply);
+  /// Answers with a reply that the route has composed.
+  void answer_text(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
+  /// Answers with Context::best_of() all children.
+  void answer_with_best();
+  /// Answers as if no item existed.
+  void answer_null();
+  /// Answers with a generic error line that reports `failure`.
+  void answer_failure(call::Failure failure);
+
+  // The route may use these members as it likes.
+
+  std::uint32_t tries = 0;
+  std::uint64_t mark = 0;
+  base::SteadyTime begun{};
+  RunNote* note = nullptr;  // The route owns it.
+  /// The order of the children for this request, if it differs from the route's.
+  std::vector<std::uint32_t> order;
+
+ private:
+  friend class WaitingRoute;
+
+  // ContextHost
+  Verdict on_arrival(std::uint32_t handle, request::ResultClass natural) override;
+  void on_wait_over(bool has_timed_out) override;
+  void on_settled() override;
+
+  void start(call::Call& call, std::size_t value_bytes, const request::RedisSession& session);
+  void keep(std::size_t bytes);
+  void answer(std::string_view bytes, memcache::ReplyCode code, call::ReplyOrigin origin,
+              call::Failure failure = {});
+  void free();
+
+  WaitingRoute& route_;
+  request::RouteRequest request_;
+  Context context_;
+  std::unique_ptr<request::RouteRequest> side_request_;  // Made at its first use, then reused.
+  call::Call* call_ = nullptr;                           // Null once it is answered.
+  std::size_t kept_bytes_ = 0;  // The size of the request's value and of the replies.
+  std::uint64_t serial_ = 0;    // Identifies the current request.
+};
+
+class WaitingRoute : public NativeRoute {
+ public:
+  explicit WaitingRoute(const RouteSetup& setup);
+  ~WaitingRoute() override;
+
+  using RoutingTarget::send;
+  void send(call::Call& call, const memcache::Request& request) override;
+  std::size_t free_runs_for_test() const { return free_.size(); }
+
+ protected:
+  /// Starts a run. It must either enqueue and wait, or answer.
+  virtual void start(RouteRun& run) = 0;
+  /// Continues a run whose wait is satisfied or has timed out.
+  virtual void on_wait_over(RouteRun& run) = 0;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
+
+ private:
+  friend class RouteRun;
+
+  RouteRun& take_run();
+  void put_back(RouteRun& run);
+  void trim();
+
+  std::vector<std::unique_ptr<RouteRun>> runs_;  // Owns all runs.
+  std::vector<RouteRun*> free_;
+  std::vector<std::uint32_t> indexes_;  // The index of every child.
+  net::Task trim_task_;
+};
+
+}  // namespace kvferry::route

@@ -1,0 +1,80 @@
+#include "ring/dynomite/request_plan.h"
+
+#include <algorithm>
+#include <span>
+#include <string_view>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/effect.h"
+#include "core/protocol/resp/words.h"
+#include "ring/dynomite/scan_cursors.h"
+
+namespace kvferry::ring {
+namespace {
+
+using redis::Command;
+using redis::KeyRule;
+using redis::Routing;
+
+/// Returns the match for the options of HSCAN or ZSCAN, which may leave the values out.
+ReplyMatch scan_match_of(std::span<const std::string_view> args) {
+  for (std::size_t at = kCursorWord + 1; at < args.size(); at += 2) {
+    if (resp::is_word(args[at], "novalues") || resp::is_word(args[at], "noscores")) {
+      return ReplyMatch::ScanPage;
+    }
+  }
+  return ReplyMatch::ScanPageOfPairs;
+}
+
+/// SORT does not sort if its BY pattern lacks a '*'. A set then comes in the store's own order.
+ReplyMatch sort_match_of(std::span<const std::string_view> args) {
+  const auto has_option = [args](std::string_view name, auto accepts) {
+    return std::ranges::adjacent_find(args, [&](std::string_view word, std::string_view value) {
+             return resp::is_word(word, name) && accepts(value);
+           }) != args.end();
+  };
+  if (!has_option("by",
+                  [](std::string_view by) { return by.find('*') == std::string_view::npos; })) {
+    return ReplyMatch::Exact;
+  }
+  return has_option("limit", [](std::string_view) { return true; }) ? ReplyMatch::Length
+                                                                    : ReplyMatch::Unordered;
+}
+
+RequestPlan::Reach reach_of(const Command& command) {
+  if (command.key_rule != KeyRule::None) {
+    return RequestPlan::Reach::Owners;
+  }
+  const bool changes_all = command.routing == Routing::Broadcast &&
+                           (command.is_write() || command.has(redis::Trait::ChangesServer));
+  return changes_all ? RequestPlan::Reach::AllNodes : RequestPlan::Reach::OwnStore;
+}
+
+}  // namespace
+
+RequestPlan plan_request(const redis::Request& request, const Levels& levels) {
+  const Command& command = request.command;
+  // Configured and learned commands have no `compare` column, but may be merged by key too.
+  const ReplyMatch match =
+      command.merge == redis::Merge::KeyedArray ? ReplyMatch::ByElement : command.compare;
+  RequestPlan plan;
+  plan.reach = reach_of(command);
+  plan.terms.is_write = redis::changes_data(request);
+  plan.terms.is_nondeterministic = command.has(redis::Trait::Nondeterministic);
+  plan.terms.match = match;
+  plan.terms.is_cursor = match == ReplyMatch::ScanPage || match == ReplyMatch::ScanPageOfPairs;
+  if (match == ReplyMatch::ScanPageOfPairs) {
+    plan.terms.match = scan_match_of(request.args);
+  } else if (command.key_rule == KeyRule::Sort && !plan.terms.is_write) {
+    plan.terms.match = sort_match_of(request.args);
+  }
+  plan.terms.level = plan.terms.is_write ? levels.write : levels.read;
+  if (command.id == redis::Id::Ttl) {
+    plan.terms.level = std::max(levels.read, levels.write);
+  }
+  plan.terms.fails_over = levels.fails_over && levels.read == Consistency::DcOne;
+  return plan;
+}
+
+}  // namespace kvferry::ring

@@ -1,0 +1,67 @@
+#include "ring/engine/backup/exports.h"
+
+#include <utility>
+
+#include "ring/engine/backup/range_export.h"
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+
+void Exports::serve(const Export& request, Respond<ExportReply> respond) {
+  if (!open_.contains(request.id)) {
+    const LogRange* const range = node_.logs.layout()->find(request.shape);
+    const RangeStatus* const status =
+        range == nullptr ? nullptr : node_.logs.status_of(node_.self(), *range);
+    ExportReply refusal;
+    if (request.page != 0) {
+      refusal.error = "it has restarted, or has given up waiting for this backup";
+    } else if (status == nullptr || !node_.logs.is_on()) {
+      refusal.error = "it has no replica of the range";
+    } else if (open_.size() >= kExportsMax) {
+      refusal.error = "it is serving too many backups";
+    } else {
+      open_[request.id] =
+          std::make_shared<RangeExport>(node_, status->charter.ballot, range->range->places);
+    }
+    if (!refusal.error.empty()) {
+      respond(&refusal);
+      return;
+    }
+  }
+  const std::shared_ptr<RangeExport> one = open_[request.id];
+  one->serve(request.page, [this, served = one.get(), id = request.id,
+                            respond = std::move(respond)](ExportReply* reply) mutable {
+    if (reply->is_last || !reply->error.empty()) {
+      served->fail("the backup has ended");  // It no longer sees the log's work.
+      open_.erase(id);
+    }
+    respond(reply);
+  });
+}
+
+void Exports::before_work(const Stamp& ballot, const log::Work& work, StepDone done) {
+  const auto join = Join::start(std::move(done));
+  for (const auto& [id, one] : open_) {
+    if (one->follows(ballot)) {
+      one->before_work(work, join->branch());
+    }
+  }
+  join->close();
+}
+
+void Exports::after_work(const Stamp& ballot, const log::Work& work) {
+  for (const auto& [id, one] : open_) {
+    if (one->follows(ballot)) {
+      one->after_work(work);
+    }
+  }
+}
+
+void Exports::tick() {
+  std::erase_if(open_, [this](const auto& entry) {
+    const RangeExport& one = *entry.second;
+    return !one.is_answering() && node_.environment.now() - one.answered_at() > kExportIdleMax;
+  });
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,321 @@
+#include "ring/engine/backup/range_export.h"
+
+#include <algorithm>
+#include <numeric>
+
+#include "ring/engine/keyspace/browse_service.h"
+#include "ring/engine/node.h"
+#include "ring/model/batch.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A page ends at this size or after this time. A backlog makes it up to four times as large.
+constexpr std::size_t kExportPageBytes = std::size_t{1} << 20;
+constexpr base::Millis kExportPageTime{200};
+/// One listing aims at this many records, and covers at most as many segments.
+constexpr std::uint64_t kExportListedKeys = 1024;
+/// The size of values is unknown until they are read, so each wave of loads is sized by the last.
+constexpr std::size_t kExportWaveKeysMax = 256;
+/// Beyond this number the export forgets which keys it has saved, and may save them twice.
+constexpr std::size_t kExportSavedKeysMax = 100'000;
+constexpr base::Millis kExportBacklogPoll{5};
+constexpr std::size_t kExportShownKeyBytes = 100;
+
+std::string exported_key_text(std::string_view name) {
+  return "'" + std::string(plain_key_of(name).substr(0, kExportShownKeyBytes)) + "'";
+}
+
+}  // namespace
+
+RangeExport::RangeExport(Node& node, const Stamp& ballot, PlaceSet places)
+    : node_(node),
+      ballot_(ballot),
+      places_(std::move(places)),
+      generation_(node.state.generation()) {}
+
+void RangeExport::fail(std::string reason) {
+  if (error_.empty()) {
+    error_ = std::move(reason);
+  }
+  chunks_.clear();
+  saved_.clear();
+  backlog_bytes_ = 0;
+}
+
+const log::Marks* RangeExport::check_replica() {
+  const RangeReplica* const replica = node_.logs.find(ballot_);
+  if (!node_.state.is_current(generation_) || replica == nullptr || !replica->is_running()) {
+    fail("its store has failed, or the range has begun a new log");
+    return nullptr;
+  }
+  const log::Marks& marks = replica->log().marks();
+  if (marks.standing != log::Standing::Current ||
+      (has_position_ && (marks.position < position_ || !marks.lineage.contains(position_)))) {
+    fail("it has had to copy keys from the leader");
+  }
+  return error_.empty() ? &marks : nullptr;
+}
+
+void RangeExport::serve(std::uint64_t page, Respond<ExportReply> respond) {
+  if (is_answering_ || page != next_page_) {
+    ExportReply reply{.error = "a page of the backup was lost"};
+    respond(&reply);
+    return;
+  }
+  ++next_page_;
+  is_answering_ = true;
+  respond_ = std::move(respond);
+  asked_at_ = node_.environment.now();
+  page == 0 ? start() : walk();
+}
+
+void RangeExport::start() {
+  await_completeness(node_, places_, [this, self = shared_from_this()](bool has_caught_up) {
+    if (!has_caught_up) {
+      fail("it cannot catch up with a leader of the range");
+    }
+    // Inside the turnstile no work of the log is under way, so the data matches the marks.
+    node_.turnstile.enter(Turnstile::Side::Keys, [this, self] {
+      if (const log::Marks* const marks = check_replica()) {
+        position_ = marks->position;
+        time_ = marks->time;
+        has_position_ = true;
+      }
+      node_.turnstile.leave();
+      walk();
+    });
+  });
+}
+
+void RangeExport::walk() {
+  if (listed_.empty()) {
+    cursor_ = listed_end_;
+    saved_.erase(saved_.begin(), saved_.lower_bound({cursor_, ""}));
+  }
+  if (check_replica() == nullptr || backlog_bytes_ >= kExportPageBytes ||
+      node_.environment.now() - asked_at_ >= kExportPageTime) {
+    answer(false);
+  } else if (!listed_.empty()) {
+    save_wave(listed_, [self = shared_from_this()](bool /*is_done*/) { self->walk(); });
+  } else if (cursor_ < node_.records.segment_count()) {
+    list_segments();
+  } else {
+    confirm();
+  }
+}
+
+void RangeExport::list_segments() {
+  const std::uint32_t total = node_.records.segment_count();
+  const std::uint64_t fitting = kExportListedKeys * total / (node_.records.count() + total);
+  std::vector<std::uint16_t> segments(std::clamp<std::uint64_t>(fitting, 1, total - cursor_));
+  std::iota(segments.begin(), segments.end(), static_cast<std::uint16_t>(cursor_));
+  listed_end_ = segments.back() + 1U;
+  node_.records.list(segments, [this, self = shared_from_this()](std::vector<Record>* records) {
+    if (records == nullptr) {
+      fail("its store has failed");
+      walk();
+      return;
+    }
+    for (Record& record : *records) {
+      if (is_original(record.version) && places_.contains(node_.layout().place_of(record.key))) {
+        listed_.push_back(std::move(record.key));
+      }
+    }
+    walk();
+  });
+}
+
+/// A leader answers a read only when its log is committed. A replica that reaches that position
+/// without copying has had nothing rolled back.
+void RangeExport::confirm() {
+  await_completeness(node_, places_, [this, self = shared_from_this()](bool has_caught_up) {
+    if (check_replica() == nullptr || has_caught_up) {
+      answer(true);
+    } else if (node_.environment.now() - asked_at_ < node_.settings.remote_timeout) {
+      node_.environment.after(kExportPageTime, [self] { self->confirm(); });
+    } else {
+      fail("no leader has confirmed that its data is committed");
+      answer(false);
+    }
+  });
+}
+
+void RangeExport::answer(bool is_last) {
+  constexpr std::uint32_t kWhole = 1'000;
+  ExportReply reply{
+      .error = error_,
+      .per_mille = static_cast<std::uint16_t>(kWhole * cursor_ / node_.records.segment_count()),
+      .term = position_.term,
+      .sequence = position_.sequence};
+  std::size_t bytes = 0;
+  for (; !chunks_.empty() && bytes < 4 * kExportPageBytes; chunks_.pop_front()) {
+    bytes += reply.chunks.emplace_back(std::move(chunks_.front())).size();
+  }
+  backlog_bytes_ -= bytes;
+  reply.is_last = is_last && chunks_.empty() && error_.empty();
+  is_answering_ = false;
+  answered_at_ = node_.environment.now();
+  std::exchange(respond_, {})(&reply);
+}
+
+std::uint32_t RangeExport::segment(std::string_view key) const {
+  return segment_of(key, node_.settings.segment_bits);
+}
+
+bool RangeExport::is_original(const Version& version) const {
+  return !version.is_zero() && !(version.is_logged() && version.stamp.time > time_ &&
+                                 origins_.contains(version.stamp.origin));
+}
+
+bool RangeExport::is_unsaved(const std::string& key) const {
+  const std::uint32_t number = segment(key);
+  return number >= cursor_ && !saved_.contains({number, key});
+}
+
+void RangeExport::declare_keys(const log::Work& work) {
+  work_cursor_ = cursor_;
+  declared_.clear();
+  const auto declare = [this](std::string_view key, bool is_written) {
+    if (is_written && segment(key) >= cursor_) {
+      declared_.emplace(key);
+    }
+  };
+  LogRequest request;
+  for (const log::Job& job : work.jobs) {
+    origins_.insert(origin_of(ballot_, job.entry.position.term));
+    for_each_in(job.submission.requests, request, [&] {
+      for (const std::string_view key : request.keys) {
+        declare(key, !job.submission.is_read && request.kind != LogRequest::Kind::Read);
+      }
+    });
+  }
+  Effect effect;
+  for (const log::Entry& entry : work.entries) {
+    origins_.insert(origin_of(ballot_, entry.position.term));
+    time_ = std::min(time_, entry.time - 1);
+    for_each_in(entry.effects, effect, [&] {
+      // The replica may also replace a key that an effect only reads, by a later state of it.
+      for (const EffectKey& key : effect.keys) {
+        declare(key.name, true);
+      }
+    });
+  }
+}
+
+void RangeExport::before_work(const log::Work& work, StepDone done) {
+  if (saved_.size() > kExportSavedKeysMax) {
+    saved_.clear();
+  }
+  declare_keys(work);
+  const auto keys = std::make_shared<std::vector<std::string>>();
+  std::ranges::copy_if(declared_, std::back_inserter(*keys),
+                       [this](const std::string& key) { return is_unsaved(key); });
+  if (check_replica() == nullptr || keys->empty()) {
+    done(true);
+    return;
+  }
+  // A large value that is written often must not be loaded each time.
+  node_.store.inspect(
+      *keys, Detail::VersionOnly,
+      [this, self = shared_from_this(), keys, done = std::move(done)](Inspection&& found) mutable {
+        const auto originals = std::make_shared<std::vector<std::string>>();
+        for (std::size_t i = 0; i < keys->size(); ++i) {
+          if (found.outcome != StoreOutcome::Done || is_original(found.keys[i].version)) {
+            originals->push_back(std::move((*keys)[i]));
+          }
+        }
+        preserve(originals, node_.environment.now(), std::move(done));
+      });
+}
+
+void RangeExport::preserve(const Keys& keys, base::SteadyTime waits_since, StepDone done) {
+  const auto self = shared_from_this();
+  if (keys->empty() || !is_walking()) {
+    done(true);
+  } else if (backlog_bytes_ < kExportBacklogBytesMax) {
+    save_wave(*keys, [self, keys, done = std::move(done)](bool /*is_done*/) mutable {
+      self->preserve(keys, self->node_.environment.now(), std::move(done));
+    });
+  } else if (node_.environment.now() - waits_since < kExportStallMax) {
+    node_.environment.after(kExportBacklogPoll,
+                            [self, keys, waits_since, done = std::move(done)]() mutable {
+                              self->preserve(keys, waits_since, std::move(done));
+                            });
+  } else {
+    fail("the backup was read too slowly for the clients' writes; use a faster link or disk");
+    done(true);
+  }
+}
+
+void RangeExport::after_work(const log::Work& work) {
+  Effect effect;
+  const auto review = [&] {
+    for (const EffectKey& key : effect.keys) {
+      if (!key.is_written || segment(key.name) < work_cursor_) {
+        continue;
+      }
+      const bool was_saved = saved_.erase({segment(key.name), std::string(key.name)}) != 0;
+      if (!was_saved && is_original(key.version) && key.expiry != kAbsent &&
+          !declared_.contains(key.name)) {
+        fail("it leads the range, and a script has written the undeclared key " +
+             exported_key_text(key.name) + "; pause such scripts, or give the range a follower");
+      }
+    }
+  };
+  if (work.outcome == log::Work::Outcome::Done) {
+    for (const log::Job& job : work.jobs) {
+      for_each_in(job.entry.effects, effect, review);
+    }
+    for (const log::Entry& entry : work.entries) {
+      for_each_in(entry.effects, effect, review);
+    }
+  }
+}
+
+void RangeExport::save_wave(std::vector<std::string>& keys, StepDone done) {
+  const std::size_t count = std::min(keys.size(), wave_keys_);
+  const auto bytes = std::make_shared<std::size_t>(1);
+  const auto join = Join::start(
+      [this, self = shared_from_this(), count, bytes, done = std::move(done)](bool) mutable {
+        wave_keys_ = std::clamp<std::size_t>(kExportPageBytes * count / *bytes, 1,
+                                             std::min(wave_keys_ + count, kExportWaveKeysMax));
+        done(true);
+      });
+  for (std::size_t i = 0; i < count; ++i, keys.pop_back()) {
+    node_.store.load(keys.back(), {.format = kBackupValueFormat, .is_for_log = true},
+                     [this, key = keys.back(), bytes, step = join->branch()](Loaded&& loaded) {
+                       *bytes += loaded.item.value.bytes.size();
+                       save(key, loaded);
+                       step(true);
+                     });
+  }
+  join->close();
+}
+
+void RangeExport::save(const std::string& key, const Loaded& loaded) {
+  const Item& item = loaded.item;
+  if (loaded.outcome == StoreOutcome::Failed) {
+    fail("its store has failed");
+  }
+  if (!is_walking() || !is_original(item.version) || !is_unsaved(key)) {
+    return;
+  }
+  if (loaded.outcome == StoreOutcome::Rejected) {
+    fail("the value of " + exported_key_text(key) + " is unreadable or larger than 256 MiB");
+    return;
+  }
+  saved_.emplace(segment(key), key);
+  if (item.is_present()) {
+    if (chunks_.empty() || chunks_.back().size() >= kBackupChunkBytes) {
+      chunks_.emplace_back();
+    }
+    const std::size_t before = chunks_.back().size();
+    Encoder(chunks_.back())
+        .put(BackupKey{static_cast<std::uint16_t>(database_of(key)), plain_key_of(key), item.expiry,
+                       item.value.encoding, item.value.flags, item.value.bytes});
+    backlog_bytes_ += chunks_.back().size() - before;
+  }
+}
+
+}  // namespace kvferry::convergence

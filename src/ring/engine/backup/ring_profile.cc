@@ -1,0 +1,80 @@
+#include "ring/engine/backup/ring_profile.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "ring/engine/keyspace/ring_walk.h"
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A follower delays no client and sees all keys of scripts. Among equals the nearest comes first.
+RangeProfile profile_range(const Node& node, const LogRange& range) {
+  RangeProfile profile{.name = name_of(range.range->places), .shape = range.shape};
+  for (const Owner& owner : range.range->owners) {
+    if (node.peers.is_responsive(owner.id)) {
+      profile.sources.push_back(owner.id);
+    }
+  }
+  std::ranges::stable_sort(profile.sources, {}, [&](NodeId id) {
+    const RangeStatus* const status = node.logs.status_of(id, range);
+    return std::tuple(status != nullptr && !status->is_current,
+                      status != nullptr && status->leader == id, id == range.voters.front());
+  });
+  return profile;
+}
+
+}  // namespace
+
+MemberProfile profile_store(const Node& node) {
+  if (!node.state.is_ready()) {
+    return {};
+  }
+  const StoreFigures& figures = node.state.figures();
+  return {.format = node.state.opening().format,
+          .has_keys = figures.items != 0 && !node.records.is_certainly_empty(),
+          .evicts = node.state.opening().evicts,
+          .limit_bytes = node.state.opening().has_flash ? 0 : figures.limit_bytes,
+          .evictions = figures.evictions};
+}
+
+void profile_ring(Node& node, base::Callback<void(RingProfile&&)> done) {
+  if (!node.logs.is_on()) {
+    done({.error = node.logs.layout()->ranges.empty()
+                       ? "the ring has no logs; name one `ordering_datacenter` on all nodes"
+                       : "the ring has no logs yet; `kvferry ring status` shows what it is "
+                         "waiting for"});
+    return;
+  }
+  const auto ring = std::make_shared<RingProfile>(RingProfile{.unix_ms = node.clock.unix_ms(),
+                                                              .ring_hash = node.layout().hash(),
+                                                              .databases = common_databases(node)});
+  for (const LogRange& range : node.logs.layout()->ranges) {
+    ring->ranges.push_back(profile_range(node, range));
+  }
+  for (const auto& bucket : node.buckets.all()) {
+    ring->buckets.push_back(
+        {bucket.name, bucket.copies_max, &bucket == node.buckets.default_type()});
+  }
+  const auto join = Join::start(
+      [ring, done = std::move(done)](bool /*is_done*/) mutable { done(std::move(*ring)); });
+  for (const auto& [id, member] : node.roster.all()) {
+    if (member.entry.standing != Standing::Member) {
+      continue;
+    }
+    auto on_reply = [ring, asked = id, name = member.name,
+                     rack = member.entry.datacenter + "/" + member.entry.rack,
+                     step = join->branch()](MemberProfile* reply) {
+      MemberProfile& one = ring->members.emplace_back(reply == nullptr ? MemberProfile{} : *reply);
+      std::tie(one.id, one.name, one.rack) = std::tie(asked, name, rack);
+      step(true);
+    };
+    node.peers.is_responsive(id) ? node.messenger.call(id, Describe{id}, std::move(on_reply))
+                                 : on_reply(nullptr);
+  }
+  join->close();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,49 @@
+// Join: waits for several asynchronous steps, and reports whether all of them succeeded.
+//
+//   const auto join = Join::start(done);
+//   for (...) { begin_step(join->branch()); }
+//   join->close();
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <utility>
+
+#include "core/base/callback.h"
+
+namespace kvferry::convergence {
+
+/// Receives whether a step has succeeded.
+using StepDone = base::Callback<void(bool)>;
+
+class Join : public std::enable_shared_from_this<Join> {
+ public:
+  explicit Join(StepDone done) : done_(std::move(done)) {}
+  static std::shared_ptr<Join> start(StepDone done) {
+    return std::make_shared<Join>(std::move(done));
+  }
+
+  /// Returns a function that one step must call exactly once.
+  auto branch() {
+    ++open_;
+    return [join = shared_from_this()](bool has_succeeded) { join->close(has_succeeded); };
+  }
+  /// Declares that no more steps follow. `done` may run before this returns.
+  /// The creator must call it exactly once, after the last branch(). `done` runs when that has
+  /// happened and all steps have ended.
+  void close(bool has_succeeded = true) {
+    has_succeeded_ = has_succeeded_ && has_succeeded;
+    if (--open_ == 0) {
+      std::exchange(done_, {})(has_succeeded_);
+    }
+  }
+
+ private:
+  StepDone done_;
+  std::size_t open_ = 1;
+  bool has_succeeded_ = true;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,213 @@
+#include "ring/engine/keyspace/browse_service.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "core/protocol/resp/request_writer.h"
+#include "ring/engine/join.h"
+#include "ring/engine/node.h"
+#include "ring/model/batch.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr base::Millis kCatchUpPollInterval{1};
+
+/// Waits until this node has applied all that a log had committed when the wait began.
+class LogWait final : public log::Errand, public std::enable_shared_from_this<LogWait> {
+ public:
+  LogWait(Node& node, const LogRange& range, StepDone done)
+      : node_(node),
+        route_(node.dispatcher.route_of(range)),
+        ballot_(route_.ballot),
+        deadline_(node.environment.now() + node.settings.retry_window),
+        done_(std::move(done)) {}
+
+  void run() {
+    const LogRequest ping{.keys = {""}, .command = resp::kPingRequest};
+    route_.submitter.submit({.is_read = true, .home = node_.self(), .requests = encode(ping)},
+                            shared_from_this(), node_.environment.now());
+    node_.dispatcher.touch(route_);
+  }
+
+ private:
+  bool is_late() const { return node_.environment.now() >= deadline_; }
+  bool gives_up(bool /*is_sent*/) override { return route_.retired_at || is_late(); }
+
+  void finish(log::Outcome outcome) override {
+    if (outcome.kind == log::Outcome::Kind::Done) {
+      await(route_.submitter.position());
+    } else {
+      done_(false);
+    }
+  }
+
+  void await(const log::Position& wanted) {
+    const RangeReplica* const replica = node_.logs.find(ballot_);
+    if (replica == nullptr || replica->log().marks().standing != log::Standing::Current ||
+        is_late()) {
+      done_(false);
+    } else if (replica->log().marks().position >= wanted) {
+      done_(true);
+    } else {
+      node_.environment.after(kCatchUpPollInterval,
+                              [self = shared_from_this(), wanted] { self->await(wanted); });
+    }
+  }
+
+  Node& node_;
+  Route& route_;  // Valid until finish() returns.
+  const Stamp ballot_;
+  const base::SteadyTime deadline_;
+  StepDone done_;
+};
+
+/// No log brings the unordered writes from the time when this node was away, but any majority
+/// has them.
+bool may_lack_unordered_writes(Node& node, const Range& range) {
+  const std::uint32_t racks = node.layout().rack_count(range.local_datacenter());
+  std::uint32_t compared = 1;
+  bool has_doubt = false;
+  for (const Owner& owner : std::span(range.owners).subspan(1, racks - 1)) {
+    const Status* const status = node.peers.in_step(owner.id);
+    if (status != nullptr && status->log && status->state.complete.contains(range.places)) {
+      const bool is_known = node.anti_entropy.has_compared(owner.id) ||
+                            status->log->latest_unordered <= node.state.get().synced.time;
+      compared += is_known ? 1U : 0U;
+      has_doubt = has_doubt || !is_known;
+    }
+  }
+  return has_doubt && 2 * compared <= racks;
+}
+
+class PageReading final : public std::enable_shared_from_this<PageReading> {
+ public:
+  PageReading(Node& node, Browse request, Respond<BrowseReply> respond)
+      : node_(node),
+        request_(std::move(request)),
+        respond_(std::move(respond)),
+        generation_(node.state.generation()),
+        reply_{.incarnation = node.state.get().incarnation} {}
+
+  void run() {
+    if (!is_complete() ||
+        (request_.query.cursor != 0 && request_.source.incarnation != reply_.incarnation)) {
+      respond_(nullptr);
+    } else if (request_.awaits_logs) {
+      await_completeness(node_, request_.places, [this, self = shared_from_this()](bool has_all) {
+        has_all ? read(first_kind()) : respond_(nullptr);
+      });
+    } else {
+      read(first_kind());
+    }
+  }
+
+ private:
+  using Kind = KeyQuery::Kind;
+
+  bool is_wanted(const Range& range) const {
+    return request_.places.contains(range.places.front().last);
+  }
+
+  bool is_complete() const {
+    const auto is_behind = [this](const LogRange& range) {
+      const RangeStatus* const status = node_.logs.status_of(node_.self(), range);
+      return is_wanted(*range.range) && (status == nullptr || !status->is_current);
+    };
+    return node_.state.is_current(generation_) &&
+           node_.layout().hash() == request_.source.ring_hash &&
+           node_.state.get().complete.contains(request_.places) &&
+           request_.query.database < node_.state.opening().databases.count &&
+           !(node_.logs.is_on() && std::ranges::any_of(node_.logs.layout()->ranges, is_behind));
+  }
+
+  Kind first_kind() const {
+    const KeyQuery& query = request_.query;
+    const NodeState& state = node_.state.get();
+    const bool is_whole_store = state.outgoing.empty() && request_.places.contains(state.owned);
+    const bool has_shortcut =
+        query.kind == Kind::Random || (query.kind == Kind::Count && is_whole_store);
+    return query.kind == Kind::Elements || (has_shortcut && query.cursor == 0) ? query.kind
+                                                                               : Kind::Scan;
+  }
+
+  void read(Kind kind) {
+    KeyQuery query = request_.query;
+    query.kind = kind;
+    query.cursor = kind == Kind::Random ? node_.environment.random() : query.cursor;
+    node_.store.browse(query, [this, self = shared_from_this(), kind](Browsed&& browsed) {
+      reply_.page = std::move(browsed.page);
+      browsed.outcome == StoreOutcome::Done&& is_complete() ? on_page(kind) : respond_(nullptr);
+    });
+  }
+
+  void on_page(Kind kind) {
+    KeyPage& page = reply_.page;
+    if (kind != Kind::Elements) {
+      std::erase_if(page.words, [this](const std::string& key) {
+        return !request_.places.contains(node_.layout().place_of(key)) || has_database(key);
+      });
+    }
+    if (request_.query.kind == Kind::Count) {
+      page.count += std::exchange(page.words, {}).size();
+    }
+    if (kind == Kind::Random && page.words.empty()) {
+      read(Kind::Scan);
+    } else if (request_.query.kind == Kind::Flush) {
+      erase_unversioned();
+    } else {
+      respond_(&reply_);
+    }
+  }
+
+  void erase_unversioned() {
+    const auto join = Join::start(
+        [this, self = shared_from_this()](bool is_done) { respond_(is_done ? &reply_ : nullptr); });
+    for (std::string& key : std::exchange(reply_.page.words, {})) {
+      if (node_.is_versioned(key)) {
+        reply_.page.words.push_back(std::move(key));
+      } else {
+        node_.replica.erase_if(
+            key_name(request_.query.database, key), [](const KeyState&) { return true; },
+            join->branch());
+      }
+    }
+    join->close();
+  }
+
+  Node& node_;
+  const Browse request_;
+  Respond<BrowseReply> respond_;
+  const std::uint64_t generation_;
+  BrowseReply reply_;
+};
+
+}  // namespace
+
+void await_completeness(Node& node, const PlaceSet& places, StepDone done) {
+  const auto is_wanted = [&](const Range& range) {
+    return places.contains(range.places.front().last);
+  };
+  const auto is_doubtful = [&](const Range& range) {
+    return is_wanted(range) && may_lack_unordered_writes(node, range);
+  };
+  if (!node.state.get().complete.contains(places) ||
+      std::ranges::any_of(node.layout().ranges(), is_doubtful)) {
+    done(false);
+    return;
+  }
+  const auto join = Join::start(std::move(done));
+  for (const LogRange& range : node.logs.layout()->ranges) {
+    if (node.logs.is_on() && is_wanted(*range.range)) {
+      std::make_shared<LogWait>(node, range, join->branch())->run();
+    }
+  }
+  join->close();
+}
+
+void serve_browse(Node& node, Browse request, Respond<BrowseReply> respond) {
+  std::make_shared<PageReading>(node, std::move(request), std::move(respond))->run();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,19 @@
+// A replica's side of a scan: it makes sure that it lacks no key, and reads a page from its store.
+//
+// Threads: one.
+#pragma once
+
+#include "ring/engine/join.h"
+#include "ring/engine/messenger.h"
+
+namespace kvferry::convergence {
+
+/// Waits until this node has all writes to `places`, which are whole ranges, that were acknowledged
+/// before the call. `done` receives false if that is not certain, and may run before this returns.
+void await_completeness(Node& node, const PlaceSet& places, StepDone done);
+
+/// Count and Random fall back on a scan if the store has keys outside the requested places. Flush
+/// removes the page's unversioned keys from this store, and returns the others.
+void serve_browse(Node& node, Browse request, Respond<BrowseReply> respond);
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,296 @@
+#include "ring/engine/keyspace/ring_walk.h"
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/protocol/resp/request_writer.h"
+#include "ring/engine/join.h"
+#include "ring/engine/keyspace/walk_plan.h"
+#include "ring/engine/node.h"
+#include "ring/engine/ranges/batch_errand.h"
+#include "ring/engine/requests/client_request.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A walk fails if it gets no page for this many retry windows.
+constexpr int kWindowsWithoutPageMax = 2;
+
+std::string bulk_reply(std::string_view word) {
+  std::string reply;
+  resp::write_bulk(word, [&reply](std::string_view piece) { reply += piece; });
+  return reply;
+}
+
+std::string array_reply(const std::vector<std::string>& words) {
+  std::string reply;
+  resp::append_request(std::vector<std::string_view>(words.begin(), words.end()), reply);
+  return reply;
+}
+
+class RingWalk final : public std::enable_shared_from_this<RingWalk> {
+ public:
+  RingWalk(Node& node, KeyQuery query, ring::Consistency level, OperationHandler done)
+      : node_(node),
+        query_(std::move(query)),
+        level_(level),
+        done_(std::move(done)),
+        layout_(node.roster.layout()),
+        plan_(make_plan()) {}
+
+  void run() {
+    if (query_.cursor != 0) {
+      plan_.resume(query_.cursor, [this](NodeId id) { return incarnation_of(id); });
+    } else if (query_.kind == Kind::Random) {
+      plan_.go_to(node_.environment.random() % layout_->ranges().size());
+      passes_left_ = plan_.position().first == 0 ? 0 : 1;
+    } else if (needs_every_rack()) {
+      passes_left_ = static_cast<std::uint32_t>(plan_.range().owners.size()) - 1;
+      plan_.begin_in(passes_left_);
+    }
+    next_page();
+  }
+
+ private:
+  using Kind = KeyQuery::Kind;
+  using Outcome = OperationResult::Outcome;
+
+  WalkPlan make_plan() const {
+    return {*layout_, query_.kind == Kind::Elements
+                          ? std::span<const Range>(&layout_->range_of(query_.words[1]), 1)
+                          : layout_->ranges()};
+  }
+
+  Stamp incarnation_of(NodeId id) const {
+    return id == node_.self() ? node_.state.get().incarnation : node_.peers.incarnation(id);
+  }
+
+  /// Keys whose bucket type limits their replicas may be in any one rack.
+  bool needs_every_rack() const {
+    return query_.kind == Kind::Flush && query_.database == 0 &&
+           std::ranges::any_of(node_.buckets.all(),
+                               [](const ring::BucketType& one) { return one.copies_max != 0; });
+  }
+
+  void next_page() {
+    deadline_ = node_.environment.now() + (node_.settings.retry_window * kWindowsWithoutPageMax);
+    retries_ = 0;
+    attempt();
+  }
+
+  void attempt() {
+    if (layout_->hash() != node_.layout().hash()) {
+      const auto anew = std::make_shared<RingWalk>(node_, query_, level_, std::move(done_));
+      anew->has_deleted_ = has_deleted_;
+      anew->run();
+      return;
+    }
+    const WalkPosition& at = plan_.position();
+    candidates_ = plan_.range().owners;
+    std::erase_if(candidates_, [&](const Owner& owner) {
+      return !node_.peers.is_responsive(owner.id) ||
+             (owner.id != node_.self() && !node_.peers.at(owner.id).offers_logs) ||
+             (owner.rack != at.home_rack && needs_every_rack());
+    });
+    // A store that refuses writes may be too far behind to catch up.
+    std::ranges::stable_sort(candidates_, {}, [&](const Owner& owner) {
+      return std::tuple(owner.id != at.replica, node_.peers.refuses_writes(owner.id),
+                        owner.rack != at.home_rack);
+    });
+    ask(0);
+  }
+
+  /// The levels and datacenters that do without a leader for other requests do so here too.
+  bool awaits_logs(const Range& range) const {
+    const bool is_dc_one = level_ == ring::Consistency::DcOne;
+    if (!node_.logs.is_on()) {
+      return true;
+    }
+    const LogLayout& logs = *node_.logs.layout();
+    if (query_.kind == Kind::Elements) {
+      return needs_log(Operation::Kind::Read, level_, logs.is_local);
+    }
+    return !is_dc_one || node_.dispatcher.has_majority(logs.ranges[range.index].voters) ||
+           node_.peers.is_settling();
+  }
+
+  void ask(std::size_t candidate) {
+    if (candidate == candidates_.size() || layout_->hash() != node_.layout().hash()) {
+      retry();
+      return;
+    }
+    const NodeId owner = candidates_[candidate].id;
+    const WalkPosition& at = plan_.position();
+    Browse request{.source = {layout_->hash(), at.incarnation},
+                   .awaits_logs = owner != at.replica,
+                   .query = query_};
+    request.query.cursor = owner == at.replica ? at.store_cursor : 0;
+    for (const Range* const range : plan_.stretch(owner)) {
+      request.places.add(range->places);
+      request.awaits_logs = request.awaits_logs && awaits_logs(*range);
+    }
+    node_.messenger.call(owner, request,
+                         [this, self = shared_from_this(), owner, candidate](BrowseReply* reply) {
+                           reply == nullptr ? ask(candidate + 1) : on_page(owner, *reply);
+                         });
+  }
+
+  void retry() {
+    if (node_.environment.now() >= deadline_) {
+      fail(Outcome::NotExecuted, "no replica of range " + name_of(plan_.range().places) +
+                                     " is known to have all keys; see `kvferry ring status`");
+      return;
+    }
+    const WalkPosition& at = plan_.position();
+    if (at.incarnation != incarnation_of(at.replica)) {
+      plan_.go_to(at.first);
+    }
+    node_.environment.after(retry_delay(node_, retries_++),
+                            [self = shared_from_this()] { self->attempt(); });
+  }
+
+  void on_page(NodeId owner, BrowseReply& reply) {
+    KeyPage& page = reply.page;
+    if (!page.error.empty()) {
+      answer(std::move(page.error));
+      return;
+    }
+    stretch_count_ = page.count + (owner == plan_.position().replica ? stretch_count_ : 0);
+    count_ += page.cursor == 0 ? stretch_count_ : 0;
+    plan_.advance(owner, reply.incarnation, page.cursor);
+    if (query_.kind == Kind::Scan || query_.kind == Kind::Elements) {
+      const std::optional<std::uint64_t> cursor = plan_.cursor();
+      answer(cursor ? "*2\r\n" + bulk_reply(std::to_string(*cursor)) + array_reply(page.words)
+                    : "-ERR kvferry: the store's cursor is too large for a ring\r\n");
+    } else if (page.words.empty()) {
+      go_on();
+    } else if (query_.kind == Kind::Random) {
+      answer(bulk_reply(page.words[node_.environment.random() % page.words.size()]));
+    } else if (query_.kind == Kind::Flush) {
+      remove(page.words);
+    } else {
+      collect(page.words);
+    }
+  }
+
+  void collect(std::vector<std::string>& keys) {
+    for (std::string& key : keys) {
+      key_bytes_ += sizeof(std::string) + key.size();
+      keys_.push_back(std::move(key));
+    }
+    key_bytes_ <= kRingKeysBytesMax
+        ? go_on()
+        : answer("-ERR kvferry: too many keys match for one reply; use SCAN\r\n");
+  }
+
+  void remove(const std::vector<std::string>& keys) {
+    const auto join = Join::start([this, self = shared_from_this()](bool is_done) {
+      is_done ? go_on() : fail(failure_.outcome, std::move(failure_.reply));
+    });
+    RequestBatch batch{.level = level_};
+    for (const std::string& key : keys) {
+      const std::string name = key_name(query_.database, key);
+      std::string command;
+      resp::append_request(std::array<std::string_view, 2>{"UNLINK", key}, command);
+      const ring::BucketType* const bucket = node_.buckets.find(key);
+      if (bucket == nullptr || !node_.dispatcher.is_unlogged(*bucket)) {
+        add_request(batch, {LogRequest::Kind::Overwrite, {name}, command});
+        continue;
+      }
+      node_.dispatcher.execute({Operation::Kind::Overwrite, level_, {name}, command},
+                               [this, step = join->branch()](OperationResult&& result) {
+                                 step(are_removals({std::move(result)}));
+                               });
+    }
+    if (batch.size() != 0) {
+      node_.dispatcher.submit(std::move(batch),
+                              [this, step = join->branch()](const BatchResult& result) {
+                                step(are_removals(unpack_results(result)));
+                              });
+    }
+    join->close();
+  }
+
+  bool are_removals(const std::vector<OperationResult>& results) {
+    bool are_all = true;
+    for (const OperationResult& result : results) {
+      has_deleted_ = has_deleted_ || result.outcome != Outcome::NotExecuted;
+      if (result.outcome != Outcome::Done || result.reply.starts_with('-')) {
+        failure_ = result;
+        are_all = false;
+      }
+    }
+    return are_all;
+  }
+
+  void go_on() {
+    if (!plan_.is_over()) {
+      next_page();
+    } else if (passes_left_ != 0) {
+      --passes_left_;
+      query_.kind == Kind::Flush ? plan_.begin_in(passes_left_) : plan_.go_to(0);
+      next_page();
+    } else if (query_.kind == Kind::Keys) {
+      std::ranges::sort(keys_);
+      keys_.erase(std::ranges::unique(keys_).begin(), keys_.end());
+      answer(array_reply(keys_));
+    } else if (query_.kind == Kind::Count) {
+      answer(std::string(resp::LengthLine(':', count_).text()));
+    } else {
+      answer(query_.kind == Kind::Random ? "$-1\r\n" : "");
+    }
+  }
+
+  void answer(std::string reply) { done_({Outcome::Done, std::move(reply)}); }
+  void fail(Outcome outcome, std::string reply) {
+    done_({outcome == Outcome::NotExecuted && has_deleted_ ? Outcome::Unknown : outcome,
+           std::move(reply)});
+  }
+
+  Node& node_;
+  const KeyQuery query_;
+  const ring::Consistency level_;
+  OperationHandler done_;
+  const std::shared_ptr<const Layout> layout_;
+  WalkPlan plan_;
+  std::uint32_t passes_left_ = 0;  // How often the walk begins again when it is over.
+
+  std::vector<Owner> candidates_;  // For the next page.
+  base::SteadyTime deadline_{};
+  unsigned retries_ = 0;
+
+  std::uint64_t count_ = 0;  // Of the finished stretches.
+  std::uint64_t stretch_count_ = 0;
+  std::vector<std::string> keys_;
+  std::size_t key_bytes_ = 0;
+  OperationResult failure_;
+  bool has_deleted_ = false;
+};
+
+}  // namespace
+
+void walk_ring(Node& node, const Operation& operation, OperationHandler done) {
+  KeyQuery query;
+  KVF_CHECK(decode(operation.command, query));
+  std::make_shared<RingWalk>(node, std::move(query), operation.level, std::move(done))->run();
+}
+
+DatabaseLimits common_databases(const Node& node) {
+  if (node.state.get().phase < Phase::Switched || node.logs.layout()->ranges.empty() ||
+      !(node.logs.is_on() || node.protocol.is_offered_by_all())) {
+    return {};
+  }
+  DatabaseLimits limits = node.state.opening().databases;
+  for (const NodeId id : node.roster.others()) {
+    if (const Peer* const peer = node.peers.find(id)) {
+      limits.intersect(peer->databases);
+    }
+  }
+  return limits;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,87 @@
+// Operation: one client request, classified for the engine, and its result.
+// The engine versions the keys of a ring node. A key's owners are the nodes that hold its replicas.
+//
+// Threads: plain values.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/base/callback.h"
+#include "ring/topology/consistency.h"
+
+namespace kvferry::convergence {
+
+struct Operation {
+  enum class Kind : std::uint8_t {
+    Read,       // Without keys, its command is an encoded KeyQuery.
+    Overwrite,  // Has one key, does not depend on its old value, and cannot fail for its arguments.
+    Update,     // Any other write.
+    Flush,      // Has no keys, and a KeyQuery for FLUSHDB. It has a reply only if a store refuses.
+  };
+
+  Kind kind = Kind::Read;
+  ring::Consistency level = ring::Consistency::DcOne;
+  /// Distinct, and all with the same owners. Single-key updates take effect in the order in which
+  /// they are given to the engine. The caller orders all other requests of a client.
+  std::vector<std::string> keys{};
+  std::string command{};     // The whole request, in the store's protocol.
+  bool runs_alone = false;   // The update must not share a batch, like memcached's `cas`.
+  bool is_flushall = false;  // The flush is Redis's FLUSHALL, which a store may forbid separately.
+};
+
+struct OperationResult {
+  enum class Outcome : std::uint8_t {
+    Done,         // `reply` is for the client. It may be an error of the store.
+    NotExecuted,  // Too few replicas were available, and nothing has changed. `reply` may say why.
+    Unknown,      // The write may take effect, now or later.
+  };
+
+  Outcome outcome = Outcome::NotExecuted;
+  std::string reply{};
+};
+
+using OperationHandler = base::Callback<void(OperationResult&&)>;
+
+/// A worker takes no more requests into a batch once it has reached either limit.
+inline constexpr std::size_t kBatchRequestsMax = 1024;
+inline constexpr std::size_t kBatchRequestBytesMax = std::size_t{256} << 10;
+
+/// Requests for a range's log. Those that share a range take effect in their order. Batches that
+/// are open at the same time may take effect in any order.
+struct RequestBatch {
+  ring::Consistency level = ring::Consistency::DcQuorum;
+  std::string requests{};  // Encoded LogRequests (model/batch.h), normally of one range.
+  // How many there are of each kind.
+  std::uint32_t reads = 0;
+  std::uint32_t overwrites = 0;
+  std::uint32_t updates = 0;
+  /// Some are compound (model/compound.h). Each of those counts as a read or as an update.
+  bool is_compound = false;
+
+  std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }
+  bool is_read() const noexcept { return reads == size(); }
+};
+
+struct BatchResult {
+  std::string replies{};  // One encoded string for each request, as in OperationResult.
+  std::vector<OperationResult::Outcome> outcomes{};  // Of each request; empty if all are Done.
+  /// The first request whose keys are in several ranges. Neither it nor a later one was executed.
+  std::optional<std::size_t> stopped_at{};
+};
+
+using BatchHandler = base::Callback<void(BatchResult&&)>;
+
+/// Whether a range's log serves such a request. The others need no leader.
+constexpr bool needs_log(Operation::Kind kind, ring::Consistency level,
+                         bool is_in_ordering_datacenter) noexcept {
+  if (kind == Operation::Kind::Read && level == ring::Consistency::DcOne) {
+    return false;
+  }
+  return is_in_ordering_datacenter || kind == Operation::Kind::Update ||
+         level == ring::Consistency::DcEachSafeQuorum;
+}
+
+}  // namespace kvferry::convergence

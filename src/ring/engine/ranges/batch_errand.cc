@@ -1,0 +1,446 @@
+#include "ring/engine/ranges/batch_errand.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/ranges/barrier.h"
+#include "ring/model/compound.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+static_assert(static_cast<int>(LogRequest::Kind::Update) ==
+                  static_cast<int>(Operation::Kind::Update) &&
+              static_cast<int>(LogRequest::Kind::Overwrite) ==
+                  static_cast<int>(Operation::Kind::Overwrite));
+
+/// A change of leader takes less than this many election timeouts.
+constexpr int kTimeoutsPerFailover = 2;
+/// A request that no leader has received fails after this many of them.
+constexpr int kTimeoutsWithoutLeaderMax = 10;
+/// Batches of this size show a load under which fewer messages save CPU time.
+constexpr std::size_t kBulkRequestsMin = 3;
+
+/// Converts between the outcomes of the engine and those of the peer protocol.
+template <typename To, typename From>
+To convert(From outcome) {
+  const To failure = outcome == From::NotExecuted ? To::NotExecuted : To::Unknown;
+  return outcome == From::Done ? To::Done : failure;
+}
+
+class BatchErrand final : public log::Errand, public std::enable_shared_from_this<BatchErrand> {
+ public:
+  BatchErrand(Node& node, RequestBatch batch, BatchHandler done)
+      : node_(node),
+        batch_(std::move(batch)),
+        done_(std::move(done)),
+        began_(node.environment.now()) {}
+
+  void run() {
+    layout_ = node_.logs.layout();
+    if (node_.members.is_excluded()) {
+      results_.assign(batch_.size(),
+                      {Outcome::NotExecuted, "this node is not a member of its ring"});
+      answer();
+      return;
+    }
+    if (batch_.is_compound && !node_.logs.is_on()) {
+      await_logs();
+      return;
+    }
+    if (!node_.logs.is_on() || !has_logged_request()) {
+      run_unordered();
+      return;
+    }
+    range_ = find_common_range();
+    if (range_ == nullptr) {
+      split();
+      return;
+    }
+    demand_ = {demand_of(*layout_->layout, batch_.level, layout_->datacenter,
+                         range_->range->local_datacenter())
+                   .datacenters};
+    DatacenterSet others = demand_.datacenters | only_datacenter(range_->range->local_datacenter());
+    if (!node_.failover.may_lack_unordered_writes(*range_)) {
+      others &= ~only_datacenter(layout_->datacenter);
+    }
+    if (does_without_log(node_.dispatcher.route_of(*range_))) {
+      run_unordered();
+    } else if (is_hopeless(false)) {
+      fail(Outcome::NotExecuted);
+    } else if (is_fenced()) {
+      run_later();
+    } else if (const NodeId proxy = find_proxy(); proxy != 0) {
+      forward(proxy);
+    } else if (others != 0 && node_.settings.has(Safeguard::UnorderedBarrier)) {
+      pass_barrier(others);
+    } else {
+      submit({});
+    }
+  }
+
+ private:
+  using Outcome = OperationResult::Outcome;
+
+  base::SteadyTime::duration age() const { return node_.environment.now() - began_; }
+  base::Millis failover_time() const {
+    return node_.settings.log.election_timeout * kTimeoutsPerFailover;
+  }
+  bool is_dc_one() const { return batch_.level == ring::Consistency::DcOne; }
+  bool is_fenced() const { return !batch_.is_read() && node_.fence.is_fenced(); }
+
+  bool has_logged_request() const {
+    using Kind = Operation::Kind;
+    const Kind write = batch_.updates != 0 ? Kind::Update : Kind::Overwrite;
+    return batch_.is_compound ||
+           needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local);
+  }
+
+  /// A new ring needs a moment to switch to its logs.
+  void await_logs() {
+    if (layout_->ranges.empty()) {
+      fail(Outcome::NotExecuted,
+           "transactions and blocking commands need an `ordering_datacenter` other than `local`");
+    } else if (age() >= node_.settings.log.election_timeout * kTimeoutsWithoutLeaderMax) {
+      fail(Outcome::NotExecuted,
+           "the ring has no logs yet; `kvferry ring status` shows what it is waiting for");
+    } else {
+      run_later();
+    }
+  }
+
+  void run_later() {
+    node_.environment.after(node_.settings.log.repeat_interval,
+                            [self = shared_from_this()] { self->run(); });
+  }
+
+  /// Returns null if the keys are in several ranges.
+  const LogRange* range_of(const LogRequest& request) const {
+    const Layout& layout = *layout_->layout;
+    const Range& range = layout.range_of(request.keys.front());
+    const bool is_common =
+        std::ranges::all_of(std::span(request.keys).subspan(1),
+                            [&](std::string_view key) { return &layout.range_of(key) == &range; });
+    return is_common ? &layout_->ranges[range.index] : nullptr;
+  }
+
+  const LogRange* find_common_range() const {
+    if (layout_->ranges.size() == 1) {
+      return layout_->ranges.data();
+    }
+    std::optional<const LogRange*> common;
+    LogRequest request;
+    for_each_in(batch_.requests, request, [&] {
+      const LogRange* const range = range_of(request);
+      common = common.value_or(range) == range ? range : nullptr;
+    });
+    return common.value_or(nullptr);
+  }
+
+  /// Whether protocol 1 can serve the requests, and the log cannot.
+  bool does_without_log(const Route& route) const {
+    if (batch_.is_compound) {
+      return false;
+    }
+    const std::vector<NodeId>& voters = range_->voters;
+    if (voters.size() == 1 && !is_fenced() &&
+        node_.failover.ordering().stage != Ordering::Stage::Moving) {
+      // A sole replica that is recovering fetches each key before it uses it.
+      const RangeStatus* const status = node_.logs.status_of(voters.front(), *range_);
+      if (status != nullptr && !status->is_current) {
+        return true;
+      }
+    }
+
+    if (is_dc_one()) {
+      return (is_stuck(route) && batch_.updates == 0) ||
+             (!node_.dispatcher.has_majority(voters) && !node_.peers.is_settling());
+    }
+    return batch_.is_read() && is_stuck(route) && lacks_writable_stores();
+  }
+
+  bool is_stuck(const Route& route) const {
+    return route.submitter.is_leaderless() || age() > failover_time();
+  }
+
+  /// Stores that take no writes cannot record an election, but they still answer reads.
+  bool lacks_writable_stores() const {
+    const std::vector<NodeId>& voters = range_->voters;
+    const auto is_read_only = [this](NodeId id) { return node_.peers.refuses_writes(id); };
+    const auto is_writable = [&](NodeId id) {
+      return node_.peers.is_responsive(id) && !is_read_only(id);
+    };
+    return std::ranges::any_of(voters, is_read_only) &&
+           2 * std::ranges::count_if(voters, is_writable) <= std::ssize(voters);
+  }
+
+  bool is_hopeless(bool is_sent) const {
+    const Settings& settings = node_.settings;
+    const bool is_local = demand_.datacenters == only_datacenter(range_->range->local_datacenter());
+    const base::Millis timeout = std::max(
+        is_local ? settings.local_timeout : settings.remote_timeout, settings.retry_window);
+    const bool is_moving = node_.failover.ordering().stage == Ordering::Stage::Moving;
+    return age() >= timeout || (!is_sent && age() > failover_time() && lacks_writable_stores()) ||
+           (!is_sent && !is_moving &&
+            age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
+           (!node_.peers.can_reach(*range_->range, demand_) && !node_.peers.is_settling());
+  }
+
+  /// Returns the member that should coordinate the batch instead of this node, or 0.
+  NodeId find_proxy() const {
+    if (node_.courier.is_reachable()) {
+      return 0;
+    }
+    for (const Owner& owner : range_->range->owners) {
+      const Status* const status = node_.peers.status(owner.id);
+      if (status != nullptr && !status->is_stopping &&
+          owner.datacenter == range_->range->local_datacenter() &&
+          node_.peers.is_responsive(owner.id)) {
+        return owner.id;
+      }
+    }
+    return 0;
+  }
+
+  void forward(NodeId proxy) {
+    const auto has_one_reply = [](const SubmitReply& one) { return one.replies.size() == 1; };
+    node_.messenger.call(
+        proxy, Forward{batch_.level, std::move(batch_.requests)},
+        [this, self = shared_from_this(), has_one_reply](ForwardReply* reply, bool may_have_run) {
+          if (reply == nullptr || reply->results.size() != batch_.size() ||
+              !std::ranges::all_of(reply->results, has_one_reply)) {
+            fail(may_have_run && !batch_.is_read() ? Outcome::Unknown : Outcome::NotExecuted);
+            return;
+          }
+          for (SubmitReply& result : reply->results) {
+            results_.push_back(
+                {convert<Outcome>(result.outcome), std::move(result.replies.front())});
+          }
+          answer();
+        });
+  }
+
+  void pass_barrier(DatacenterSet datacenters) {
+    std::set<std::string_view> keys;
+    LogRequest request;
+    for_each_in(batch_.requests, request,
+                [&] { keys.insert(request.keys.begin(), request.keys.end()); });
+    find_unordered_writes(
+        node_, {keys.begin(), keys.end()}, batch_.level, datacenters,
+        [this, self = shared_from_this()](std::optional<std::vector<Record>> needs) {
+          if (needs && layout_ == node_.logs.layout()) {
+            submit(std::move(*needs));
+          } else {
+            run_later();
+          }
+        });
+  }
+
+  void submit(std::vector<Record> needs) {
+    log::Submission submission{.is_read = batch_.is_read(),
+                               .is_bulk = batch_.size() >= kBulkRequestsMin && !is_dc_one(),
+                               .home = range_->range->owners.front().id,
+                               .needs = std::move(needs),
+                               .requests = std::move(batch_.requests),
+                               .is_compound = batch_.is_compound};
+    submission.has_watched_keys =
+        batch_.is_compound &&
+        examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;
+    if (may_repeat()) {
+      submission.deadline_unix_ms =
+          node_.environment.unix_ms() +
+          std::chrono::floor<base::Millis>(failover_time() - age()).count();
+    }
+    for (std::size_t seat = 0; seat < range_->group.members.size(); ++seat) {
+      if (demand_.includes(range_->seats[seat].datacenter)) {
+        submission.datacenters |= only_datacenter(range_->group.members[seat].datacenter);
+      }
+    }
+    route_ = &node_.dispatcher.route_of(*range_);
+    route_->submitter.submit(std::move(submission), shared_from_this(), node_.environment.now());
+    node_.dispatcher.touch(*route_);
+  }
+
+  /// At DC_ONE an overwrite may run twice, as it may without a log.
+  bool may_repeat() const { return is_dc_one() && batch_.updates == 0 && !batch_.is_compound; }
+
+  bool gives_up(bool is_sent) override {
+    const bool may_have_run = is_sent && !batch_.is_read();
+    if (route_->retired_at) {
+      return !may_have_run || node_.environment.now() - *route_->retired_at > failover_time();
+    }
+    if ((!may_have_run || may_repeat()) && does_without_log(*route_)) {
+      route_->submitter.forget_leader();
+      return true;
+    }
+    return is_hopeless(is_sent);
+  }
+
+  void finish(log::Outcome outcome) override {
+    batch_.requests = std::move(outcome.requests);
+    if (outcome.kind != log::Outcome::Kind::Done) {
+      may_have_run_ = may_have_run_ || outcome.kind == log::Outcome::Kind::Unknown;
+      may_have_run_ && !may_repeat() ? fail(Outcome::Unknown) : run();
+      return;
+    }
+    if (is_fenced()) {
+      fail(Outcome::Unknown);
+      return;
+    }
+    std::size_t count = 0;
+    std::string_view reply;
+    const bool is_sound = for_each_in(outcome.replies, reply, [&] { ++count; });
+    if (!is_sound || count != batch_.size()) {
+      node_.messenger.report_malformed(MessageType::Log);
+      fail(Outcome::Unknown);
+      return;
+    }
+    node_.counters.leader_overwrites += batch_.overwrites;
+    done_({.replies = std::move(outcome.replies)});
+  }
+
+  void fail(Outcome outcome, std::string cause = {}) {
+    node_.counters.leader_overwrites += batch_.overwrites;
+    if (cause.empty() && lacks_writable_stores()) {
+      const std::string& own = node_.state.figures().write_refusal;
+      cause = "too many stores refuse writes" + (own.empty() ? "" : ": " + own);
+    }
+    if (cause.empty() && is_fenced()) {
+      cause = "this datacenter is fenced until it reaches another one";
+    }
+    results_.assign(batch_.size(), {outcome, cause});
+    answer();
+  }
+
+  void answer() {
+    BatchResult result{.stopped_at = stopped_at_};
+    for (const auto& [outcome, reply] : results_) {
+      Encoder(result.replies).put(reply);
+      result.outcomes.push_back(outcome == Outcome::NotExecuted && may_have_run_ ? Outcome::Unknown
+                                                                                 : outcome);
+    }
+    done_(std::move(result));
+  }
+
+  std::shared_ptr<Join> start_parts() {
+    results_.resize(batch_.size());
+    return Join::start([self = shared_from_this()](bool /*is_done*/) { self->answer(); });
+  }
+
+  void run_unordered() {
+    const std::string scope = encode(node_.environment.random());
+    const auto join = start_parts();
+    std::size_t index = 0;
+    LogRequest request;
+    for_each_in(batch_.requests, request, [&] {
+      node_.dispatcher.execute_unordered(
+          scope,
+          {.kind = static_cast<Operation::Kind>(request.kind),
+           .level = batch_.level,
+           .keys = {request.keys.begin(), request.keys.end()},
+           .command = std::string(request.command),
+           .runs_alone = true},
+          [this, at = index++, step = join->branch()](OperationResult&& result) {
+            results_[at] = std::move(result);
+            step(true);
+          });
+    });
+    join->close();
+  }
+
+  /// The batch stops at a request whose own keys are now in several ranges.
+  void split() {
+    std::map<const LogRange*, std::pair<RequestBatch, std::vector<std::size_t>>> parts;
+    std::size_t index = 0;
+    LogRequest request;
+    for_each_in(batch_.requests, request, [&] {
+      const LogRange* const range = range_of(request);
+      if (range == nullptr || stopped_at_) {
+        stopped_at_ = index;
+        return;
+      }
+      auto& [part, indexes] = parts[range];
+      part.level = batch_.level;
+      add_request(part, request);
+      indexes.push_back(index++);
+    });
+    const auto join = start_parts();
+    for (auto& [range, part] : parts) {
+      start_errand(
+          node_, std::move(part.first),
+          [this, indexes = std::move(part.second), step = join->branch()](BatchResult&& result) {
+            std::vector<OperationResult> results = unpack_results(result);
+            for (std::size_t i = 0; i < indexes.size(); ++i) {
+              results_[indexes[i]] = std::move(results[i]);
+            }
+            step(true);
+          });
+    }
+    join->close();
+  }
+
+  Node& node_;
+  RequestBatch batch_;
+  BatchHandler done_;
+  base::SteadyTime began_;
+  std::shared_ptr<const LogLayout> layout_;
+  const LogRange* range_ = nullptr;
+  Route* route_ = nullptr;  // Valid while it has the submission.
+  Demand demand_;
+  std::vector<OperationResult> results_;  // Only if the requests end separately.
+  std::optional<std::size_t> stopped_at_;
+
+  bool may_have_run_ = false;
+};
+
+}  // namespace
+
+void add_request(RequestBatch& batch, const LogRequest& request) {
+  Encoder(batch.requests).put(request);
+  const RequestTraits traits = examine(request).value_or(RequestTraits{});
+  std::uint32_t& writes =
+      request.kind == LogRequest::Kind::Overwrite ? batch.overwrites : batch.updates;
+  ++(traits.is_read ? batch.reads : writes);
+  batch.is_compound = batch.is_compound || traits.is_compound;
+}
+
+std::vector<OperationResult> unpack_results(const BatchResult& result) {
+  std::vector<OperationResult> results;
+  std::string reply;
+  for_each_in(result.replies, reply, [&] {
+    results.push_back(
+        {result.outcomes.empty() ? OperationResult::Outcome::Done : result.outcomes[results.size()],
+         reply});
+  });
+  return results;
+}
+
+void start_errand(Node& node, RequestBatch batch, BatchHandler done) {
+  std::make_shared<BatchErrand>(node, std::move(batch), std::move(done))->run();
+}
+
+void serve_forward(Node& node, const Forward& request, Respond<ForwardReply> respond) {
+  if (!node.courier.is_reachable() && !node.roster.others().empty()) {
+    respond(nullptr);  // The batch must not travel in a circle.
+    return;
+  }
+  RequestBatch batch{.level = request.level};
+  LogRequest one;
+  for_each_in(request.requests, one, [&] { add_request(batch, one); });
+  start_errand(node, std::move(batch),
+               [respond = std::move(respond)](BatchResult&& result) mutable {
+                 ForwardReply reply;
+                 for (OperationResult& each : unpack_results(result)) {
+                   reply.results.push_back(
+                       {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
+                 }
+                 respond(&reply);
+               });
+}
+
+}  // namespace kvferry::convergence

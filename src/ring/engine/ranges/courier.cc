@@ -1,0 +1,216 @@
+#include "ring/engine/ranges/courier.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/validation.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+/// A buffer that a large value has grown is freed instead of reused.
+constexpr std::size_t kFrameBytesKept = std::size_t{1} << 20;
+
+bool has_sound_content(const log::Submission& submission) {
+  const std::optional<RequestTraits> traits = examine(submission.requests);
+  return traits && (traits->is_read || !submission.is_read) &&
+         traits->is_compound == submission.is_compound &&
+         traits->has_watched_keys == submission.has_watched_keys;
+}
+
+bool has_sound_content(const log::Append& append) {
+  Effect effect;
+  bool is_sound = true;
+  const auto check = [&] {
+    is_sound = is_sound && effect.kind <= Effect::Kind::Opaque && !effect.keys.empty() &&
+               (effect.kind >= Effect::Kind::Update || effect.keys.size() == 1);
+  };
+  return std::ranges::all_of(append.entries, [&](const log::Entry& entry) {
+    return for_each_in(entry.effects, effect, check) && is_sound;
+  });
+}
+
+bool has_sound_content(const auto& /*message*/) {
+  return true;
+}
+
+}  // namespace
+
+std::optional<LogFrame> parse_log_frame(std::string_view payload) {
+  Decoder decoder(payload);
+  LogHeader header;
+  std::optional<log::Message> message =
+      decoder.get(header) ? log::parse_message(decoder.rest()) : std::nullopt;
+  if (!message || !std::visit([](const auto& body) { return has_sound_content(body); }, *message)) {
+    return std::nullopt;
+  }
+  return LogFrame{header, std::move(*message)};
+}
+
+bool Courier::is_prompt(NodeId id) const {
+  const Peer* const peer = node_.peers.find(id);
+  if (peer == nullptr || !peer->is_greeted || !peer->offers_logs) {
+    return false;
+  }
+  const base::Millis patience =
+      peer->is_local ? node_.settings.log.election_timeout : node_.settings.status_interval;
+  return !peer->asked_at || node_.environment.now() - *peer->asked_at <= patience;
+}
+
+std::vector<NodeId> Courier::unreached() const {
+  return node_.status_schedule.is_sparse() ? unreached_ : find_unreached();
+}
+
+std::vector<NodeId> Courier::find_unreached() const {
+  std::vector<NodeId> ids;
+  std::ranges::copy_if(node_.roster.others(), std::back_inserter(ids),
+                       [this](NodeId id) { return !is_prompt(id); });
+  return ids;
+}
+
+bool Courier::is_reachable() const {
+  return node_.roster.own().entry.standing == Standing::Member &&
+         std::ranges::any_of(node_.roster.others(), [this](NodeId id) {
+           const Peer* const peer = node_.peers.find(id);
+           return peer != nullptr && peer->has_connected;
+         });
+}
+
+/// Returns 0 if there is no way.
+NodeId Courier::next_hop(NodeId to) const {
+  if (is_prompt(to) && !suspected_until_.contains(to)) {
+    return to;
+  }
+  NodeId hop = node_.peers.is_up(to) ? to : 0;
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (id != to && status != nullptr && status->log && is_prompt(id) &&
+        std::ranges::count(status->log->unreached, to) == 0) {
+      hop = id;
+      if (node_.peers.find(id)->is_local) {
+        break;
+      }
+    }
+  }
+  return hop;
+}
+
+void Courier::send(const Stamp& ballot, NodeId to, const log::Message& message) {
+  LogHeader header{.sender = node_.self(), .receiver = to, .ballot = ballot};
+  if (to == node_.self()) {
+    local_.push_back({header, message});
+    wake();
+    return;
+  }
+  const NodeId hop = next_hop(to);
+  node_.status_schedule.watch(hop);
+  header.suspects_link = hop != to && !is_prompt(to);
+  bytes_.clear();
+  Encoder(bytes_).put(header);
+  log::append_message(bytes_, message);
+  const auto* const submission = std::get_if<log::Submission>(&message);
+  if ((hop == 0 || !node_.network.post(hop, bytes_)) && submission != nullptr) {
+    send(ballot, node_.self(),
+         log::Answer{.number = submission->id.number, .kind = log::Answer::Kind::Refused});
+  }
+  if (bytes_.capacity() > kFrameBytesKept) {
+    std::string().swap(bytes_);
+  }
+}
+
+void Courier::on_post(std::string_view payload) {
+  std::optional<LogFrame> frame = parse_log_frame(payload);
+  if (!frame) {
+    node_.messenger.report_malformed(MessageType::Log);
+    return;
+  }
+  const LogHeader& header = frame->header;
+  if (header.receiver != node_.self()) {
+    if (is_prompt(header.receiver)) {
+      node_.status_schedule.watch(header.receiver);
+      node_.network.post(header.receiver, payload);
+    }
+  } else if (node_.logs.is_on() && node_.roster.find(header.sender) != nullptr) {
+    if (header.suspects_link) {
+      suspected_until_[header.sender] =
+          node_.environment.now() + node_.settings.log.election_timeout;
+    }
+    deliver(std::move(*frame));
+  }
+}
+
+/// A log belongs to one epoch, so its ballot is enough to keep epochs apart.
+void Courier::deliver(LogFrame frame) {
+  const Stamp& ballot = frame.header.ballot;
+  if (std::holds_alternative<log::Answer>(frame.message) ||
+      std::holds_alternative<log::LeaderNews>(frame.message)) {
+    node_.dispatcher.on_message(ballot, std::move(frame.message));
+  } else if (const auto* const turn = std::get_if<log::Turn>(&frame.message)) {
+    if (!node_.dispatcher.waits().call(turn->ticket)) {
+      send(ballot, frame.header.sender, log::Withdrawal{turn->ticket});
+    }
+  } else if (RangeReplica* const replica = node_.logs.find(ballot)) {
+    replica->on_message(frame.header.sender, std::move(frame.message));
+  } else if (const auto* const submission = std::get_if<log::Submission>(&frame.message)) {
+    send(ballot, submission->id.coordinator,
+         log::Answer{.number = submission->id.number, .kind = log::Answer::Kind::Refused});
+  }
+}
+
+void Courier::wake() {
+  if (!std::exchange(is_awake_, true)) {
+    node_.environment.after(base::Millis(0), [this] { pump(); });
+  }
+}
+
+void Courier::pump() {
+  do {
+    node_.dispatcher.pump();
+    delivering_.swap(local_);
+    for (LogFrame& frame : delivering_) {
+      deliver(std::move(frame));
+    }
+    delivering_.clear();
+    node_.logs.pump();
+    node_.dispatcher.pump();
+  } while (!local_.empty());
+  is_awake_ = false;
+}
+
+void Courier::step() {
+  review_links();
+  keep_ticking();
+}
+
+void Courier::review_links() {
+  if (std::vector<NodeId> ids = find_unreached(); ids != unreached_) {
+    unreached_ = std::move(ids);
+    node_.dispatcher.resend();
+    node_.status_schedule.on_reach_changed();
+  }
+}
+
+void Courier::keep_ticking() {
+  if (!is_ticking_ &&
+      (node_.logs.is_on() || node_.status_schedule.is_sparse() || !node_.dispatcher.is_idle())) {
+    is_ticking_ = true;
+    node_.environment.after(node_.settings.log.repeat_interval, [this] { tick(); });
+  }
+}
+
+void Courier::tick() {
+  is_ticking_ = false;
+  std::erase_if(suspected_until_,
+                [this](const auto& one) { return one.second <= node_.environment.now(); });
+  node_.logs.tick();
+  node_.dispatcher.tick();
+  // Time alone changes a link only while a reply is late. All other changes wake the node.
+  if (!node_.status_schedule.is_sparse() || node_.membership.has_late_exchange()) {
+    review_links();
+  }
+  keep_ticking();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,70 @@
+// Courier: carries the messages of all logs between their replicas and the coordinators, and runs
+// both once per event-loop iteration in which something has happened.
+//
+// If a node does not answer, its messages go through a third one, so a range keeps serving every
+// node that reaches a majority.
+//
+// Lifetime: The Node owns it.
+// Threads:  one.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ring/log/messages.h"
+#include "ring/model/messages.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+struct LogFrame {
+  LogHeader header{};
+  log::Message message{};
+};
+
+/// Also checks the requests and effects. Returns nothing for a malformed payload.
+std::optional<LogFrame> parse_log_frame(std::string_view payload);
+
+class Courier {
+ public:
+  explicit Courier(Node& node) : node_(node) {}
+
+  /// `to` may be this node, which receives the message later.
+  void send(const Stamp& ballot, NodeId to, const log::Message& message);
+  void on_post(std::string_view payload);
+  /// Steps the replicas and the coordinators at the end of this event-loop iteration.
+  void wake();
+  /// Starts the timer if the ring has logs. The Node calls it whenever it wakes.
+  void step();
+  /// Returns the members that this node has no working connection to. In a large ring they are
+  /// those of the last step, because each Status needs them.
+  std::vector<NodeId> unreached() const;
+  /// Whether other members connect to this node, which they need to send it messages.
+  bool is_reachable() const;
+
+ private:
+  bool is_prompt(NodeId id) const;
+  std::vector<NodeId> find_unreached() const;
+  void review_links();
+  void keep_ticking();
+  NodeId next_hop(NodeId to) const;
+  void deliver(LogFrame frame);
+  void pump();
+  void tick();
+
+  Node& node_;
+  std::vector<LogFrame> local_;
+  std::vector<LogFrame> delivering_;
+  std::string bytes_;
+  std::vector<NodeId> unreached_;
+  /// The sender of a relayed message suspects the link, so the answers go the same way for a while.
+  std::map<NodeId, base::SteadyTime> suspected_until_;
+  bool is_awake_ = false;
+  bool is_ticking_ = false;
+};
+
+}  // namespace kvferry::convergence

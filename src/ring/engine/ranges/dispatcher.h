@@ -1,0 +1,88 @@
+// Dispatcher: the coordinator's side of all requests. It decides whether a log serves them, and
+// keeps one Submitter for each log that this node's clients use.
+//
+// Lifetime: The Node owns it.
+// Threads:  one.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "ring/engine/key_locks.h"
+#include "ring/engine/operation.h"
+#include "ring/engine/ranges/log_layout.h"
+#include "ring/engine/ranges/waits.h"
+#include "ring/log/submitter.h"
+#include "ring/topology/bucket_types.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// The way to one log. While a range has none, its requests wait in a route with the zero ballot.
+class Route final : private log::Outbox {
+ public:
+  Route(Node& node, const LogRange& range, const Stamp& ballot_in);
+  virtual ~Route() = default;
+
+  const Stamp ballot;
+  log::Submitter submitter;
+  std::optional<base::SteadyTime> retired_at;  // Since when the range has had another log.
+  bool is_touched = false;
+
+ private:
+  void send(NodeId to, const log::Message& message) override;
+
+  Node& node_;
+};
+
+class Dispatcher {
+ public:
+  explicit Dispatcher(Node& node) : node_(node), waits_(node) {}
+
+  /// Both are as in Engine, but count nothing.
+  void execute(Operation operation, OperationHandler done);
+  void submit(RequestBatch batch, BatchHandler done);
+  /// Runs a request with protocol 1, after the earlier ones of its keys that have the same `scope`.
+  void execute_unordered(const std::string& scope, Operation operation, OperationHandler done);
+
+  Waits& waits() noexcept { return waits_; }
+
+  /// `range` belongs to the present layout. The route lives as long as it has submissions.
+  Route& route_of(const LogRange& range);
+  /// Makes the next pump() send the route's submissions.
+  void touch(Route& route);
+  /// Whether a majority of `voters` is up and answers promptly.
+  bool has_majority(std::span<const NodeId> voters) const;
+  /// Whether another datacenter than that of the logs orders the bucket's keys.
+  bool is_unlogged(const ring::BucketType& bucket) const;
+
+  /// `message` is an Answer or LeaderNews.
+  void on_message(const Stamp& ballot, log::Message message);
+  /// Follows the logs that the owners have announced. The Node calls it whenever it wakes.
+  void step();
+  void tick();
+  void pump();
+  void resend();
+  bool is_idle() const noexcept { return routes_.empty() && retired_.empty(); }
+
+ private:
+  void run_protocol_1(Operation operation, OperationHandler done);
+  Stamp latest_ballot(const LogRange& range) const;
+  void review(Route& route);
+
+  Node& node_;
+  std::map<std::uint64_t, std::unique_ptr<Route>> routes_;  // By shape.
+  std::vector<std::unique_ptr<Route>> retired_;
+  std::multimap<Stamp, Route*> by_ballot_;
+  std::vector<Route*> touched_;
+  Stamp epoch_;
+  base::SteadyTime probe_at_{};
+  KeyLocks turns_;
+  Waits waits_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,63 @@
+// Executor: runs a leader's jobs on this node's store, and keeps the index of records current.
+//
+//   inspect watched keys --> flatten compound requests --> execute --> fold their replies
+//
+// For plain requests only the third step runs.
+//
+// Lifetime: `done` must keep it alive.
+// Threads:  one.
+#pragma once
+
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "ring/engine/ranges/waitlist.h"
+#include "ring/log/ports.h"
+#include "ring/model/store.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// A watched key that expires within this time counts as changed, because it may be gone when the
+/// transaction runs.
+inline constexpr base::Millis kWatchExpiryMargin{5};
+
+class Executor {
+ public:
+  Executor(Node& node, const Stamp& ballot, std::uint64_t slot, Waitlist& waitlist);
+
+  /// Fills in the entries and the outcome of `work`, and calls `done` after this has returned. The
+  /// outcome means nothing if the store has closed.
+  void run(log::Work& work, bool is_forced, base::Callback<void()> done);
+
+ private:
+  void find_watched_keys();
+  const KeyState& state_of(std::string_view key) const;
+  bool has_changed(std::string_view watched) const;
+  std::string flatten(std::string_view requests) const;
+  std::string fold(std::string_view requests, std::string_view replies) const;
+  std::string fold_one(const LogRequest& request, Decoder& replies) const;
+  void execute(base::Callback<void()> done);
+  void on_executed(LogExecuted executed);
+
+  Node& node_;
+  Stamp ballot_;
+  std::uint64_t slot_;
+  std::uint64_t generation_;
+  Waitlist& waitlist_;
+
+  // Of the present work.
+  log::Work* work_ = nullptr;
+  bool is_forced_ = false;
+  std::vector<std::string> watched_;  // Sorted.
+  std::vector<KeyState> states_;      // Of `watched_`.
+  std::deque<std::string> flattened_;
+  std::vector<LogStep> steps_;
+  log::Marks marks_;
+  std::string marks_bytes_;
+  Effect effect_;
+};
+
+}  // namespace kvferry::convergence

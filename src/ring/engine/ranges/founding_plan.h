@@ -1,0 +1,51 @@
+// FoundingPlan: the data with which a new log of a range begins, given a survey of the replicas.
+//
+// At each place, that is the data of the highest position in the latest earlier log. Enough of that
+// log's voters must have answered, so that one of them has every committed entry, and the rest can
+// commit no more. If there is no such log, or its stores have lost data, the founder merges the
+// highest version of each key instead. That loses nothing, but may revive part of a failed write.
+//
+// Threads: pure functions.
+#pragma once
+
+#include <map>
+#include <set>
+#include <vector>
+
+#include "ring/model/messages.h"
+#include "ring/model/settings.h"
+
+namespace kvferry::convergence {
+
+struct Census {
+  NodeId founder = 0;
+  PlaceSet places{};
+  std::vector<NodeId> voters{};  // Of the new log.
+  std::map<NodeId, SurveyReply> replies{};
+  /// The members that may have voted in a log, have not answered, and may return with data.
+  std::set<NodeId> absent{};
+  /// The nodes that were removed without `force`. They may be alive, with writes that others lack.
+  std::set<NodeId> removed{};
+  std::map<NodeId, Stamp> incarnations{};  // Of the voters.
+  // These are empty except during a failover.
+  /// By datacenter, the owners that may be running a log of which no other datacenter knows.
+  std::map<std::uint32_t, std::vector<NodeId>> former_voters{};
+  std::set<NodeId> abandoned{};  // The entries that only these members have are given up.
+};
+
+struct FoundingPlan {
+  struct Source {
+    NodeId node = 0;
+    PlaceSet places{};
+    bool is_exact = false;  // The founder takes its versions even where they are lower.
+  };
+
+  NodeId awaited = 0;  // If set, the log cannot be founded without this node.
+  std::vector<Source> sources{};
+  std::vector<NodeId> heirs{};
+  bool is_merged = false;
+};
+
+FoundingPlan plan_founding(const Census& census, const Settings& settings);
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,77 @@
+#include "ring/engine/ranges/log_layout.h"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include "ring/model/codec.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+/// Each rack prefers to lead an equal share of the ring. A range goes by its middle, which no
+/// change to other ranges can move.
+std::vector<Owner> seats_of(const Layout& layout, const Range& range, std::uint32_t datacenter) {
+  std::vector<Owner> seats = range.leaders;
+  std::ranges::stable_sort(seats, {}, [&](const Owner& owner) {
+    return std::pair(owner.datacenter != datacenter,
+                     std::string_view(layout.ring().racks()[owner.rack].name));
+  });
+  const PlaceSet::Interval widest =
+      std::ranges::max(range.places.intervals(), {},
+                       [](const PlaceSet::Interval& one) { return one.last - one.first; });
+  const std::uint32_t racks = layout.rack_count(datacenter);
+  const std::uint64_t share = layout.ring().arcs().back().last / racks;
+  const auto preferred =
+      static_cast<std::ptrdiff_t>(std::midpoint(widest.first, widest.last) / share % racks);
+  std::rotate(seats.begin(), seats.begin() + preferred, seats.begin() + racks);
+  return seats;
+}
+
+}  // namespace
+
+LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in, std::string ordering_datacenter_in,
+                     const Stamp& stamp_in)
+    : layout(std::move(layout_in)),
+      ordering_datacenter(std::move(ordering_datacenter_in)),
+      stamp(stamp_in),
+      hash(hash_bytes(encode(stamp), layout->hash())) {
+  const auto datacenters = layout->datacenters();
+  const bool is_unnamed =
+      ordering_datacenter.empty() || ordering_datacenter == ring::kLocalOrdering;
+  const auto ordering = std::ranges::find_if(datacenters, [&](const ring::Ring::Datacenter& one) {
+    return is_unnamed ? datacenters.size() == 1 : one.name == ordering_datacenter;
+  });
+  if (ordering == datacenters.end()) {
+    return;
+  }
+  datacenter = static_cast<std::uint32_t>(ordering - datacenters.begin());
+  is_local = layout->ranges().front().local_datacenter() == datacenter;
+  // A log outlasts changes to other ranges, which may renumber the datacenters.
+  const auto rank_by_name = [&](std::uint32_t index) {
+    return static_cast<std::uint32_t>(std::ranges::count_if(
+        datacenters, [&](const auto& other) { return other.name < datacenters[index].name; }));
+  };
+  for (const Range& range : layout->ranges()) {
+    LogRange& logged = ranges.emplace_back(
+        LogRange{.range = &range, .seats = seats_of(*layout, range, datacenter)});
+    logged.group.ordering_datacenter = rank_by_name(datacenter);
+    std::string shape = encode(range.places);
+    for (const Owner& owner : logged.seats) {
+      shape += encode(owner.id);
+      logged.group.members.push_back({owner.id, rank_by_name(owner.datacenter)});
+      if (owner.datacenter == datacenter) {
+        logged.voters.push_back(owner.id);
+      }
+    }
+    logged.shape = hash_bytes(shape + encode(logged.voters) + encode(stamp));
+  }
+}
+
+const LogRange* LogLayout::find(std::uint64_t shape) const {
+  const auto found = std::ranges::find(ranges, shape, &LogRange::shape);
+  return found == ranges.end() ? nullptr : &*found;
+}
+
+}  // namespace kvferry::convergence

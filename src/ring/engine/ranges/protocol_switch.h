@@ -1,0 +1,49 @@
+// ProtocolSwitch: moves a ring from protocol 1 to the logs once all its members can.
+//
+// A node of protocol 1 rejects a Status with further fields, and ignores the incarnations of
+// unknown nodes. The offer of protocol 2 therefore travels as the incarnation of a node that does
+// not exist.
+//
+// Lifetime: The Node owns it.
+// Threads:  one.
+#pragma once
+
+#include <cstddef>
+
+#include "ring/engine/operation.h"
+#include "ring/model/messages.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+class ProtocolSwitch {
+ public:
+  explicit ProtocolSwitch(Node& node) : node_(node) {}
+
+  /// Adds the offer, and the LogStatus if the receiver understands it.
+  void extend(NodeId receiver, Status& status) const;
+  /// Takes the offer out of a peer's status. After the switch, a peer without one counts as down.
+  void absorb(NodeId sender, Status& status);
+  /// The Node calls it whenever it wakes.
+  void step();
+  /// Returns `done`, for which the switch waits if it has not begun yet.
+  OperationHandler await(OperationHandler done);
+
+  /// Whether no member that can be reached still runs requests from before the switch.
+  bool has_ring_switched() const;
+  /// Whether all members offer protocol 2, so that the switch will happen by itself.
+  bool is_offered_by_all() const;
+
+ private:
+  LogPhase phase() const;
+  bool is_binding() const;
+  bool can_switch() const;
+  void enter(LogPhase phase);
+
+  Node& node_;
+  std::size_t awaited_ = 0;
+  bool could_switch_ = false;
+};
+
+}  // namespace kvferry::convergence

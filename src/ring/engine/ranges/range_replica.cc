@@ -1,0 +1,285 @@
+#include "ring/engine/ranges/range_replica.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/ranges/tenures.h"
+#include "ring/engine/repair/round.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+bool is_past_deadline(const Node& node, const log::Submission& submission) {
+  if (submission.deadline_unix_ms <= 0 || submission.id.coordinator == node.self()) {
+    return false;
+  }
+  const Peer* const peer = node.peers.find(submission.id.coordinator);
+  return peer != nullptr && peer->clock_base_ms
+             ? node.clock.base_of(submission.deadline_unix_ms) < *peer->clock_base_ms
+             : submission.deadline_unix_ms < node.clock.unix_ms();
+}
+
+}  // namespace
+
+RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& range,
+                           const log::Tuning& tuning)
+    : node_(node),
+      charter_(tenure.charter),
+      places_(tenure.places),
+      slot_(tenure.slot),
+      generation_(node.state.generation()),
+      log_({.group = range.group,
+            .self = range.group.find(node.self()).value_or(0),
+            .tuning = tuning,
+            .marks = parse_marks(tenure.marks),
+            .seed = node.environment.random()},
+           *this, *this, node.counters, node.environment.now()),
+      applier_(node, charter_.ballot, slot_,
+               [&node, ballot = charter_.ballot] {
+                 if (RangeReplica* const replica = node.logs.find(ballot)) {
+                   replica->log().on_fetched();
+                   replica->touch();
+                 }
+               }),
+      waitlist_(
+          [this](NodeId coordinator, std::uint64_t ticket) {
+            send(coordinator, log::Turn{ticket});
+            return coordinator == node_.self() || node_.peers.is_responsive(coordinator);
+          },
+          [this](log::Submission&& submission) {
+            const NodeId from = submission.id.coordinator;
+            log_.on_message(from, std::move(submission), node_.environment.now());
+          }),
+      executor_(node, charter_.ballot, slot_, waitlist_) {}
+
+bool RangeReplica::is_running() const {
+  return !is_stopped_ && node_.state.is_current(generation_);
+}
+
+void RangeReplica::stop() {
+  log_.drop_roles();
+  is_stopped_ = true;
+  forget_leader();
+}
+
+void RangeReplica::send(NodeId to, const log::Message& message) {
+  if (is_running()) {
+    node_.courier.send(charter_.ballot, to, message);
+  }
+}
+
+void RangeReplica::touch() {
+  is_touched_ = true;
+  node_.courier.wake();
+}
+
+void RangeReplica::on_message(NodeId from, log::Message message) {
+  auto* const submission = std::get_if<log::Submission>(&message);
+  if (submission != nullptr && is_past_deadline(node_, *submission)) {
+    submission->term = 0;  // No leader accepts term 0.
+  }
+  if (const auto* const withdrawal = std::get_if<log::Withdrawal>(&message)) {
+    waitlist_.withdraw(from, withdrawal->ticket);
+  } else if (submission == nullptr || !log_.is_leader()) {
+    log_.on_message(from, std::move(message), node_.environment.now());
+  } else if (submission->needs.empty()) {
+    waitlist_.on_submission(std::move(*submission), node_.environment.now());
+  } else {
+    fetch_needs(from, std::move(*submission));
+    return;
+  }
+  touch();
+}
+
+void RangeReplica::fetch_needs(NodeId from, log::Submission submission) {
+  std::vector<Record> needs = std::exchange(submission.needs, {});
+  const NodeId home = submission.home;
+  node_.puller.catch_up(
+      std::move(needs), home, RepairCause::Write,
+      [self = shared_from_this(), from, held = std::move(submission)](bool has_all) mutable {
+        held.term = has_all ? held.term : 0;
+        self->on_message(from, std::move(held));
+      });
+}
+
+void RangeReplica::step() {
+  if (!std::exchange(is_touched_, false) || !is_running()) {
+    return;
+  }
+  waitlist_.step(node_.environment.now());
+  log_.step(node_.environment.now());
+  if (log_.is_holding_back() && !std::exchange(has_timer_, true)) {
+    node_.environment.after(node_.settings.log.spare_interval, [self = shared_from_this()] {
+      self->has_timer_ = false;
+      self->touch();
+    });
+  }
+  const std::pair state(log_.news().leader, log_.marks().standing);
+  if (state.first == node_.self() && announced_.first != state.first) {
+    node_.log(base::LogLevel::Info, "this node now leads a range",
+              {{"range", name_of(places_)}, {"term", std::to_string(log_.marks().term)}});
+  }
+  if (std::exchange(announced_, state) != state) {
+    node_.wake();
+  }
+}
+
+bool RangeReplica::needs_full_stores() const {
+  std::size_t full = 0;
+  std::size_t writable = 0;
+  for (const NodeId voter : charter_.voters) {
+    if (node_.peers.is_responsive(voter)) {
+      ++(node_.peers.refuses_writes(voter) ? full : writable);
+    }
+  }
+  return full != 0 && writable < log_.group().majority();
+}
+
+/// A leader that lacks an unordered write would replace it with its next update of that key.
+bool RangeReplica::may_miss_unordered_writes() const {
+  return !log_.is_leader() && std::ranges::any_of(charter_.voters, [this](NodeId voter) {
+    const Status* const status = node_.peers.status(voter);
+    return status != nullptr && status->log && !node_.anti_entropy.has_compared(voter) &&
+           status->log->latest_unordered > node_.state.get().synced.time;
+  });
+}
+
+void RangeReplica::review() {
+  is_forced_ = needs_full_stores();
+  log_.set_may_lead(!node_.membership.avoids_leading() && node_.replica.is_full() == is_forced_ &&
+                    !may_miss_unordered_writes());
+  continue_copy();
+  touch();
+}
+
+void RangeReplica::begin(log::Work& work) {
+  if (!work.saves_marks) {
+    execute(work);
+    return;
+  }
+  node_.turnstile.enter(Turnstile::Side::Logs, [this, self = shared_from_this(), &work] {
+    if (node_.exports.empty()) {
+      store(work);
+    } else {
+      node_.exports.before_work(charter_.ballot, work, [self, &work](bool) { self->store(work); });
+    }
+  });
+}
+
+void RangeReplica::store(log::Work& work) {
+  if (!node_.state.is_current(generation_)) {
+    node_.turnstile.leave();
+  } else if (work.jobs.empty()) {
+    applier_.run(weak_from_this(), work, is_forced_, [this, &work] { on_applied(work); });
+  } else {
+    execute(work);
+  }
+}
+
+void RangeReplica::execute(log::Work& work) {
+  executor_.run(work, is_forced_, [self = shared_from_this(), &work] { self->end(work); });
+}
+
+/// A full store would wait forever for the deletes that follow a rejected entry. A copy gets them.
+void RangeReplica::on_applied(log::Work& work) {
+  using Outcome = log::Work::Outcome;
+  const base::SteadyTime now = node_.environment.now();
+  if (work.outcome != Outcome::Rejected || work.entries.empty() || is_forced_) {
+    rejected_since_.reset();
+  } else if (!rejected_since_) {
+    rejected_since_ = now;
+  } else if (copy_ == nullptr && now - *rejected_since_ > node_.settings.status_interval) {
+    work.outcome = Outcome::Diverged;
+  }
+  if (work.outcome == Outcome::Done && !work.entries.empty()) {
+    applied_time_ = work.entries.back().time;
+  }
+  // The work may have asked its leader for keys after the term had ended.
+  if (work.marks.term != log_.marks().term) {
+    applier_.forget_fetched();
+  }
+  is_checked_ = is_checked_ || work.outcome == Outcome::Ahead;
+  end(work);
+}
+
+void RangeReplica::end(const log::Work& work) {
+  const bool is_inside = work.saves_marks;
+  if (is_inside) {
+    node_.exports.after_work(charter_.ballot, work);
+  }
+  if (node_.state.is_current(generation_)) {
+    log_.on_stored(node_.environment.now());
+    is_stopped_ ? node_.wake() : touch();
+  }
+  if (is_inside) {
+    node_.turnstile.leave();
+  }
+}
+
+void RangeReplica::copy(NodeId leader, std::uint64_t time) {
+  copy_source_ = leader;
+  applied_time_ = time;
+  if (log_.marks().position != log::Position{} && copy_throttle_.allows(node_.environment.now())) {
+    node_.log(
+        base::LogLevel::Notice,
+        "the leader's log cannot continue this replica's data, so it copies the keys that differ",
+        {{"range", name_of(places_)}, {"leader", node_.name(leader)}});
+  }
+  node_.wake();
+}
+
+/// A recovery comes first, because it also finds values and records that the store has lost singly.
+void RangeReplica::continue_copy() {
+  if (copy_source_ == 0 || copy_ != nullptr || !copy_retry_.is_due(node_.environment.now()) ||
+      !is_running() || !node_.records.is_valid() || !node_.state.get().complete.contains(places_)) {
+    return;
+  }
+  is_checked_ = true;
+  copy_ = std::make_shared<LogCopy>(
+      LogCopy{.ballot = charter_.ballot,
+              .is_exact = node_.settings.has(Safeguard::ReplaceHigherVersions),
+              .origin = origin_of(charter_.ballot, log_.marks().term),
+              .term = log_.marks().term});
+  const auto on_round = [this, self = shared_from_this(), round = copy_](bool is_done) {
+    if (round->is_cancelled) {
+      return;
+    }
+    copy_.reset();
+    if (is_done) {
+      copy_source_ = 0;
+      copy_retry_.reset();
+      const std::uint64_t unordered = node_.records.latest_unordered();
+      log_.on_copied(unordered > node_.state.get().horizon.time ? unordered : 0);
+      touch();
+    } else {
+      copy_retry_.on_failure(node_.environment.now());
+    }
+  };
+  // Once this has passed the turnstile, no install from before the copy is in flight.
+  node_.turnstile.enter(Turnstile::Side::Logs,
+                        [this, on_round, round = copy_, source = copy_source_] {
+                          round->time_max = applied_time_;
+                          node_.turnstile.leave();
+                          run_log_copy(node_, source, places_, round, on_round);
+                        });
+}
+
+void RangeReplica::forget_leader() {
+  if (copy_ != nullptr) {
+    std::exchange(copy_, nullptr)->is_cancelled = true;
+  }
+  copy_source_ = 0;
+  is_checked_ = false;
+  applier_.forget_fetched();
+  for (const log::SubmissionId& id : waitlist_.clear()) {
+    send(id.coordinator, log::Answer{.number = id.number, .kind = log::Answer::Kind::Refused});
+  }
+}
+
+bool RangeReplica::takes_logged_versions() const {
+  return !is_checked_ && log_.is_marked_copying();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,91 @@
+// RangeReplica: joins the state machine of one log to this node's store and to the other nodes.
+//
+// Lifetime: RangeLogs and the callbacks in flight share it. It does nothing after stop(), or once
+//           the store has closed or lost data.
+// Threads:  one.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "ring/engine/ranges/applier.h"
+#include "ring/engine/ranges/executor.h"
+#include "ring/engine/ranges/log_layout.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/log/replica.h"
+
+namespace kvferry::convergence {
+
+class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
+                           private log::Storage,
+                           private log::Outbox {
+ public:
+  RangeReplica(Node& node, const Tenure& tenure, const LogRange& range, const log::Tuning& tuning);
+  virtual ~RangeReplica() = default;
+
+  const Charter& charter() const noexcept { return charter_; }
+  const PlaceSet& places() const noexcept { return places_; }
+  log::Replica& log() noexcept { return log_; }
+  const log::Replica& log() const noexcept { return log_; }
+
+  void on_message(NodeId from, log::Message message);
+  void on_unordered_write(std::string_view key) { waitlist_.on_written(key); }
+  /// Decides whether the replica should lead, and starts a copy that has had to wait.
+  void review();
+  /// Makes the next step() do something.
+  void touch();
+  void step();
+  /// An operation of the store that has begun still ends, and moves the position.
+  void stop();
+  void resume() noexcept { is_stopped_ = false; }
+
+  bool is_running() const;
+  /// Whether repair may install versions of the log, because a later copy will check them.
+  bool takes_logged_versions() const;
+
+ private:
+  void send(NodeId to, const log::Message& message) override;
+  void begin(log::Work& work) override;
+  void copy(NodeId leader, std::uint64_t time) override;
+  void forget_leader() override;
+
+  /// Whether the voters have no majority without a full store. One of those should then lead, so
+  /// that it refuses further growth, and the others must take what it accepts.
+  bool needs_full_stores() const;
+  bool may_miss_unordered_writes() const;
+  void fetch_needs(NodeId from, log::Submission submission);
+  /// Runs work that saves marks, inside the turnstile.
+  void store(log::Work& work);
+  void execute(log::Work& work);
+  void on_applied(log::Work& work);
+  void end(const log::Work& work);
+  void continue_copy();
+
+  Node& node_;
+  Charter charter_;
+  PlaceSet places_;
+  std::uint64_t slot_;
+  std::uint64_t generation_;
+  log::Replica log_;
+  Applier applier_;
+  Waitlist waitlist_;
+  Executor executor_;
+
+  NodeId copy_source_ = 0;          // Set while a copy is wanted.
+  std::uint64_t applied_time_ = 0;  // That of the last entry.
+  std::shared_ptr<LogCopy> copy_;   // Set while a round is running.
+  RetryTimer copy_retry_;
+  std::optional<base::SteadyTime> rejected_since_;
+  base::LogThrottle copy_throttle_;
+
+  std::pair<NodeId, log::Standing> announced_{};
+  bool is_checked_ = false;  // The replica can become current without a further round.
+  bool is_forced_ = false;
+  bool is_touched_ = false;
+  bool has_timer_ = false;
+  bool is_stopped_ = false;
+};
+
+}  // namespace kvferry::convergence

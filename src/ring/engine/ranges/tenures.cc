@@ -1,0 +1,121 @@
+#include "ring/engine/ranges/tenures.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "ring/model/codec.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+bool are_earlier_marks(const log::Marks& left, const log::Marks& right) {
+  return std::tie(left.position, left.term) < std::tie(right.position, right.term);
+}
+
+template <typename Holder>
+void take_places(std::vector<Holder>& holders, const PlaceSet& places) {
+  for (Holder& holder : holders) {
+    holder.places = holder.places.without(places);
+  }
+  std::erase_if(holders, [](const Holder& holder) { return holder.places.empty(); });
+}
+
+}  // namespace
+
+log::Marks parse_marks(std::string_view bytes) {
+  log::Marks marks;
+  return decode(bytes, marks) && marks.is_well_formed() ? marks : log::Marks{};
+}
+
+/// If the servers of a pool disagree, the last operation has reached only some of them. The replica
+/// has confirmed nothing of it, and its data is a mixture.
+void load_marks(LogState& state, std::span<const StoredMarks> stored) {
+  for (Tenure& tenure : state.tenures) {
+    std::optional<log::Marks> found;
+    for (const auto& [slot, bytes] : stored) {
+      if (slot != tenure.slot) {
+        continue;
+      }
+      log::Marks marks = parse_marks(bytes.empty() ? tenure.marks : bytes);
+      if (found) {
+        const log::Standing least =
+            marks.position == found->position ? log::Standing::Current : log::Standing::Copying;
+        const log::Standing standing = std::max({least, marks.standing, found->standing});
+        marks = std::min(marks, *found, are_earlier_marks);
+        marks.standing = standing;
+      }
+      found = std::move(marks);
+    }
+    if (found) {
+      tenure.marks = encode(*found);
+    }
+  }
+}
+
+Stamp fence_at(const LogState& state, const PlaceSet& places) {
+  Stamp highest;
+  for (const Fence& fence : state.fences) {
+    highest = fence.ballot > highest && fence.places.overlaps(places) ? fence.ballot : highest;
+  }
+  return highest;
+}
+
+void raise_fence(LogState& state, const PlaceSet& places, const Stamp& ballot) {
+  take_places(state.fences, places);
+  state.fences.push_back({ballot, places});
+}
+
+bool may_join(const LogState& state, const Charter& charter, const PlaceSet& places) {
+  return !charter.ballot.is_zero() && std::ranges::none_of(state.tenures, [&](const Tenure& one) {
+    return one.charter.ballot == charter.ballot;
+  }) && charter.ballot >= fence_at(state, places);
+}
+
+/// A loss of data removes all fences and tenures. So a node that still has the founder's fence, or
+/// an intact replica of an earlier log, cannot have forgotten a vote in this one.
+void join_log(LogState& state, NodeId self, Tenure tenure) {
+  const Charter& charter = tenure.charter;
+  const bool has_promised = fence_at(state, tenure.places) == charter.ballot;
+  const bool is_intact = std::ranges::any_of(state.tenures, [&](const Tenure& earlier) {
+    return earlier.places.overlaps(tenure.places) &&
+           parse_marks(earlier.marks).standing < log::Standing::Emptied;
+  });
+  log::Marks marks{.time = charter.ballot.time};
+  if (has_promised && std::ranges::count(charter.heirs, self) != 0) {
+    marks.standing = log::Standing::Current;
+  } else if (has_promised || is_intact) {
+    marks.standing = log::Standing::Copying;
+  } else if (std::ranges::count(charter.voters, self) == 0) {
+    marks.standing = log::Standing::Emptied;
+  }
+  tenure.marks = encode(marks);
+  raise_fence(state, tenure.places, charter.ballot);
+  take_places(state.tenures, tenure.places);
+  state.tenures.push_back(std::move(tenure));
+}
+
+void mark_inexact(LogState& state, const PlaceSet& places) {
+  std::vector<Tenure> parts;
+  for (const Tenure& tenure : state.tenures) {
+    if (tenure.places.overlaps(places)) {
+      log::Marks marks = parse_marks(tenure.marks);
+      marks.standing = std::max(marks.standing, log::Standing::Copying);
+      parts.push_back({.charter = tenure.charter,
+                       .places = tenure.places.intersection(places),
+                       .marks = encode(marks)});
+    }
+  }
+  take_places(state.tenures, places);
+  state.tenures.insert(state.tenures.end(), parts.begin(), parts.end());
+}
+
+void drop_tenures(LogState& state, const PlaceSet& places) {
+  take_places(state.tenures, places);
+  // The node must not join those logs again, since it has forgotten its votes in them.
+  const Stamp fence = fence_at(state, places);
+  raise_fence(state, places, {.time = fence.time + 1});
+}
+
+}  // namespace kvferry::convergence

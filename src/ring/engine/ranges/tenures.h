@@ -1,0 +1,35 @@
+// The rules by which a node's LogState changes: joining a log, ending one, and fences.
+//
+// Threads: pure functions.
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include "ring/log/entry.h"
+#include "ring/model/log_state.h"
+#include "ring/model/store.h"
+
+namespace kvferry::convergence {
+
+/// Damaged marks are those of a replica that has lost its data.
+log::Marks parse_marks(std::string_view bytes);
+
+/// Takes in the marks that a store has found when it opened.
+void load_marks(LogState& state, std::span<const StoredMarks> stored);
+
+/// Returns the highest ballot of a fence at any of `places`.
+Stamp fence_at(const LogState& state, const PlaceSet& places);
+/// `ballot` must be at least fence_at().
+void raise_fence(LogState& state, const PlaceSet& places, const Stamp& ballot);
+
+/// Whether the node has neither joined this log before nor promised to stay out of it.
+bool may_join(const LogState& state, const Charter& charter, const PlaceSet& places);
+/// Replaces the tenures at `places`, whose replicas must have ended, by one of the new log.
+void join_log(LogState& state, NodeId self, Tenure tenure);
+
+/// Declares that the data at `places`, whose replicas must have ended, is about to change.
+void mark_inexact(LogState& state, const PlaceSet& places);
+void drop_tenures(LogState& state, const PlaceSet& places);
+
+}  // namespace kvferry::convergence

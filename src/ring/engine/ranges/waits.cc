@@ -1,0 +1,129 @@
+#include "ring/engine/ranges/waits.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/ranges/batch_errand.h"
+#include "ring/model/compound.h"
+
+namespace kvferry::convergence {
+
+void Waits::start(std::uint64_t ticket, RequestBatch batch, BatchHandler done) {
+  KVF_CHECK(!waits_.contains(ticket));
+  waits_[ticket] = {
+      .batch = std::move(batch), .done = std::move(done), .since = node_.clock.next().time};
+  call(ticket);
+}
+
+bool Waits::call(std::uint64_t ticket) {
+  const auto found = waits_.find(ticket);
+  if (found == waits_.end()) {
+    return false;
+  }
+  Wait& wait = found->second;
+  wait.is_called = std::exchange(wait.is_attempting, true);
+  if (!wait.is_called) {
+    submit_attempt(ticket, wait);
+  }
+  return true;
+}
+
+void Waits::submit_attempt(std::uint64_t ticket, Wait& wait) {
+  LogRequest request;
+  Attempt attempt;
+  decode_attempt(wait.batch.requests, request, attempt);
+  const std::vector<LogRange>& ranges = node_.logs.layout()->ranges;
+  if (!ranges.empty()) {
+    const LogRange& range = ranges[node_.layout().range_of(request.keys.front()).index];
+    wait.shape = range.shape;
+    leaders_.try_emplace(range.shape, leadership_of(range));
+  }
+  attempt.since = wait.since;
+  attempt.is_repeated = !wait.miss.empty();
+  const std::string command = encode(attempt);
+  request.command = command;
+  wait.batch.requests = encode(request);
+  start_errand(node_, wait.batch,
+               [this, ticket](BatchResult&& result) { on_result(ticket, std::move(result)); });
+}
+
+void Waits::on_result(std::uint64_t ticket, BatchResult result) {
+  using Outcome = OperationResult::Outcome;
+  Wait& wait = waits_.at(ticket);
+  LogRequest request;
+  Attempt attempt;
+  decode_attempt(wait.batch.requests, request, attempt);
+  const OperationResult one = std::move(unpack_results(result).front());
+  if (one.outcome == Outcome::Done && attempt.is_miss(one.reply)) {
+    if (wait.miss.empty()) {
+      wait.miss = std::move(result.replies);
+    }
+  } else if (one.outcome != Outcome::NotExecuted || wait.miss.empty() || result.stopped_at) {
+    waits_.extract(ticket).mapped().done(std::move(result));
+    return;
+  }
+  wait.is_attempting = false;
+  if (wait.is_ending) {
+    end(ticket);
+  } else if (wait.is_called) {
+    call(ticket);
+  } else if (!result.outcomes.empty()) {  // It has failed, or has gone through another node.
+    node_.environment.after(kWaitPollInterval, [this, ticket] { call(ticket); });
+  }
+}
+
+void Waits::end(std::uint64_t ticket) {
+  const auto found = waits_.find(ticket);
+  if (found == waits_.end()) {
+    return;
+  }
+  found->second.is_ending = true;
+  if (found->second.is_attempting) {
+    return;
+  }
+  Wait wait = std::move(waits_.extract(found).mapped());
+  const auto known = leaders_.find(wait.shape);
+  if (known != leaders_.end() && known->second.leader != 0) {
+    node_.courier.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
+  }
+  wait.done({.replies = std::move(wait.miss)});
+}
+
+Waits::Leadership Waits::leadership_of(const LogRange& range) const {
+  Leadership latest;
+  for (const Owner& owner : range.range->owners) {
+    const RangeStatus* const status = node_.logs.status_of(owner.id, range);
+    if (status != nullptr && status->leader != 0) {
+      latest = std::max(latest, Leadership{status->charter.ballot, status->term, status->leader});
+    }
+  }
+  return latest;
+}
+
+void Waits::step() {
+  std::set<std::uint64_t> changed;
+  for (const auto& [shape, known] : leaders_) {
+    const LogRange* const range = node_.logs.layout()->find(shape);
+    const Leadership present = range == nullptr ? Leadership{} : leadership_of(*range);
+    if (range == nullptr || (present.leader != 0 && present != known)) {
+      changed.insert(shape);
+    }
+  }
+  if (changed.empty()) {
+    return;
+  }
+  std::erase_if(leaders_, [&](const auto& one) { return changed.contains(one.first); });
+  std::set<std::pair<std::uint64_t, std::uint64_t>> in_order;
+  for (const auto& [ticket, wait] : waits_) {
+    if (changed.contains(wait.shape)) {
+      in_order.emplace(wait.since, ticket);
+    }
+  }
+  for (const auto& [since, ticket] : in_order) {
+    call(ticket);
+  }
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,62 @@
+// Waits: the blocked requests of this node's clients. Each submits another attempt when its leader
+// calls it (waitlist.h), or when its range has a new leader. In between it costs nothing.
+//
+// Lifetime: The Dispatcher owns it.
+// Threads:  one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "ring/engine/operation.h"
+#include "ring/engine/ranges/log_layout.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// A request that no leader can call makes an attempt at this interval.
+inline constexpr base::Millis kWaitPollInterval{200};
+
+class Waits {
+ public:
+  explicit Waits(Node& node) : node_(node) {}
+
+  /// `batch` holds one Attempt with this ticket.
+  void start(std::uint64_t ticket, RequestBatch batch, BatchHandler done);
+  /// As Engine::end_wait().
+  void end(std::uint64_t ticket);
+  /// Returns false if no request has this ticket.
+  bool call(std::uint64_t ticket);
+  /// Follows the leaders that the owners have announced.
+  void step();
+
+ private:
+  struct Leadership {
+    Stamp ballot{};
+    std::uint32_t term = 0;
+    NodeId leader = 0;
+
+    friend auto operator<=>(const Leadership&, const Leadership&) = default;
+  };
+  struct Wait {
+    RequestBatch batch{};
+    BatchHandler done{};
+    std::uint64_t since = 0;
+    std::uint64_t shape = 0;  // Of the range of the last attempt.
+    std::string miss{};       // The replies of the first attempt.
+    bool is_attempting = false;
+    bool is_called = false;  // It was called during its attempt.
+    bool is_ending = false;
+  };
+
+  Leadership leadership_of(const LogRange& range) const;
+  void submit_attempt(std::uint64_t ticket, Wait& wait);
+  void on_result(std::uint64_t ticket, BatchResult result);
+
+  Node& node_;
+  std::map<std::uint64_t, Wait> waits_;          // By ticket.
+  std::map<std::uint64_t, Leadership> leaders_;  // By shape, from before the attempts.
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,189 @@
+#include "ring/engine/repair/anti_entropy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/repair/round.h"
+
+namespace kvferry::convergence {
+
+AntiEntropy::AntiEntropy(Node& node) : node_(node), started_at_(node.environment.now()) {}
+
+void AntiEntropy::schedule_now(NodeId peer) {
+  schedules_[peer].due = {};
+  schedules_[peer].retry.reset();
+  schedules_[peer].is_compared = false;
+}
+
+void AntiEntropy::request_pass() {
+  pass_size_ = 0;
+  for (const NodeId partner : node_.layout().partners()) {
+    schedule_now(partner);
+    schedules_[partner].is_requested = true;
+    ++pass_size_;
+  }
+  passes_ += pass_size_ == 0 ? 1 : 0;
+  node_.wake();
+}
+
+void AntiEntropy::step() {
+  const bool is_new_ring = std::exchange(ring_hash_, node_.layout().hash()) != ring_hash_;
+  if (std::exchange(generation_, node_.state.generation()) != generation_ || is_new_ring) {
+    for (auto& [peer, schedule] : schedules_) {
+      schedule.synced = {};
+      schedule.due = {};
+    }
+  }
+  if (is_in_round_ || node_.state.get().phase < Phase::Enforced || !node_.records.is_valid()) {
+    return;
+  }
+  if (std::ranges::all_of(node_.layout().partners(), [this](NodeId id) {
+        return !node_.peers.at(id).is_local || !schedules_[id].synced.is_zero();
+      })) {
+    compared_ring_hash_ = ring_hash_;
+  }
+  finish_pass();
+  advance_synced();
+  advance_horizon();
+  // A recovery runs its own rounds, and ordinary ones would only copy the same keys again.
+  if (node_.recovery.is_running()) {
+    return;
+  }
+  const base::SteadyTime now = node_.environment.now();
+  std::optional<std::pair<base::SteadyTime, NodeId>> next;
+  for (const NodeId partner : node_.layout().partners()) {
+    const Schedule& schedule = schedules_[partner];
+    if (schedule.due <= now && schedule.retry.is_due(now) &&
+        node_.peers.in_step(partner) != nullptr && (!next || schedule.due < next->first)) {
+      next = {schedule.due, partner};
+    }
+  }
+  if (next) {
+    start_round(next->second);
+  }
+}
+
+void AntiEntropy::start_round(NodeId peer) {
+  is_in_round_ = true;
+  round_ = {};
+  const base::SteadyTime began = node_.environment.now();
+  Schedule& schedule = schedules_[peer];
+  schedule.due = began + node_.settings.options.repair_interval;
+  node_.environment.after(node_.settings.options.repair_interval,
+                          [this] { node_.wake_for_routine(); });
+  RoundOptions options;
+  options.places = node_.layout().owned();
+  options.looks_twice = true;
+  options.progress = &round_;
+  run_round(node_, peer, std::move(options),
+            [this, &schedule, began, stamp = node_.clock.next(),
+             was_requested = schedule.is_requested](bool is_complete) {
+              is_in_round_ = false;
+              round_ = {};
+              if (is_complete) {
+                schedule.synced = stamp;
+                schedule.synced_at = began;
+                schedule.is_compared = true;
+                schedule.retry.reset();
+              } else if (node_.puller.unrepairable_count() == 0) {
+                schedule.due = began;
+                node_.wake_after(schedule.retry.on_failure(node_.environment.now()));
+              }
+              if (was_requested && schedule.due != began) {
+                schedule.is_requested = false;
+              }
+              node_.wake_for_routine();
+            });
+}
+
+/// A requested pass does not wait for partners that are down.
+void AntiEntropy::finish_pass() {
+  if (pass_size_ == 0) {
+    return;
+  }
+  bool is_open = false;
+  for (auto& [peer, schedule] : schedules_) {
+    schedule.is_requested = schedule.is_requested && node_.peers.in_step(peer) != nullptr &&
+                            std::ranges::count(node_.layout().partners(), peer) != 0;
+    is_open = is_open || schedule.is_requested;
+  }
+  if (!is_open) {
+    pass_size_ = 0;
+    ++passes_;
+  }
+}
+
+void AntiEntropy::advance_synced() {
+  const NodeState& state = node_.state.get();
+  // Keys that wait for a handover miss new tombstones, so the horizon must not pass them.
+  // A round leaves out the versions that a log has given.
+  if (!node_.state.is_whole() || !state.outgoing.empty() || !node_.logs.is_up_to_date()) {
+    return;
+  }
+  Stamp synced = node_.clock.next();
+  for (const NodeId partner : node_.layout().partners()) {
+    synced = std::min(synced, schedules_[partner].synced);
+  }
+  // Every change is a write to the store, so small steps are left out.
+  const base::Millis least = node_.settings.options.repair_interval / 2;
+  if (synced.unix_ms() - state.synced.unix_ms() >= least.count() && synced > state.synced) {
+    node_.state.edit().synced = synced;
+    node_.puller.on_synced(synced);
+  }
+}
+
+void AntiEntropy::advance_horizon() {
+  const NodeState& state = node_.state.get();
+  if (!state.has_adopted || !node_.state.is_whole()) {
+    return;
+  }
+  // In a large ring, each status would cause a pass over all members and a write to the store.
+  const base::SteadyTime now = node_.environment.now();
+  if (node_.status_schedule.is_sparse() && now < horizon_due_) {
+    return;
+  }
+  horizon_due_ = now + node_.settings.options.repair_interval;
+  Stamp lowest = state.synced;
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.in_step(id);
+    if (status == nullptr || !status->state.has_adopted) {
+      return;
+    }
+    lowest = std::min(lowest, status->state.synced);
+  }
+  const Stamp horizon = Stamp::at(lowest.unix_ms() - node_.settings.horizon_lag.count());
+  if (horizon > state.horizon) {
+    node_.state.edit().horizon = horizon;
+  }
+}
+
+bool AntiEntropy::has_compared_datacenter() const {
+  return compared_ring_hash_ == node_.layout().hash();
+}
+
+bool AntiEntropy::has_compared(NodeId peer) const {
+  const auto schedule = schedules_.find(peer);
+  return schedule != schedules_.end() && schedule->second.is_compared;
+}
+
+Progress AntiEntropy::progress() const {
+  const std::uint64_t segments = node_.records.segment_count();
+  const auto open = static_cast<std::uint64_t>(std::ranges::count_if(
+      schedules_, [](const auto& entry) { return entry.second.is_requested; }));
+  const std::uint64_t in_round = round_.total == 0 ? 0 : segments * round_.done / round_.total;
+  const std::uint64_t total = pass_size_ * segments;
+  return {
+      .runs = passes_,
+      .is_running = pass_size_ != 0,
+      .done = std::min(total, ((pass_size_ - std::min(open, pass_size_)) * segments) + in_round),
+      .total = total};
+}
+
+base::SteadyTime AntiEntropy::synced_at(NodeId peer) const {
+  const auto schedule = schedules_.find(peer);
+  return schedule == schedules_.end() ? started_at_
+                                      : schedule->second.synced_at.value_or(started_at_);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,70 @@
+// AntiEntropy: runs a round with each partner in turn, and derives `synced` and the horizon.
+// A partner is another node that holds replicas of this node's keys, and a round copies the keys
+// for which it has higher versions. `synced` is the start of the last complete round with all
+// partners. The horizon trails the lowest `synced` in the ring, and tombstones below it may be
+// purged.
+//
+// Threads: one.
+// Lifetime: The Node owns it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "ring/engine/repair/retry_timer.h"
+#include "ring/model/report.h"
+#include "ring/model/version.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+class AntiEntropy {
+ public:
+  explicit AntiEntropy(Node& node);
+
+  /// Starts a round if one is due. The Node calls it whenever it wakes.
+  void step();
+  void schedule_now(NodeId peer);
+  /// Starts a pass over all partners that are up, which progress() follows.
+  void request_pass();
+
+  /// Whether this node has completed a round with each partner of its datacenter in this ring.
+  bool has_compared_datacenter() const;
+
+  /// Whether it has completed a round with `peer` since they last connected.
+  bool has_compared(NodeId peer) const;
+  Progress progress() const;
+  /// When the last complete round with `peer` began; the node's start if there was none.
+  base::SteadyTime synced_at(NodeId peer) const;
+
+ private:
+  struct Schedule {
+    base::SteadyTime due{};
+    RetryTimer retry{};
+    Stamp synced{};  // The start of the last complete round in this ring and generation.
+    std::optional<base::SteadyTime> synced_at{};
+    bool is_requested = false;
+    bool is_compared = false;
+  };
+
+  void start_round(NodeId peer);
+  void finish_pass();
+  void advance_synced();
+  void advance_horizon();
+
+  Node& node_;
+  base::SteadyTime started_at_;
+  std::map<NodeId, Schedule> schedules_;
+  std::uint64_t ring_hash_ = 0;
+  base::SteadyTime horizon_due_{};
+  std::uint64_t compared_ring_hash_ = 0;  // See has_compared_datacenter().
+  std::uint64_t generation_ = 0;
+  Progress round_;
+  std::uint64_t passes_ = 0;
+  std::uint64_t pass_size_ = 0;  // The partners of the requested pass; 0 if none is running.
+  bool is_in_round_ = false;
+};
+
+}  // namespace kvferry::convergence

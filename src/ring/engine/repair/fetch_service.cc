@@ -1,0 +1,105 @@
+#include "ring/engine/repair/fetch_service.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "ring/engine/join.h"
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// The size of values is unknown until they are read, so the keys are loaded in growing waves.
+constexpr std::size_t kFirstWaveKeys = 8;
+constexpr std::size_t kWaveGrowth = 8;
+
+class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
+ public:
+  FetchOperation(Node& node, Fetch request, Respond<FetchReply> respond)
+      : node_(node),
+        request_(std::move(request)),
+        respond_(std::move(respond)),
+        generation_(node.state.generation()) {
+    reply_.items.assign(request_.wanted.size(), {.outcome = Fetched::Outcome::Deferred});
+  }
+
+  void load_wave(std::size_t count) {
+    if (!node_.state.is_current(generation_) ||
+        (request_.leader && !is_source_for(*request_.leader))) {
+      respond_(nullptr);
+      return;
+    }
+    if (next_ == request_.wanted.size() || bytes_ >= kFetchReplyBytes) {
+      reply_.incarnation = node_.state.get().incarnation;
+      reply_.horizon = node_.state.get().horizon;
+      reply_.synced = node_.state.get().synced;
+      respond_(&reply_);
+      return;
+    }
+    const auto join = Join::start([this, self = shared_from_this(), count](bool /*is_done*/) {
+      const std::size_t fitting = kFetchReplyBytes / ((bytes_ / next_) + 1);
+      load_wave(std::clamp<std::size_t>(fitting, 1, count * kWaveGrowth));
+    });
+    for (const std::size_t end = std::min(next_ + count, request_.wanted.size()); next_ < end;
+         ++next_) {
+      node_.store.load(request_.wanted[next_].key, {request_.format, request_.leader.has_value()},
+                       [this, index = next_, step = join->branch()](Loaded&& loaded) {
+                         take(index, std::move(loaded));
+                         step(true);
+                       });
+    }
+    join->close();
+  }
+
+ private:
+  /// A copy for a log also removes the keys that its source lacks, so a source that has lost its
+  /// data must not answer. Such a loss ends its term, and removes its fences.
+  bool is_source_for(const LeaderTerm& wanted) const {
+    if (wanted.term == 0) {
+      return std::ranges::count(node_.state.get().log.fences, wanted.ballot, &Fence::ballot) != 0;
+    }
+    const RangeReplica* const replica = node_.logs.find(wanted.ballot);
+    return replica != nullptr && replica->log().is_leader() &&
+           replica->log().marks().term == wanted.term;
+  }
+
+  void take(std::size_t index, Loaded loaded) {
+    const Record& wanted = request_.wanted[index];
+    Fetched& fetched = reply_.items[index];
+    if (loaded.outcome == StoreOutcome::Failed || node_.replica.is_suspect(wanted.key)) {
+      fetched.outcome = Fetched::Outcome::Unavailable;
+      return;
+    }
+    fetched.is_complete = node_.replica.is_complete(wanted.key);
+    if (loaded.item.version < wanted.version) {
+      fetched.outcome = Fetched::Outcome::Older;
+      const Expiry expiry = loaded.outcome == StoreOutcome::Done ? loaded.item.expiry : kPersistent;
+      fetched.item = {.version = loaded.item.version, .expiry = expiry};
+    } else if (loaded.outcome == StoreOutcome::Rejected) {
+      fetched.outcome = Fetched::Outcome::TooLarge;
+      fetched.item = {.version = loaded.item.version};
+    } else if (bytes_ < kFetchReplyBytes) {
+      fetched.outcome = Fetched::Outcome::Found;
+      fetched.item = std::move(loaded.item);
+      bytes_ += fetched.item.value.bytes.size();
+    }
+  }
+
+  Node& node_;
+  Fetch request_;
+  FetchReply reply_;
+  Respond<FetchReply> respond_;
+  std::uint64_t generation_;
+  std::size_t next_ = 0;
+  std::size_t bytes_ = 0;
+};
+
+}  // namespace
+
+void serve_fetch(Node& node, Fetch request, Respond<FetchReply> respond) {
+  std::make_shared<FetchOperation>(node, std::move(request), std::move(respond))
+      ->load_wave(kFirstWaveKeys);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,173 @@
+#include "ring/engine/repair/handover.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "ring/engine/member_commands.h"
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+
+void Handover::step() {
+  const Standing standing = node_.roster.own().entry.standing;
+  obstacle_.clear();
+  // The others no longer connect to a node that was removed, so it keeps its data.
+  if (is_running_ || !node_.state.is_ready() || standing == Standing::Left) {
+    return;
+  }
+  if (node_.state.get().outgoing.empty() && standing == Standing::Leaving) {
+    const base::Result<void> requested =
+        request_change(node_, {.kind = members::Change::Kind::Depart,
+                               .entry = node_.roster.own().entry,
+                               .is_commanded = true});
+    obstacle_ = requested ? "" : requested.error().text();
+  }
+  if (node_.state.get().outgoing.empty()) {
+    return;
+  }
+  // Only adoption finds the keys that have no record yet.
+  if (node_.state.get().has_adopted && node_.replica.take_unversioned()) {
+    node_.state.edit().has_adopted = false;
+    node_.announce();
+  }
+  if (node_.state.get().has_adopted && node_.state.get().phase == Phase::Enforced &&
+      are_owners_ready() && retry_.is_due(node_.environment.now()) &&
+      node_.logs.release(node_.state.get().outgoing)) {
+    is_running_ = true;
+    generation_ = node_.state.generation();
+    ring_hash_ = node_.layout().hash();
+    // A node that restarts must not believe that it still has the keys that it has erased.
+    node_.state.save([this](bool is_saved) { is_saved ? hand_over_from(0) : end(false); });
+  }
+}
+
+bool Handover::are_owners_ready() {
+  for (const Range& range : node_.layout().ranges()) {
+    if (!range.places.overlaps(node_.state.get().outgoing)) {
+      continue;
+    }
+    for (const Owner& owner : range.owners) {
+      const Status* const status = node_.peers.in_step(owner.id);
+      if (owner.datacenter == range.local_datacenter() &&
+          (status == nullptr || !status->state.complete.contains(range.places) ||
+           !follows_log(owner.id, range))) {
+        obstacle_ = "the handover waits until " + node_.name(owner.id) + " is up and has recovered";
+        return false;
+      }
+    }
+  }
+  return true;
+}
+
+bool Handover::follows_log(NodeId owner, const Range& range) const {
+  if (!node_.logs.is_on()) {
+    return true;
+  }
+  const RangeStatus* const status =
+      node_.logs.status_of(owner, node_.logs.layout()->ranges[range.index]);
+  return status != nullptr && status->is_current && status->leader != 0;
+}
+
+bool Handover::is_valid() const {
+  return node_.state.is_current(generation_) && node_.layout().hash() == ring_hash_;
+}
+
+void Handover::hand_over_from(std::uint32_t first) {
+  progress_.done = first;
+  if (!is_valid() || first >= node_.records.segment_count()) {
+    end(is_valid());
+    return;
+  }
+  node_.records.list_from(first, [this, first](std::vector<Record>* listed) {
+    if (listed == nullptr || !is_valid()) {
+      end(false);
+      return;
+    }
+    const auto records = std::make_shared<std::vector<Record>>(std::move(*listed));
+    std::erase_if(*records,
+                  [this](const Record& record) { return node_.replica.owns(record.key); });
+    const auto go_on = [this, first](bool is_done) {
+      if (is_done) {
+        hand_over_from(first + kSegmentsPerStep);
+      } else {
+        end(false);
+      }
+    };
+    offer(*records, [this, records, go_on](bool have_all) {
+      if (have_all && is_valid()) {
+        erase(*records, go_on);
+      } else {
+        go_on(false);
+      }
+    });
+  });
+}
+
+void Handover::offer(const std::vector<Record>& records, StepDone done) {
+  std::map<NodeId, std::vector<Hint>> hints;
+  for (const Record& record : records) {
+    if (record.version.is_logged() && node_.logs.is_on()) {
+      continue;  // The range's new log has it, unless it was rolled back.
+    }
+    const Range& range = node_.layout().range_of(record.key);
+    const std::uint32_t racks = node_.layout().rack_count(range.local_datacenter());
+    for (const Owner& owner : std::span(range.owners).first(racks)) {
+      std::vector<Hint>& batches = hints[owner.id];
+      if (batches.empty() || batches.back().records.size() == kRepairBatchMax) {
+        batches.push_back({.cause = RepairCause::Handover});
+      }
+      batches.back().records.push_back(record);
+    }
+  }
+  const auto join = Join::start(std::move(done));
+  for (const auto& [owner, batches] : hints) {
+    for (const Hint& hint : batches) {
+      node_.messenger.call(owner, hint, [step = join->branch()](const HintReply* reply) {
+        step(reply != nullptr && reply->has_all);
+      });
+    }
+  }
+  join->close();
+}
+
+void Handover::erase(const std::vector<Record>& records, StepDone done) {
+  const auto is_unchanged = std::make_shared<bool>(true);
+  const auto join = Join::start([is_unchanged, done = std::move(done)](bool is_done) mutable {
+    done(is_done && *is_unchanged);
+  });
+  for (const Record& record : records) {
+    node_.replica.erase_if(
+        record.key,
+        [this, is_unchanged, version = record.version](const KeyState& state) {
+          *is_unchanged = *is_unchanged && state.version == version && is_valid();
+          return *is_unchanged;
+        },
+        join->branch());
+  }
+  join->close();
+}
+
+void Handover::end(bool is_done) {
+  is_running_ = false;
+  progress_.done = 0;
+  if (!is_done) {
+    node_.wake_after(retry_.on_failure(node_.environment.now()));
+    return;
+  }
+  retry_.reset();
+  ++progress_.runs;
+  node_.state.edit().outgoing = {};
+  node_.log(base::LogLevel::Notice, "the ranges that this node no longer owns are handed over");
+  node_.announce();
+}
+
+Progress Handover::progress() const {
+  Progress progress = progress_;
+  progress.is_running =
+      !node_.state.get().outgoing.empty() && node_.roster.own().entry.standing != Standing::Left;
+  progress.total = progress.is_running ? node_.records.segment_count() : 0;
+  return progress;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,53 @@
+// Handover: passes on, and then deletes, the keys of ranges that this node no longer owns.
+//
+// The new owner recovers the range by itself. The handover only makes sure that no write which
+// this replica alone has is deleted with it.
+//
+// Threads: one.
+// Lifetime: The Node owns it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "ring/engine/join.h"
+#include "ring/engine/layout.h"
+#include "ring/engine/repair/retry_timer.h"
+#include "ring/model/report.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+struct Range;
+
+class Handover {
+ public:
+  explicit Handover(Node& node) : node_(node) {}
+
+  /// Starts a handover if one is needed and possible. The Node calls it whenever it wakes.
+  void step();
+  Progress progress() const;
+  /// Explains what the handover waits for, or is empty.
+  const std::string& obstacle() const noexcept { return obstacle_; }
+
+ private:
+  bool are_owners_ready();
+  bool follows_log(NodeId owner, const Range& range) const;
+  bool is_valid() const;
+  void hand_over_from(std::uint32_t first);
+  void offer(const std::vector<Record>& records, StepDone done);
+  void erase(const std::vector<Record>& records, StepDone done);
+  void end(bool is_done);
+
+  Node& node_;
+  RetryTimer retry_;
+  std::string obstacle_;
+  Progress progress_;
+  std::uint64_t generation_ = 0;
+  std::uint64_t ring_hash_ = 0;
+  bool is_running_ = false;
+};
+
+}  // namespace kvferry::convergence

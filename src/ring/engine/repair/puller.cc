@@ -1,0 +1,427 @@
+#include "ring/engine/repair/puller.h"
+
+#include <algorithm>
+#include <deque>
+#include <numeric>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+class Pull : public std::enable_shared_from_this<Pull> {
+ public:
+  Pull(Node& node, NodeId source, std::vector<Record> wanted, PullOptions options,
+       base::Callback<void(PullResult&&)> done)
+      : node_(node),
+        source_(source),
+        wanted_(std::move(wanted)),
+        options_(std::move(options)),
+        done_(std::move(done)),
+        generation_(node.state.generation()),
+        incarnation_(node.peers.incarnation(source)),
+        remaining_(wanted_.size()) {
+    std::iota(remaining_.begin(), remaining_.end(), 0);
+    result_.versions.resize(wanted_.size());
+  }
+
+  void fetch() {
+    result_.is_answered = result_.is_answered && node_.state.is_current(generation_);
+    if (remaining_.empty() || !result_.is_answered) {
+      result_.is_settled = result_.is_settled && result_.is_answered;
+      done_(std::move(result_));
+      return;
+    }
+    Fetch request{.format = node_.state.opening().format};
+    if (options_.log != nullptr) {
+      request.leader = {.ballot = options_.log->ballot, .term = options_.log->term};
+    }
+    asked_.clear();
+    for (; !remaining_.empty() && asked_.size() < kKeysPerFetch; remaining_.pop_front()) {
+      asked_.push_back(remaining_.front());
+      request.wanted.push_back(wanted_[asked_.back()]);
+    }
+    if (!options_.has_locks) {
+      node_.messenger.call(source_, request, [self = shared_from_this()](FetchReply* reply) {
+        self->on_reply(reply);
+      });
+      return;
+    }
+    // The logs must not wait for another node. The keys are inspected again afterwards.
+    node_.turnstile.leave();
+    node_.messenger.call(source_, request, [this, self = shared_from_this()](FetchReply* reply) {
+      node_.turnstile.enter(
+          Turnstile::Side::Keys,
+          [self, kept = reply == nullptr ? FetchReply() : std::move(*reply)]() mutable {
+            self->on_reply(&kept);
+          });
+    });
+  }
+
+ private:
+  void on_reply(FetchReply* reply) {
+    const auto is_deferred = [](const Fetched& fetched) {
+      return fetched.outcome == Fetched::Outcome::Deferred;
+    };
+    if (reply == nullptr || reply->items.size() != asked_.size() ||
+        std::ranges::all_of(reply->items, is_deferred)) {
+      result_.is_answered = false;
+      fetch();
+      return;
+    }
+    reply_ = std::move(*reply);
+    has_warned_ = false;
+    result_.incarnation = reply_.incarnation;
+    std::size_t bytes = 0;
+    for (const Fetched& fetched : reply_.items) {
+      bytes += fetched.item.value.bytes.size();
+    }
+    const auto join = Join::start([this, self = shared_from_this(), bytes](bool is_answered) {
+      result_.is_answered = is_answered;
+      if (options_.cause == RepairCause::Write || options_.cause == RepairCause::Read ||
+          options_.has_locks) {
+        fetch();
+      } else {
+        node_.pace(bytes, [self] { self->fetch(); });
+      }
+    });
+    for (std::size_t at = 0; at < asked_.size(); ++at) {
+      const Fetched::Outcome outcome = reply_.items[at].outcome;
+      if (outcome == Fetched::Outcome::Deferred) {
+        remaining_.push_back(asked_[at]);
+      } else if (outcome == Fetched::Outcome::Unavailable || outcome > Fetched::Outcome::Found) {
+        result_.is_settled = false;
+      } else {
+        lock(at, join);
+      }
+    }
+    join->close();
+  }
+
+  std::span<const std::string> key_at(std::size_t at) const {
+    return {&wanted_[asked_[at]].key, 1};
+  }
+
+  /// The join owns this object until every branch has ended.
+  void lock(std::size_t at, const std::shared_ptr<Join>& join) {
+    auto inspect = [this, at, step = join->branch()] {
+      // A round copies only higher versions, so it need not know whether the key is present.
+      const Detail detail =
+          options_.cause == RepairCause::AntiEntropy ? Detail::VersionOnly : Detail::WithExpiry;
+      node_.store.inspect(key_at(at), detail, [this, at, step](Inspection&& found) {
+        decide(at, found, [this, at, step](StoreOutcome outcome) {
+          unlock(at);
+          step(outcome != StoreOutcome::Failed);
+        });
+      });
+    };
+    if (options_.has_locks) {
+      inspect();
+    } else {
+      node_.replica.locks().acquire(key_at(at), std::move(inspect));
+    }
+  }
+
+  void unlock(std::size_t at) {
+    if (!options_.has_locks) {
+      node_.replica.locks().release(key_at(at));
+    }
+  }
+
+  void decide(std::size_t at, const Inspection& found, Store::Done<StoreOutcome> done) {
+    const Record& wanted = wanted_[asked_[at]];
+    const Fetched& fetched = reply_.items[at];
+    // Without a version, only the incarnation shows that the source still has what it had.
+    const bool is_from_new_store =
+        options_.replaces_equal && wanted.version.is_zero() && reply_.incarnation != incarnation_;
+    if (found.outcome != StoreOutcome::Done || is_from_new_store ||
+        !node_.state.is_current(generation_) || !node_.replica.owns(wanted.key) ||
+        is_obsolete(wanted.key)) {
+      done(StoreOutcome::Failed);
+      return;
+    }
+    const KeyState& local = found.keys.front();
+    result_.versions[asked_[at]] = local.version;
+    if (is_purged_at_source(wanted.key, local, fetched)) {
+      result_.versions[asked_[at]] = {};
+      if (local.is_present()) {
+        warn_of_erasing("the replica is recovering, and the peer has purged these deleted keys");
+      }
+      node_.replica.erase(
+          wanted.key, local.version, [this, done = std::move(done)](StoreOutcome outcome) mutable {
+            result_.is_settled = result_.is_settled && outcome == StoreOutcome::Done;
+            done(StoreOutcome{outcome});
+          });
+    } else if (!is_better(wanted.key, local, fetched) || !is_trusted(wanted, fetched)) {
+      done(StoreOutcome::Done);
+    } else if (fetched.outcome == Fetched::Outcome::TooLarge) {
+      give_up(at, true);
+      done(StoreOutcome::Rejected);
+    } else {
+      if (local.is_present() && fetched.item.version < local.version &&
+          !fetched.item.is_present()) {
+        warn_of_erasing("these keys were written only here, and the range's leader lacks them");
+      }
+      install(at, local.version, std::move(done));
+    }
+  }
+
+  /// It logs once for each reply. The keys are inspected one by one, so the count is an upper
+  /// limit.
+  void warn_of_erasing(std::string_view reason) {
+    if (std::exchange(has_warned_, true)) {
+      return;
+    }
+    const auto absent = std::ranges::count_if(
+        reply_.items, [](const Fetched& fetched) { return !fetched.item.is_present(); });
+    node_.puller.note_erasing(source_, reason, static_cast<std::size_t>(absent));
+  }
+
+  bool is_obsolete(const std::string& key) const {
+    const auto is_later = [&](const Fence& fence) {
+      return fence.ballot > options_.log->ballot &&
+             fence.places.contains(node_.layout().place_of(key));
+    };
+    return options_.log != nullptr && (options_.log->is_cancelled ||
+                                       std::ranges::any_of(node_.state.get().log.fences, is_later));
+  }
+
+  bool is_purged_at_source(const std::string& key, const KeyState& local,
+                           const Fetched& fetched) const {
+    const bool source_has_nothing =
+        (fetched.is_complete || trusts_any_source(key)) && fetched.item.version.is_zero() &&
+        fetched.outcome != Fetched::Outcome::TooLarge && !fetched.item.is_present();
+    return options_.rights != nullptr && source_has_nothing && !reply_.horizon.is_zero() &&
+           local.version.stamp <= reply_.horizon &&
+           (local.is_present() || !local.version.is_zero()) &&
+           options_.rights->erases.contains(node_.layout().place_of(key)) &&
+           !node_.replica.is_complete(key) && node_.settings.has(Safeguard::EraseInRecovery);
+  }
+
+  bool is_better(const std::string& key, const KeyState& local, const Fetched& fetched) const {
+    if (fetched.outcome == Fetched::Outcome::Older) {
+      return false;
+    }
+    const Version& theirs = fetched.item.version;
+    if (options_.log != nullptr) {
+      return options_.log->replaces(local.version, theirs);
+    }
+    if (theirs != local.version) {
+      return theirs > local.version &&
+             (!theirs.is_logged() ||
+              node_.logs.admits(key, options_.cause, options_.rights != nullptr));
+    }
+    const bool has_value =
+        fetched.item.is_present() ||
+        (fetched.outcome == Fetched::Outcome::TooLarge && options_.cause == RepairCause::Recovery);
+    const bool fills_gap =
+        has_value && !local.is_present() && options_.cause != RepairCause::AntiEntropy;
+    return fills_gap || options_.replaces_equal || node_.replica.is_suspect(key);
+  }
+
+  /// A version below the horizon may be one whose tombstone was purged, unless its source has kept
+  /// up with the ring.
+  bool is_trusted(const Record& wanted, const Fetched& fetched) {
+    if (node_.replica.is_above_horizon(fetched.item.version.stamp) || options_.trusts_wanted) {
+      return true;
+    }
+    const bool is_behind = reply_.synced < node_.state.get().horizon;
+    result_.is_settled = result_.is_settled && !(fetched.is_complete && is_behind);
+    return (fetched.is_complete || trusts_any_source(wanted.key)) && !is_behind;
+  }
+
+  bool trusts_any_source(const std::string& key) const {
+    return options_.rights != nullptr &&
+           options_.rights->trusts.contains(node_.layout().place_of(key));
+  }
+
+  void install(std::size_t at, const Version& before, Store::Done<StoreOutcome> done) {
+    const Item& item = reply_.items[at].item;
+    const bool is_conflict =
+        !before.is_zero() && before.stamp > reply_.synced && before.stamp != item.version.stamp;
+    node_.replica.install(
+        key_at(at).front(), before, item,
+        [this, at, is_conflict, done = std::move(done)](StoreOutcome outcome) mutable {
+          if (outcome == StoreOutcome::Done) {
+            result_.versions[asked_[at]] = reply_.items[at].item.version;
+            ++node_.counters.repaired_keys.at(static_cast<std::size_t>(options_.cause));
+            node_.counters.conflicts += is_conflict ? 1 : 0;
+          } else if (outcome == StoreOutcome::Rejected) {
+            give_up(at, false);
+          }
+          done(StoreOutcome{outcome});
+        });
+  }
+
+  void give_up(std::size_t at, bool is_too_large) {
+    result_.is_settled = false;
+    node_.puller.note_unrepairable({key_at(at).front(), reply_.items[at].item.version},
+                                   is_too_large);
+  }
+
+  Node& node_;
+  NodeId source_;
+  std::vector<Record> wanted_;
+  PullOptions options_;
+  base::Callback<void(PullResult&&)> done_;
+  std::uint64_t generation_;
+  Stamp incarnation_;                  // The source's, as known when the pull began.
+  std::deque<std::size_t> remaining_;  // Indexes into wanted_.
+  std::vector<std::size_t> asked_;     // The same, for the items of reply_.
+  FetchReply reply_;
+  PullResult result_;
+  bool has_warned_ = false;  // About the keys of `reply_`.
+};
+
+class CatchUp : public std::enable_shared_from_this<CatchUp> {
+ public:
+  CatchUp(Node& node, NodeId first_source, RepairCause cause, StepDone done)
+      : node_(node), cause_(cause), done_(std::move(done)), sources_{first_source} {
+    for (const NodeId partner : node.layout().partners()) {
+      if (partner != first_source) {
+        sources_.push_back(partner);
+      }
+    }
+  }
+
+  void start(std::vector<Record> wanted) {
+    std::ranges::sort(wanted, [](const Record& left, const Record& right) {
+      return std::tie(left.key, right.version) < std::tie(right.key, left.version);
+    });
+    std::vector<std::string> keys;
+    for (Record& record : wanted) {
+      // Every complete replica has the versions below the horizon, or has purged them.
+      const bool is_obsolete = (cause_ == RepairCause::Hint || cause_ == RepairCause::Handover) &&
+                               !node_.replica.is_above_horizon(record.version.stamp);
+      if (!node_.replica.owns(record.key)) {
+        has_foreign_key_ = true;
+      } else if (!is_obsolete && (keys.empty() || keys.back() != record.key)) {
+        keys.push_back(record.key);
+        behind_.push_back(std::move(record));
+      }
+    }
+    if (keys.empty()) {
+      try_next_source();
+      return;
+    }
+    node_.store.inspect(keys, Detail::VersionOnly, [self = shared_from_this()](Inspection&& found) {
+      self->on_inspected(found);
+    });
+  }
+
+ private:
+  void on_inspected(const Inspection& found) {
+    if (found.outcome != StoreOutcome::Done) {
+      done_(false);
+      return;
+    }
+    std::vector<Record> all = std::exchange(behind_, {});
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      keep_if_behind(std::move(all[i]), found.keys[i].version);
+    }
+    try_next_source();
+  }
+
+  void keep_if_behind(Record record, const Version& local) {
+    if (local < record.version || node_.replica.is_suspect(record.key)) {
+      record.version = std::max(record.version, local);
+      behind_.push_back(std::move(record));
+    }
+  }
+
+  void try_next_source() {
+    for (; !behind_.empty() && !sources_.empty(); sources_.pop_front()) {
+      const NodeId source = sources_.front();
+      if (source == node_.self() || !node_.peers.is_responsive(source)) {
+        continue;
+      }
+      const auto asked = std::ranges::partition(behind_, [&](const Record& record) {
+        return cause_ != RepairCause::Handover &&
+               node_.layout().range_of(record.key).find(source) == nullptr;
+      });
+      if (!asked.empty()) {
+        std::vector<Record> wanted(asked.begin(), asked.end());
+        behind_.erase(asked.begin(), asked.end());
+        sources_.pop_front();
+        pull_from(source, std::move(wanted));
+        return;
+      }
+    }
+    done_(behind_.empty() && !has_foreign_key_);
+  }
+
+  void pull_from(NodeId source, std::vector<Record> wanted) {
+    asked_ = wanted;
+    node_.puller.pull(source, std::move(wanted), {.cause = cause_},
+                      [this, self = shared_from_this()](PullResult&& result) {
+                        for (std::size_t i = 0; i < asked_.size(); ++i) {
+                          keep_if_behind(std::move(asked_[i]), result.versions[i]);
+                        }
+                        try_next_source();
+                      });
+  }
+
+  Node& node_;
+  RepairCause cause_;
+  StepDone done_;
+  std::deque<NodeId> sources_;
+  std::vector<Record> behind_;
+  std::vector<Record> asked_;
+  bool has_foreign_key_ = false;
+};
+
+}  // namespace
+
+void Puller::pull(NodeId source, std::vector<Record> wanted, PullOptions options,
+                  base::Callback<void(PullResult&&)> done) {
+  std::make_shared<Pull>(node_, source, std::move(wanted), std::move(options), std::move(done))
+      ->fetch();
+}
+
+void Puller::catch_up(std::vector<Record> wanted, NodeId first_source, RepairCause cause,
+                      StepDone done) {
+  std::make_shared<CatchUp>(node_, first_source, cause, std::move(done))->start(std::move(wanted));
+}
+
+bool Puller::is_too_large(const Record& record) const {
+  const auto known = unrepairable_.find(record.key);
+  return known != unrepairable_.end() && known->second.is_too_large &&
+         known->second.version == record.version;
+}
+
+void Puller::note_unrepairable(const Record& record, bool is_too_large) {
+  if (unrepairable_.size() < kUnrepairableKeysMax || unrepairable_.contains(record.key)) {
+    unrepairable_[record.key] = {.version = record.version, .is_too_large = is_too_large};
+  }
+  if (throttle_.allows(node_.environment.now())) {
+    node_.log(base::LogLevel::Warning,
+              is_too_large ? "a value is too large to copy; raise repair_value_max on its replicas"
+                           : "the store rejected a copied value; check its memory limit, and that "
+                             "all stores have the same server version",
+              {{"key", record.key}, {"suppressed", std::to_string(throttle_.suppressed())}});
+  }
+}
+
+void Puller::note_erasing(NodeId source, std::string_view reason, std::size_t keys) {
+  unreported_erasures_ += keys;
+  if (erasure_throttle_.allows(node_.environment.now())) {
+    node_.log(base::LogLevel::Warning, "the node erases keys that a peer does not have",
+              {{"peer", node_.name(source)},
+               {"reason", reason},
+               {"keys_max", std::to_string(std::exchange(unreported_erasures_, 0))}});
+  }
+}
+
+void Puller::on_synced(const Stamp& synced) {
+  std::erase_if(unrepairable_, [&](const auto& one) { return one.second.version.stamp < synced; });
+}
+
+void Puller::on_written(const std::string& key, const Version& version) {
+  const auto known = unrepairable_.find(key);
+  if (known != unrepairable_.end() && (version >= known->second.version || version.is_zero())) {
+    unrepairable_.erase(known);
+  }
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,171 @@
+#include "ring/engine/repair/recovery_plan.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A recovery takes its sources' horizon before it has their keys, so that horizon does not count.
+Stamp attained_horizon(const NodeState& state) {
+  return state.synced >= state.horizon ? state.horizon : state.epoch;
+}
+
+class RecoveryPlanner {
+ public:
+  RecoveryPlanner(const Node& node, bool is_forced) : node_(node), is_forced_(is_forced) {}
+
+  RecoveryPlan plan() && {
+    for (const Range& range : node_.layout().ranges()) {
+      missing_ = range.is_own ? range.places.without(node_.state.get().complete) : PlaceSet();
+      if (!missing_.empty() && (choose_sources(range) || is_forced_)) {
+        add_steps(range);
+      }
+    }
+    std::ranges::stable_partition(plan_.steps, &RecoveryPlan::Step::erases);
+    return std::move(plan_);
+  }
+
+ private:
+  /// A source must have learned this incarnation and ring. From then on, its votes no longer form
+  /// a quorum with those that the lost store gave.
+  const Status* usable(NodeId id) const {
+    const Status* const status = node_.peers.in_step(id);
+    const auto is_own = [&](const Incarnation& known) {
+      return known.node == node_.self() && known.stamp == node_.state.get().incarnation;
+    };
+    return status != nullptr && std::ranges::any_of(status->incarnations, is_own) ? status
+                                                                                  : nullptr;
+  }
+
+  bool is_complete(NodeId id) const {
+    const Status* const status = usable(id);
+    return status != nullptr && status->state.complete.contains(missing_);
+  }
+
+  /// Fills sources_, and returns whether they suffice.
+  bool choose_sources(const Range& range) {
+    const std::uint32_t racks = node_.layout().rack_count(range.local_datacenter());
+    const std::uint32_t needed = racks - Demand().votes_needed(racks) + 1;
+    const auto local = std::span(range.owners).subspan(1, racks - 1);
+    sources_.clear();
+    // Just after a rack was removed, a write may be on less than a majority of the remaining ones,
+    // so complete replicas beyond the needed number are used too.
+    for (const Owner& owner : local) {
+      if (is_complete(owner.id)) {
+        sources_.push_back(owner.id);
+      }
+    }
+    if (sources_.size() >= needed) {
+      return true;
+    }
+    const bool has_local = add_local_holders(range, sources_.empty());
+    return add_remote(std::span(range.owners).subspan(racks)) && has_local;
+  }
+
+  /// With `needs_all`, any member that cannot be asked might be the previous owner.
+  bool add_local_holders(const Range& range, bool needs_all) {
+    bool has_all = true;
+    for (const NodeId id : node_.roster.others()) {
+      const Peer* const peer = node_.peers.find(id);
+      if (peer == nullptr || !peer->is_local || node_.peers.has_lost_records(id) ||
+          std::ranges::count(sources_, id) != 0) {
+        continue;
+      }
+      const Status* const last = node_.peers.status(id);
+      const bool is_holder = range.find(id) != nullptr ||
+                             (last != nullptr && (last->state.outgoing.overlaps(missing_) ||
+                                                  last->state.owned.overlaps(missing_)));
+      // A round finds only keys with a version, which a previous owner may still be giving them.
+      const bool is_adopting = needs_all && last != nullptr && !last->state.has_adopted &&
+                               last->state.complete == last->state.owned &&
+                               last->state.outgoing.overlaps(missing_);
+      if ((usable(id) == nullptr && (is_holder || needs_all)) || is_adopting) {
+        has_all = false;
+        plan_.obstacle = "recovery needs " + node_.name(id);
+      } else if (is_holder) {
+        sources_.push_back(id);
+      }
+    }
+    return has_all;
+  }
+
+  bool add_remote(std::span<const Owner> remote) {
+    auto source =
+        std::ranges::find_if(remote, [&](const Owner& one) { return is_complete(one.id); });
+    if (source == remote.end()) {
+      source = std::ranges::find_if(remote, [&](const Owner& one) { return usable(one.id); });
+    }
+    if (source != remote.end()) {
+      sources_.push_back(source->id);
+    } else if (!remote.empty()) {
+      plan_.obstacle = "recovery needs a replica in another datacenter";
+    }
+    return source != remote.end() || remote.empty();
+  }
+
+  /// Without a complete source, the owner whose store is the most recent knows what was purged.
+  /// Returns 0 unless this node's store is older than that owner's horizon.
+  NodeId find_newest_owner(const Range& range) {
+    NodeId newest = 0;
+    Stamp highest = node_.state.get().synced;
+    for (const NodeId source : sources_) {
+      const Stamp horizon = attained_horizon(usable(source)->state);
+      plan_.horizon = std::max(plan_.horizon, horizon);
+      if (horizon > highest && range.find(source) != nullptr) {
+        highest = horizon;
+        newest = source;
+      }
+    }
+    plan_.horizon = std::max(plan_.horizon, attained_horizon(node_.state.get()));
+    return newest;
+  }
+
+  void add_steps(const Range& range) {
+    const auto first_complete =
+        std::ranges::find_if(sources_, [this](NodeId source) { return is_complete(source); });
+    const bool has_complete_source = first_complete != sources_.end();
+    const NodeId judge = has_complete_source ? *first_complete : find_newest_owner(range);
+    for (const NodeId source : sources_) {
+      const NodeState& state = usable(source)->state;
+      const bool is_whole = is_complete(source);
+      step_of(source, source == judge).places.add(missing_);
+      plan_.floor = std::max(plan_.floor, state.ceiling);
+      plan_.horizon = is_whole ? std::max(plan_.horizon, state.horizon) : plan_.horizon;
+      plan_.have_sources_adopted = plan_.have_sources_adopted && state.has_adopted;
+    }
+    plan_.places.add(missing_);
+    if (!has_complete_source) {
+      plan_.trusts.add(missing_);
+    }
+  }
+
+  RecoveryPlan::Step& step_of(NodeId source, bool erases) {
+    const auto step = std::ranges::find_if(plan_.steps, [&](const RecoveryPlan::Step& one) {
+      return one.source == source && one.erases == erases;
+    });
+    if (step != plan_.steps.end()) {
+      return *step;
+    }
+    plan_.steps.push_back(
+        {.source = source, .incarnation = usable(source)->state.incarnation, .erases = erases});
+    return plan_.steps.back();
+  }
+
+  const Node& node_;
+  bool is_forced_;
+  RecoveryPlan plan_;
+  // Of the range that is being planned.
+  PlaceSet missing_;
+  std::vector<NodeId> sources_;
+};
+
+}  // namespace
+
+RecoveryPlan plan_recovery(const Node& node, bool is_forced) {
+  return RecoveryPlanner(node, is_forced).plan();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,282 @@
+#include "ring/engine/repair/round.h"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+using Segments = std::vector<std::uint16_t>;
+
+SourceIdentity own_identity(const Node& node) {
+  return {.ring_hash = node.layout().hash(), .incarnation = node.state.get().incarnation};
+}
+
+class Round : public std::enable_shared_from_this<Round> {
+ public:
+  Round(Node& node, NodeId peer, RoundOptions options, StepDone done)
+      : node_(node),
+        peer_(peer),
+        options_(std::move(options)),
+        done_(std::move(done)),
+        generation_(node.state.generation()),
+        source_{.ring_hash = node.layout().hash(), .incarnation = node.peers.incarnation(peer)},
+        leaf_depth_(node.settings.segment_bits / kFanOutBits) {}
+
+  void start() {
+    if (options_.uses_digests) {
+      compare(0, {0});
+      return;
+    }
+    Segments all(node_.records.segment_count());
+    std::iota(all.begin(), all.end(), 0);
+    copy(std::move(all));
+  }
+
+ private:
+  bool is_valid() const {
+    return node_.state.is_current(generation_) && node_.layout().hash() == source_.ring_hash &&
+           (options_.pull.log == nullptr || !options_.pull.log->is_cancelled);
+  }
+
+  void compare(unsigned depth, Segments nodes) {
+    const Digests request{.depth = static_cast<std::uint8_t>(depth), .nodes = std::move(nodes)};
+    node_.messenger.call(peer_, request, [self = shared_from_this(), request](DigestsReply* reply) {
+      self->on_digests(request, reply);
+    });
+  }
+
+  void on_digests(const Digests& request, const DigestsReply* reply) {
+    const std::vector<std::uint64_t> own =
+        node_.records.children(peer_, request.depth, request.nodes);
+    if (reply == nullptr || reply->source != source_ || !is_valid() || !node_.records.is_valid() ||
+        own.empty() || reply->children.size() != own.size()) {
+      done_(false);
+      return;
+    }
+    Segments differing;
+    for (std::size_t i = 0; i < own.size(); ++i) {
+      const auto child =
+          static_cast<std::uint16_t>((request.nodes[i / kFanOut] * kFanOut) + (i % kFanOut));
+      if (own[i] != reply->children[i] &&
+          (segments_.empty() || std::ranges::binary_search(segments_, child))) {
+        differing.push_back(child);
+      }
+    }
+    const unsigned depth = request.depth + 1U;
+    if (differing.empty()) {
+      done_(true);
+    } else if (depth < leaf_depth_) {
+      compare(depth, std::move(differing));
+    } else if (std::exchange(options_.looks_twice, false)) {
+      look_again(std::move(differing));
+    } else {
+      copy(std::move(differing));
+    }
+  }
+
+  void look_again(Segments differing) {
+    segments_ = std::move(differing);
+    node_.environment.after(kSecondLookDelay, [this, self = shared_from_this()] {
+      Segments parents;
+      for (const std::uint16_t segment : segments_) {
+        if (parents.empty() || parents.back() != segment / kFanOut) {
+          parents.push_back(static_cast<std::uint16_t>(segment / kFanOut));
+        }
+      }
+      compare(leaf_depth_ - 1, std::move(parents));
+    });
+  }
+
+  void copy(Segments segments) {
+    segments_ = std::move(segments);
+    show_progress();
+    const auto lanes = Join::start([this, self = shared_from_this()](bool is_answered) {
+      done_(is_answered && is_settled_ && is_valid());
+    });
+    for (std::size_t lane = 0; lane < kRoundLanes; ++lane) {
+      copy_next(lanes->branch());
+    }
+    lanes->close();
+  }
+
+  /// The join of the lanes owns this object until each has ended.
+  void copy_next(StepDone lane) {
+    if (next_ == segments_.size() || has_failed_) {
+      lane(!has_failed_);
+      return;
+    }
+    const std::size_t count = std::min<std::size_t>(kSegmentsPerStep, segments_.size() - next_);
+    const auto part = std::span(segments_).subspan(next_, count);
+    next_ += count;
+    copy_part({.segments = {part.begin(), part.end()}},
+              [this, count, lane = std::move(lane)](bool is_answered) mutable {
+                has_failed_ = has_failed_ || !is_answered;
+                copied_ += count;
+                show_progress();
+                copy_next(std::move(lane));
+              });
+  }
+
+  void copy_part(const List& request, StepDone done) {
+    struct Part {
+      ListReply theirs;
+      std::vector<Record> own;
+    };
+    const auto part = std::make_shared<Part>();
+    const auto both = Join::start([this, part, done = std::move(done)](bool is_listed) mutable {
+      if (!is_listed || part->theirs.source != source_ || !is_valid()) {
+        done(false);
+      } else {
+        pull_difference(part->theirs, part->own, std::move(done));
+      }
+    });
+    node_.messenger.call(peer_, request, [part, step = both->branch()](ListReply* reply) {
+      part->theirs = reply == nullptr ? ListReply() : std::move(*reply);
+      step(reply != nullptr);
+    });
+    node_.records.list(request.segments, [part, step = both->branch()](std::vector<Record>* own) {
+      part->own = own == nullptr ? std::vector<Record>() : std::move(*own);
+      step(own != nullptr);
+    });
+    both->close();
+  }
+
+  void pull_difference(ListReply& theirs, std::vector<Record>& own, StepDone done) {
+    std::ranges::sort(own, {}, &Record::key);
+    std::vector<bool> is_matched(own.size());
+    std::vector<Record> wanted;
+    std::size_t listed_bytes = 0;
+    for (Record& record : theirs.records) {
+      listed_bytes += record.key.size() + kVersionBytes;
+      const auto local = std::ranges::lower_bound(own, record.key, {}, &Record::key);
+      const bool is_known = local != own.end() && local->key == record.key;
+      if (is_known) {
+        is_matched[static_cast<std::size_t>(local - own.begin())] = true;
+      }
+      if (!is_wanted(is_known ? local->version : Version{}, record)) {
+        continue;
+      }
+      if (options_.pull.log == nullptr && node_.puller.is_too_large(record)) {
+        is_settled_ = false;
+      } else {
+        // A copy for a log takes whatever the source has by now, even if that has been purged.
+        wanted.push_back(
+            {std::move(record.key), options_.pull.log == nullptr ? record.version : Version{}});
+      }
+    }
+    // The pull erases such a key only if the source still has nothing for it.
+    for (std::size_t i = 0; i < own.size(); ++i) {
+      const bool is_purged =
+          options_.pull.rights != nullptr && own[i].version.stamp <= theirs.horizon;
+      if (!is_matched[i] && is_purged && is_considered(own[i].key)) {
+        wanted.push_back(std::move(own[i]));
+      } else if (!is_matched[i] && is_wanted(own[i].version, {.key = own[i].key})) {
+        wanted.push_back({.key = std::move(own[i].key)});
+      }
+    }
+    node_.puller.pull(
+        peer_, std::move(wanted), options_.pull,
+        [this, listed_bytes, done = std::move(done)](PullResult&& result) mutable {
+          is_settled_ = is_settled_ && result.is_settled && result.is_from(source_.incarnation);
+          node_.pace(listed_bytes,
+                     [done = std::move(done), is_answered = result.is_answered]() mutable {
+                       done(is_answered);
+                     });
+        });
+  }
+
+  bool is_wanted(const Version& local, const Record& theirs) const {
+    const PullOptions& pull = options_.pull;
+    const Version& version = theirs.version;
+    if (pull.log != nullptr) {
+      const bool comes_later =
+          pull.log->is_of_term(version) && version.stamp.time > pull.log->time_max;
+      return pull.log->replaces(local, version) && !comes_later && is_considered(theirs.key);
+    }
+    return local < version && is_considered(theirs.key) &&
+           (!version.is_logged() ||
+            node_.logs.admits(theirs.key, pull.cause, pull.rights != nullptr));
+  }
+
+  bool is_considered(const std::string& key) const {
+    return options_.places.contains(node_.layout().place_of(key));
+  }
+
+  void show_progress() const {
+    if (options_.progress != nullptr) {
+      options_.progress->done = copied_;
+      options_.progress->total = segments_.size();
+    }
+  }
+
+  Node& node_;
+  NodeId peer_;
+  RoundOptions options_;
+  StepDone done_;
+  std::uint64_t generation_;
+  SourceIdentity source_;
+  unsigned leaf_depth_;
+  Segments segments_;  // Those that differ, once the descent has reached the leaves.
+  std::size_t next_ = 0;
+  std::size_t copied_ = 0;
+  bool has_failed_ = false;
+  bool is_settled_ = true;  // A key that cannot be copied fails the round, but does not stop it.
+};
+
+}  // namespace
+
+void run_round(Node& node, NodeId peer, RoundOptions options, StepDone done) {
+  std::make_shared<Round>(node, peer, std::move(options), std::move(done))->start();
+}
+
+void run_log_copy(Node& node, NodeId peer, const PlaceSet& places,
+                  std::shared_ptr<const LogCopy> copy, StepDone done) {
+  // The round fails unless the peer has this layout, whereas its last status may be older.
+  const auto is_shared = [&](const Range& range) {
+    return range.find(peer) != nullptr && range.places.contains(places);
+  };
+  RoundOptions options{.places = places,
+                       .uses_digests = std::ranges::any_of(node.layout().ranges(), is_shared)};
+  options.pull = {
+      .cause = RepairCause::Recovery, .trusts_wanted = copy->is_exact, .log = std::move(copy)};
+  run_round(node, peer, std::move(options), std::move(done));
+}
+
+void serve_digests(Node& node, NodeId sender, const Digests& request,
+                   Respond<DigestsReply> respond) {
+  if (!node.records.is_valid()) {
+    respond(nullptr);
+    return;
+  }
+  DigestsReply reply{.source = own_identity(node),
+                     .children = node.records.children(sender, request.depth, request.nodes)};
+  respond(&reply);
+}
+
+void serve_list(Node& node, NodeId sender, const List& request, Respond<ListReply> respond) {
+  if (!node.state.is_ready()) {
+    respond(nullptr);
+    return;
+  }
+  node.records.list(request.segments,
+                    [&node, sender, generation = node.state.generation(),
+                     respond = std::move(respond)](std::vector<Record>* records) mutable {
+                      if (records == nullptr || !node.state.is_current(generation)) {
+                        respond(nullptr);
+                        return;
+                      }
+                      std::erase_if(*records, [&](const Record& record) {
+                        return node.layout().range_of(record.key).find(sender) == nullptr;
+                      });
+                      ListReply reply{.source = own_identity(node),
+                                      .horizon = node.state.get().horizon,
+                                      .records = std::move(*records)};
+                      respond(&reply);
+                    });
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,49 @@
+// A round: finds the keys for which one peer has a higher version, and pulls them.
+// A segment is a group of keys by hash, and its digest is a hash of their names and versions. To
+// pull a key is to copy it from the peer.
+//
+//   descend the digest tree --> list the segments that differ on both sides --> pull
+//
+// When a round succeeds, this replica has every version that the peer had when it began.
+//
+// Threads: one.
+// Lifetime: Destroying `node` drops outstanding callbacks without calling them.
+#pragma once
+
+#include <memory>
+
+#include "ring/engine/join.h"
+#include "ring/engine/messenger.h"
+#include "ring/engine/repair/puller.h"
+
+namespace kvferry::convergence {
+
+/// Writes in flight make segments differ for a moment, so anti-entropy looks twice, this far apart.
+inline constexpr base::Millis kSecondLookDelay{200};
+/// How many groups of segments a round lists and pulls at the same time.
+inline constexpr std::size_t kRoundLanes = 4;
+
+struct RoundOptions {
+  PullOptions pull{};
+  PlaceSet places{};  // Only keys at these places are considered.
+  /// Without digests, every segment is listed. They cover only what both nodes own.
+  bool uses_digests = true;
+  bool looks_twice = false;
+  /// If set, the round keeps `done` and `total` up to date. It must outlive the round.
+  Progress* progress = nullptr;
+};
+
+/// The round fails if the ring, this store or the peer's incarnation changes meanwhile. `done` may
+/// run before this returns.
+void run_round(Node& node, NodeId peer, RoundOptions options, StepDone done);
+
+/// Runs a round on behalf of a log.
+void run_log_copy(Node& node, NodeId peer, const PlaceSet& places,
+                  std::shared_ptr<const LogCopy> copy, StepDone done);
+
+/// These two answer the requests of a peer's round. `respond` may run before they return.
+void serve_digests(Node& node, NodeId sender, const Digests& request,
+                   Respond<DigestsReply> respond);
+void serve_list(Node& node, NodeId sender, const List& request, Respond<ListReply> respond);
+
+}  // namespace kvferry::convergence

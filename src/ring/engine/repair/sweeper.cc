@@ -1,0 +1,247 @@
+#include "ring/engine/repair/sweeper.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+std::vector<std::string> keys_of(const std::vector<Record>& records) {
+  std::vector<std::string> keys;
+  keys.reserve(records.size());
+  for (const Record& record : records) {
+    keys.push_back(record.key);
+  }
+  return keys;
+}
+
+/// Deals with records that would otherwise stay for ever: a write that was in flight during a
+/// handover needs another one, and the horizon must be able to reach a stamp from a wrong clock.
+void note_leftovers(Node& node, const std::vector<Record>& records) {
+  for (const Record& record : records) {
+    node.clock.observe(record.version.stamp);
+    const std::uint64_t place = node.layout().place_of(record.key);
+    const NodeState& state = node.state.get();
+    if (!state.owned.contains(place) && !state.outgoing.contains(place)) {
+      node.state.edit().outgoing.add(node.layout().range_of(record.key).places);
+    }
+  }
+}
+
+/// What all owners together have answered for each tombstone of one proposal.
+struct PurgeVotes {
+  Purge purge{};
+  std::vector<std::size_t> confirmations{};
+  std::map<NodeId, std::vector<Record>> with_data{};
+
+  void count(NodeId owner, const PurgeReply* reply) {
+    if (reply == nullptr || reply->answers.size() != confirmations.size()) {
+      return;
+    }
+    for (std::size_t i = 0; i < confirmations.size(); ++i) {
+      confirmations[i] += reply->answers[i] == PurgeReply::Answer::Confirms ? 1U : 0U;
+      if (reply->answers[i] == PurgeReply::Answer::HasData) {
+        with_data[owner].push_back(purge.tombstones[i]);
+      }
+    }
+  }
+};
+
+/// A store that does not evict can only have lost a key that other replicas have by accident.
+void refill(Node& node, std::map<NodeId, std::vector<Record>> by_source, StepDone done) {
+  const auto join = Join::start(std::move(done));
+  for (auto& [source, records] : by_source) {
+    if (!node.state.opening().evicts && source != node.self()) {
+      node.puller.pull(source, std::move(records), {.cause = RepairCause::Scrub},
+                       [step = join->branch()](PullResult&& /*result*/) { step(true); });
+    }
+  }
+  join->close();
+}
+
+}  // namespace
+
+Sweeper::Sweeper(Node& node)
+    : node_(node), due_(node.environment.now() + node.settings.options.sweep_interval) {}
+
+void Sweeper::step() {
+  if (is_running_ || node_.environment.now() < due_ || !node_.state.is_whole()) {
+    return;
+  }
+  is_running_ = true;
+  generation_ = node_.state.generation();
+  ring_hash_ = node_.layout().hash();
+  count_ = 0;
+  sweep_from(node_.records.is_certainly_empty() ? node_.records.segment_count() : 0);
+}
+
+bool Sweeper::is_valid() const {
+  return node_.state.is_current(generation_) && node_.layout().hash() == ring_hash_;
+}
+
+void Sweeper::sweep_from(std::uint32_t first) {
+  if (!is_valid() || first >= node_.records.segment_count()) {
+    is_running_ = false;
+    last_count_ = is_valid() ? count_ : last_count_;
+    due_ = node_.environment.now() + node_.settings.options.sweep_interval;
+    return;
+  }
+  node_.records.list_from(first, [this, first](std::vector<Record>* records) {
+    const std::uint32_t next = first + kSegmentsPerStep;
+    if (records == nullptr || records->empty()) {
+      sweep_from(next);
+      return;
+    }
+    note_leftovers(node_, *records);
+    const std::size_t cost = records->size() * kSweepBytesPerRecord;
+    examine(std::move(*records), [this, next, cost](bool /*is_done*/) {
+      node_.pace(cost, [this, next] { sweep_from(next); });
+    });
+  });
+}
+
+void Sweeper::examine(std::vector<Record> records, StepDone done) {
+  const std::vector<std::string> keys = keys_of(records);
+  node_.store.inspect(
+      keys, Detail::WithExpiry,
+      [this, records = std::move(records), done = std::move(done)](Inspection&& found) mutable {
+        std::map<std::uint32_t, Purge> by_range;
+        for (std::size_t i = 0; found.outcome == StoreOutcome::Done && i < records.size(); ++i) {
+          const KeyState& state = found.keys[i];
+          const Range& range = node_.layout().range_of(records[i].key);
+          if (state.is_present() || state.version.is_zero() || !range.is_own) {
+            continue;
+          }
+          ++count_;
+          if (state.version.stamp <= node_.state.get().horizon && pending_ < kPendingPurgesMax &&
+              by_range[range.index].tombstones.size() < kRepairBatchMax) {
+            by_range[range.index].tombstones.push_back({std::move(records[i].key), state.version});
+          }
+        }
+        const auto join = Join::start(std::move(done));
+        for (auto& [index, purge] : by_range) {
+          propose(node_.layout().ranges()[index], std::move(purge), join->branch());
+        }
+        join->close();
+      });
+}
+
+void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
+  const auto votes = std::make_shared<PurgeVotes>();
+  votes->confirmations.resize(purge.tombstones.size());
+  votes->purge = std::move(purge);
+  const auto join = Join::start([this, votes, &range, layout = node_.roster.layout(),
+                                 done = std::move(done)](bool /*is_done*/) mutable {
+    Purge confirmed{.is_commit = true};
+    for (std::size_t i = 0; is_valid() && i < votes->confirmations.size(); ++i) {
+      if (votes->confirmations[i] == range.owners.size()) {
+        confirmed.tombstones.push_back(votes->purge.tombstones[i]);
+      }
+    }
+    if (!confirmed.tombstones.empty()) {
+      commit_later(range, std::move(confirmed));
+    }
+    refill(node_, std::move(votes->with_data), std::move(done));
+  });
+  for (const Owner& owner : range.owners) {
+    node_.messenger.call(owner.id, votes->purge,
+                         [votes, id = owner.id, step = join->branch()](const PurgeReply* reply) {
+                           votes->count(id, reply);
+                           step(true);
+                         });
+  }
+  join->close();
+}
+
+void Sweeper::commit_later(const Range& range, Purge purge) {
+  pending_ += purge.tombstones.size();
+  const base::Millis delay =
+      node_.settings.has(Safeguard::PurgeDelay) ? node_.settings.purge_delay : base::Millis(0);
+  node_.environment.after(delay, [this, owners = range.owners, purge = std::move(purge),
+                                  generation = generation_, ring_hash = ring_hash_] {
+    pending_ -= purge.tombstones.size();
+    if (!node_.state.is_current(generation) || node_.layout().hash() != ring_hash) {
+      return;
+    }
+    for (const Owner& owner : owners) {
+      node_.messenger.call(owner.id, purge, [](const PurgeReply* /*reply*/) {});
+    }
+  });
+}
+
+void Sweeper::serve(Purge request, Respond<PurgeReply> respond) {
+  if (!node_.state.is_ready()) {
+    respond(nullptr);
+  } else if (!request.is_commit) {
+    confirm(std::move(request), std::move(respond));
+  } else {
+    // The raised horizon must be in every snapshot that lacks the tombstones.
+    node_.state.save(
+        [this, request = std::move(request), respond = std::move(respond)](bool is_saved) mutable {
+          if (is_saved) {
+            commit(request, std::move(respond));
+          } else {
+            respond(nullptr);
+          }
+        });
+  }
+}
+
+void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
+  const std::vector<std::string> keys = keys_of(request.tombstones);
+  node_.store.inspect(
+      keys, Detail::WithExpiry,
+      [this, request = std::move(request), respond = std::move(respond),
+       generation = node_.state.generation()](Inspection&& found) mutable {
+        if (found.outcome != StoreOutcome::Done || !node_.state.is_current(generation)) {
+          respond(nullptr);
+          return;
+        }
+        PurgeReply reply;
+        Stamp horizon = node_.state.get().horizon;
+        for (std::size_t i = 0; i < found.keys.size(); ++i) {
+          const auto& [key, version] = request.tombstones[i];
+          const KeyState& state = found.keys[i];
+          const bool was_purged = state.version.is_zero() && !state.is_present() &&
+                                  version.stamp <= node_.state.get().horizon;
+          if (!node_.replica.is_complete(key) || node_.replica.is_suspect(key) ||
+              (state.version != version && !was_purged)) {
+            reply.answers.push_back(PurgeReply::Answer::Declines);
+          } else if (state.is_present()) {
+            reply.answers.push_back(PurgeReply::Answer::HasData);
+          } else {
+            reply.answers.push_back(PurgeReply::Answer::Confirms);
+            horizon = std::max(horizon, version.stamp);
+          }
+        }
+        if (horizon > node_.state.get().horizon) {
+          node_.state.edit().horizon = horizon;
+        }
+        respond(&reply);
+      });
+}
+
+void Sweeper::commit(const Purge& request, Respond<PurgeReply> respond) {
+  const auto join = Join::start([respond = std::move(respond)](bool /*is_done*/) mutable {
+    PurgeReply reply;
+    respond(&reply);
+  });
+  for (const Record& tombstone : request.tombstones) {
+    node_.replica.erase_if(
+        tombstone.key,
+        [this, version = tombstone.version](const KeyState& state) {
+          const bool is_purged = state.version == version && !state.is_present() &&
+                                 version.stamp <= node_.state.get().horizon;
+          node_.counters.purged += is_purged ? 1 : 0;
+          return is_purged;
+        },
+        join->branch());
+  }
+  join->close();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,59 @@
+// Sweeper: removes the records of deleted, expired and evicted keys.
+// A record is a key with its version, and a tombstone is a record without a value. The horizon is a
+// time up to which all members have been repaired.
+//
+//   find tombstones below the horizon --> every replica confirms --> purge delay --> all remove
+//   them
+//
+// A replica that confirms raises its horizon to the tombstone, so it accepts no older version
+// afterwards. The delay outlasts every reply that was composed before the confirmation.
+//
+// Threads: one.
+// Lifetime: The Node owns it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "ring/engine/join.h"
+#include "ring/engine/layout.h"
+#include "ring/engine/messenger.h"
+
+namespace kvferry::convergence {
+
+/// Confirmed tombstones that wait for the purge delay. Further ones wait for the next sweep.
+inline constexpr std::size_t kPendingPurgesMax = 2'000'000;
+/// What one record counts toward `repair_rate`.
+inline constexpr std::size_t kSweepBytesPerRecord = 256;
+
+class Sweeper {
+ public:
+  explicit Sweeper(Node& node);
+
+  /// Starts a sweep if one is due. The Node calls it whenever it wakes.
+  void step();
+  /// Confirms or removes the tombstones that a sweep has proposed.
+  void serve(Purge request, Respond<PurgeReply> respond);
+  std::uint64_t tombstone_count() const noexcept { return last_count_; }
+
+ private:
+  bool is_valid() const;
+  void sweep_from(std::uint32_t first);
+  void examine(std::vector<Record> records, StepDone done);
+  void propose(const Range& range, Purge purge, StepDone done);
+  void commit_later(const Range& range, Purge purge);
+  void confirm(Purge request, Respond<PurgeReply> respond);
+  void commit(const Purge& request, Respond<PurgeReply> respond);
+
+  Node& node_;
+  base::SteadyTime due_;
+  std::uint64_t generation_ = 0;
+  std::uint64_t ring_hash_ = 0;
+  std::uint64_t count_ = 0;
+  std::uint64_t last_count_ = 0;
+  std::size_t pending_ = 0;
+  bool is_running_ = false;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,117 @@
+// The checks that a decoded request must pass before a state machine may rely on its shape.
+// Each is_valid() checks a request from a peer. Keys are grouped by hash into 2^segment_bits
+// segments.
+//
+// Threads: pure functions.
+#pragma once
+
+#include <algorithm>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <type_traits>
+
+#include "ring/model/backup.h"
+#include "ring/model/compound.h"
+#include "ring/model/messages.h"
+
+namespace kvferry::convergence {
+
+inline bool are_distinct_keys(std::span<const std::string> keys) {
+  return keys.size() == 1 ||
+         (!keys.empty() &&
+          std::set<std::string_view>(keys.begin(), keys.end()).size() == keys.size());
+}
+
+inline bool is_valid(const Status& /*request*/, unsigned /*segment_bits*/) {
+  return true;  // Membership checks requests and replies alike.
+}
+
+inline bool is_valid(const Put& request, unsigned /*segment_bits*/) {
+  return !request.command.empty() && !request.stamp.is_zero();
+}
+
+inline bool is_valid(const Read& request, unsigned /*segment_bits*/) {
+  return are_distinct_keys(request.keys) &&
+         (request.at_least.empty() || request.at_least.size() == request.keys.size());
+}
+
+inline bool is_valid(const Submit& request, unsigned /*segment_bits*/) {
+  return are_distinct_keys(request.keys) && request.level <= ring::Consistency::DcEachSafeQuorum &&
+         std::ranges::none_of(request.commands, &std::string::empty) &&
+         (!request.is_overwrite || (request.keys.size() == 1 && !request.commands.empty()));
+}
+
+inline bool is_valid(const Prepare& request, unsigned /*segment_bits*/) {
+  return are_distinct_keys(request.keys);
+}
+
+inline bool is_valid(const Accept& request, unsigned /*segment_bits*/) {
+  const std::size_t count = request.keys.size();
+  return are_distinct_keys(request.keys) && !request.version.is_zero() &&
+         request.before.size() == count && request.reply_hashes.size() == request.commands.size() &&
+         std::ranges::none_of(request.commands, &std::string::empty) &&
+         (request.is_overwrite ? count == 1 && request.commands.size() == 1
+                               : request.expiry.size() == count);
+}
+
+inline bool is_valid(const Fetch& request, unsigned /*segment_bits*/) {
+  return request.wanted.size() <= kRepairBatchMax;
+}
+
+inline bool is_valid(const Hint& request, unsigned /*segment_bits*/) {
+  return request.cause <= RepairCause::Handover && request.records.size() <= kRepairBatchMax;
+}
+
+inline bool is_valid(const Purge& request, unsigned /*segment_bits*/) {
+  return !request.tombstones.empty() && request.tombstones.size() <= kRepairBatchMax;
+}
+
+/// Whether there are at most kRepairBatchMax numbers, and each fits into `bits` bits.
+inline bool are_below(std::span<const std::uint16_t> numbers, unsigned bits) {
+  return numbers.size() <= kRepairBatchMax &&
+         std::ranges::all_of(numbers, [&](unsigned number) { return (number >> bits) == 0; });
+}
+
+inline bool is_valid(const Digests& request, unsigned segment_bits) {
+  const unsigned bits = request.depth * kFanOutBits;
+  return bits < segment_bits && are_below(request.nodes, bits);
+}
+
+inline bool is_valid(const List& request, unsigned segment_bits) {
+  return are_below(request.segments, segment_bits);
+}
+
+inline bool is_valid(const Inspect& request, unsigned /*segment_bits*/) {
+  return !request.keys.empty() && request.keys.size() <= kRepairBatchMax;
+}
+
+inline bool is_valid(const Forward& request, unsigned /*segment_bits*/) {
+  return request.level <= ring::Consistency::DcEachSafeQuorum &&
+         examine(request.requests).has_value();
+}
+
+inline bool is_valid(const Survey& request, unsigned /*segment_bits*/) {
+  return !request.places.empty() && request.places.is_well_formed();
+}
+
+inline bool is_valid(const Browse& request, unsigned /*segment_bits*/) {
+  const KeyQuery& query = request.query;
+  return request.places.is_well_formed() && query.kind <= KeyQuery::Kind::Flush &&
+         query.words.size() >= query.cursor_at();
+}
+
+inline bool is_valid(const Export& /*request*/, unsigned /*segment_bits*/) {
+  return true;
+}
+
+inline bool is_valid(const Describe& /*request*/, unsigned /*segment_bits*/) {
+  return true;
+}
+
+inline bool is_valid(const Flush& /*request*/, unsigned /*segment_bits*/) {
+  return true;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,87 @@
+// MemoryHints: the hint queues of all peers, packed into blocks of memory.
+// A hint names the key and version of a write that a peer has not confirmed.
+//
+// When `hint_store_max_bytes` is reached, the longest queue loses its oldest hints, so a peer that
+// stays away cannot take the room of the others.
+//
+// Each hint has a position in its peer's queue. The positions of a peer only grow, also when its
+// queue is emptied or forgotten, so a late acknowledgement cannot remove newer hints.
+//
+// Threads: one at a time.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "ring/hints/hint_format.h"
+#include "ring/hints/hint_queues.h"
+#include "ring/topology/convergence_options.h"
+
+namespace kvferry::convergence {
+
+/// The size of a block, unless it holds a single larger entry.
+inline constexpr std::size_t kHintBlockBytes = std::size_t{64} << 10;
+/// peek() ends a batch when it has reached this size.
+inline constexpr std::size_t kHintBatchBytesMax = std::size_t{4} << 20;
+
+class MemoryHints final : public HintQueues {
+ public:
+  /// The positions of a queue's hints, from `front` up to but excluding `end`.
+  struct Extent {
+    std::uint64_t front = 0;
+    std::uint64_t end = 0;
+  };
+
+  explicit MemoryHints(const ring::ConvergenceOptions& options) noexcept;
+
+  void add(const std::string& peer, std::string_view key, const Version& version,
+           std::int64_t unix_ms) override;
+  Batch peek(const std::string& peer, std::size_t count_max) const override;
+  void acknowledge(const std::string& peer, std::uint64_t end) override;
+  void forget(const std::string& peer) override;
+  void expire(std::int64_t unix_ms) override;
+  std::uint64_t bytes(const std::string& peer) const override;
+  HintCounters counters() const override { return counters_; }
+
+  /// Returns the extent of each peer that has hints.
+  std::map<std::string, Extent> extents() const;
+  /// Replaces `entries` with at most one block of the hints from `position` on that are still
+  /// queued, and returns the position after them.
+  std::uint64_t copy_from(const std::string& peer, std::uint64_t position,
+                          std::string& entries) const;
+  void count_disk_error() noexcept { ++counters_.disk_errors; }
+
+ private:
+  struct Block {
+    std::string entries{};
+    std::size_t front_offset = 0;  // The entries before it have been removed.
+    Extent extent{};
+
+    std::string_view queued() const { return std::string_view(entries).substr(front_offset); }
+  };
+
+  /// A queue has at least one block, and each block has at least one hint.
+  struct Queue {
+    std::deque<Block> blocks{};
+    std::uint64_t bytes = 0;
+  };
+  using Queues = std::map<std::string, Queue>;
+
+  void make_room(std::uint64_t bytes);
+  Block& block_with_room(Queue& queue, std::size_t bytes) const;
+  /// Removes the oldest hint. Returns false if it was the last, in which case `queue` is erased.
+  bool pop(Queues::iterator queue);
+
+  bool is_enabled_;
+  std::uint64_t bytes_max_;
+  std::int64_t ttl_ms_;
+  Queues queues_;
+  std::uint64_t bytes_ = 0;
+  HintCounters counters_;
+};
+
+}  // namespace kvferry::convergence

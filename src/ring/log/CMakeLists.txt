@@ -1,0 +1,1 @@
+kvferry_library(ring_log DEPS base ring_model)

@@ -1,0 +1,44 @@
+// Context: what the roles of one replica share. The Replica owns it, and keeps `now` current.
+//
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+
+#include "ring/log/journal.h"
+#include "ring/model/report.h"
+
+namespace kvferry::convergence::log {
+
+struct Context {
+  const Group group;
+  const Seat self;
+  const Tuning tuning;
+  Outbox& outbox;
+  Counters& counters;
+  Journal journal;
+  std::uint64_t random;  // A different start for each process.
+  base::SteadyTime now{};
+  bool may_lead = true;
+  bool is_closed = false;  // The range has changed, so the leader takes no new requests.
+  /// An unordered update on some voter may have discarded the effects of entries up to this one.
+  Sequence discarded = 0;
+
+  const Marks& marks() const noexcept { return journal.marks(); }
+  NodeId id() const noexcept { return group.members[self].id; }
+  void send(Seat to, const Message& message) { outbox.send(group.members[to].id, message); }
+  void send_to_other_voters(const Message& message) {
+    for (Seat seat = 0; seat < group.members.size(); ++seat) {
+      if (seat != self && group.is_voter(seat)) {
+        send(seat, message);
+      }
+    }
+  }
+  /// Returns 32 bits of a linear congruential generator.
+  std::uint32_t draw() noexcept {
+    random = (random * 6364136223846793005U) + 1442695040888963407U;
+    return static_cast<std::uint32_t>(random >> 32U);
+  }
+};
+
+}  // namespace kvferry::convergence::log

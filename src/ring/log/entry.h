@@ -1,0 +1,89 @@
+// Entry: one element of a range's log. Marks: what a replica stores about its copy of the log.
+//
+// Threads: plain values.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "core/base/check.h"
+#include "ring/log/position.h"
+#include "ring/model/version.h"
+
+namespace kvferry::convergence::log {
+
+/// Names a batch of requests in all attempts to submit it. The zero id belongs to none.
+struct SubmissionId {
+  NodeId coordinator = 0;
+  std::uint64_t number = 0;  // Each process counts up from a random number.
+
+  static auto fields(auto& self) { return std::tie(self.coordinator, self.number); }
+  friend bool operator==(const SubmissionId&, const SubmissionId&) = default;
+};
+
+struct SubmissionIdHash {
+  std::size_t operator()(const SubmissionId& id) const noexcept {
+    return id.coordinator ^ id.number;
+  }
+};
+
+/// The result of one submission. Each term begins with an entry that has no submission.
+struct Entry {
+  Position position{};
+  std::uint64_t time = 0;  // As in Stamp. It grows with each entry of a log.
+  SubmissionId submission{};
+  bool needs_other_datacenters = false;  // A majority of the voters is not enough for the reply.
+  std::string effects{};                 // As in model/batch.h. The log does not look inside.
+  std::string replies{};
+
+  std::size_t bytes() const noexcept { return sizeof(Entry) + effects.size() + replies.size(); }
+  static auto fields(auto& self) {
+    return std::tie(self.position, self.time, self.submission, self.needs_other_datacenters,
+                    self.effects, self.replies);
+  }
+};
+
+/// By seat, a number that grows whenever that member's store has lost data.
+using Incarnations = std::vector<std::uint64_t>;
+
+enum class Standing : std::uint8_t {
+  Current,  // The data is exactly that of the position.
+  Copying,  // The data is a mixture. The replica votes with the position that it had before.
+  Emptied,  // The same after a loss, so that its vote says nothing about the committed entries.
+  Lost,     // The store has lost data, and the replica has yet to learn the term.
+};
+
+/// A store writes these together with the data. A new range starts with the standing Current.
+struct Marks {
+  Standing standing = Standing::Lost;
+  Term term = 0;
+  NodeId voted_for = 0;  // In `term`; 0 if the replica has not voted.
+  Position position{};
+  std::uint64_t time = 0;  // No entry up to `position` is later.
+  Lineage lineage{};
+  Incarnations incarnations{};
+
+  /// Moves to `entry`, which must follow the position.
+  void advance(const Entry& entry) {
+    KVF_CHECK(entry.position.sequence == position.sequence + 1);
+    lineage.extend(entry.position);
+    position = entry.position;
+    time = std::max(time, entry.time);
+  }
+  /// Whether decoded marks have the form that the log assumes.
+  bool is_well_formed() const noexcept {
+    return standing <= Standing::Lost && lineage.is_well_formed() && position.term <= term &&
+           lineage.ends_with(position) && term <= kTermMax && position.sequence <= kCounterMax;
+  }
+
+  static auto fields(auto& self) {
+    return std::tie(self.standing, self.term, self.voted_for, self.position, self.time,
+                    self.lineage, self.incarnations);
+  }
+};
+
+}  // namespace kvferry::convergence::log

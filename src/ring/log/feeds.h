@@ -1,0 +1,78 @@
+// Feeds: what the leader of one term sends to each follower, and what these have confirmed.
+//
+// Lifetime: The Leader owns it.
+// Threads:  one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "ring/log/context.h"
+
+namespace kvferry::convergence::log {
+
+class Feeds {
+ public:
+  struct Feed {
+    Sequence sent = 0;
+    Sequence stored = 0;     // Also by a follower that is copying.
+    Sequence confirmed = 0;  // It counts for majorities.
+    Sequence skipped = 0;    // As in Progress.
+    Sequence awaited = 0;    // The entries up to this one are sent without delay.
+    base::SteadyTime sent_at{};
+    Round sent_round = 0;
+    Round confirmed_round = 0;
+    Sequence due = 0;  // The end of the log at the last heartbeat.
+    bool wants_entries = false;
+    bool is_lagging = false;  // It had not confirmed `due` by the next heartbeat.
+    base::SteadyTime heard_at{};
+    base::SteadyTime heartbeat_at{};
+    /// Since when the follower has kept up, and been willing to lead.
+    std::optional<base::SteadyTime> fit_since{};
+  };
+
+  explicit Feeds(Context& context);
+
+  const Feed& of(Seat seat) const { return feeds_[seat]; }
+  void on_progress(Seat from, const Progress& progress);
+  /// Sends the entry at once to all followers, or with `is_bulk` to a majority that includes
+  /// `home`.
+  void await(Sequence sequence, std::optional<Seat> home, bool is_bulk);
+  /// Whether the last step() has held entries back, for at most Tuning::spare_interval.
+  bool is_holding_back() const noexcept { return is_holding_back_; }
+  /// Returns a round that begins after this call.
+  Round request_round() noexcept {
+    wants_round_ = true;
+    return round_ + 1;
+  }
+  /// Sends the entries, rounds and heartbeats that are due. Other datacenters receive entries only
+  /// up to `committed`, so that their reads show none that is later rolled back.
+  void step(Sequence committed);
+
+  /// Returns the last entry that a majority of the voters has confirmed.
+  Sequence confirmed() const;
+  /// Returns the last entry that all members have stored.
+  Sequence stable() const;
+  /// Whether a majority of the datacenter has the effects of this entry.
+  bool is_stored_in(std::uint32_t datacenter, Sequence sequence) const;
+  /// Whether the follower has answered lately, and is not behind by a heartbeat or more.
+  bool keeps_up(Seat seat) const;
+  Round confirmed_round() const;
+  /// Whether a majority has been heard from within the election timeout.
+  bool has_majority() const;
+
+ private:
+  void feed(Seat seat, Feed& feed, Sequence last);
+  /// Returns the highest value that a majority of the voters has reached.
+  template <typename Value>
+  Value majority_of(Value Feed::* member, Value own) const;
+
+  Context& context_;
+  std::vector<Feed> feeds_;  // By seat. The leader's own is unused.
+  Round round_ = 0;
+  bool wants_round_ = false;
+  bool is_holding_back_ = false;
+};
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,247 @@
+#include "ring/log/follower.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace kvferry::convergence::log {
+
+namespace {
+
+/// In a datacenter this small, the other replicas form no majority, so one that is copying must
+/// confirm entries too. It cannot lead, and with two voters no third one can.
+constexpr std::size_t kConfirmWhileCopyingRacksMax = 2;
+/// A voter that still follows after this many handover delays is too slow to get the range.
+constexpr int kHandoverDelaysMax = 2;
+
+}  // namespace
+
+LeaderNews Follower::news() const {
+  // Before it joins, a follower can vouch only for entries that this leader has made.
+  const Position& own = context_.marks().position;
+  const Sequence known = own.term == context_.marks().term ? own.sequence : 0;
+  return {.leader = hears_leader() ? context_.group.members[leader_].id : 0,
+          .position = {context_.marks().term, stage_ == Stage::Joining ? known : applied()}};
+}
+
+bool Follower::is_up_to_date() const {
+  return is_in_step() && hears_leader() && applied() >= due_;
+}
+
+bool Follower::expects_handover() const {
+  return context_.self < leader_ && reported_.may_lead &&
+         context_.now - willing_since_ < context_.tuning.handover_delay * kHandoverDelaysMax;
+}
+
+void Follower::on_message(Heartbeat&& heartbeat) {
+  heard_at_ = context_.now;
+  round_ = std::max(round_, heartbeat.round);
+  stable_ = std::max(stable_, heartbeat.stable);
+  owes_reply_ = true;
+  context_.outbox.send(context_.id(), news());
+  if (heartbeat.last.term != heartbeat.term || (heartbeat_ && heartbeat.last < heartbeat_->last)) {
+    return;
+  }
+  if (stage_ != Stage::Joining && received_.sequence < heartbeat.oldest) {
+    leave_log();
+  }
+  has_gap_ = has_gap_ || (stage_ != Stage::Joining && received_.sequence < heartbeat.sent);
+  due_ = (heartbeat_ ? *heartbeat_ : heartbeat).last.sequence;
+  heartbeat_ = std::move(heartbeat);
+}
+
+void Follower::on_message(Append&& append) {
+  heard_at_ = context_.now;
+  round_ = std::max(round_, append.round);
+  stable_ = std::max(stable_, append.stable);
+  // The next heartbeat reveals a gap. Reporting it for each Append would repeat entries many times.
+  for (Entry& entry : append.entries) {
+    if (stage_ != Stage::Joining && heartbeat_ &&
+        entry.position.sequence == received_.sequence + 1 &&
+        entry.position.term >= received_.term && heartbeat_->lineage.contains(entry.position)) {
+      received_ = entry.position;
+      arrived_.push_back(std::move(entry));
+      apply_at_ = {};
+    }
+  }
+}
+
+void Follower::on_message(const PositionReply& reply) {
+  // The leader has kept its term throughout the copy, so every key is from its log.
+  if (stage_ == Stage::Locating && reply.id == request_id_) {
+    end_ = reply.assigned;
+    stage_ = Stage::Replaying;
+    ++context_.counters.log_copies;
+  }
+}
+
+void Follower::on_copied(std::uint64_t unordered_time) {
+  if (stage_ == Stage::Copying) {
+    if (unordered_time > context_.marks().time) {
+      context_.discarded = std::max(context_.discarded, skipped_);
+    }
+    stage_ = Stage::Locating;
+    request_id_ = (std::uint64_t{context_.draw()} << 32U) | context_.draw();
+    repeat_at_ = {};
+  }
+}
+
+void Follower::leave_log() {
+  stage_ = Stage::Joining;
+  arrived_.clear();
+  put_off_ = 0;
+  heartbeat_.reset();
+  context_.journal.storage().forget_leader();
+}
+
+void Follower::join(const Heartbeat& heartbeat) {
+  Journal& journal = context_.journal;
+  const Marks& marks = journal.marks();
+  const bool is_contained =
+      heartbeat.lineage.contains(marks.position) || !context_.tuning.has(Safeguard::Rollback);
+  if (marks.standing == Standing::Current && is_contained &&
+      marks.position.sequence >= heartbeat.oldest) {
+    stage_ = Stage::InStep;
+    time_ = marks.time;
+  } else {
+    journal.mark_copying();
+    // A position that stays too high is safe. It only refuses more candidates.
+    const std::optional<Position> common =
+        marks.lineage.last_common(marks.position, heartbeat.lineage);
+    if (common && *common != marks.position) {
+      ++context_.counters.rollbacks;
+      journal.edit().position = *common;
+      journal.edit().lineage.cut(*common);
+    }
+    journal.tail() = Tail(heartbeat.last);
+    stage_ = Stage::Marking;
+    time_ = heartbeat.time;
+    skipped_ = heartbeat.last.sequence;
+    context_.discarded = std::min(context_.discarded, skipped_);
+  }
+  received_ = journal.tail().last();
+  joined_ = journal.save();
+  has_gap_ = reported_.wants_entries;
+}
+
+void Follower::step_copy(const Heartbeat& heartbeat) {
+  Journal& journal = context_.journal;
+  const bool has_replayed =
+      (applied() >= end_ && time_ >= end_time_) || !context_.tuning.has(Safeguard::ReplayToEnd);
+  if (stage_ == Stage::Marking && journal.is_stored(joined_)) {
+    stage_ = Stage::Copying;
+    journal.storage().copy(context_.group.members[leader_].id, time_);
+  } else if (stage_ == Stage::Locating && context_.now >= repeat_at_) {
+    repeat_at_ = context_.now + context_.tuning.repeat_interval;
+    context_.send(leader_, PositionRequest{.term = heartbeat.term, .id = request_id_});
+  } else if (stage_ == Stage::Replaying && has_replayed && journal.is_idle() &&
+             heartbeat.lineage.contains(journal.tail().last())) {
+    Marks& marks = journal.edit();
+    marks.standing = Standing::Current;
+    marks.position = journal.tail().last();
+    marks.time = time_;
+    marks.lineage = heartbeat.lineage;
+    marks.lineage.cut(marks.position);
+    stage_ = Stage::InStep;
+    skipped_ = 0;
+    joined_ = journal.save();
+  }
+}
+
+void Follower::on_stored(Work& work) {
+  if (work.entries.empty() || stage_ == Stage::Joining) {
+    return;
+  }
+  end_time_ = std::max(end_time_, work.ahead_time);
+  if (work.outcome == Work::Outcome::Done) {
+    time_ = context_.journal.tail().at(applied()).time;
+    answer_own_clients(work);
+    return;
+  }
+  if (work.outcome == Work::Outcome::Diverged) {
+    leave_log();
+    return;
+  }
+  if (work.outcome == Work::Outcome::Ahead) {
+    context_.journal.mark_copying();
+    stage_ = Stage::Replaying;
+  } else if (arrived_.empty() || !is_in_step()) {
+    apply_at_ = context_.now + context_.tuning.repeat_interval;
+  }
+  put_off_ = is_in_step() ? 0 : work.entries.size();
+  std::ranges::move(arrived_, std::back_inserter(work.entries));
+  arrived_.swap(work.entries);
+}
+
+/// If this voter and the leader are a majority, its own node need not wait for the leader's answer.
+void Follower::answer_own_clients(const Work& work) {
+  if (!is_in_step() || context_.group.majority() > 2 || !context_.group.is_voter(context_.self)) {
+    return;
+  }
+  for (const Entry& done : work.entries) {
+    const Entry& entry = context_.journal.tail().at(done.position.sequence);
+    if (entry.position.term == context_.marks().term &&
+        entry.position.sequence > context_.discarded &&
+        entry.submission.coordinator == context_.id() && !entry.needs_other_datacenters) {
+      context_.outbox.send(
+          context_.id(),
+          Answer{.number = entry.submission.number, .news = news(), .replies = entry.replies});
+    }
+  }
+}
+
+void Follower::step() {
+  Journal& journal = context_.journal;
+  if (heartbeat_) {
+    if (stage_ == Stage::Joining && journal.is_idle()) {
+      join(*heartbeat_);
+    }
+    step_copy(*heartbeat_);
+  }
+  // The marks go first, because the store may put the entries off.
+  if (!arrived_.empty() && context_.now >= apply_at_ && journal.is_saved() &&
+      journal.is_ready(context_.now, context_.tuning)) {
+    const std::size_t count = put_off_ == 0 ? arrived_.size() : std::exchange(put_off_, 0);
+    const auto end = arrived_.begin() + static_cast<std::ptrdiff_t>(count);
+    std::move(arrived_.begin(), end, std::back_inserter(journal.work().entries));
+    arrived_.erase(arrived_.begin(), end);
+    journal.work().leader = context_.group.members[leader_].id;
+    journal.begin(context_.now);
+  }
+  if (stage_ != Stage::Joining) {
+    journal.tail().release(stable_, context_.now - context_.tuning.submission_timeout);
+    journal.tail().trim(context_.tuning.tail_bytes_max, applied());
+  }
+  report();
+}
+
+void Follower::report() {
+  const bool has_joined = stage_ != Stage::Joining;
+  const Group& group = context_.group;
+  const bool counts =
+      is_in_step() ||
+      group.size_of(group.members[context_.self].datacenter) <= kConfirmWhileCopyingRacksMax ||
+      !context_.tuning.has(Safeguard::NoConfirmingWhileCopying);
+  const Progress progress{.term = context_.marks().term,
+                          .round = round_,
+                          .received = has_joined ? received_.sequence : 0,
+                          .stored = has_joined ? applied() : 0,
+                          .skipped = skipped_,
+                          .wants_entries = has_joined,
+                          .has_gap = std::exchange(has_gap_, false),
+                          .confirms = has_joined && counts && context_.journal.is_stored(joined_),
+                          .may_lead = is_in_step() && context_.may_lead,
+                          .discarded = context_.discarded};
+  const auto news_of = [](const Progress& one) {
+    return std::tie(one.round, one.stored, one.skipped, one.wants_entries, one.confirms,
+                    one.may_lead);
+  };
+  if (std::exchange(owes_reply_, false) || progress.has_gap ||
+      news_of(progress) != news_of(reported_)) {
+    willing_since_ = reported_.may_lead ? willing_since_ : context_.now;
+    reported_ = progress;
+    context_.send(leader_, progress);
+  }
+}
+
+}  // namespace kvferry::convergence::log

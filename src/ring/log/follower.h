@@ -1,0 +1,87 @@
+// Follower: the role of a replica that applies the entries of one term's leader.
+//
+// If the leader's tail cannot continue its data, it skips to the leader's position and copies the
+// keys that differ, while it applies the later entries. A copied key may already contain some of
+// those, so the replica is current only when it has applied all that existed at the copy's end.
+//
+//   Joining --> InStep <------------------------.
+//      |          |  \--fetched keys are ahead--> Replaying
+//      '-------> Copying --> Locating ------------^
+//
+// Lifetime: The Replica owns it for at most one term.
+// Threads:  one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "ring/log/context.h"
+
+namespace kvferry::convergence::log {
+
+class Follower {
+ public:
+  Follower(Context& context, Seat leader) noexcept
+      : context_(context), leader_(leader), heard_at_(context.now) {}
+
+  /// All messages come from the leader, and belong to its term.
+  void on_message(Heartbeat&& heartbeat);
+  void on_message(Append&& append);
+  void on_message(const PositionReply& reply);
+  void on_stored(Work& work);
+  void on_copied(std::uint64_t unordered_time);
+  /// The store may now be able to apply the entries that it has put off.
+  void on_fetched() noexcept { apply_at_ = {}; }
+  void step();
+
+  Seat leader() const noexcept { return leader_; }
+  LeaderNews news() const;
+  /// Whether the replica is current, and its position is in the leader's log.
+  bool is_in_step() const noexcept { return stage_ == Stage::InStep; }
+  bool is_up_to_date() const;
+  /// Whether the leader is about to hand the range over, because this voter is more preferred.
+  bool expects_handover() const;
+
+ private:
+  enum class Stage : std::uint8_t { Joining, Marking, Copying, Locating, Replaying, InStep };
+
+  bool hears_leader() const { return context_.now - heard_at_ <= context_.tuning.election_timeout; }
+  Sequence applied() const { return context_.journal.tail().last().sequence; }
+  void leave_log();
+  void join(const Heartbeat& heartbeat);
+  void step_copy(const Heartbeat& heartbeat);
+  void answer_own_clients(const Work& work);
+  void report();
+
+  Context& context_;
+  Seat leader_;
+  Stage stage_ = Stage::Joining;
+  std::optional<Heartbeat> heartbeat_;  // The latest that has an entry of this term.
+  base::SteadyTime heard_at_;
+  Round round_ = 0;
+  Sequence stable_ = 0;
+  Sequence due_ = 0;  // The end of the log at the heartbeat before the latest.
+
+  std::vector<Entry> arrived_;
+  std::size_t put_off_ =
+      0;  // While it copies, it retries only so many, since more need more fetches.
+  Position received_;
+  std::uint64_t time_ = 0;  // That of the last applied entry.
+  base::SteadyTime apply_at_{};
+  Ticket joined_ = 0;  // The replica confirms nothing until these marks are stored.
+
+  // Of a copy.
+  Sequence skipped_ = 0;
+  Sequence end_ = 0;            // No key contains a later entry,
+  std::uint64_t end_time_ = 0;  // apart from those up to this time.
+  std::uint64_t request_id_ = 0;
+  base::SteadyTime repeat_at_{};
+
+  Progress reported_;
+  base::SteadyTime willing_since_{};  // When it began to report that it may lead.
+  bool has_gap_ = false;
+  bool owes_reply_ = false;
+};
+
+}  // namespace kvferry::convergence::log

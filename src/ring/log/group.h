@@ -1,0 +1,59 @@
+// Group: the replicas of one range. Tuning: the times and limits of its log.
+//
+// Threads: plain values.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "core/base/clock.h"
+#include "ring/model/settings.h"
+#include "ring/model/version.h"
+
+namespace kvferry::convergence::log {
+
+/// An index of Group::members.
+using Seat = std::size_t;
+/// One bit for each Member::datacenter.
+using Datacenters = std::uint64_t;
+
+struct Member {
+  NodeId id = 0;
+  std::uint32_t datacenter = 0;  // Below 64.
+};
+
+/// Equal on all nodes. The members in the ordering datacenter are the voters. The others only
+/// follow the log.
+struct Group {
+  std::vector<Member> members{};  // An earlier voter is the preferred leader.
+  std::uint32_t ordering_datacenter = 0;
+
+  std::optional<Seat> find(NodeId id) const noexcept {
+    const auto found = std::ranges::find(members, id, &Member::id);
+    return found == members.end() ? std::nullopt : std::optional<Seat>(found - members.begin());
+  }
+  bool is_voter(Seat seat) const noexcept {
+    return members[seat].datacenter == ordering_datacenter;
+  }
+  std::size_t size_of(std::uint32_t datacenter) const noexcept {
+    return static_cast<std::size_t>(std::ranges::count(members, datacenter, &Member::datacenter));
+  }
+  std::size_t voters() const noexcept { return size_of(ordering_datacenter); }
+  std::size_t majority() const noexcept { return (voters() / 2) + 1; }
+  /// Any set of this many voters has a member in common with every majority.
+  std::size_t witnesses() const noexcept { return voters() - majority() + 1; }
+};
+
+struct Tuning : LogTuning {
+  base::Millis submission_timeout{10'000};  // No coordinator waits longer.
+  base::Millis home_grace{50};              // See Submission::home.
+  Safeguard removed_for_test = Safeguard::None;
+
+  /// Whether `safeguard` is in force. Outside tests, every safeguard is.
+  bool has(Safeguard safeguard) const noexcept { return removed_for_test != safeguard; }
+};
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,72 @@
+#include "ring/log/journal.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/base/check.h"
+
+namespace kvferry::convergence::log {
+
+Journal::Journal(Storage& storage, Marks marks)
+    : storage_(storage), marks_(std::move(marks)), tail_(marks_.position) {}
+
+void Journal::mark_copying() {
+  if (marks_.standing == Standing::Current) {
+    edit().standing = Standing::Copying;
+    copying_since_ = edits_;
+  }
+}
+
+bool Journal::is_ready(base::SteadyTime now, const Tuning& tuning) const noexcept {
+  return is_idle() && (!was_rejected_ || now - began_at_ >= tuning.repeat_interval);
+}
+
+void Journal::begin(base::SteadyTime now) {
+  KVF_CHECK(is_idle() && (marks_.standing != Standing::Current || tail_.last() == marks_.position));
+  is_working_ = true;
+  began_at_ = now;
+  working_edits_ = edits_;
+  work_.marks = marks_;
+  work_.saves_marks =
+      !is_stored(edits_) || !work_.entries.empty() ||
+      std::ranges::any_of(work_.jobs, [](const Job& job) { return !job.submission.is_read; });
+  work_.outcome = Work::Outcome::Done;
+  work_.ahead_time = 0;
+  work_.discarded = 0;
+  storage_.begin(work_);
+}
+
+Work& Journal::end(base::SteadyTime now) {
+  KVF_CHECK(is_working_);
+  is_working_ = false;
+  was_rejected_ = work_.outcome == Work::Outcome::Rejected &&
+                  (work_.jobs.empty() || work_.jobs.front().entry.replies.empty());
+  if (work_.outcome == Work::Outcome::Diverged) {
+    mark_copying();
+  }
+  if (work_.outcome != Work::Outcome::Done) {
+    return work_;
+  }
+  stored_edits_ = working_edits_;
+  work_.advance(marks_);
+  for (Job& job : work_.jobs) {
+    if (!job.submission.is_read) {
+      std::string replies = job.entry.replies;
+      tail_.append(
+          std::exchange(job.entry, {.position = job.entry.position, .replies = std::move(replies)}),
+          now);
+    }
+  }
+  for (Entry& entry : work_.entries) {
+    tail_.append(std::exchange(entry, {.position = entry.position}), now);
+  }
+  return work_;
+}
+
+void Journal::step(base::SteadyTime now, const Tuning& tuning) {
+  if (!is_stored(edits_) && is_ready(now, tuning)) {
+    begin(now);
+  }
+}
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,73 @@
+// Journal: one replica's copy of the log: its marks, its tail, and its store's one operation.
+//
+// The position follows the store, but the other marks run ahead of it. A role that promises
+// something that they record, such as a vote, first waits for their Ticket.
+//
+// Lifetime: The Storage outlives it.
+// Threads:  one.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "ring/log/ports.h"
+#include "ring/log/tail.h"
+
+namespace kvferry::convergence::log {
+
+/// Numbers the changes of the marks.
+using Ticket = std::uint64_t;
+
+class Journal {
+ public:
+  Journal(Storage& storage, Marks marks);
+
+  Storage& storage() const noexcept { return storage_; }
+  const Marks& marks() const noexcept { return marks_; }
+  /// The store's next operation saves the change.
+  Marks& edit() noexcept {
+    ++edits_;
+    return marks_;
+  }
+  void mark_copying();
+  bool is_marked_copying() const noexcept {
+    return marks_.standing != Standing::Current && is_stored(copying_since_);
+  }
+  /// Returns a ticket that covers all changes so far.
+  Ticket save() const noexcept { return edits_; }
+  bool is_stored(Ticket ticket) const noexcept { return ticket <= stored_edits_; }
+
+  /// It ends with the last entry that the store has applied.
+  Tail& tail() noexcept { return tail_; }
+
+  bool is_idle() const noexcept { return !is_working_; }
+  bool is_reading() const noexcept { return is_working_ && !work_.saves_marks; }
+  bool is_saved() const noexcept { return is_idle() && is_stored(edits_); }
+  /// Whether the store is idle, and has not just rejected an operation.
+  bool is_ready(base::SteadyTime now, const Tuning& tuning) const noexcept;
+  base::SteadyTime began_at() const noexcept { return began_at_; }
+
+  /// While the journal is idle, a role puts jobs or entries here and then calls begin().
+  Work& work() noexcept { return work_; }
+  void begin(base::SteadyTime now);
+  /// If the work is done, moves its entries to the tail. Their positions remain, and so do the
+  /// replies of jobs.
+  Work& end(base::SteadyTime now);
+  /// Saves the marks if no other work has.
+  void step(base::SteadyTime now, const Tuning& tuning);
+
+ private:
+  Storage& storage_;
+  Marks marks_;
+  Tail tail_;
+  Work work_;
+  base::SteadyTime began_at_{};
+  Ticket edits_ = 0;
+  Ticket copying_since_ = 0;
+  Ticket working_edits_ = 0;
+  Ticket stored_edits_ = 0;
+  bool is_working_ = false;
+  bool was_rejected_ = false;
+};
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,87 @@
+// Leader: the role of the replica that orders a range for one term.
+//
+// It executes submissions on its own store first, and holds the replies back until they are safe.
+// Submissions that it has not answered when its term ends are retried by their coordinators.
+//
+// Lifetime: The Replica owns it for at most one term.
+// Threads:  one.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <string>
+#include <unordered_set>
+#include <vector>
+
+#include "ring/log/feeds.h"
+
+namespace kvferry::convergence::log {
+
+class Leader {
+ public:
+  /// Queues the empty entry with which each term begins.
+  explicit Leader(Context& context);
+
+  /// All messages belong to the leader's term.
+  void on_submission(Submission submission);
+  void on_progress(Seat from, const Progress& progress) { feeds_.on_progress(from, progress); }
+  void on_position_request(Seat from, const PositionRequest& request);
+  void on_stored(Work& work);
+  /// Returns false if the replica must step down, because it no longer hears a majority or its
+  /// store hangs.
+  bool step();
+
+  LeaderNews news() const;
+  const Feeds& feeds() const noexcept { return feeds_; }
+  bool is_busy() const;
+  /// Returns the submissions that wait for the store, and so have had no effect.
+  std::vector<SubmissionId> unbegun() const;
+
+ private:
+  /// A submission that has been executed and not answered.
+  struct Waiter {
+    SubmissionId id{};
+    Sequence sequence = 0;        // This entry must be committed,
+    Datacenters datacenters = 0;  // stored in these datacenters,
+    Round round = 0;              // and this round confirmed.
+    std::optional<Seat> home{};
+    bool home_answers = false;  // It is the coordinator, and takes the replies from the entry.
+    std::string replies{};
+    base::SteadyTime began{};
+  };
+
+  /// Requests wait, so that the successor can reach the end of the log.
+  struct Pause {
+    Seat successor = 0;
+    base::SteadyTime end{};
+    bool has_handed_over = false;
+  };
+
+  void answer(const SubmissionId& id, Answer::Kind kind, std::string replies = {});
+  Datacenters own_datacenter() const {
+    return Datacenters{1} << context_.group.ordering_datacenter;
+  }
+  bool needs_round(const Submission& submission) const;
+  Waiter& await(const Submission& submission, Sequence sequence, std::string replies);
+  void execute_queued();
+  Sequence committed() const;
+  bool is_stored(const Waiter& waiter) const;
+  void answer_safe();
+  std::optional<Seat> find_successor(bool is_leaving) const;
+  void step_pause();
+  bool yields_to_stall();
+
+  Context& context_;
+  Feeds feeds_;
+  base::SteadyTime elected_at_;
+  Sequence first_;         // The empty entry.
+  Sequence assigned_ = 0;  // The last entry that the store has been given.
+  Round work_round_ = 0;   // For the reads that the store is running.
+  std::deque<Submission> queued_;
+  std::vector<Waiter> waiters_;
+  std::unordered_set<SubmissionId, SubmissionIdHash> open_;
+  std::optional<Pause> pause_;
+  base::SteadyTime next_pause_at_{};
+};
+
+}  // namespace kvferry::convergence::log

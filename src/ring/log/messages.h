@@ -1,0 +1,215 @@
+// The messages of one range's log. Each travels one way, and may be lost, delayed or overtaken, but
+// never arrives twice: a transport must not send one again after it has reconnected.
+//
+// Threads: plain values and pure functions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <variant>
+#include <vector>
+
+#include "ring/log/entry.h"
+#include "ring/log/group.h"
+
+namespace kvferry::convergence::log {
+
+/// A leader numbers the rounds in which its followers confirm that its term is still the latest.
+using Round = std::uint64_t;
+
+/// From the leader, at regular intervals.
+struct Heartbeat {
+  Term term = 0;
+  Round round = 0;
+  Lineage lineage{};
+  Sequence oldest = 0;     // The leader can send the entries after this one.
+  Sequence sent = 0;       // The last entry that it has sent to this follower.
+  Position last{};         // Its store contains this entry,
+  std::uint64_t time = 0;  // and none up to it is later.
+  Sequence stable = 0;     // All members have stored this entry.
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.round, self.lineage, self.oldest, self.sent, self.last,
+                    self.time, self.stable);
+  }
+};
+
+/// From the leader: consecutive entries, or only a new round.
+struct Append {
+  Term term = 0;
+  Round round = 0;
+  Sequence stable = 0;
+  std::vector<Entry> entries{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.round, self.stable, self.entries);
+  }
+};
+
+/// From a follower. One that has a later term sends only that.
+struct Progress {
+  Term term = 0;
+  Round round = 0;
+  Sequence received = 0;
+  Sequence stored = 0;
+  Sequence skipped =
+      0;  // The replica is still copying what the entries up to this one have changed.
+  bool wants_entries = false;  // Those after `received`.
+  bool has_gap = false;        // Some entries that the leader has sent have not arrived.
+  bool confirms = false;       // `round` and `stored` count for a majority.
+  bool may_lead = false;
+  Sequence discarded = 0;  // As in Context.
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.round, self.received, self.stored, self.skipped,
+                    self.wants_entries, self.has_gap, self.confirms, self.may_lead, self.discarded);
+  }
+};
+
+/// From the leader: the receiver has all entries, and should start an election at once.
+struct Handover {
+  Term term = 0;
+
+  static auto fields(auto& self) { return std::tie(self.term); }
+};
+
+/// From a copying replica to the leader.
+struct PositionRequest {
+  Term term = 0;
+  std::uint64_t id = 0;
+  static auto fields(auto& self) { return std::tie(self.term, self.id); }
+};
+
+struct PositionReply {
+  Term term = 0;
+  std::uint64_t id = 0;
+  Sequence assigned = 0;  // The leader's store contains no entry after this one.
+
+  static auto fields(auto& self) { return std::tie(self.term, self.id, self.assigned); }
+};
+
+struct VoteRequest {
+  Term term = 0;
+  bool is_trial = false;  // A pre-vote: it asks what the vote would be, and changes nothing.
+  Position position{};
+  Incarnations incarnations{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.is_trial, self.position, self.incarnations);
+  }
+};
+
+struct Vote {
+  Term term = 0;  // That of the request, or the voter's own if it is refused for being too low.
+  bool is_trial = false;
+  bool is_granted = false;
+  bool is_witness = false;  // The voter's position covers all that it has confirmed.
+  Incarnations incarnations{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.term, self.is_trial, self.is_granted, self.is_witness, self.incarnations);
+  }
+};
+
+/// From a replica whose store has lost data, with its new incarnation.
+struct TermRequest {
+  Incarnations incarnations{};
+
+  static auto fields(auto& self) { return std::tie(self.incarnations); }
+};
+
+struct TermReply {
+  Term term = 0;
+  Incarnations incarnations{};
+
+  static auto fields(auto& self) { return std::tie(self.term, self.incarnations); }
+};
+
+/// From a coordinator to the leader.
+struct Submission {
+  SubmissionId id{};
+  Term term = 0;  // Only the leader of this term accepts it.
+  /// No earlier attempt that may have been accepted has an entry at or before this position.
+  Position after{};
+  Datacenters datacenters = 0;  // Besides the voters, a majority in each must store the entry.
+  bool is_read = false;
+  bool is_bulk = false;  // Followers that the reply does not need may get the entry a little later.
+  bool confirms_term = false;  // The coordinator is a voter, and follows this term.
+  /// The reply waits briefly for this member, from which the client reads at DC_ONE.
+  NodeId home = 0;
+  /// Unordered writes that the requests must see. The leader's node fetches them beforehand.
+  std::vector<Record> needs{};
+  /// Unless it is 0, the coordinator runs the requests without the log at this time of its wall
+  /// clock. The leader's node refuses them afterwards, because they would undo later writes.
+  std::int64_t deadline_unix_ms = 0;
+  std::string requests{};
+  bool is_compound = false;
+  /// The leader's node inspects those before the work, so no write precedes it in its work.
+  bool has_watched_keys = false;
+
+  static auto fields(auto& self) {
+    return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read, self.is_bulk,
+                    self.confirms_term, self.home, self.needs, self.deadline_unix_ms, self.requests,
+                    self.is_compound, self.has_watched_keys);
+  }
+};
+
+struct LeaderRequest {
+  static auto fields(auto& /*self*/) { return std::tie(); }
+};
+
+/// What a replica knows of the leader.
+struct LeaderNews {
+  NodeId leader = 0;  // 0 if it knows none.
+  /// The replica's term, with a sequence number that this term's leader has passed, or 0.
+  Position position{};
+
+  static auto fields(auto& self) { return std::tie(self.leader, self.position); }
+};
+
+struct Answer {
+  enum class Kind : std::uint8_t {
+    Done,
+    Refused,  // The receiver does not lead that term, or is overloaded. This attempt has had no
+              // effect.
+    TooOld,   // The same, because the leader's tail does not reach back to Submission::after.
+    Unknown,  // The entry is committed, but an unordered update may have discarded its effects.
+  };
+
+  std::uint64_t number = 0;  // Of the SubmissionId.
+  Kind kind = Kind::Done;
+  LeaderNews news{};
+  std::string replies{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.number, self.kind, self.news, self.replies);
+  }
+};
+
+/// From the leader's node: a blocked request of the receiver should make another attempt.
+struct Turn {
+  std::uint64_t ticket = 0;
+
+  static auto fields(auto& self) { return std::tie(self.ticket); }
+};
+
+/// To the leader's node: that request no longer waits.
+struct Withdrawal {
+  std::uint64_t ticket = 0;
+
+  static auto fields(auto& self) { return std::tie(self.ticket); }
+};
+
+/// The index of an alternative is the first byte of its encoding.
+using Message = std::variant<Heartbeat, Append, Progress, Handover, PositionRequest, PositionReply,
+                             VoteRequest, Vote, TermRequest, TermReply, Submission, LeaderRequest,
+                             LeaderNews, Answer, Turn, Withdrawal>;
+
+void append_message(std::string& out, const Message& message);
+/// Returns nothing for a malformed message. It does not look into requests, replies or effects.
+std::optional<Message> parse_message(std::string_view bytes);
+
+}  // namespace kvferry::convergence::log

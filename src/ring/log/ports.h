@@ -1,0 +1,87 @@
+// Storage and Outbox: all that the log of one range needs from its surroundings.
+//
+// Neither calls back before the call that it received has returned.
+//
+// Threads: that of the replica.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "ring/log/messages.h"
+
+namespace kvferry::convergence::log {
+
+class Outbox {
+ public:
+  /// `to` may be the sender's own node.
+  virtual void send(NodeId to, const Message& message) = 0;
+
+ protected:
+  ~Outbox() = default;
+};
+
+/// A submission that the leader's store runs.
+struct Job {
+  Submission submission{};
+  /// The store fills in the replies, and for a write the effects and a time above all earlier ones.
+  /// A read has the position of the last entry before it.
+  Entry entry{};
+};
+
+/// One atomic operation of the store. It has jobs, entries or neither.
+struct Work {
+  enum class Outcome : std::uint8_t {
+    Done,
+    // With the next three, neither data nor marks have changed.
+    Later,     // The store is fetching keys that the entries need.
+    Rejected,  // The store is full or read-only. The jobs have replies if that is final.
+    Ahead,     // The fetched keys contain later entries, so only a copying replica may take them.
+    Diverged,  // The entries have had another result than on the leader.
+  };
+
+  Marks marks{};             // From before the work.
+  bool saves_marks = false;  // It is false only for reads.
+  std::vector<Job> jobs{};
+  std::vector<Entry> entries{};  // The store skips the effects that its keys already contain.
+  NodeId leader = 0;             // It has sent the entries.
+
+  Outcome outcome = Outcome::Done;
+  std::uint64_t ahead_time = 0;  // No key that was fetched for the entries contains a later one.
+  Sequence discarded = 0;  // The last entry with an effect that an unordered update has replaced.
+
+  /// Moves `to` past the work's entries. A copying replica keeps its old position.
+  void advance(Marks& to) const {
+    if (to.standing != Standing::Current) {
+      return;
+    }
+    for (const Job& job : jobs) {
+      if (!job.submission.is_read) {
+        to.advance(job.entry);
+      }
+    }
+    for (const Entry& entry : entries) {
+      to.advance(entry);
+    }
+  }
+};
+
+class Storage {
+ public:
+  /// Does the work, stores the advanced marks with it, and ends with Replica::on_stored(). There is
+  /// one at a time. If the store fails, the owner destroys the replica instead, and makes a new one
+  /// from the stored marks when the store opens again.
+  virtual void begin(Work& work) = 0;
+  /// Gives each key of the range the version that it has on `leader` at some moment after this
+  /// call, also if its version is higher here. It may leave out keys that an entry changes which
+  /// has yet to be applied; those have a time above `time` and above that of all applied entries.
+  /// It keeps trying, and ends with Replica::on_copied().
+  virtual void copy(NodeId leader, std::uint64_t time) = 0;
+  /// Abandons the copy, and the keys that were fetched for entries.
+  virtual void forget_leader() = 0;
+
+ protected:
+  ~Storage() = default;
+};
+
+}  // namespace kvferry::convergence::log

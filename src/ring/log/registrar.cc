@@ -1,0 +1,60 @@
+#include "ring/log/registrar.h"
+
+#include <algorithm>
+
+namespace kvferry::convergence::log {
+
+Registrar::Registrar(Context& context) : context_(context), replies_(context) {
+  if (context_.marks().standing == Standing::Lost) {
+    begin(0);
+  }
+}
+
+/// The random half keeps the replies to an earlier attempt from counting for this one.
+void Registrar::begin(std::uint64_t above) {
+  constexpr unsigned kRandomBits = 32;
+  wanted_ = (((above >> kRandomBits) + 1) << kRandomBits) | context_.draw();
+  replies_.clear();
+  repeat_at_ = {};
+}
+
+void Registrar::learn(const Incarnations& incarnations) {
+  for (Seat seat = 0; seat < incarnations.size(); ++seat) {
+    const std::uint64_t known = context_.marks().incarnations[seat];
+    if (seat == context_.self && incarnations[seat] > wanted_.value_or(known)) {
+      begin(incarnations[seat]);
+    } else if (seat != context_.self && incarnations[seat] > known) {
+      context_.journal.edit().incarnations[seat] = incarnations[seat];
+    }
+  }
+}
+
+void Registrar::on_reply(Seat from, const TermReply& reply) {
+  if (reply.incarnations[context_.self] == wanted_) {
+    term_ = std::max(term_, reply.term);
+    replies_.add(from, reply.incarnations[from], true);
+  }
+}
+
+void Registrar::step() {
+  if (!wanted_) {
+    return;
+  }
+  if (replies_.witnesses() >= context_.group.witnesses()) {
+    Marks& marks = context_.journal.edit();
+    marks.incarnations[context_.self] = *wanted_;
+    wanted_.reset();
+    if (marks.standing == Standing::Lost) {
+      marks.standing = Standing::Emptied;
+      marks.term = context_.tuning.has(Safeguard::LearnTermAfterLoss) ? term_ : 0;
+      marks.voted_for = context_.id();  // It may have voted in this term.
+    }
+  } else if (context_.now >= repeat_at_) {
+    repeat_at_ = context_.now + context_.tuning.repeat_interval;
+    TermRequest request{.incarnations = context_.marks().incarnations};
+    request.incarnations[context_.self] = *wanted_;
+    context_.send_to_other_voters(request);
+  }
+}
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,221 @@
+#include "ring/log/replica.h"
+
+#include <utility>
+#include <variant>
+
+#include "core/base/check.h"
+
+namespace kvferry::convergence::log {
+namespace {
+
+Marks with_seats(Marks marks, const Group& group) {
+  marks.incarnations.resize(group.members.size());
+  return marks;
+}
+
+}  // namespace
+
+Replica::Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, Counters& counters,
+                 base::SteadyTime now)
+    : context_{.group = setup.group,
+               .self = setup.self,
+               .tuning = setup.tuning,
+               .outbox = outbox,
+               .counters = counters,
+               .journal = Journal(storage, with_seats(std::move(setup.marks), setup.group)),
+               .random = setup.seed,
+               .now = now},
+      registrar_(context_),
+      elector_(context_) {}
+
+LeaderNews Replica::news() const {
+  if (leader_) {
+    return leader_->news();
+  }
+  return follower_ ? follower_->news() : LeaderNews{.position = {marks().term, 0}};
+}
+
+Term Replica::confirmed_term() const {
+  const bool confirms =
+      follower_ && follower_->is_in_step() && context_.group.is_voter(context_.self);
+  return confirms ? marks().term : 0;
+}
+
+std::vector<Sequence> Replica::lags() const {
+  std::vector<Sequence> lags;
+  for (Seat seat = 0; leader_ && seat < context_.group.members.size(); ++seat) {
+    const Sequence last = marks().position.sequence;
+    lags.push_back(seat == context_.self ? 0 : last - leader_->feeds().of(seat).confirmed);
+  }
+  return lags;
+}
+
+bool Replica::observe(Term term) {
+  if (term > marks().term) {
+    context_.journal.edit().term = term;
+    context_.journal.edit().voted_for = 0;
+    drop_roles();
+  }
+  return term == marks().term;
+}
+
+void Replica::drop_roles() {
+  const std::vector<SubmissionId> unbegun =
+      leader_ ? leader_->unbegun() : std::vector<SubmissionId>();
+  context_.journal.storage().forget_leader();
+  leader_.reset();
+  handover_end_ = {};
+  follower_.reset();
+  for (const SubmissionId& id : unbegun) {
+    refuse(id);
+  }
+}
+
+void Replica::start_copying() {
+  drop_roles();
+  context_.journal.mark_copying();
+}
+
+void Replica::refuse(const SubmissionId& id) {
+  context_.outbox.send(id.coordinator,
+                       Answer{.number = id.number, .kind = Answer::Kind::Refused, .news = news()});
+}
+
+void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
+  context_.now = now;
+  const std::optional<Seat> seat = context_.group.find(from);
+  const bool is_lost = marks().standing == Standing::Lost;
+  const auto take = [this](Seat member, auto& body) {
+    if constexpr (requires { body.incarnations; }) {
+      if (body.incarnations.size() != context_.group.members.size()) {
+        return;
+      }
+      registrar_.learn(body.incarnations);
+    }
+    this->handle(member, body);
+  };
+  if (auto* const submission = std::get_if<Submission>(&message)) {
+    if (leader_ && submission->term == marks().term) {
+      leader_->on_submission(std::move(*submission));
+    } else {
+      refuse(submission->id);
+    }
+  } else if (std::holds_alternative<LeaderRequest>(message)) {
+    context_.outbox.send(from, news());
+  } else if (seat && *seat != context_.self &&
+             (!is_lost || std::holds_alternative<TermReply>(message))) {
+    std::visit([&take, member = *seat](auto& body) { take(member, body); }, message);
+  }
+}
+
+template <typename Body>
+void Replica::handle(Seat from, Body& body) {
+  if constexpr (requires { follower_->on_message(std::move(body)); }) {
+    if (!observe(body.term)) {
+      context_.send(from, Progress{.term = marks().term});
+    } else if (!leader_ && context_.group.is_voter(from)) {
+      if (!follower_) {
+        follower_.emplace(context_, from);
+      }
+      elector_.on_leader_heard();
+      follower_->on_message(std::move(body));
+    }
+  } else if constexpr (requires { elector_.on_message(from, body); }) {
+    elector_.on_message(from, body);
+  }
+}
+
+void Replica::handle(Seat from, Progress progress) {
+  if (observe(progress.term) && leader_) {
+    leader_->on_progress(from, progress);
+  }
+}
+
+void Replica::handle(Seat from, PositionRequest request) {
+  if (observe(request.term) && leader_) {
+    leader_->on_position_request(from, request);
+  }
+}
+
+void Replica::handle(Seat /*from*/, Handover handover) {
+  if (observe(handover.term) && follower_ && follower_->is_in_step() && context_.may_lead) {
+    context_.journal.edit();
+    handover_probe_ = context_.journal.save();
+    handover_end_ = context_.now + context_.tuning.election_timeout;
+  }
+}
+
+void Replica::handle(Seat from, VoteRequest& request) {
+  if (!request.is_trial) {
+    observe(request.term);
+  }
+  elector_.on_message(from, request);
+}
+
+void Replica::handle(Seat from, Vote& vote) {
+  if (!vote.is_granted) {
+    observe(vote.term);
+  }
+  elector_.on_message(from, vote);
+}
+
+void Replica::on_stored(base::SteadyTime now) {
+  context_.now = now;
+  Work& work = context_.journal.end(now);
+  if (work.outcome == Work::Outcome::Done) {
+    context_.discarded = std::max(context_.discarded, work.discarded);
+  }
+  if (leader_) {
+    leader_->on_stored(work);
+  } else if (follower_) {
+    follower_->on_stored(work);
+  }
+  work.jobs.clear();
+  work.entries.clear();
+}
+
+void Replica::on_copied(std::uint64_t unordered_time) {
+  if (follower_) {
+    follower_->on_copied(unordered_time);
+  }
+}
+
+void Replica::on_node_down(NodeId node, base::SteadyTime now) {
+  context_.now = now;
+  if (follower_ && context_.group.members[follower_->leader()].id == node) {
+    drop_roles();
+    elector_.on_leader_lost();
+  }
+}
+
+void Replica::step(base::SteadyTime now) {
+  context_.now = now;
+  if (leader_) {
+    elector_.on_leader_heard();
+  }
+  if (now < handover_end_ && context_.journal.is_stored(handover_probe_)) {
+    drop_roles();
+    elector_.campaign_now();
+  }
+  registrar_.step();
+  const Term term = marks().term;
+  const bool has_won = elector_.step();
+  if (marks().term != term) {
+    drop_roles();
+  }
+  if (has_won) {
+    KVF_CHECK(marks().standing == Standing::Current && !follower_);
+    ++context_.counters.elections_won;
+    leader_.emplace(context_);
+    context_.outbox.send(context_.id(), news());
+  }
+  if (leader_ && !leader_->step()) {
+    drop_roles();
+  }
+  if (follower_) {
+    follower_->step();
+  }
+  context_.journal.step(now, context_.tuning);
+}
+
+}  // namespace kvferry::convergence::log

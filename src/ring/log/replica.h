@@ -1,0 +1,110 @@
+// Replica: one member's state machine for the log of one range. It has no socket, clock or thread.
+//
+// The owner passes in messages and the results of its Storage. It calls step() after those, once
+// per event-loop iteration, and also at least every Tuning::repeat_interval.
+//
+// Lifetime: The Storage, the Outbox and the Counters outlive it.
+// Threads:  one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "ring/log/elector.h"
+#include "ring/log/follower.h"
+#include "ring/log/leader.h"
+#include "ring/log/registrar.h"
+
+namespace kvferry::convergence::log {
+
+struct ReplicaSetup {
+  Group group{};
+  Seat self = 0;
+  Tuning tuning{};
+  Marks marks{};           // As stored. The default is for a store that has lost data.
+  std::uint64_t seed = 0;  // Random.
+};
+
+class Replica {
+ public:
+  Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, Counters& counters,
+          base::SteadyTime now);
+  Replica(const Replica&) = delete;
+  Replica& operator=(const Replica&) = delete;
+
+  /// `message` has passed parse_message(). Answer and LeaderNews are for the Submitter instead.
+  void on_message(NodeId from, Message message, base::SteadyTime now);
+  void on_stored(base::SteadyTime now);
+  /// The copy has kept no unordered write that is later than `unordered_time`.
+  void on_copied(std::uint64_t unordered_time);
+  /// The store has fetched the keys for which it put entries off.
+  void on_fetched() {
+    if (follower_) {
+      follower_->on_fetched();
+    }
+  }
+  /// The node's process has ended, as a refused connection shows.
+  void on_node_down(NodeId node, base::SteadyTime now);
+  void step(base::SteadyTime now);
+
+  /// With false, the replica hands the range over, and leads again only if no other one can.
+  void set_may_lead(bool may_lead) noexcept { context_.may_lead = may_lead; }
+
+  const Marks& marks() const noexcept { return context_.marks(); }
+  /// Starts an election without waiting, as the founder of a log does.
+  void campaign_now() { elector_.campaign_now(); }
+  /// With true, the replica refuses new requests, and still answers those that it has begun.
+  void set_closed(bool is_closed) noexcept { context_.is_closed = is_closed; }
+  /// Declares that the data is about to stop matching the position.
+  void start_copying();
+  /// Stops leading or following, and refuses the submissions that have not begun.
+  void drop_roles();
+
+  const Group& group() const noexcept { return context_.group; }
+  /// Whether the replica is not current, and its store has recorded that.
+  bool is_marked_copying() const noexcept { return context_.journal.is_marked_copying(); }
+  bool is_storing() const noexcept { return !context_.journal.is_idle(); }
+  bool is_reading() const noexcept { return context_.journal.is_reading(); }
+  /// Whether it leads, and a client or a follower that keeps up still waits for an entry.
+  bool is_busy() const { return leader_ && leader_->is_busy(); }
+  /// Whether it leads, or has all that its leader had at one of the last two heartbeats.
+  bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
+  bool expects_handover() const { return follower_ && follower_->expects_handover(); }
+  bool is_leader() const noexcept { return leader_.has_value(); }
+  /// Whether it needs a step() after Tuning::spare_interval.
+  bool is_holding_back() const { return leader_ && leader_->feeds().is_holding_back(); }
+  LeaderNews news() const;
+  /// The term that this replica confirms for the reads of its own node, or 0.
+  Term confirmed_term() const;
+  /// On the leader, by seat, how many entries each member has yet to confirm. Otherwise empty.
+  std::vector<Sequence> lags() const;
+
+ private:
+  /// Passes a message of another member to the role that it is for.
+  template <typename Body>
+  void handle(Seat from, Body& body);
+  void handle(Seat from, Progress progress);
+  void handle(Seat from, PositionRequest request);
+  void handle(Seat from, Handover handover);
+  void handle(Seat from, VoteRequest& request);
+  void handle(Seat from, TermReply& reply) { registrar_.on_reply(from, reply); }
+  void handle(Seat from, Vote& vote);
+
+  /// Enters `term` if it is later than the own one. Returns whether it is the own one now.
+  bool observe(Term term);
+
+  void refuse(const SubmissionId& id);
+
+  Context context_;
+  Registrar registrar_;
+  Elector elector_;
+  std::optional<Leader> leader_;
+  std::optional<Follower> follower_;
+  /// After a Handover, the replica campaigns if its store has taken this write in time. One that
+  /// refuses writes would only depose the leader.
+  Ticket handover_probe_ = 0;
+  base::SteadyTime handover_end_{};
+};
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,115 @@
+#include "ring/log/submitter.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kvferry::convergence::log {
+
+Submitter::Submitter(Group group, const Tuning& tuning, Outbox& outbox, const SubmissionId& first)
+    : group_(std::move(group)), tuning_(tuning), outbox_(outbox), next_(first) {}
+
+void Submitter::submit(Submission submission, std::shared_ptr<Errand> errand,
+                       base::SteadyTime now) {
+  // A retry needs a tail that reaches back to the last known position, so that must be recent.
+  if (!submission.is_read && open_.empty() && now - news_at_ > tuning_.handover_delay) {
+    news_.leader = 0;
+  }
+  submission.id = next_;
+  open_.try_emplace(
+      open_.end(), next_.number,
+      Open{.message = std::move(submission), .errand = std::move(errand), .began = now});
+  ++next_.number;
+}
+
+void Submitter::on_news(const LeaderNews& news, base::SteadyTime now) {
+  // A later term without a leader proves nothing: its only candidate may die before it asks anyone.
+  if (news.leader != 0 && news.position.term >= news_.position.term) {
+    news_ = {.leader = news.leader, .position = std::max(news_.position, news.position)};
+    is_leaderless_ = false;
+    news_at_ = now;
+  }
+}
+
+void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
+  on_news(answer.news, now);
+  const auto found = open_.find(answer.number);
+  if (found == open_.end() || found->second.attempts == 0) {
+    return;
+  }
+  Open& open = found->second;
+  if (answer.kind == Answer::Kind::Done) {
+    finish(found, {.kind = Outcome::Kind::Done, .replies = std::move(answer.replies)});
+    return;
+  }
+  --open.attempts;
+  if (answer.kind == Answer::Kind::Unknown ||
+      (answer.kind == Answer::Kind::TooOld && open.attempts != 0 && open.was_too_old)) {
+    finish(found, {.kind = Outcome::Kind::Unknown});
+  } else if (answer.kind == Answer::Kind::TooOld) {
+    // The answers to earlier attempts may still be on their way, and would settle the outcome.
+    open.was_too_old = open.attempts != 0;
+    open.resend_at = open.was_too_old ? now + tuning_.heartbeat_interval : now;
+  } else if (answer.news.leader == 0 && answer.news.position.term >= news_.position.term) {
+    news_.leader = 0;
+  }
+}
+
+void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
+  auto node = open_.extract(open);
+  outcome.requests = std::move(std::get<Submission>(node.mapped().message).requests);
+  node.mapped().errand->finish(std::move(outcome));
+}
+
+void Submitter::send(Open& open, base::SteadyTime now, Term confirmed_term) {
+  auto& submission = std::get<Submission>(open.message);
+  if (submission.term == news_.position.term && now < open.resend_at) {
+    return;
+  }
+  submission.term = news_.position.term;
+  submission.confirms_term = confirmed_term == submission.term;
+  if (open.attempts++ == 0) {
+    submission.after = news_.position;
+  }
+  open.resend_at =
+      now + std::max<base::SteadyTime::duration>(tuning_.resubmit_interval, now - open.began);
+  outbox_.send(news_.leader, open.message);
+}
+
+void Submitter::review() {
+  const std::uint64_t end = next_.number;
+  for (auto next = open_.begin(); next != open_.end() && next->first < end;) {
+    const auto current = next++;
+    const Open& open = current->second;
+    const bool may_have_run = open.attempts != 0 && !std::get<Submission>(open.message).is_read;
+    if (open.errand->gives_up(open.attempts != 0)) {
+      finish(current, {.kind = may_have_run ? Outcome::Kind::Unknown : Outcome::Kind::NotExecuted});
+    }
+  }
+}
+
+void Submitter::resend() {
+  for (auto& [number, open] : open_) {
+    open.resend_at = {};
+  }
+}
+
+bool Submitter::is_late(base::SteadyTime now) const {
+  return !open_.empty() && now - open_.begin()->second.began >= tuning_.heartbeat_interval;
+}
+
+void Submitter::step(base::SteadyTime now, Term confirmed_term) {
+  for (auto open = open_.begin(); open != open_.end() && news_.leader != 0; ++open) {
+    send(open->second, now, confirmed_term);
+  }
+  const bool needs_leader = is_leaderless_ || (news_.leader == 0 && !open_.empty());
+  if ((needs_leader || is_late(now)) && now >= ask_at_) {
+    ask_at_ = now + tuning_.repeat_interval;
+    for (Seat seat = 0; seat < group_.members.size(); ++seat) {
+      if (group_.is_voter(seat)) {
+        outbox_.send(group_.members[seat].id, LeaderRequest{});
+      }
+    }
+  }
+}
+
+}  // namespace kvferry::convergence::log

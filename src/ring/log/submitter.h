@@ -1,0 +1,97 @@
+// Submitter: carries one node's requests for a range to its leader, through changes of leader.
+//
+// It sends a submission again until it is answered, and the leader's tail keeps it from running
+// twice. Submissions that are open at the same time may take effect in any order.
+//
+// Lifetime: The Outbox outlives it. Destroying it drops the open errands without finishing them.
+// Threads:  one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "ring/log/ports.h"
+
+namespace kvferry::convergence::log {
+
+struct Outcome {
+  enum class Kind : std::uint8_t {
+    Done,
+    NotExecuted,
+    Unknown,  // The batch takes effect wholly or not at all, now or later, and at most once.
+  };
+
+  Kind kind = Kind::NotExecuted;
+  std::string replies{};
+  std::string requests{};  // Those of the submission, which its owner gets back.
+};
+
+/// The owner of one submission.
+class Errand {
+ public:
+  virtual ~Errand() = default;
+  /// Asked at intervals. `is_sent` says whether a leader may have received the submission.
+  virtual bool gives_up(bool is_sent) = 0;
+  /// Runs once. It may submit again.
+  virtual void finish(Outcome outcome) = 0;
+};
+
+class Submitter {
+ public:
+  /// `first` has the own node, which need not be a member, and a random number.
+  Submitter(Group group, const Tuning& tuning, Outbox& outbox, const SubmissionId& first);
+
+  /// The next step() fills in the id, the term and the position, and sends the submission.
+  void submit(Submission submission, std::shared_ptr<Errand> errand, base::SteadyTime now);
+  /// It takes the replies if the answer is for one of its submissions.
+  void on_answer(Answer& answer, base::SteadyTime now);
+  void on_news(const LeaderNews& news, base::SteadyTime now);
+  /// `confirmed_term` is that of the own node's Replica, or 0 if there is none. The owner calls
+  /// this as it does Replica::step().
+  void step(base::SteadyTime now, Term confirmed_term);
+  /// Finishes the errands that give up.
+  void review();
+  /// Makes the next step() send all submissions again, because a connection has changed.
+  void resend();
+  /// Doubts the leader, and asks the voters until one names a leader.
+  void forget_leader() noexcept {
+    news_.leader = 0;
+    is_leaderless_ = true;
+  }
+
+  /// Whether no leader has been named since forget_leader().
+  bool is_leaderless() const noexcept { return is_leaderless_; }
+  /// The highest position that a leader has reported.
+  const Position& position() const noexcept { return news_.position; }
+  bool is_idle() const noexcept { return open_.empty(); }
+  /// Whether a submission has been waiting for longer than a heartbeat.
+  bool is_late(base::SteadyTime now) const;
+
+ private:
+  struct Open {
+    Message message;  // The Submission.
+    std::shared_ptr<Errand> errand;
+    base::SteadyTime began{};
+    base::SteadyTime resend_at{};
+    unsigned attempts = 0;  // Those that have not been refused, and so may have an effect.
+    bool was_too_old = false;
+  };
+  using OpenMap = std::map<std::uint64_t, Open>;  // By the number of the submission.
+
+  void send(Open& open, base::SteadyTime now, Term confirmed_term);
+  void finish(OpenMap::iterator open, Outcome outcome);
+
+  Group group_;
+  Tuning tuning_;
+  Outbox& outbox_;
+  SubmissionId next_;
+  LeaderNews news_;
+  base::SteadyTime news_at_{};
+  OpenMap open_;
+  base::SteadyTime ask_at_{};
+  bool is_leaderless_ = false;
+};
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,1 @@
+kvferry_library(ring_members DEPS base ring_model)

@@ -1,0 +1,114 @@
+#include "ring/members/change.h"
+
+#include <algorithm>
+
+#include "core/base/check.h"
+
+namespace kvferry::convergence::members {
+namespace {
+
+void give_place(ListedMember& member, const std::string& address, const Stamp& now) {
+  std::vector<std::string>& former = member.former_addresses;
+  std::erase(former, address);
+  if (!member.address.empty() && member.address != address) {
+    former.push_back(member.address);
+  }
+  if (former.size() > kFormerAddressesMax) {
+    former.erase(former.begin());
+  }
+  member.address = address;
+  member.incarnation = now;
+  member.was_removed = false;
+}
+
+/// A node that sees a later `joined` knows that it has missed a time in which others had the keys.
+void admit(RosterEntry& entry, const Stamp& now) {
+  entry.standing = Standing::Member;
+  entry.joined = now;
+}
+
+void apply_one(ListedMember& member, const Change& change, const Stamp& now) {
+  switch (change.kind) {
+    case Change::Kind::Add:
+      if (!member.has_left()) {
+        give_place(member, change.address, now);
+        return;
+      }
+      // A removed node that returns keeps its incarnation, and so the writes that only it has.
+      give_place(member, change.address,
+                 member.address == change.address ? member.incarnation : now);
+      admit(member.entry, now);
+      return;
+    case Change::Kind::Move:
+      std::erase(member.former_addresses, change.address);
+      member.address = change.address;
+      return;
+    case Change::Kind::Leave:
+      member.entry.standing = Standing::Leaving;
+      return;
+    case Change::Kind::Stay:
+      admit(member.entry, now);
+      return;
+    case Change::Kind::Depart:
+    case Change::Kind::Remove:
+      member.entry.standing = Standing::Left;
+      member.was_removed = change.kind == Change::Kind::Remove && !change.is_forced;
+      return;
+  }
+}
+
+}  // namespace
+
+bool is_replacement(const MemberList& list, const Change& change) {
+  return change.kind == Change::Kind::Add && list.find_present(id_of(change.entry)) != nullptr;
+}
+
+bool is_applied(const MemberList& list, const Change& change) {
+  const ListedMember* const member = list.find_present(id_of(change.entry));
+  if (member == nullptr) {
+    return change.kind != Change::Kind::Add;
+  }
+  switch (change.kind) {
+    case Change::Kind::Add:
+    case Change::Kind::Move:
+      return member->address == change.address;
+    case Change::Kind::Leave:
+      return member->entry.standing == Standing::Leaving;
+    case Change::Kind::Stay:
+    case Change::Kind::Depart:
+      return member->entry.standing == Standing::Member;
+    case Change::Kind::Remove:
+      break;
+  }
+  return false;
+}
+
+MemberList apply(MemberList list, std::span<const Change> changes, const Stamp& now) {
+  KVF_CHECK(list.exists());
+  for (const Change& change : changes) {
+    KVF_CHECK(!is_applied(list, change));
+    const NodeId id = id_of(change.entry);
+    auto member = std::ranges::lower_bound(list.members, id, {}, &ListedMember::id);
+    if (member == list.members.end() || member->id != id) {
+      member = list.members.insert(member, {.id = id, .entry = change.entry});
+      member->entry.standing = Standing::Left;
+    }
+    apply_one(*member, change, now);
+  }
+  ++list.version.generation;
+  list.version.stamp = now;
+  return list;
+}
+
+std::size_t votes_needed(const MemberList& base, const MemberList& next, std::size_t voters) {
+  if (!base.exists()) {
+    return voters;  // A member that took no part would find its store foreign.
+  }
+  const bool only_replaces =
+      base.entries() == next.entries() &&
+      !std::ranges::equal(base.members, next.members, {}, &ListedMember::incarnation,
+                          &ListedMember::incarnation);
+  return only_replaces ? (voters + 1) / 2 : (voters / 2) + 1;
+}
+
+}  // namespace kvferry::convergence::members

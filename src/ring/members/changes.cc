@@ -1,0 +1,310 @@
+#include "ring/members/changes.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "core/base/check.h"
+
+namespace kvferry::convergence::members {
+namespace {
+
+/// All members see what discovery proposes, so they start one after the other, in this many steps.
+constexpr std::ptrdiff_t kStaggerStepsMax = 8;
+/// A node that has accepted a list waits this many status intervals for the result.
+constexpr int kIntervalsPerDecision = 2;
+
+/// Returns the address of the member that an addition or removal would displace, or an empty one.
+std::string holder_of(const MemberList& list, const Change& change) {
+  const ListedMember* const listed = list.find_present(id_of(change.entry));
+  const bool displaces = change.kind == Change::Kind::Add || change.kind == Change::Kind::Remove;
+  return listed != nullptr && displaces ? listed->address : std::string();
+}
+
+}  // namespace
+
+base::Result<void> Changes::request(const Change& change) {
+  if (const std::string cause = context_.list().exists() && !is_applied(context_.list(), change)
+                                    ? obstacle_of_ring(change)
+                                    : "";
+      !cause.empty()) {
+    return base::Error(base::ErrorCode::InvalidInput, cause);
+  }
+  requests_[id_of(change.entry)] = {
+      change, holder_of(context_.list(), change),
+      context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax)};
+  return {};
+}
+
+bool Changes::is_reachable(NodeId id) const {
+  const Contact* const contact = contacts_.find(id);
+  return id == context_.self || (contact != nullptr && contact->is_answered && contact->is_trusted);
+}
+
+std::vector<Change> Changes::find_discovered() const {
+  std::vector<Change> changes;
+  for (const auto& [id, node] : context_.discovered) {
+    const ListedMember* const listed = context_.list().find(id);
+    const Contact* const member = contacts_.find(id);
+    // Seeds that still name a departed or replaced host must not bring it back.
+    const bool is_stale =
+        listed != nullptr &&
+        (listed->has_left() ||
+         (!node.is_news && std::ranges::count(listed->former_addresses, node.address) != 0));
+    const bool is_in_use = (listed != nullptr && listed->address == node.address) ||
+                           (member != nullptr && member->address == node.address);
+    if (!is_stale && !is_in_use) {
+      changes.push_back({.kind = Change::Kind::Add, .entry = node.entry, .address = node.address});
+    }
+  }
+  return changes;
+}
+
+/// A member that calls itself by the address that discovery gives has moved. Any other address of
+/// it is only this node's way to reach it.
+std::optional<Change> Changes::find_move() const {
+  for (const auto& [id, node] : context_.discovered) {
+    const ListedMember* const listed = context_.list().find_present(id);
+    if (listed == nullptr || listed->address == node.address || !is_reachable(id)) {
+      continue;
+    }
+    const Contact& contact = *contacts_.find(id);
+    if (contact.address == node.address && contact.answer->address == node.address) {
+      return Change{.kind = Change::Kind::Move, .entry = node.entry, .address = node.address};
+    }
+  }
+  return std::nullopt;
+}
+
+std::string Changes::obstacle_of_newcomer(const Change& change) const {
+  const NodeId id = id_of(change.entry);
+  const Contact* const contact = contacts_.find_at(id, change.address);
+  if (contact != nullptr && contact->link == LinkState::Incapable) {
+    return "it does not have convergence: on";
+  }
+  if (contact == nullptr || !contact->is_answered) {
+    return context_.settings.has(Safeguard::ProposedMustAnswer)
+               ? "it does not answer; start it, or correct its seed"
+               : "";
+  }
+  if (contact->is_earlier_release) {
+    return "it runs an earlier release; upgrade it";
+  }
+  const Hello* const answer = contact->present_answer();
+  if (answer == nullptr) {
+    return context_.settings.has(Safeguard::ProposedMustAnswer)
+               ? "the node at that address is " + name_of(contact->answer->entry) +
+                     "; correct the seed"
+               : "";
+  }
+  // Taking this ring's id shows that the node's own seeds name this ring, and that it is empty.
+  if (answer->ring_id() != context_.ring_id() || answer->role == Role::Foreign) {
+    return "it has not joined this ring; give it an empty store, and seeds that name the members";
+  }
+  if (answer->role == Role::Replaced && !change.is_commanded && !answer->held_address.empty()) {
+    return "it was replaced; stop it, or run `kvferry ring join` on it";
+  }
+  if (!is_replacement(context_.list(), change)) {
+    return answer->can_join ? ""
+                            : "it cannot use its store, or its hash, hash_tag, distribution, "
+                              "ordering_datacenter or bucket types differ; see its status";
+  }
+  const Contact* const member = contacts_.find(id);
+  const Hello* const holder = member == nullptr ? nullptr : member->present_answer();
+  // A host that has just got the place may not have learned that yet.
+  const bool is_undecided =
+      member == nullptr || member->is_pending() ||
+      (holder != nullptr && holder->role == Role::Unconfirmed &&
+       holder->ring_id() == context_.ring_id() && holder->list.version < context_.list().version);
+  // A member that has only moved keeps its place, and the node is about to reach it there.
+  const bool has_moved = answer->held_address == context_.list().find(id)->address;
+  return is_undecided || has_moved ? "this node is looking for the member; wait a moment" : "";
+}
+
+std::string Changes::obstacle_of_ring(const Change& change) const {
+  const MemberList& list = context_.list();
+  if (is_replacement(list, change) && is_reachable(id_of(change.entry))) {
+    return "the member " + name_of(change.entry) + " still runs at " +
+           list.find(id_of(change.entry))->address + "; stop it first, or correct the seed";
+  }
+  if (const base::Result<void> checked = context_.host.check(change); !checked) {
+    return checked.error().text();
+  }
+  if (change.is_forced || has_quorum(context_, successor({&change, 1})) ||
+      !context_.settings.has(Safeguard::ListMajority)) {
+    return {};
+  }
+  std::string text = "this node reaches no majority of the members; bring them back";
+  if (change.kind == Change::Kind::Add || change.kind == Change::Kind::Remove) {
+    text += std::string(", or if they are lost for good, use `kvferry ring ") +
+            (change.kind == Change::Kind::Add ? "add" : "remove") +
+            " --force`, which can lose the writes that only they have";
+  }
+  return text;
+}
+
+std::string Changes::obstacle(const Change& change) const {
+  const std::string cause = change.kind == Change::Kind::Add ? obstacle_of_newcomer(change) : "";
+  if (!cause.empty() || !context_.list().exists() || is_applied(context_.list(), change)) {
+    return cause;
+  }
+  return obstacle_of_ring(change);
+}
+
+/// Discovery may replace a lost majority, if each lost member has a successor that has answered.
+/// That takes new files on several hosts, so it is no single mistake.
+bool Changes::leaves_no_voter_out(const std::vector<Change>& changes) const {
+  return std::ranges::all_of(voters_of(context_), [&](NodeId id) {
+    return context_.host.is_responsive(id) ||
+           (!is_reachable(id) && std::ranges::any_of(changes, [id](const Change& change) {
+             return id_of(change.entry) == id;
+           }));
+  });
+}
+
+MemberList Changes::successor(std::span<const Change> changes) const {
+  const MemberList& list = context_.list();
+  MemberList next = apply(list, changes, context_.host.next_stamp(list.version.stamp));
+  // The abandoned members may be alive, and may decide on a list of their own.
+  const auto is_abandoned = [this](const ListedMember& member) {
+    return !member.has_left() && context_.host.is_abandoned(member.entry.datacenter);
+  };
+  next.version.forced += std::ranges::any_of(list.members, is_abandoned) ? 1U : 0U;
+  return next;
+}
+
+bool Changes::can_make_first_list() const {
+  const std::vector<NodeId> voters =
+      context_.list().exists() ? std::vector<NodeId>() : voters_of(context_);
+  const auto takes_part = [this](NodeId id) {
+    return id == context_.self || (is_reachable(id) && !contacts_.find(id)->is_earlier_release);
+  };
+  // A node that is alone may be a gossip seed that has yet to meet its ring.
+  const bool is_ring =
+      (voters.size() > 1 && !context_.facts.is_solo) || (voters.size() == 1 && !requests_.empty());
+  return is_ring && context_.role == Role::Member && !contacts_.dialed().empty() &&
+         context_.settings.protocol >= kListProtocol && std::ranges::all_of(voters, takes_part) &&
+         context_.host.do_all_agree();
+}
+
+MemberList Changes::first_list() const {
+  const RingId id = context_.state.ring_id();
+  MemberList list{.version = {.ring_id = id != 0 ? id : context_.environment.random() | 1U,
+                              .generation = 1,
+                              .stamp = context_.host.next_stamp({})}};
+  for (RosterEntry& entry : context_.host.roster()) {
+    ListedMember& member = list.members.emplace_back();
+    member.id = id_of(entry);
+    member.entry = std::move(entry);
+    member.incarnation = context_.host.incarnation_of(member.id);
+    if (member.id == context_.self) {
+      // Only an address that some node has dialed is known to lead here.
+      const bool is_own_known = contacts_.was_dialed_at(context_.own_address);
+      member.address = is_own_known ? context_.own_address : contacts_.dialed().front();
+    } else if (!member.has_left()) {
+      member.address = contacts_.find(member.id)->address;
+    }
+  }
+  return list;
+}
+
+bool Changes::is_due(bool is_commanded) {
+  const base::SteadyTime now = context_.environment.now();
+  if (!due_at_) {
+    const auto before = std::ranges::count_if(voters_of(context_), [this](NodeId id) {
+      return id < context_.self && context_.host.is_responsive(id);
+    });
+    const base::Millis delay = context_.settings.log.heartbeat_interval *
+                               (is_commanded ? 0 : std::min(before, kStaggerStepsMax));
+    due_at_ = now + delay;
+    context_.host.wake_after(delay);
+  }
+  return now >= *due_at_;
+}
+
+void Changes::step() {
+  const MemberList& list = context_.list();
+  std::erase_if(requests_, [&](const auto& one) {
+    // The operator has not meant a host that has taken the place since.
+    const Request& request = one.second;
+    const bool has_new_holder = request.holder != holder_of(list, request.change);
+    return (list.exists() && (is_applied(list, request.change) || has_new_holder)) ||
+           context_.environment.now() >= request.deadline;
+  });
+  if (proposer_.is_running() || context_.role != Role::Member || !context_.facts.is_store_ready) {
+    return;
+  }
+  if (!list.exists()) {
+    if (!can_make_first_list()) {
+      due_at_.reset();
+    } else if (is_due(false)) {
+      propose(first_list());
+    }
+    return;
+  }
+  for (const auto& [id, request] : requests_) {
+    if (obstacle(request.change).empty()) {
+      const Change& change = request.change;
+      start({change}, change.is_forced || !context_.settings.has(Safeguard::ListMajority));
+      return;
+    }
+  }
+  std::vector<Change> changes = find_discovered();
+  std::erase_if(changes, [&](const Change& change) {
+    return !obstacle_of_newcomer(change).empty() || !context_.host.check(change) ||
+           (is_replacement(list, change) && is_reachable(id_of(change.entry)));
+  });
+  const auto replaces = [&](const Change& change) { return is_replacement(list, change); };
+  if (std::ranges::any_of(changes, replaces)) {
+    // A new member is no reason to go without a majority, so it waits for the next generation.
+    std::erase_if(changes, std::not_fn(replaces));
+  } else if (const std::optional<Change> move = find_move()) {
+    changes.push_back(*move);
+  }
+  // An accepted list may have been decided by a proposer that has stopped since. A round without a
+  // change completes it, or drops it.
+  const bool is_undecided = context_.state.accepted.exists() &&
+                            context_.environment.now() - acceptor_.asked_at() >=
+                                context_.settings.status_interval * kIntervalsPerDecision;
+  if (changes.empty() && !is_undecided) {
+    due_at_.reset();
+    return;
+  }
+  start(changes, !changes.empty() && leaves_no_voter_out(changes));
+}
+
+void Changes::start(const std::vector<Change>& changes, bool may_force) {
+  MemberList next = successor(changes);
+  const bool is_possible = has_quorum(context_, next);
+  if ((!is_possible && !may_force) || !is_due(!changes.empty() && changes.front().is_commanded)) {
+    return;
+  }
+  if (is_possible) {
+    propose(std::move(next));
+    return;
+  }
+  context_.environment.log(base::LogLevel::Warning,
+                           "the list of members is changed without a majority; writes that only "
+                           "the unreachable members have may be lost",
+                           {{"node", name_of(changes.front().entry)}});
+  due_at_.reset();
+  ++next.version.forced;
+  on_decided_(next);
+}
+
+void Changes::propose(MemberList next) {
+  proposer_.propose(std::move(next), [this](const MemberList* decided) {
+    if (decided != nullptr) {
+      due_at_.reset();
+      on_decided_(*decided);
+      return;
+    }
+    // Rival proposers refuse each other's ballots until one of them pauses long enough.
+    const auto span = static_cast<std::uint64_t>(context_.settings.log.election_timeout.count());
+    const base::Millis delay(1 + static_cast<std::int64_t>(context_.environment.random() % span));
+    due_at_ = context_.environment.now() + delay;
+    context_.host.wake_after(delay);
+  });
+}
+
+}  // namespace kvferry::convergence::members

@@ -1,0 +1,323 @@
+#include "ring/members/identity.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "core/base/check.h"
+
+namespace kvferry::convergence::members {
+namespace {
+
+bool shows_versions(const NodeState& stored, bool has_records) {
+  return stored.phase >= Phase::Switched && (has_records || !stored.complete.empty());
+}
+
+}  // namespace
+
+bool Identity::is_foreign(const NodeState& stored, bool has_records) const {
+  const RingId theirs = stored.members.ring_id();
+  const RingId own = context_.state.ring_id();
+  if (theirs == own || !context_.settings.has(Safeguard::ForeignStore)) {
+    return false;
+  }
+  if (stored.members.list.version.ring_id != 0) {
+    return own != 0 || (has_loaded_ && has_versions());
+  }
+  if (context_.ring_id() == 0 || !shows_versions(stored, has_records)) {
+    return false;
+  }
+  // A store from before the ring got its id is recognized by its incarnation.
+  const ListedMember* const listed = context_.list().find(context_.self);
+  return stored.incarnation != context_.facts.incarnation &&
+         (listed == nullptr || stored.incarnation != listed->incarnation);
+}
+
+bool Identity::on_store_opened(const NodeState* stored, bool is_own, bool is_intact,
+                               bool has_records) {
+  has_foreign_store_ = stored != nullptr && is_foreign(*stored, has_records);
+  if (has_foreign_store_) {
+    return false;
+  }
+  const bool is_first = !std::exchange(has_loaded_, true);
+  began_empty_ = is_first ? !has_records : began_empty_;
+  had_versions_ = stored != nullptr && shows_versions(*stored, has_records);
+  if (stored == nullptr) {
+    return true;
+  }
+  ListState& state = context_.state;
+  const ListState& theirs = stored->members;
+  if (!is_own) {
+    // The list describes another node's ring or placement, but the keys still belong to that id.
+    if (context_.ring_id() == 0) {
+      state.list.version.ring_id = theirs.list.version.ring_id;
+    }
+    return true;
+  }
+  stored_incarnation_ = is_first ? stored->incarnation : stored_incarnation_;
+  const bool is_later =
+      context_.ring_id() == 0 ? is_first : theirs.list.version > state.list.version;
+  if (is_later || (is_first && theirs.list.version == state.list.version)) {
+    state = theirs;
+    state.remembers_votes = theirs.remembers_votes && is_intact;
+  } else if (state.held_address.empty()) {
+    state.held_address = theirs.held_address;
+  }
+  return true;
+}
+
+/// Returns the id of the answering process, 0 for a ring without one, and nothing if the process
+/// is in no ring yet.
+std::optional<RingId> Identity::ring_of(const Contact& contact) const {
+  if (contact.is_earlier_release) {
+    return 0;
+  }
+  const std::optional<Hello>& answer = contact.answer;
+  if (!answer || answer->role == Role::Foreign || (answer->is_solo && context_.ring_id() != 0)) {
+    return std::nullopt;
+  }
+  const RingId id = answer->ring_id() != 0 ? answer->ring_id() : answer->pending_id;
+  return id != 0 || answer->has_versions ? std::optional(id) : std::nullopt;
+}
+
+bool Identity::is_stranger(const Contact& contact) const {
+  const std::optional<RingId> theirs = ring_of(contact);
+  if (context_.ring_id() != 0) {
+    return theirs && theirs != context_.ring_id();
+  }
+  const RingId id = contact.answer && !contact.is_earlier_release ? contact.answer->ring_id() : 0;
+  return theirs && id != 0 && id != context_.state.pending_id && has_versions();
+}
+
+/// Returns the ring of more than half of the nodes that discovery names, this one included.
+std::optional<RingId> Identity::find_majority() const {
+  std::map<RingId, std::size_t> counts;
+  for (const auto& [id, node] : context_.discovered) {
+    const Contact* const contact = contacts_.find_at(id, node.address);
+    const std::optional<RingId> ring = contact == nullptr ? std::nullopt : ring_of(*contact);
+    if (ring && 2 * ++counts[*ring] > context_.discovered.size() + 1) {
+      return ring;
+    }
+  }
+  return std::nullopt;
+}
+
+/// An empty node joins the ring of its seeds only if they agree, since one may be a stranger. A
+/// node that cannot read its store may not be empty, so it follows only a majority.
+std::optional<RingId> Identity::find_ring_to_join() const {
+  const LocalFacts& facts = context_.facts;
+  if (!facts.is_store_known && !facts.is_overdue) {
+    return std::nullopt;
+  }
+  std::optional<RingId> found;
+  bool is_unanimous = has_loaded_;
+  for (const auto& [link, contact] : contacts_.all()) {
+    const std::optional<RingId> ring = ring_of(contact);
+    is_unanimous = is_unanimous && (!contact.is_pending() || facts.is_overdue) &&
+                   (!ring || !found || ring == found);
+    found = found ? found : ring;
+  }
+  return is_unanimous || !context_.settings.has(Safeguard::SeedsAgree) ? found : find_majority();
+}
+
+/// A gossip seed knows no other node when it starts, so with an empty store it serves alone until
+/// its ring finds it. A ring of one that had data before must keep it.
+bool Identity::may_give_up_solo_data() const {
+  return context_.facts.is_solo && began_empty_ && !contacts_.dialed().empty();
+}
+
+bool Identity::may_adopt(const MemberList& list, std::optional<RingId> ring_to_join) const {
+  if (list.version.ring_id == context_.state.pending_id) {
+    return true;
+  }
+  if (!has_versions() || !context_.settings.has(Safeguard::ForeignStore)) {
+    return list.version.ring_id == ring_to_join;
+  }
+  const ListedMember* const listed = list.find(context_.self);
+  if (listed == nullptr || listed->incarnation.is_zero()) {
+    return false;
+  }
+  return listed->incarnation == stored_incarnation_ ||
+         listed->incarnation == context_.facts.incarnation ||
+         (may_give_up_solo_data() && contacts_.was_dialed_at(listed->address));
+}
+
+const MemberList* Identity::find_better_list() const {
+  const MemberList& own = context_.list();
+  const std::optional<RingId> ring_to_join =
+      context_.ring_id() == 0 ? find_ring_to_join() : std::nullopt;
+  const MemberList* best = nullptr;
+  for (const auto& [link, contact] : contacts_.all()) {
+    // A ring whose nodes have all changed their names has an id, but no list yet.
+    const bool offers_only_id = contact.answer && !contact.answer->list.exists();
+    const MemberList& list = offers_only_id ? contact.answer->list : contact.offered;
+    if (list.version <= (best == nullptr ? own : *best).version) {
+      continue;
+    }
+    if (context_.ring_id() == 0) {
+      best = may_adopt(list, ring_to_join) ? &list : best;
+      continue;
+    }
+    // A copy of this ring's stores has the same id, so wrong seeds alone must not bring its list.
+    const ListedMember* const listed = list.find(context_.self);
+    const bool is_from_member =
+        !own.exists() || link == contact.node ||
+        (listed != nullptr && listed->address == context_.state.held_address);
+    best = list.version.ring_id == context_.ring_id() && is_from_member ? &list : best;
+  }
+  return best;
+}
+
+/// The result stands until a member reports otherwise, because the members may go away.
+void Identity::review_displacement() {
+  const std::uint32_t own = context_.host.next_stamp({}).origin;
+  for (const auto& [link, contact] : contacts_.all()) {
+    const Hello* const answer = contact.present_answer();
+    if (answer != nullptr && answer->list.version == context_.list().version &&
+        answer->seen_process != 0) {
+      is_displaced_ = answer->seen_process != own;
+      if (!is_displaced_) {
+        return;
+      }
+    }
+  }
+}
+
+Role Identity::find_role() {
+  const bool has_ring = context_.ring_id() != 0 || has_versions();
+  const std::optional<RingId> majority =
+      has_ring && !is_confirmed_ ? find_majority() : std::nullopt;
+  const bool is_outvoted = majority && majority != context_.ring_id() &&
+                           majority != context_.state.ring_id() && !may_give_up_solo_data();
+  if (has_foreign_store_ || (is_outvoted && context_.settings.has(Safeguard::RefuseIfForeign))) {
+    return Role::Foreign;
+  }
+  if (!context_.list().exists()) {
+    return Role::Member;
+  }
+  const ListedMember* const listed = context_.list().find_present(context_.self);
+  if (listed == nullptr) {
+    return Role::Outside;
+  }
+  std::string& held = context_.state.held_address;
+  if (held != listed->address && contacts_.was_dialed_at(listed->address)) {
+    held = listed->address;
+    is_displaced_ = false;
+    context_.host.save({});
+  }
+  if (!context_.settings.has(Safeguard::ProcessAtAddress)) {
+    return Role::Member;
+  }
+  if (held == listed->address) {
+    // After a power failure, the members need a moment to notice that the last process has ended.
+    return context_.facts.is_overdue && is_displaced_ ? Role::Replaced : Role::Member;
+  }
+  const bool was_here = std::ranges::count(listed->former_addresses, context_.own_address) != 0;
+  return was_here || !held.empty() ? Role::Replaced : Role::Unconfirmed;
+}
+
+void Identity::review() {
+  ListState& state = context_.state;
+  ring_to_join_ = context_.ring_id() == 0 && !has_versions() ? find_ring_to_join() : std::nullopt;
+  for (const auto& [link, contact] : contacts_.all()) {
+    if (!contact.is_answered || link != contact.node || !trusts(contact)) {
+      continue;
+    }
+    // A node that joins the members while they draw their id must not find itself foreign later.
+    const Hello* const answer = contact.present_answer();
+    if (answer != nullptr && answer->pending_id != 0 && state.ring_id() == 0) {
+      state.pending_id = answer->pending_id;
+      context_.host.save({});
+    }
+    is_confirmed_ = is_confirmed_ || (ring_of(contact) == state.ring_id() &&
+                                      (state.ring_id() != 0 || has_versions()) &&
+                                      contact.address == context_.discovered_address(link));
+  }
+  review_displacement();
+  context_.role = find_role();
+}
+
+bool Identity::trusts(const Contact& contact) const {
+  if (context_.is_excluded()) {
+    return false;
+  }
+  const RingId own = context_.ring_id();
+  const bool compares_ids = context_.settings.has(Safeguard::EqualRingIds);
+  // An empty node takes data only from the ring that it has chosen to join.
+  const std::optional<RingId> theirs = ring_of(contact);
+  const bool is_choosing = own == 0 && !has_versions() && !context_.facts.is_versioned;
+  const bool may_follow = !is_choosing || !theirs || theirs == ring_to_join_ ||
+                          context_.settings.protocol < kListProtocol;
+  if (contact.is_earlier_release) {
+    return (own == 0 && may_follow) || !compares_ids;
+  }
+  if (!contact.answer || id_of(contact.answer->entry) != contact.node) {
+    return false;
+  }
+  const Hello& answer = *contact.answer;
+  if (!compares_ids) {
+    return true;
+  }
+  if (answer.is_excluded() || !may_follow) {
+    return false;
+  }
+  if (own == 0 || answer.ring_id() == 0) {
+    // The members learn their first list one after the other, and serve meanwhile.
+    return answer.ring_id() == own ||
+           (own == 0 ? answer.ring_id() == context_.state.pending_id : answer.pending_id == own);
+  }
+  const ListedMember* const listed = context_.list().find_present(contact.node);
+  const bool has_place = listed == nullptr || contact.address == listed->address ||
+                         answer.held_address == listed->address ||
+                         !context_.settings.has(Safeguard::ProcessAtAddress);
+  return answer.ring_id() == own && has_place;
+}
+
+bool Identity::admits(const Claim& claim) const {
+  if (!context_.settings.has(Safeguard::ProcessAtAddress) ||
+      context_.settings.protocol < kListProtocol) {
+    return true;
+  }
+  if (context_.is_excluded() || claim.node == context_.self) {
+    return false;
+  }
+  const RingId own = context_.ring_id();
+  const RosterEntry* const entry = context_.host.find_in_roster(claim.node);
+  if (entry == nullptr || entry->standing == Standing::Left) {
+    return own != 0 ? claim.ring_id == own : entry != nullptr || !claim.has_versions;
+  }
+  const Contact* const contact = contacts_.find(claim.node);
+  const bool is_trusted = contact != nullptr && contact->is_trusted && contact->process != 0;
+  if (is_trusted && contact->is_answered) {
+    return claim.process == contact->process;
+  }
+  // While the address is unreachable, only the member's store can show its current incarnation.
+  const Stamp known = context_.host.incarnation_of(claim.node);
+  if (is_trusted && claim.process == contact->process) {
+    return claim.incarnation >= known || claim.incarnation.is_zero();
+  }
+  const ListedMember* const listed = context_.list().find(claim.node);
+  return !known.is_zero() && claim.incarnation == known && (own == 0 || claim.ring_id == own) &&
+         (listed == nullptr || claim.incarnation >= listed->incarnation);
+}
+
+bool Identity::may_merge_with(const Contact& contact) const {
+  KVF_CHECK(!context_.list().exists());
+  if (context_.is_excluded() || context_.state.pending_id != 0) {
+    return false;
+  }
+  if (contact.link == LinkState::Incapable) {
+    return context_.facts.is_solo;  // Such a ring has yet to switch convergence on.
+  }
+  if (contact.is_answered && contact.is_earlier_release) {
+    // An earlier release does not give its name, so a member under a mistyped one would pass.
+    return context_.ring_id() == 0 && std::ranges::none_of(contacts_.all(), [&](const auto& other) {
+             return other.first == other.second.node && other.second.address == contact.address;
+           });
+  }
+  const Hello* const answer = contact.present_answer();
+  return answer != nullptr && answer->ring_id() == context_.ring_id() && !answer->is_excluded() &&
+         (!answer->has_versions || answer->is_solo || may_give_up_solo_data());
+}
+
+}  // namespace kvferry::convergence::members

@@ -1,0 +1,503 @@
+#include "ring/members/members.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <utility>
+
+#include "core/base/check.h"
+#include "ring/model/codec.h"
+
+namespace kvferry::convergence::members {
+namespace {
+
+/// A refused caller repeats its Hello in each status interval, and is forgotten after this many.
+constexpr int kCallerIntervalsMax = 5;
+
+Claim claim_of(const Hello& hello) {
+  return {.node = id_of(hello.entry),
+          .process = hello.process(),
+          .ring_id = hello.ring_id(),
+          .incarnation = hello.incarnation,
+          .has_versions = hello.has_versions};
+}
+
+/// Covers the fields that a peer must learn of when they change.
+std::uint64_t hash_news(Hello hello) {
+  hello.clock = hello.incarnation = {};
+  hello.has_accepted = false;
+  return hash_bytes(encode(hello));
+}
+
+}  // namespace
+
+Members::Members(Host& host, Environment& environment, const Settings& settings,
+                 const RosterEntry& own)
+    : context_{.host = host,
+               .environment = environment,
+               .settings = settings,
+               .own = own,
+               .self = id_of(own)},
+      changes_(context_, contacts_, [this](const MemberList& list) { take(list); }) {}
+
+void Members::touch() {
+  is_at_rest_ = false;
+  context_.host.wake_after({});
+}
+
+void Members::configure(std::string own_address, std::span<const Destination> discovered,
+                        std::span<const Destination> links) {
+  std::map<NodeId, Discovered> nodes;
+  for (const Destination& node : discovered) {
+    const NodeId id = id_of(node.entry);
+    const auto before = context_.discovered.find(id);
+    const bool is_known = before != context_.discovered.end();
+    const bool is_same = is_known && before->second.address == node.address;
+    nodes[id] = {node.entry, node.address, is_same ? before->second.is_news : is_known};
+    if (!is_same) {
+      aliases_.erase(id);
+    }
+  }
+  context_.own_address = std::move(own_address);
+  context_.discovered = std::move(nodes);
+  contacts_.follow(links);
+  touch();
+}
+
+bool Members::on_store_opened(const NodeState* stored, bool is_own, bool is_intact,
+                              bool has_records) {
+  context_.facts = context_.host.facts();
+  touch();
+  const bool is_usable = identity_.on_store_opened(stored, is_own, is_intact, has_records);
+  // A node that could not read its store may have followed a stranger, whose statuses must be gone
+  // before the store is used.
+  for (auto& [link, contact] : contacts_.all()) {
+    contact.is_trusted = contact.is_trusted && identity_.trusts(contact);
+    if (!contact.is_trusted && std::exchange(contact.is_open, false)) {
+      context_.host.on_open_changed(link);
+    }
+  }
+  return is_usable;
+}
+
+bool Members::on_link(NodeId link, LinkState state) {
+  touch();
+  return contacts_.on_link(link, state, context_.environment.now())
+             ? contacts_.find(link)->node == link
+             : context_.host.find_in_roster(link) != nullptr;
+}
+
+Hello Members::on_hello(const Hello& request) {
+  const NodeId sender = id_of(request.entry);
+  if (request.receiver != context_.self) {
+    return compose();  // The caller only learns who is at this address.
+  }
+  contacts_.note_dialed(request.dialed);
+  const bool is_known = contacts_.on_request(request, context_.environment.now());
+  const bool is_same_ring = request.ring_id() == context_.ring_id();
+  const bool is_ahead =
+      request.list.version > list().version && (is_same_ring || context_.ring_id() == 0);
+  for (auto& [link, contact] : contacts_.all()) {
+    if (contact.node == sender && contact.link != LinkState::Up) {
+      context_.host.reconnect_now(link);
+    } else if (contact.node == sender) {
+      // An unknown process may have replaced one whose connection has died silently.
+      contact.must_ask = contact.must_ask || !is_known ||
+                         (is_ahead && contact.offered.version != request.list.version);
+    }
+  }
+  if (request.asks_to_join && is_same_ring && list().exists()) {
+    take_request_to_join(request);
+  }
+  context_.facts = context_.host.facts();
+  identity_.review();
+  touch();
+
+  Hello reply = compose();
+  address_to(reply, sender, &request);
+  if (request.list.version < list().version && (is_same_ring || request.ring_id() == 0)) {
+    reply.list = list();
+  }
+  return reply;
+}
+
+/// The operator has run `ring join` on the caller.
+void Members::take_request_to_join(const Hello& hello) {
+  const NodeId id = id_of(hello.entry);
+  const ListedMember* const present = list().find_present(id);
+  std::string address(context_.discovered_address(id));
+  if (address.empty() || (present != nullptr && present->address == address)) {
+    address = hello.address.empty() ? hello.held_address : hello.address;
+  }
+  if (!address.empty() && role() == Role::Member && !changes_.requests().contains(id)) {
+    const base::Result<void> taken = changes_.request({.kind = Change::Kind::Add,
+                                                       .entry = hello.entry,
+                                                       .address = address,
+                                                       .is_commanded = true});
+    if (!taken) {
+      context_.environment.log(base::LogLevel::Warning, "a node asks to join, and is refused",
+                               {{"node", name_of(hello.entry)}, {"reason", taken.error().text()}});
+    }
+  }
+}
+
+void Members::serve(const Proposal& request, base::Callback<void(ProposalReply*)> respond) {
+  context_.facts = context_.host.facts();
+  touch();
+  changes_.acceptor().serve(request, std::move(respond));
+}
+
+bool Members::on_status_reply(NodeId member, std::uint32_t process) {
+  Contact* const contact = contacts_.find(member);
+  if (contact != nullptr && contact->is_open && contact->is_earlier_release) {
+    contact->process = process;
+  }
+  return is_open(member) && contact->process == process;
+}
+
+void Members::ask_again(NodeId member) {
+  if (Contact* const contact = contacts_.find(member); contact != nullptr && list().exists()) {
+    contact->must_ask = true;
+    touch();
+  }
+}
+
+base::Result<void> Members::request(const Change& change) {
+  const auto known = changes_.requests().find(id_of(change.entry));
+  const bool is_repeated = known != changes_.requests().end() && known->second.change == change;
+  context_.facts = context_.host.facts();
+  base::Result<void> taken = changes_.request(change);
+  if (taken && !is_repeated) {
+    touch();
+  }
+  return taken;
+}
+
+base::Result<void> Members::ask_to_join() {
+  const std::uint32_t own = context_.host.next_stamp({}).origin;
+  for (const auto& [link, contact] : contacts_.all()) {
+    const Hello* const answer = contact.present_answer();
+    if (answer != nullptr && answer->seen_process != 0 && answer->seen_process != own) {
+      return base::Error(base::ErrorCode::InvalidInput,
+                         "another host runs as " + name_of(context_.own) + "; stop it first");
+    }
+  }
+  asks_to_join_until_ =
+      context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax);
+  touch();
+  return {};
+}
+
+void Members::take(const MemberList& list) {
+  ListState& state = context_.state;
+  // A round may end after this node has learned of a later list, or found its store foreign.
+  if (list.version <= state.list.version ||
+      (context_.ring_id() != 0 && list.version.ring_id != context_.ring_id())) {
+    return;
+  }
+  KVF_CHECK(is_well_formed(list));
+  state = {
+      .list = list, .held_address = state.held_address, .remembers_votes = state.remembers_votes};
+  context_.host.save({});
+  identity_.review();
+  touch();
+  if (state.list.exists()) {
+    context_.environment.log(base::LogLevel::Notice, "the ring has a new list of members",
+                             {{"ring_id", fmt::format("{:016x}", context_.ring_id())},
+                              {"generation", std::to_string(state.list.version.generation)}});
+    context_.host.on_list();
+  }
+}
+
+void Members::step() {
+  if (std::exchange(is_at_rest_, true)) {
+    return;
+  }
+  context_.facts = context_.host.facts();
+  if (const MemberList* const better = identity_.find_better_list()) {
+    take(*better);
+  }
+  identity_.review();
+  if (asks_to_join_until_ &&
+      (role() == Role::Member || context_.environment.now() >= *asks_to_join_until_)) {
+    asks_to_join_until_.reset();
+  }
+  review_aliases();
+  review_contacts();
+  review_memory();
+  merge_discovered();
+  changes_.step();
+  if (list().exists() || context_.facts.is_versioned) {
+    Directory directory = make_directory();
+    if (directory_ == nullptr || *directory_ != directory) {
+      directory_ = std::make_shared<const Directory>(std::move(directory));
+    }
+  } else {
+    directory_.reset();
+  }
+  const auto is_pending = [](const auto& one) { return one.second.is_pending(); };
+  const bool awaits_answers =
+      !context_.facts.is_store_known || std::ranges::any_of(contacts_.all(), is_pending);
+  is_verifying_ = is_verifying_ && !context_.facts.is_overdue &&
+                  ((awaits_answers && !identity_.is_confirmed()) || identity_.is_displaced());
+  is_at_rest_ = is_at_rest_ && is_at_rest();
+}
+
+bool Members::is_at_rest() const {
+  const auto is_settled = [](const auto& one) {
+    return one.second.link != LinkState::Up || one.second.is_open;
+  };
+  return list().exists() && role() == Role::Member && context_.facts.is_overdue &&
+         !state().accepted.exists() && changes_.requests().empty() &&
+         std::ranges::all_of(contacts_.all(), is_settled);
+}
+
+/// Discovery's address counts if the member's own store answers there, as behind NAT or after a
+/// move. The listed address goes first, in case the store was copied and its original still runs.
+void Members::review_aliases() {
+  std::set<NodeId> aliases;
+  for (const auto& [id, node] : context_.discovered) {
+    const ListedMember* const listed = list().find_present(id);
+    if (listed == nullptr || listed->address == node.address) {
+      continue;
+    }
+    const Contact* const there = contacts_.find_at(id, node.address);
+    if (there == nullptr || !there->answer) {
+      continue;
+    }
+    const Hello& answer = *there->answer;
+    const bool is_in_use = aliases_.contains(id) || (there->is_trusted && there->is_answered);
+    const bool has_place = answer.list.exists() ? answer.ring_id() == context_.ring_id() &&
+                                                      answer.held_address == listed->address
+                                                : is_in_use;
+    const Contact* const original = contacts_.find_at(id, listed->address);
+    const Hello* const rival = original == nullptr ? nullptr : original->present_answer();
+    const bool has_rival = rival != nullptr && rival->ring_id() == context_.ring_id() &&
+                           there->is_answered && rival->process() != answer.process();
+    const bool is_tried = original != nullptr && !original->is_pending();
+    if (has_place && !has_rival && id_of(answer.entry) == id &&
+        (is_in_use || (is_tried && there->is_answered))) {
+      aliases.insert(id);
+    }
+  }
+  aliases_ = std::move(aliases);
+}
+
+void Members::review_contacts() {
+  const Hello own = compose();
+  for (auto& [link, contact] : contacts_.all()) {
+    if (contact.link == LinkState::Up && context_.settings.protocol < kListProtocol) {
+      contact.is_answered = contact.is_earlier_release = true;
+    }
+    contact.is_trusted = link == contact.node && identity_.trusts(contact);
+    const bool is_open = contact.is_answered && contact.is_trusted &&
+                         (contact.is_earlier_release || contact.answer->admits);
+    if (std::exchange(contact.is_open, is_open) != is_open) {
+      context_.host.on_open_changed(link);
+    }
+  }
+  for (auto& [link, contact] : contacts_.all()) {
+    if (contact.link == LinkState::Up && !contact.is_asking &&
+        !(contact.is_answered && contact.is_earlier_release)) {
+      ask(link, contact, own);
+    }
+  }
+}
+
+/// A node that has lost its store may have accepted a list. If a majority has decided on that one,
+/// half of the members include another node that has accepted or learned it.
+void Members::review_memory() {
+  if (state().remembers_votes || !list().exists()) {
+    return;
+  }
+  const auto has_nothing_open = [this](const auto& one) {
+    const Hello* const answer = one.second.is_trusted ? one.second.present_answer() : nullptr;
+    return answer != nullptr && answer->list.version == list().version && !answer->has_accepted;
+  };
+  const auto witnesses =
+      static_cast<std::size_t>(std::ranges::count_if(contacts_.all(), has_nothing_open));
+  const std::size_t voters = voters_of(context_).size();
+  if (2 * witnesses >= voters || witnesses + 1 >= voters) {
+    context_.state.remembers_votes = true;
+    context_.host.save({});
+  }
+}
+
+void Members::merge_discovered() {
+  if (list().exists() || !context_.facts.is_versioned) {
+    return;
+  }
+  for (const auto& [id, node] : context_.discovered) {
+    const Contact* const contact =
+        context_.host.find_in_roster(id) == nullptr ? contacts_.find_at(id, node.address) : nullptr;
+    if (contact != nullptr && identity_.may_merge_with(*contact)) {
+      context_.host.on_discovered(node.entry);
+    }
+  }
+}
+
+Hello Members::compose() const {
+  const LocalFacts& facts = context_.facts;
+  const bool lacks_id = context_.ring_id() == 0;
+  const auto is_usable = [this](const auto& one) { return context_.host.is_responsive(one.first); };
+  return {.clock = context_.host.next_stamp({}),
+          .entry = context_.own,
+          .address = context_.own_address,
+          .store = context_.settings.store_name.substr(0, kAddressBytesMax),
+          .list = {.version = list().version},
+          .pending_id = state().pending_id,
+          .held_address = state().held_address,
+          .incarnation = facts.incarnation,
+          .role = role(),
+          .has_versions = lacks_id && identity_.has_versions(),
+          .is_solo = lacks_id && facts.is_solo,
+          .can_join = role() == Role::Outside && facts.is_store_ready &&
+                      std::ranges::any_of(contacts_.all(), is_usable),
+          .asks_to_join = asks_to_join_until_.has_value(),
+          .has_accepted = state().accepted.exists(),
+          .has_stale_seeds = notices_.find_stale_seed() != nullptr};
+}
+
+void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) const {
+  const Contact* const member = contacts_.find(receiver);
+  hello.receiver = receiver;
+  const Hello* const seen =
+      member != nullptr && is_dialing(receiver) ? member->present_answer() : nullptr;
+  hello.seen_process =
+      seen != nullptr && seen->ring_id() == context_.ring_id() ? seen->process() : 0;
+  hello.admits = theirs != nullptr && admits(claim_of(*theirs));
+}
+
+void Members::ask(NodeId link, Contact& contact, Hello hello) {
+  address_to(hello, contact.node, contact.present_answer());
+  hello.dialed = contact.address;
+  const std::uint64_t hash = hash_news(hello);
+  if (std::exchange(contact.told, hash) == hash && !contact.must_ask) {
+    return;
+  }
+  contact.must_ask = false;
+  contact.is_asking = true;
+  context_.host.send(link, hello,
+                     [this, link, connection = contact.connection](HelloResult result) {
+                       on_answer(link, connection, result);
+                     });
+}
+
+void Members::on_answer(NodeId link, std::uint64_t connection, HelloResult result) {
+  Contact* const contact = contacts_.find(link);
+  if (contact == nullptr || contact->connection != connection) {
+    return;
+  }
+  contact->is_asking = false;
+  if (result.hello != nullptr) {
+    contacts_.on_reply(*contact, *result.hello);
+  } else if (result.is_refused) {
+    contact->answer.reset();
+    contact->process = 0;
+    contact->is_answered = contact->is_earlier_release = true;
+  } else {
+    return;  // The host closes the connection.
+  }
+  // Until step() has judged a new process, it must not inherit the trust in the last one.
+  contact->is_trusted = link == contact->node && identity_.trusts(*contact);
+  touch();
+}
+
+Directory Members::make_directory() const {
+  Directory directory{.is_agreed = list().exists()};
+  std::set<NodeId> links;
+  const auto probe = [&](const RosterEntry& entry, const std::string& address) {
+    const NodeId id = id_of(entry);
+    const RosterEntry* const known = context_.host.find_in_roster(id);
+    const bool is_in_use =
+        known != nullptr && known->standing != Standing::Left && address_of(id) == address;
+    if (!is_in_use && id != context_.self && links.insert(probe_link(id, address)).second) {
+      directory.probes.push_back({probe_link(id, address), entry, address});
+    }
+  };
+  for (const RosterEntry& entry : context_.host.roster()) {
+    const NodeId id = id_of(entry);
+    std::string address = address_of(id);
+    if (id != context_.self && entry.standing != Standing::Left && !address.empty()) {
+      directory.members.push_back({id, entry, std::move(address)});
+    }
+    if (aliases_.contains(id)) {
+      probe(entry, list().find(id)->address);
+    }
+  }
+  for (const auto& [id, node] : context_.discovered) {
+    const RosterEntry* const known = context_.host.find_in_roster(id);
+    if (known == nullptr || known->standing != Standing::Left) {
+      probe(node.entry, node.address);
+    }
+  }
+  for (const auto& [id, request] : changes_.requests()) {
+    if (request.change.kind == Change::Kind::Add) {
+      probe(request.change.entry, request.change.address);
+    }
+  }
+  return directory;
+}
+
+void Members::tick() {
+  contacts_.forget_callers_before(context_.environment.now() -
+                                  (context_.settings.status_interval * kCallerIntervalsMax));
+  for (auto& [link, contact] : contacts_.all()) {
+    const Contact* const member = contacts_.find(contact.node);
+    const bool leads_to_member =
+        member != nullptr && member->is_open && member->process == contact.process;
+    // The members forget a caller that is silent, and so a request to join.
+    if (contact.link == LinkState::Up && (!leads_to_member || role() != Role::Member)) {
+      contact.must_ask = true;
+      touch();
+    }
+  }
+  log_notices();
+}
+
+/// A notice that lasts less than an interval belongs to a start or to a change.
+void Members::log_notices() {
+  std::set<std::string> noticed;
+  for (Notice& notice : notices_.all()) {
+    if (noticed_.contains(notice.text) && logged_.insert(notice.text).second) {
+      context_.environment.log(base::LogLevel::Warning, "a host needs an operator's attention",
+                               {{"problem", notice.text}});
+    }
+    noticed.insert(std::move(notice.text));
+  }
+  std::erase_if(logged_, [&](const std::string& text) { return !noticed.contains(text); });
+  noticed_ = std::move(noticed);
+}
+
+bool Members::is_open(NodeId member) const {
+  const Contact* const contact = contacts_.find(member);
+  return contact != nullptr && contact->is_open;
+}
+
+bool Members::is_opening(NodeId member) const {
+  const Contact* const contact = contacts_.find(member);
+  return contact != nullptr && contact->link == LinkState::Up &&
+         (!contact->is_answered ||
+          context_.environment.now() - contact->connected_at < context_.settings.status_interval);
+}
+
+bool Members::knows_of_ring_id() const {
+  return context_.ring_id() != 0 || std::ranges::any_of(contacts_.all(), [](const auto& one) {
+           const Hello* const answer = one.second.present_answer();
+           return answer != nullptr && answer->ring_id() != 0 && answer->role != Role::Foreign;
+         });
+}
+
+std::string Members::address_of(NodeId member) const {
+  const ListedMember* const listed = list().find_present(member);
+  if (listed != nullptr && !aliases_.contains(member)) {
+    return listed->address;
+  }
+  return std::string(context_.discovered_address(member));
+}
+
+bool Members::is_dialing(NodeId member) const {
+  const Contact* const contact = contacts_.find(member);
+  return contact != nullptr && contact->address == address_of(member);
+}
+
+}  // namespace kvferry::convergence::members

@@ -1,0 +1,48 @@
+#include "ring/members/messages.h"
+
+#include <algorithm>
+
+#include "ring/model/codec.h"
+
+namespace kvferry::convergence::members {
+
+base::Result<Hello> parse_hello(std::string_view bytes) {
+  const auto problem = [](std::string text) {
+    return base::Error(base::ErrorCode::InvalidInput, std::move(text));
+  };
+  Hello hello;
+  Decoder decoder(bytes);
+  if (!decoder.get(hello)) {
+    return problem("the hello is incomplete");
+  }
+  if (hello.format == 0 || (hello.format == kHelloFormat && !decoder.rest().empty())) {
+    return problem("the hello does not have the length of its format");
+  }
+  if (hello.process() == 0 || hello.role > Role::Foreign || !is_well_formed(hello.entry)) {
+    return problem("the hello names no valid process, role or tokens");
+  }
+  if (std::max({hello.address.size(), hello.store.size(), hello.held_address.size(),
+                hello.dialed.size(), hello.entry.datacenter.size(), hello.entry.rack.size()}) >
+      kAddressBytesMax) {
+    return problem("the hello has a name or address of more than " +
+                   std::to_string(kAddressBytesMax) + " bytes");
+  }
+  const bool lacks_id = hello.list.exists() && hello.ring_id() == 0;
+  if (lacks_id || (!hello.list.members.empty() && !is_well_formed(hello.list))) {
+    return problem("the list of members in the hello is malformed");
+  }
+  return hello;
+}
+
+bool is_successor(const MemberList& list, const ListVersion& base) {
+  return list.exists() && list.version.generation == base.generation + 1 &&
+         list.version.forced >= base.forced &&
+         (base.ring_id == 0 || list.version.ring_id == base.ring_id) && is_well_formed(list);
+}
+
+bool is_valid(const Proposal& request, unsigned /*segment_bits*/) {
+  return !request.ballot.is_zero() &&
+         (request.list == MemberList() || is_successor(request.list, request.base));
+}
+
+}  // namespace kvferry::convergence::members

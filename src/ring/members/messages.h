@@ -1,0 +1,104 @@
+// The messages with which nodes identify each other and decide on the list of members.
+//
+// Threads: plain values and pure functions.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <string>
+#include <string_view>
+#include <tuple>
+
+#include "core/base/result.h"
+#include "ring/model/environment.h"
+#include "ring/model/member_list.h"
+
+namespace kvferry::convergence::members {
+
+/// Marks the Envelope of a Hello. No ring reaches this epoch, and an earlier release refuses a
+/// message of another epoch without a complaint.
+inline constexpr Stamp kHelloEpoch{.time = std::numeric_limits<std::uint64_t>::max()};
+/// A later format may only append fields.
+inline constexpr std::uint8_t kHelloFormat = 1;
+
+/// What a process is to the ring, by its own knowledge.
+enum class Role : std::uint8_t {
+  Member,
+  Outside,      // Its name is not that of a present member. It passes its clients' requests on.
+  Unconfirmed,  // Its name is that of a member, but no node has reached it at the listed address.
+  Replaced,     // Another host has its place.
+  Foreign,      // Its store belongs to another ring than its seeds do.
+};
+
+/// Request and reply alike. It is the first message on a connection, and is repeated after changes.
+struct Hello {
+  std::uint8_t format = kHelloFormat;
+  Stamp clock{};  // Its origin identifies the process, and its time orders that process's hellos.
+  RosterEntry entry{};
+  std::string address{};  // As the sender's own file has it; empty for a wildcard.
+  std::string store{};    // The directory or the servers, for operators.
+  /// The members are listed only in a reply to a node that lacks them.
+  MemberList list{};
+  RingId pending_id = 0;
+  std::string held_address{};
+  Stamp incarnation{};
+  Role role = Role::Member;
+  bool has_versions = false;  // These two are set only while the sender has no ring id.
+  bool is_solo = false;
+  bool can_join = false;  // It is Outside, can use its store, and has the members' settings.
+  bool asks_to_join = false;
+  bool has_accepted = false;  // It has accepted a list that it does not know to be decided.
+  bool has_stale_seeds = false;
+
+  // The rest is what the sender knows about the receiver.
+  NodeId receiver = 0;
+  std::string dialed{};            // In a request, the address to which the sender has connected.
+  std::uint32_t seen_process = 0;  // The process that answers for the receiver's name, or 0.
+  bool admits = false;             // The sender would answer the receiver's Status.
+
+  RingId ring_id() const noexcept { return list.version.ring_id; }
+  std::uint32_t process() const noexcept { return clock.origin; }
+  bool is_excluded() const noexcept { return role > Role::Outside; }
+
+  static auto fields(auto& self) {
+    return std::tie(self.format, self.clock, self.entry, self.address, self.store, self.list,
+                    self.pending_id, self.held_address, self.incarnation, self.role,
+                    self.has_versions, self.is_solo, self.can_join, self.asks_to_join,
+                    self.has_accepted, self.has_stale_seeds, self.receiver, self.dialed,
+                    self.seen_process, self.admits);
+  }
+};
+
+/// The error says what is wrong with the message.
+base::Result<Hello> parse_hello(std::string_view bytes);
+
+struct ProposalReply {
+  bool is_granted = false;
+  bool remembers_votes = false;  // As in ListState.
+  Stamp promised{};
+  Stamp accepted_ballot{};
+  MemberList accepted{};  // Only with a promise.
+
+  static auto fields(auto& self) {
+    return std::tie(self.is_granted, self.remembers_votes, self.promised, self.accepted_ballot,
+                    self.accepted);
+  }
+};
+
+/// Both phases of Paxos for the successor of the list `base`.
+struct Proposal {
+  using Reply = ProposalReply;
+  static constexpr MessageType kType = MessageType::Proposal;
+
+  ListVersion base{};
+  Stamp ballot{};
+  MemberList list{};  // The receiver should accept it. If it does not exist, it should promise.
+
+  static auto fields(auto& self) { return std::tie(self.base, self.ballot, self.list); }
+};
+
+/// Whether `list` is well formed, and can follow the list `base`.
+bool is_successor(const MemberList& list, const ListVersion& base);
+bool is_valid(const Proposal& request, unsigned segment_bits);
+
+}  // namespace kvferry::convergence::members

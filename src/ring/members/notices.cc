@@ -1,0 +1,234 @@
+#include "ring/members/notices.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <iterator>
+#include <utility>
+
+namespace kvferry::convergence::members {
+namespace {
+
+using Kind = Notice::Kind;
+
+/// `text` continues a sentence that begins with the node's name and address.
+Notice notice_of(Kind kind, std::string node, std::string address, std::string_view text) {
+  std::string subject = address.empty() ? node : fmt::format("{} at {}", node, address);
+  return {kind, std::move(node), std::move(address), fmt::format("{} {}", subject, text)};
+}
+
+std::string foreign_store_text(std::string_view store) {
+  return fmt::format(
+      "has the store of another ring ({}), which it neither uses nor changes; stop that node, give "
+      "it an empty store and start it again, or correct its seeds",
+      store);
+}
+
+constexpr std::string_view kReplacedText =
+    "has been replaced by another host, and stays out of the ring; stop it, or to give it its "
+    "place back, stop its successor and run `kvferry ring join` on it";
+
+}  // namespace
+
+std::optional<Notice> Notices::about_self() const {
+  const auto own = [this](Kind kind, std::string_view text) {
+    return notice_of(kind, name_of(context_.own), context_.own_address, text);
+  };
+  const ListedMember* const listed = context_.list().find(context_.self);
+  switch (context_.role) {
+    case Role::Foreign:
+      return own(Kind::ForeignStore, foreign_store_text(context_.settings.store_name));
+    case Role::Replaced:
+      return own(Kind::Replaced, kReplacedText);
+    case Role::Unconfirmed:
+      return own(Kind::Proposed,
+                 fmt::format("has not been reached at {}, where the ring lists that member; if it "
+                             "is a replacement, run `kvferry ring add` on a member",
+                             listed->address));
+    case Role::Outside:
+      if (listed == nullptr) {
+        return own(Kind::Proposed, "is not a member yet; run `kvferry ring add` on a member");
+      }
+      break;
+    case Role::Member:
+      break;
+  }
+  return std::nullopt;
+}
+
+std::optional<Notice> Notices::about(const Contact& contact) const {
+  const RosterEntry* const known = context_.host.find_in_roster(contact.node);
+  const auto discovered = context_.discovered.find(contact.node);
+  const Hello* const answer = contact.is_answered && contact.answer ? &*contact.answer : nullptr;
+  const auto there = [&](Kind kind, std::string_view text) {
+    const RosterEntry* entry =
+        discovered != context_.discovered.end() ? &discovered->second.entry : known;
+    entry = entry == nullptr && answer != nullptr ? &answer->entry : entry;
+    return notice_of(kind, entry == nullptr ? "the node" : name_of(*entry), contact.address, text);
+  };
+  if (contact.link == LinkState::TlsFailed) {
+    return there(Kind::Tls,
+                 "fails the TLS handshake with this node; see both logs, and renew the certificate "
+                 "that has expired or has another CA");
+  }
+  if (contact.is_answered && contact.is_earlier_release) {
+    return context_.ring_id() == 0
+               ? std::nullopt
+               : std::optional(there(Kind::Stranger, "runs an earlier release; upgrade it"));
+  }
+  if (answer == nullptr) {
+    return std::nullopt;
+  }
+  if (answer->role == Role::Foreign) {
+    return there(Kind::ForeignStore, foreign_store_text(answer->store));
+  }
+  const bool has_own_data = answer->is_solo && context_.ring_id() != 0;
+  if (identity_.is_stranger(contact) || has_own_data) {
+    return there(Kind::Stranger,
+                 fmt::format("belongs to another ring, with its store in {}; correct the seeds, or "
+                             "stop that node and give it an empty store",
+                             answer->store));
+  }
+  if (answer->role == Role::Replaced) {
+    return there(Kind::Replaced, kReplacedText);
+  }
+  return std::nullopt;
+}
+
+std::optional<Notice> Notices::about(const Hello& caller) const {
+  const auto there = [&](Kind kind, std::string_view text) {
+    return notice_of(kind, name_of(caller.entry), caller.address, text);
+  };
+  if (caller.role == Role::Foreign) {
+    return there(Kind::ForeignStore, foreign_store_text(caller.store));
+  }
+  if (caller.ring_id() != context_.ring_id()) {
+    return caller.ring_id() == 0 && !caller.has_versions
+               ? std::nullopt
+               : std::optional(there(Kind::Stranger,
+                                     "belongs to another ring and calls this one, "
+                                     "which ignores it; stop it, or correct its seeds"));
+  }
+  if (caller.role == Role::Replaced) {
+    return there(Kind::Replaced, kReplacedText);
+  }
+  if (caller.role == Role::Unconfirmed ||
+      (caller.role == Role::Outside && context_.list().find(id_of(caller.entry)) == nullptr)) {
+    return there(Kind::Proposed,
+                 "calls this ring and is not a member; add it with `kvferry ring add`, or stop it");
+  }
+  return std::nullopt;
+}
+
+void Notices::add_proposals(std::vector<Notice>& notices) const {
+  std::vector<Change> changes;
+  for (const auto& [id, request] : changes_.requests()) {
+    changes.push_back(request.change);
+  }
+  if (context_.facts.is_versioned && context_.role == Role::Member) {
+    std::ranges::move(changes_.find_discovered(), std::back_inserter(changes));
+  }
+  for (const Change& change : changes) {
+    const std::string name = name_of(change.entry);
+    const bool is_reported = std::ranges::any_of(notices, [&](const Notice& notice) {
+      return notice.node == name && notice.address == change.address;
+    });
+    if (change.kind == Change::Kind::Add && !is_reported) {
+      const std::string cause = changes_.obstacle(change);
+      notices.push_back(notice_of(
+          Kind::Proposed, name, change.address,
+          cause.empty() ? "is about to become a member"
+                        : "is proposed as a member and counts in no quorum, because " + cause));
+    }
+  }
+}
+
+const ListedMember* Notices::find_stale_seed() const {
+  const auto is_stale = [this](const ListedMember& member) {
+    const std::string_view address = context_.discovered_address(member.id);
+    if (member.has_left()) {
+      return !address.empty() && context_.facts.is_volatile;  // A new ring would wait for it.
+    }
+    return member.id != context_.self &&
+           (address.empty() || std::ranges::count(member.former_addresses, address) != 0);
+  };
+  const auto found = std::ranges::find_if(context_.list().members, is_stale);
+  return found == context_.list().members.end() || context_.role != Role::Member ? nullptr
+                                                                                 : &*found;
+}
+
+void Notices::add_stale_seeds(std::vector<Notice>& notices) const {
+  constexpr std::string_view kAdvice =
+      "update them, because a node that starts with an empty store has nothing else";
+  if (const ListedMember* const member = find_stale_seed()) {
+    notices.push_back(notice_of(
+        Kind::StaleSeeds, name_of(context_.own), context_.own_address,
+        fmt::format("has seeds that {} {} at {}; {}", member->has_left() ? "still name" : "lack",
+                    name_of(member->entry), member->address, kAdvice)));
+  }
+  for (const auto& [link, contact] : contacts_.all()) {
+    if (contact.is_open && contact.answer && contact.answer->has_stale_seeds) {
+      notices.push_back(
+          notice_of(Kind::StaleSeeds, name_of(contact.answer->entry), contact.address,
+                    fmt::format("has seeds that differ from the list of members; {}", kAdvice)));
+    }
+  }
+}
+
+std::vector<Notice> Notices::all() const {
+  std::vector<Notice> notices;
+  if (std::optional<Notice> own = about_self()) {
+    notices.push_back(std::move(*own));
+  }
+  // The view of an excluded node would blame the members.
+  if (context_.is_excluded()) {
+    return notices;
+  }
+  for (const auto& [link, contact] : contacts_.all()) {
+    if (std::optional<Notice> notice = about(contact)) {
+      notices.push_back(std::move(*notice));
+    }
+  }
+  add_proposals(notices);
+  for (const Caller& caller : contacts_.callers()) {
+    if (std::optional<Notice> notice = about(caller.hello)) {
+      notices.push_back(std::move(*notice));
+    }
+  }
+  add_stale_seeds(notices);
+  return notices;
+}
+
+std::string Notices::obstacle() const {
+  if (const std::optional<Notice> own = about_self()) {
+    return own->text;
+  }
+  for (const auto& [link, contact] : contacts_.all()) {
+    // A probe matters only if it is for the replacement of a member that is away.
+    const Contact* const member = contacts_.find(contact.node);
+    const std::optional<Notice> notice =
+        member == nullptr || member->is_open ? std::nullopt : about(contact);
+    if (notice && (notice->kind != Kind::Replaced || link == contact.node)) {
+      return notice->text;
+    }
+  }
+  for (const auto& [id, request] : changes_.requests()) {
+    if (request.change.kind != Change::Kind::Add) {
+      if (std::string cause = changes_.obstacle(request.change); !cause.empty()) {
+        return cause;
+      }
+    }
+  }
+  return changes_.can_make_first_list() ? "the members are drawing the ring's id; wait a moment"
+                                        : "";
+}
+
+Condition Notices::condition_at(NodeId member) const {
+  const Contact* const contact = contacts_.find(member);
+  const std::optional<Notice> notice = contact == nullptr ? std::nullopt : about(*contact);
+  if (notice && notice->kind == Kind::ForeignStore) {
+    return Condition::Foreign;
+  }
+  return notice && notice->kind == Kind::Stranger ? Condition::Stranger : Condition::Down;
+}
+
+}  // namespace kvferry::convergence::members

@@ -1,0 +1,178 @@
+#include "ring/members/paxos.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/base/check.h"
+
+namespace kvferry::convergence::members {
+
+void Acceptor::serve(const Proposal& request, base::Callback<void(ProposalReply*)> respond) {
+  ListState& state = context_.state;
+  const bool is_accept = request.list.exists();
+  // The first list must name the members that the ring has had so far, or it would change a quorum.
+  const bool is_wrong_start =
+      is_accept && !state.list.exists() && request.list.entries() != context_.host.roster();
+  if (request.base != state.list.version || context_.role != Role::Member || is_wrong_start ||
+      !context_.facts.is_store_ready) {
+    respond(nullptr);
+    return;
+  }
+  const Stamp bound = std::max(promised_, state.accepted_ballot);
+  ProposalReply reply{
+      .is_granted = is_accept ? request.ballot == promised_ : request.ballot > bound,
+      .remembers_votes = state.remembers_votes,
+      .promised = bound};
+  reply.is_granted = reply.is_granted || !context_.settings.has(Safeguard::ListBallots);
+  if (!reply.is_granted) {
+    respond(&reply);
+    return;
+  }
+  asked_at_ = context_.environment.now();
+  if (!is_accept) {
+    promised_ = request.ballot;
+    reply.accepted_ballot = state.accepted_ballot;
+    reply.accepted = state.accepted;
+    respond(&reply);
+    return;
+  }
+  state.accepted_ballot = request.ballot;
+  state.accepted = request.list;
+  // From here on the store belongs to that id, even if the node stops before it learns the result.
+  state.pending_id = context_.ring_id() == 0 ? request.list.version.ring_id : 0;
+  context_.host.save([reply, respond = std::move(respond)](bool is_saved) mutable {
+    respond(is_saved ? &reply : nullptr);
+  });
+}
+
+std::vector<NodeId> voters_of(const Context& context) {
+  std::vector<NodeId> voters;
+  for (const RosterEntry& entry : context.host.roster()) {
+    if (entry.standing != Standing::Left &&
+        !(context.list().exists() && context.host.is_abandoned(entry.datacenter))) {
+      voters.push_back(id_of(entry));
+    }
+  }
+  return voters;
+}
+
+bool has_quorum(const Context& context, const MemberList& next) {
+  const std::vector<NodeId> voters = voters_of(context);
+  const auto responsive =
+      std::ranges::count_if(voters, [&](NodeId id) { return context.host.is_responsive(id); });
+  return static_cast<std::size_t>(responsive) >= votes_needed(context.list(), next, voters.size());
+}
+
+void Proposer::propose(MemberList next, Done done) {
+  KVF_CHECK(!is_running() && is_successor(next, context_.list().version));
+  highest_ballot_ = context_.host.next_stamp(highest_ballot_);
+  round_ = std::make_unique<Round>(Round{.base = context_.list(),
+                                         .value = std::move(next),
+                                         .voters = voters_of(context_),
+                                         .ballot = highest_ballot_,
+                                         .done = std::move(done)});
+  std::vector<NodeId> asked = round_->voters;
+  std::erase_if(asked, [this](NodeId id) { return !context_.host.is_responsive(id); });
+  ask(asked, {}, &Proposer::on_promises);
+}
+
+/// Waits for every reply, because further promises can show that an earlier value was not decided.
+void Proposer::ask(const std::vector<NodeId>& voters, const MemberList& list,
+                   void (Proposer::*next)()) {
+  const Proposal request{.base = round_->base.version, .ballot = round_->ballot, .list = list};
+  const auto count_down = [this, next] {
+    if (--round_->outstanding == 0) {
+      (this->*next)();
+    }
+  };
+  round_->grants.clear();
+  round_->outstanding = voters.size() + 1;
+  for (const NodeId voter : voters) {
+    context_.host.send(voter, request, [this, voter, count_down](ProposalReply* reply) {
+      if (reply != nullptr) {
+        highest_ballot_ = std::max(highest_ballot_, reply->promised);
+        if (reply->is_granted &&
+            (!reply->accepted.exists() || is_successor(reply->accepted, round_->base.version))) {
+          round_->grants[voter] = std::move(*reply);
+        }
+      }
+      count_down();
+    });
+  }
+  count_down();
+}
+
+/// Whether the promises must show any list that is already decided. Voters that have lost their
+/// stores prove nothing. If only the nodes that the change concerns are silent, no other node can
+/// know of such a list, so none is left to disagree.
+bool Proposer::covers_earlier_votes() const {
+  const Round& round = *round_;
+  const auto remembering = std::ranges::count_if(
+      round.grants, [](const auto& grant) { return grant.second.remembers_votes; });
+  const auto is_accounted_for = [&](NodeId voter) {
+    const ListedMember* const before = round.base.find(voter);
+    return round.grants.contains(voter) ||
+           (before != nullptr && *before != *round.value.find(voter));
+  };
+  return 2 * static_cast<std::size_t>(remembering) >= round.voters.size() ||
+         std::ranges::all_of(round.voters, is_accounted_for) ||
+         !context_.settings.has(Safeguard::ListWitnesses);
+}
+
+/// Returns the list that Paxos obliges this round to propose, or null. A list that too many voters
+/// lack was never decided and is dropped, so that a failed removal does not take effect much later.
+const MemberList* Proposer::find_earlier_value() const {
+  const Round& round = *round_;
+  const auto latest = std::ranges::max_element(
+      round.grants, {}, [](const auto& grant) { return grant.second.accepted_ballot; });
+  if (latest == round.grants.end() || !latest->second.accepted.exists() ||
+      !context_.settings.has(Safeguard::ListEarlierValue)) {
+    return nullptr;
+  }
+  const MemberList& earlier = latest->second.accepted;
+  const auto lacking = std::ranges::count_if(round.grants, [&](const auto& grant) {
+    return grant.second.remembers_votes && grant.second.accepted != earlier;
+  });
+  const std::size_t needed = votes_needed(round.base, earlier, round.voters.size());
+  const bool may_be_decided = static_cast<std::size_t>(lacking) + needed <= round.voters.size();
+  return may_be_decided ? &earlier : nullptr;
+}
+
+void Proposer::on_promises() {
+  Round& round = *round_;
+  if (!covers_earlier_votes()) {
+    finish(false);
+    return;
+  }
+  const std::size_t own_need = votes_needed(round.base, round.value, round.voters.size());
+  if (const MemberList* const earlier = find_earlier_value()) {
+    if (round.base.exists()) {
+      round.value = *earlier;
+    } else {
+      round.value.version.ring_id = earlier->version.ring_id;  // The roster may have changed since.
+    }
+  }
+  if (round.grants.size() <
+      std::max(own_need, votes_needed(round.base, round.value, round.voters.size()))) {
+    finish(false);
+    return;
+  }
+  // Only the voters whose promises were counted are asked; see Acceptor::promised_.
+  std::vector<NodeId> asked;
+  for (const auto& [voter, promise] : round.grants) {
+    asked.push_back(voter);
+  }
+  ask(asked, round.value, &Proposer::on_accepts);
+}
+
+void Proposer::on_accepts() {
+  finish(round_->grants.size() >= votes_needed(round_->base, round_->value, round_->voters.size()));
+}
+
+void Proposer::finish(bool is_decided) {
+  const std::unique_ptr<Round> round = std::move(round_);
+  KVF_CHECK(round->outstanding == 0);
+  round->done(is_decided ? &round->value : nullptr);
+}
+
+}  // namespace kvferry::convergence::members

@@ -1,0 +1,3 @@
+kvferry_library(ring_model
+  DEPS base ring_topology
+  LIBS PkgConfig::xxhash)

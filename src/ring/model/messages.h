@@ -1,0 +1,446 @@
+// The messages of the convergence protocols. A payload is an Envelope followed by one message
+// (codec.h). An empty reply is a refusal: the peer has not executed the request.
+// A stamp is a logical timestamp, and a ballot is the stamp of a leader, which orders a key's
+// updates with Paxos. Each flush starts an epoch. A node takes a new incarnation whenever its store
+// may have lost data. Tombstones below the horizon may have been purged.
+//
+// Threads: plain values.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "ring/model/environment.h"
+#include "ring/model/node_state.h"
+#include "ring/model/report.h"
+#include "ring/model/store.h"
+#include "ring/model/version.h"
+#include "ring/topology/consistency.h"
+
+namespace kvferry::convergence {
+
+inline constexpr std::uint32_t kProtocolVersion = 1;
+
+/// The children of one node of the digest tree.
+inline constexpr unsigned kFanOutBits = 4;
+inline constexpr std::size_t kFanOut = std::size_t{1} << kFanOutBits;
+/// Keys, segments or tree nodes in one repair message.
+inline constexpr std::size_t kRepairBatchMax = 4096;
+
+struct Envelope {
+  NodeId sender = 0;
+  Stamp epoch{};  // Only Status and Flush are accepted from a node of another epoch.
+
+  static auto fields(auto& self) { return std::tie(self.sender, self.epoch); }
+};
+
+struct Incarnation {
+  NodeId node = 0;
+  Stamp stamp{};
+  bool is_volatile = false;  // See StoreOpening.
+
+  static auto fields(auto& self) { return std::tie(self.node, self.stamp, self.is_volatile); }
+};
+
+/// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
+struct Status {
+  using Reply = Status;
+  static constexpr MessageType kType = MessageType::Status;
+
+  Stamp clock{};                 // Also orders the statuses of one process.
+  std::int64_t unix_ms = 0;      // The sender's wall clock, uncorrected.
+  std::uint64_t rules_hash = 0;  // Of the settings that must be equal on all nodes.
+  std::uint64_t roster_hash = 0;
+  std::uint64_t ring_hash = 0;
+  Condition condition = Condition::Starting;
+  bool is_store_ready = false;
+  bool is_stopping = false;
+  bool is_full = false;  // Its store refuses writes, because it is full or read-only.
+  std::uint64_t records = 0;
+  /// The roster is left out if the receiver's last status had the same roster_hash. The ceiling is
+  /// the highest ballot that the sender may have promised.
+  NodeState state{};
+  std::vector<Incarnation> incarnations{};
+  std::optional<LogStatus> log{};  // Only for a receiver that has offered protocol 2.
+
+  static auto fields(auto& self) {
+    return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
+                    self.condition, self.is_store_ready, self.is_stopping, self.is_full,
+                    self.records, self.state, self.incarnations, self.log);
+  }
+};
+
+/// Identifies the owners of a key in one datacenter together with their incarnations. The lowest
+/// byte is their number. Only replies with equal views form a quorum.
+using View = std::uint64_t;
+
+struct Vote {
+  enum class Kind : std::uint8_t {
+    Abstains,  // The replica is recovering, does not own the key, or its store failed.
+    Refuses,   // It has seen `bound`, which is too high.
+    Grants,
+  };
+
+  Kind kind = Kind::Abstains;
+  View view = 0;
+  Stamp bound{};
+
+  bool is_granted() const noexcept { return kind == Kind::Grants; }
+  static auto fields(auto& self) { return std::tie(self.kind, self.view, self.bound); }
+};
+
+struct PutReply {
+  Vote vote{};
+  bool is_stored = false;  // The replica now has this version or a higher one.
+  Version previous{};
+  std::string reply{};  // Empty unless the store ran the command or rejected it.
+
+  static auto fields(auto& self) {
+    return std::tie(self.vote, self.is_stored, self.previous, self.reply);
+  }
+};
+
+struct Put {
+  using Reply = PutReply;
+  static constexpr MessageType kType = MessageType::Put;
+
+  Stamp stamp{};
+  std::string key{};
+  std::string command{};
+
+  static auto fields(auto& self) { return std::tie(self.stamp, self.key, self.command); }
+};
+
+struct ReadReply {
+  Vote vote{};
+  std::vector<KeyState> keys{};  // Empty if the store did not run the command.
+  std::string reply{};
+
+  static auto fields(auto& self) { return std::tie(self.vote, self.keys, self.reply); }
+};
+
+struct Read {
+  using Reply = ReadReply;
+  static constexpr MessageType kType = MessageType::Read;
+
+  std::vector<std::string> keys{};
+  std::string command{};  // In protocol 2 it may be empty, which asks only for the versions.
+  std::vector<Version> at_least{};  // If not empty, the replica first pulls these versions.
+
+  static auto fields(auto& self) { return std::tie(self.keys, self.command, self.at_least); }
+};
+
+struct SubmitReply {
+  enum class Outcome : std::uint8_t { NotExecuted, Unknown, Done };
+
+  Outcome outcome = Outcome::NotExecuted;
+  std::vector<std::string> replies{};
+
+  static auto fields(auto& self) { return std::tie(self.outcome, self.replies); }
+};
+
+struct Submit {
+  using Reply = SubmitReply;
+  static constexpr MessageType kType = MessageType::Submit;
+
+  std::vector<std::string> keys{};
+  /// Without commands, the leader makes the replicas' content equal under a new version.
+  std::vector<std::string> commands{};
+  bool is_overwrite = false;  // All commands are overwrites.
+  bool runs_alone = false;    // The command must not share a batch.
+  ring::Consistency level = ring::Consistency::DcOne;
+  NodeId home = 0;    // The key's owner nearest to the client.
+  Stamp abandoned{};  // The highest stamp of a failed Put of these commands.
+
+  static auto fields(auto& self) {
+    return std::tie(self.keys, self.commands, self.is_overwrite, self.runs_alone, self.level,
+                    self.home, self.abandoned);
+  }
+};
+
+struct PrepareReply {
+  Vote vote{};
+  std::vector<KeyState> keys{};  // With digests for keys without a version, or if requested.
+
+  static auto fields(auto& self) { return std::tie(self.vote, self.keys); }
+};
+
+struct Prepare {
+  using Reply = PrepareReply;
+  static constexpr MessageType kType = MessageType::Prepare;
+
+  Stamp ballot{};
+  std::vector<std::string> keys{};
+  bool wants_digests = false;
+
+  static auto fields(auto& self) { return std::tie(self.ballot, self.keys, self.wants_digests); }
+};
+
+struct AcceptReply {
+  Vote vote{};
+  bool is_stored = false;
+
+  static auto fields(auto& self) { return std::tie(self.vote, self.is_stored); }
+};
+
+struct Accept {
+  using Reply = AcceptReply;
+  static constexpr MessageType kType = MessageType::Accept;
+
+  Version version{};
+  std::vector<std::string> keys{};
+  /// The leader's state of each key before the commands. A digest other than 0 must match too.
+  std::vector<KeyState> before{};
+  std::vector<Expiry> expiry{};  // Of each key afterwards.
+  std::vector<std::string> commands{};
+  std::vector<std::uint64_t> reply_hashes{};  // For each command; 0 is not compared.
+  bool is_overwrite = false;                  // There is one command, and `before` is irrelevant.
+
+  static auto fields(auto& self) {
+    return std::tie(self.version, self.keys, self.before, self.expiry, self.commands,
+                    self.reply_hashes, self.is_overwrite);
+  }
+};
+
+struct Fetched {
+  enum class Outcome : std::uint8_t {
+    Unavailable,
+    Deferred,  // The reply was full, so the puller should ask again.
+    TooLarge,  // Only the item's version is set.
+    Older,     // The source has less than Fetch::wanted. Only the version and expiry are set.
+    Found,
+  };
+
+  Outcome outcome = Outcome::Unavailable;
+  bool is_complete = false;  // The source votes for this key.
+  Item item{};
+
+  static auto fields(auto& self) { return std::tie(self.outcome, self.is_complete, self.item); }
+};
+
+struct FetchReply {
+  Stamp incarnation{};
+  Stamp horizon{};
+  Stamp synced{};
+  std::vector<Fetched> items{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.incarnation, self.horizon, self.synced, self.items);
+  }
+};
+
+struct LeaderTerm {
+  Stamp ballot{};  // Of the log's Charter.
+  std::uint32_t term = 0;
+
+  static auto fields(auto& self) { return std::tie(self.ballot, self.term); }
+};
+
+struct Fetch {
+  using Reply = FetchReply;
+  static constexpr MessageType kType = MessageType::Fetch;
+
+  std::string format{};          // The puller's StoreOpening::format.
+  std::vector<Record> wanted{};  // Each key with the lowest version that is of use.
+
+  /// Set for a log. The source must still lead that term, or with term 0 have the ballot's fence.
+  std::optional<LeaderTerm> leader{};
+
+  static auto fields(auto& self) { return std::tie(self.format, self.wanted, self.leader); }
+};
+
+struct HintReply {
+  bool has_all = false;  // The receiver now has each version, or a higher one.
+
+  static auto fields(auto& self) { return std::tie(self.has_all); }
+};
+
+struct Hint {
+  using Reply = HintReply;
+  static constexpr MessageType kType = MessageType::Hint;
+
+  RepairCause cause = RepairCause::Hint;
+  std::vector<Record> records{};
+
+  static auto fields(auto& self) { return std::tie(self.cause, self.records); }
+};
+
+struct PurgeReply {
+  enum class Answer : std::uint8_t { Declines, HasData, Confirms };
+
+  std::vector<Answer> answers{};
+
+  static auto fields(auto& self) { return std::tie(self.answers); }
+};
+
+struct Purge {
+  using Reply = PurgeReply;
+  static constexpr MessageType kType = MessageType::Purge;
+
+  bool is_commit = false;  // All replicas have confirmed, and the purge delay has passed.
+  std::vector<Record> tombstones{};
+
+  static auto fields(auto& self) { return std::tie(self.is_commit, self.tombstones); }
+};
+
+/// What a round must find unchanged in every reply of its source.
+struct SourceIdentity {
+  std::uint64_t ring_hash = 0;
+  Stamp incarnation{};
+
+  static auto fields(auto& self) { return std::tie(self.ring_hash, self.incarnation); }
+  friend bool operator==(const SourceIdentity&, const SourceIdentity&) = default;
+};
+
+struct DigestsReply {
+  SourceIdentity source{};
+  std::vector<std::uint64_t> children{};  // kFanOut for each requested node.
+
+  static auto fields(auto& self) { return std::tie(self.source, self.children); }
+};
+
+struct Digests {
+  using Reply = DigestsReply;
+  static constexpr MessageType kType = MessageType::Digests;
+
+  std::uint8_t depth = 0;  // The root has depth 0.
+  std::vector<std::uint16_t> nodes{};
+
+  static auto fields(auto& self) { return std::tie(self.depth, self.nodes); }
+};
+
+struct ListReply {
+  SourceIdentity source{};
+  Stamp horizon{};
+  std::vector<Record> records{};  // Those that the requester owns.
+
+  static auto fields(auto& self) { return std::tie(self.source, self.horizon, self.records); }
+};
+
+struct List {
+  using Reply = ListReply;
+  static constexpr MessageType kType = MessageType::List;
+
+  std::vector<std::uint16_t> segments{};
+
+  static auto fields(auto& self) { return std::tie(self.segments); }
+};
+
+struct InspectReply {
+  std::vector<KeyState> keys{};
+
+  static auto fields(auto& self) { return std::tie(self.keys); }
+};
+
+/// Asks for the content digests of keys, for a scrub.
+struct Inspect {
+  using Reply = InspectReply;
+  static constexpr MessageType kType = MessageType::Inspect;
+
+  std::vector<std::string> keys{};
+
+  static auto fields(auto& self) { return std::tie(self.keys); }
+};
+
+struct FlushReply {
+  bool is_done = false;
+  /// Only for the zero epoch. An earlier release leaves it out.
+  std::optional<FlushRefusals> refusals{};
+
+  static auto fields(auto& self) { return std::tie(self.is_done, self.refusals); }
+};
+
+/// Makes the receiver empty its store and enter a new epoch. The zero epoch changes nothing, and
+/// asks whether the store would allow a flush.
+struct Flush {
+  using Reply = FlushReply;
+  static constexpr MessageType kType = MessageType::Flush;
+
+  Stamp epoch{};
+
+  static auto fields(auto& self) { return std::tie(self.epoch); }
+};
+
+/// Begins a frame of the type Log, in place of the Envelope. A log::Message follows.
+struct LogHeader {
+  NodeId sender = 0;
+  NodeId receiver = 0;         // Any other node passes the frame on to it.
+  Stamp ballot{};              // Of the log's Charter.
+  bool suspects_link = false;  // The receiver should answer through a third node too.
+
+  static auto fields(auto& self) {
+    return std::tie(self.sender, self.receiver, self.ballot, self.suspects_link);
+  }
+};
+
+struct ForwardReply {
+  std::vector<SubmitReply> results{};  // For each request, with one reply.
+
+  static auto fields(auto& self) { return std::tie(self.results); }
+};
+
+/// Asks the receiver to coordinate a batch, because no member has a connection to the sender on
+/// which a leader could answer. The sender has left the ring, or the others do not know it yet.
+struct Forward {
+  using Reply = ForwardReply;
+  static constexpr MessageType kType = MessageType::Forward;
+
+  ring::Consistency level = ring::Consistency::DcQuorum;
+  std::string requests{};  // As in batch.h.
+
+  static auto fields(auto& self) { return std::tie(self.level, self.requests); }
+};
+
+struct SurveyReply {
+  Stamp clock{};
+  Stamp fence{};  // The highest at the places.
+  bool is_complete = false;
+  bool is_leader = false;
+  bool is_busy = false;  // A fence now would leave the outcome of some requests unknown.
+  std::vector<Tenure> tenures{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.clock, self.fence, self.is_complete, self.is_leader, self.is_busy,
+                    self.tenures);
+  }
+};
+
+/// Asks for the receiver's replicas of logs at some places, on behalf of a new log.
+struct Survey {
+  using Reply = SurveyReply;
+  static constexpr MessageType kType = MessageType::Survey;
+
+  std::uint64_t ring_hash = 0;
+  PlaceSet places{};
+  Stamp ballot{};  // Unless it is zero, the receiver first stores a Fence and ends those replicas.
+
+  static auto fields(auto& self) { return std::tie(self.ring_hash, self.places, self.ballot); }
+};
+
+struct BrowseReply {
+  Stamp incarnation{};
+  KeyPage page{};
+
+  static auto fields(auto& self) { return std::tie(self.incarnation, self.page); }
+};
+
+/// Asks for one page of the receiver's keys. A receiver that may lack some of them refuses.
+struct Browse {
+  using Reply = BrowseReply;
+  static constexpr MessageType kType = MessageType::Browse;
+
+  SourceIdentity source{};   // The incarnation matters only with a cursor.
+  PlaceSet places{};         // Whole ranges.
+  bool awaits_logs = false;  // The receiver first catches up with the leaders of those ranges.
+  KeyQuery query{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.source, self.places, self.awaits_logs, self.query);
+  }
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,138 @@
+// Settings: the configuration and the timing constants of one engine.
+// The engine versions the keys of a ring node, and repairs replicas that differ.
+//
+// Only tests change the fields after `remote_timeout`.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "core/base/clock.h"
+#include "ring/model/version.h"
+#include "ring/topology/bucket_types.h"
+#include "ring/topology/convergence_options.h"
+
+namespace kvferry::convergence {
+
+/// The simulation removes each of these in turn, to show that its checks notice.
+enum class Safeguard : std::uint8_t {
+  None,
+  PullAfterPrepare,
+  VoteBound,
+  Floor,
+  EqualViews,
+  Horizon,
+  NoVoteInRecovery,
+  EraseInRecovery,
+  ReexecutionLimit,
+  BallotAboveAbandoned,
+  BallotAboveHorizon,
+  VersionCheckAfterPull,
+  RivalCheck,
+  PurgeDelay,
+  NoVoteWhenSuspect,
+  // Of a range's log.
+  OneVotePerTerm,
+  PositionCheck,
+  CommitInOwnTerm,
+  ReadRound,
+  ReadAfterCommit,
+  Rollback,
+  NoConfirmingWhileCopying,
+  ReplayToEnd,
+  LearnTermAfterLoss,
+  Witnesses,
+  CurrentVoters,
+  StoredReplies,
+  RetryWithinTail,
+  // Of its surroundings.
+  SkipContained,
+  FetchOnMismatch,
+  RepairMissed,
+  ReplaceHigherVersions,
+  LoggedOnlyFromLeader,
+  Fence,
+  FoundingWitnesses,
+  FoundFromBest,
+  UnorderedBarrier,
+  // Of the members.
+  EqualRingIds,
+  ForeignStore,
+  RefuseIfForeign,
+  SeedsAgree,
+  ProcessAtAddress,
+  ProposedMustAnswer,
+  ListMajority,
+  ListBallots,
+  ListEarlierValue,
+  ListWitnesses,
+  RemovalWitnesses,
+  RemovedVoter,
+};
+
+/// The times and limits of the ranges' logs.
+struct LogTuning {
+  base::Millis heartbeat_interval{100};
+  /// A voter that has not heard from a leader for this long seeks to lead, and a leader that has
+  /// not heard from a majority steps down. Each less preferred voter waits one stagger longer.
+  base::Millis election_timeout{400};
+  base::Millis election_stagger{80};
+  /// A message that needs a reply is sent again after this time.
+  base::Millis repeat_interval{50};
+  /// A leader hands the range to a more preferred voter once that has kept up for this long.
+  base::Millis handover_delay{2'000};
+  /// How long a leader holds requests back for a handover, or a ring change waits for a leader.
+  base::Millis pause_max{200};
+  /// A leader whose store has not answered for this long steps down, if the others can do without
+  /// it.
+  base::Millis stall_timeout{600};
+  /// A coordinator sends a submission to the same leader again after this time, which then doubles.
+  base::Millis resubmit_interval{500};
+
+  /// Under load, a follower that no reply waits for receives its entries together, this often.
+  base::Millis spare_interval{4};
+
+  std::size_t tail_bytes_max = std::size_t{64} << 20;  // For all ranges of a node together.
+  /// The entries that a follower has been sent and has not stored yet. One entry may be larger.
+  std::size_t window_bytes_max = std::size_t{4} << 20;
+  /// One operation of the leader's store takes no further submission once it has this many bytes.
+  std::size_t work_bytes_max = std::size_t{256} << 10;
+  /// A leader refuses submissions beyond this many unanswered ones.
+  std::size_t unanswered_max = 10'000;
+};
+
+/// Protocol 1 orders each key by itself, and protocol 2 adds a log for each range.
+inline constexpr std::uint32_t kLogProtocol = 2;
+/// Protocol 3 adds the Hello, the ring id and the list of members. It orders keys as 2 does.
+inline constexpr std::uint32_t kListProtocol = 3;
+
+struct Settings {
+  ring::ConvergenceOptions options{};
+  std::string store_name{};  // The store's directory or servers, for operators.
+  /// How long a peer in the same datacenter, and in another one, may take to reply.
+  base::Millis local_timeout{5'200};
+  base::Millis remote_timeout{10'000};
+
+  base::Millis repair_timeout{60'000};  // For messages on Channel::Repair.
+  base::Millis status_interval{1'000};
+  /// How many members beyond its partners an idle node asks in each status interval.
+  std::size_t distant_statuses = 4;
+  /// How long a coordinator repeats a request that certainly has not taken effect.
+  base::Millis retry_window{2'000};
+  /// How long an acknowledgement waits for the client's own rack after the quorum has voted.
+  base::Millis own_rack_grace{50};
+  /// How long plain writes get to finish before a node announces that it has switched over.
+  base::Millis switch_delay{100};
+  base::Millis horizon_lag{60'000};
+  /// Must exceed all timeouts above, so that no reply from before a purge is used after it.
+  base::Millis purge_delay{120'000};
+  unsigned segment_bits = kSegmentBits;    // A multiple of 4.
+  std::uint32_t protocol = kListProtocol;  // The highest that the node offers.
+  LogTuning log{};
+  Safeguard removed_for_test = Safeguard::None;
+
+  /// Whether `safeguard` is in force. Outside tests, every safeguard is.
+  bool has(Safeguard safeguard) const noexcept { return removed_for_test != safeguard; }
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,306 @@
+// Store: a node's data together with one version record per key, as the engine uses it.
+// The engine versions the keys of a ring node and repairs its replicas. A segment is a group of
+// keys by hash. The ring's clock is Unix time plus a correction that aligns this node with the
+// others.
+//
+// Every implementation keeps these rules:
+//
+// - No callback runs before the call that received it has returned, and each runs exactly once.
+//   Destroying the store drops the outstanding callbacks without calling them.
+// - Arguments are valid only during the call.
+// - An operation sees and changes the data and the record of its keys atomically. Callbacks that
+//   concern the same key (or list its segment) run in the order in which the store executed them.
+// - The outcome Failed means that the store has closed: on_store_closed() has been called before
+//   the callback. A failed write may have happened, but it cannot happen after the next
+//   on_store_opened(). While the store is closed, every operation fails.
+// - The engine has at most one write(), install() or erase() outstanding for each key.
+//
+// A read-only store stays open, and rejects every change, also erase() and save(). All expiry times
+// follow the ring's clock, whatever time the store itself has.
+//
+// Commands and replies are whole messages in the ring's protocol: RESP2 or memcached's text.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "core/base/callback.h"
+#include "ring/model/key_query.h"
+#include "ring/model/store_figures.h"
+#include "ring/model/version.h"
+
+namespace kvferry::convergence {
+
+enum class StoreOutcome : std::uint8_t {
+  Done,
+  Rejected,  // The store refused the operation and changed nothing, for example because it is full.
+  Failed,
+};
+
+/// How much of a key an inspection reports. Each level includes the ones before it.
+enum class Detail : std::uint8_t { VersionOnly, WithExpiry, WithDigest };
+
+struct KeyState {
+  Version version{};
+  Expiry expiry = kAbsent;
+  /// A hash of the logical content without the expiry, equal on all kinds of store. It is never 0
+  /// for a key that is present.
+  std::uint64_t digest = 0;
+
+  bool is_present() const noexcept { return expiry != kAbsent; }
+  static auto fields(auto& self) { return std::tie(self.version, self.expiry, self.digest); }
+};
+
+/// The content of a key on its way to another store. The engine does not look inside.
+struct Value {
+  std::uint8_t encoding = 0;  // Defined by ring/stores; 0 is a plain string.
+  std::uint32_t flags = 0;    // memcached's client flags.
+  std::uint64_t cas = 0;      // memcached's CAS value, which all replicas share.
+  std::string bytes{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.encoding, self.flags, self.cas, self.bytes);
+  }
+};
+
+/// All that a replica has for a key. An item that is not present is a tombstone.
+struct Item {
+  Version version{};
+  Expiry expiry = kAbsent;
+  Value value{};
+
+  bool is_present() const noexcept { return expiry != kAbsent; }
+  static auto fields(auto& self) { return std::tie(self.version, self.expiry, self.value); }
+};
+
+struct Inspection {
+  StoreOutcome outcome = StoreOutcome::Failed;
+  std::vector<KeyState> keys{};  // In the order of the request.
+  std::string reply{};           // Only from read(). With Rejected, it is an error for the client.
+};
+
+struct Write {
+  std::span<const std::string> keys{};  // At least one, all different.
+  Version version{};                    // The new version of every key.
+  /// May be empty, which only sets versions and expiry. An overwrite is always alone, and an error
+  /// reply to it means Rejected. Otherwise an error that a command causes while it runs is a reply
+  /// like any other.
+  std::span<const std::string> commands{};
+  bool is_overwrite = false;
+  /// What the engine saw of each key under its lock, with Detail::WithExpiry unless is_overwrite.
+  /// It is empty for an overwrite of one key whose version is known to be lower than `version`.
+  std::span<const KeyState> before{};
+  /// If not empty, the store gives each key this expiry after the commands, where the key is
+  /// present and the value is not kAbsent. If empty and not is_overwrite, it reports the expiry.
+  std::span<const Expiry> set_expiry{};
+};
+
+/// Store::replay_form() of a command that no other command repeats, so that its keys are copied.
+inline constexpr std::string_view kUnrepeatable = "?";
+
+struct Written {
+  StoreOutcome outcome = StoreOutcome::Failed;
+  /// One for each command. With Rejected, only the error for the command `rejected_command`.
+  std::vector<std::string> replies{};
+  std::size_t rejected_command = 0;
+  Version previous{};    // With Done, the version that an overwrite has replaced in its first key.
+  bool is_full = false;  // The store has rejected the write because it is full or read-only.
+  /// Unless is_overwrite: whether each key was present when the commands began. A store may copy
+  /// this from Write::before for a key that had no expiry time there.
+  std::vector<bool> was_present{};
+  std::vector<Expiry> expiry{};  // Of each key afterwards, if the write asked for it.
+};
+
+/// The highest `repair_value_max`, which the peer protocol can still carry.
+inline constexpr std::uint64_t kCopiedValueBytesMax = std::uint64_t{256} << 20;
+
+struct LoadTerms {
+  std::string_view format{};  // The receiver's StoreOpening::format.
+  /// The receiver can serve no key of the range without this one, so kCopiedValueBytesMax takes
+  /// the place of `repair_value_max`.
+  bool is_for_log = false;
+};
+
+struct Loaded {
+  StoreOutcome outcome = StoreOutcome::Failed;  // Rejected: the value is too large or unreadable.
+  Item item{};                                  // With Rejected, only the version is set.
+};
+
+struct Listing {
+  StoreOutcome outcome = StoreOutcome::Failed;
+  std::vector<Record> records{};
+};
+
+struct ScanPage {
+  StoreOutcome outcome = StoreOutcome::Failed;  // Rejected: try again later from the start.
+  std::vector<std::string> keys{};
+  std::string cursor{};  // Empty after the last page.
+};
+
+struct Browsed {
+  StoreOutcome outcome = StoreOutcome::Failed;
+  KeyPage page{};
+};
+
+/// The error replies with which a store would refuse a client's flush; empty where it allows one.
+struct FlushRefusals {
+  StoreOutcome outcome = StoreOutcome::Failed;
+  std::string any{};       // The store cannot wipe().
+  std::string flushall{};  // It forbids Redis's FLUSHALL, which wipe() itself does not need.
+
+  static auto fields(auto& self) { return std::tie(self.any, self.flushall); }
+};
+
+/// One batch of a range's log, in the encoding of batch.h, which the engine has checked.
+struct LogStep {
+  std::string_view bytes{};  // Requests for execute(), and effects for apply(). It may be empty.
+  Version version{};         // For the keys that it changes. It is zero if all requests are reads.
+};
+
+/// The steps and the marks take effect together: no other operation, and no opening after a crash,
+/// finds only a part of them on one server. All views stay valid until the callback has run, or
+/// until the engine is destroyed, after which the store is destroyed at once.
+///
+/// The engine has one such operation outstanding for each slot, and different slots have different
+/// keys. Unless it only reads, no write(), install() or erase() of its keys is outstanding
+/// meanwhile.
+struct LogWork {
+  std::uint64_t slot = 0;  // Names the marks.
+  /// The log's position and votes. If it is empty, execute() only reads, and apply() has no steps
+  /// and removes the slot. Marks alone can be stored in a full store too.
+  std::string_view marks{};
+  std::span<const LogStep> steps{};
+  /// Without this, a full store rejects the work as a whole. With it, execute() refuses only the
+  /// requests that need memory, and apply() exceeds the store's limit if it can.
+  bool is_forced = false;
+  bool has_other_ranges = false;  // The ring has keys that a script of this range must not touch.
+};
+
+struct LogExecuted {
+  struct Step {
+    std::string replies{};  // One for each request. An error is a reply like any other.
+    /// In order. Each overwrite that succeeds has one. An update that has failed or has changed
+    /// nothing has none, and leaves the versions of its keys as they were.
+    std::string effects{};
+  };
+
+  /// Rejected means that neither data nor marks have changed. With LogWork::is_forced, `steps` then
+  /// still has the replies of the reads, and the store's error for each write.
+  StoreOutcome outcome = StoreOutcome::Failed;
+  std::vector<Step> steps{};
+  bool is_full = false;  // The store has refused something because it is full or read-only.
+};
+
+struct LogApplied {
+  StoreOutcome outcome = StoreOutcome::Failed;  // Rejected: the store is full or read-only.
+  /// For each written key of each effect, whether it had a record just before.
+  std::vector<bool> had_record{};
+  /// The effects, numbered across all steps, that may have had another result than on the leader:
+  /// a key that the leader had found was missing, or the command failed. Their versions are set.
+  std::vector<std::size_t> missed{};
+};
+
+struct StoredMarks {
+  std::uint64_t slot = 0;
+  std::string bytes{};
+};
+
+struct StoreOpening {
+  /// What save() or wipe() last stored, as far as the store still has it; otherwise empty.
+  std::string state{};
+  /// Whether the store certainly has every write that it confirmed since `state` was saved. It is
+  /// false after a restart, a flush behind the ring or a change of servers, until the next save().
+  bool is_intact = false;
+  bool has_records = true;  // False only if it is certain that there is none.
+  bool has_data = true;     // The same for keys.
+  bool evicts = false;
+  bool has_flash = false;    // It can hold more than StoreFigures::limit_bytes.
+  bool is_volatile = false;  // The records are in the node's memory, and end with its process.
+  /// Names the server's serialization, such as "redis 7.0.15". Stores with equal formats may
+  /// exchange values in that serialization.
+  std::string format{};
+  /// The last marks of each slot. If the servers of a pool disagree, a slot appears once for each
+  /// different value, which is empty for a server that lacks it. wipe() removes all slots.
+  std::vector<StoredMarks> marks{};
+  DatabaseLimits databases{};
+  bool syncs_writes = false;  // It is a server that confirms a write only after an fsync.
+  /// The store would be intact, except that a server has restarted with its files.
+  bool has_reloaded = false;
+};
+
+class StoreListener {
+ public:
+  virtual void on_store_opened(StoreOpening opening) = 0;
+  /// Also reports each failed attempt to open. The store keeps trying by itself.
+  virtual void on_store_closed(std::string_view reason) = 0;
+  /// Runs before each opening, and about once a second while the store is open.
+  virtual void on_store_measured(const StoreFigures& figures) = 0;
+
+ protected:
+  ~StoreListener() = default;
+};
+
+class Store {
+ public:
+  template <typename Result>
+  using Done = base::Callback<void(Result&&)>;
+
+  virtual ~Store() = default;
+
+  /// Starts connecting. `listener` outlives the store, and is not called before this returns.
+  virtual void open(StoreListener& listener) = 0;
+
+  /// The keys may be unrelated; the inspection is atomic for each key.
+  virtual void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) = 0;
+  /// Runs a read-only command, and reports the version and the presence of its keys. For a key that
+  /// is present, `expiry` may be kPersistent whatever the true value is.
+  virtual void read(std::span<const std::string> keys, std::string_view command,
+                    Done<Inspection> done) = 0;
+  virtual void write(const Write& write, Done<Written> done) = 0;
+  /// Returns the command that has the same effect on another replica as `command` had when it gave
+  /// `reply`, such as SREM for SPOP. Nothing means `command` itself, and "" means no command.
+  virtual std::optional<std::string> replay_form(std::string_view command,
+                                                 std::string_view reply) const = 0;
+
+  /// Runs requests in order, as the leader of a range.
+  virtual void execute(const LogWork& work, Done<LogExecuted> done) = 0;
+  /// Runs effects in order, as a follower. Except for an Overwrite, it first deletes each key that
+  /// has a version and the expiry kAbsent. After KeepsExpiry it sets the key's expiry time again,
+  /// if there is one, because the key may have expired just before.
+  virtual void apply(const LogWork& work, Done<LogApplied> done) = 0;
+
+  /// Reads a key for another store.
+  virtual void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) = 0;
+  /// Replaces the data and the record of a key. An item with the zero version leaves no record.
+  virtual void install(const std::string& key, const Item& item, Done<StoreOutcome> done) = 0;
+  /// Removes the data and the record of a key. It works in a full store too.
+  virtual void erase(const std::string& key, Done<StoreOutcome> done) = 0;
+
+  /// Lists the records of one segment. The listing need not be atomic across keys, but it reflects
+  /// every write whose callback ran before the call, and none whose callback runs after its own.
+  virtual void list(std::uint32_t segment, Done<Listing> done) = 0;
+  /// Walks the keys that are present, with or without a record, starting from the empty cursor.
+  /// Pages may repeat keys and may be empty. The engine runs one walk at a time, and may abandon
+  /// it.
+  virtual void scan(const std::string& cursor, Done<ScanPage> done) = 0;
+  /// Answers a Redis client's query. A cursor is valid while the store is intact, and normally has
+  /// at most 32 bits. Random may find no key although there are some.
+  virtual void browse(const KeyQuery& query, Done<Browsed> done) = 0;
+
+  /// Stores the node's state together with the store's present identity. It works in a full store.
+  virtual void save(std::string_view state, Done<StoreOutcome> done) = 0;
+  /// Finds out whether the store would allow wipe() now. It changes nothing.
+  virtual void check_wipe(Done<FlushRefusals> done) = 0;
+  /// Removes all data and records, including those of every earlier call, then acts like save().
+  virtual void wipe(std::string_view state, Done<StoreOutcome> done) = 0;
+};
+
+}  // namespace kvferry::convergence

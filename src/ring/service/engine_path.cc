@@ -1,0 +1,363 @@
+#include "ring/service/engine_path.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/effect.h"
+#include "core/protocol/resp/request_writer.h"
+#include "proxy/fanout/redis_parts.h"
+#include "ring/dynomite/failure.h"
+#include "ring/dynomite/memcache_plan.h"
+#include "ring/dynomite/nondeterministic.h"
+#include "ring/model/key_name.h"
+#include "ring/service/keyspace_requests.h"
+#include "ring/service/memcache_operation.h"
+#include "ring/service/redis_operation.h"
+#include "ring/stores/ring_time.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A larger buffer for rewritten commands is freed after its use.
+constexpr std::size_t kCommandBytesKept = std::size_t{64} << 10;
+
+template <typename Request>
+Operation::Kind kind_of(const Request& request, const ring::Quorum::Terms& terms) {
+  if (!terms.is_write) {
+    return Operation::Kind::Read;
+  }
+  return is_overwrite(request) ? Operation::Kind::Overwrite : Operation::Kind::Update;
+}
+
+LogRequest::Kind logged_kind(Operation::Kind kind) {
+  if (kind == Operation::Kind::Read) {
+    return LogRequest::Kind::Read;
+  }
+  return kind == Operation::Kind::Update ? LogRequest::Kind::Update : LogRequest::Kind::Overwrite;
+}
+
+/// That time may have passed on only some replicas, where the rest of a batch would find no key.
+bool has_absolute_expiry(std::string_view command) {
+  return with_shifted_expiry(command, 1) != command;
+}
+
+}  // namespace
+
+std::string_view key_refusal_of(std::span<const std::string_view> keys) {
+  return std::ranges::any_of(keys, has_database)
+             ? "ERR kvferry: a ring reserves the first bytes of this key; choose another name"
+             : std::string_view();
+}
+
+/// Takes the single-key parts of MGET, MSET, DEL and similar commands while they are sent.
+class EnginePath::EachKey final : public call::Target {
+ public:
+  using call::Target::send;
+  EachKey(EnginePath& path, const ring::Quorum::Terms& terms, const Owners& owners)
+      : path_(path), terms_(terms), owners_(owners) {}
+  void send(call::Call& call, const redis::Request& request) override {
+    path_.request_.keys.assign(1, request.args[1]);
+    path_.send_whole(call, request, terms_, owners_);
+  }
+
+ private:
+  EnginePath& path_;
+  const ring::Quorum::Terms& terms_;
+  const Owners& owners_;
+};
+
+EnginePath::EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher,
+                       ScriptMessages& messages, const Routing& routing, const ring::Ring& ring)
+    : hub_(hub),
+      port_(port),
+      batcher_(batcher),
+      calls_(messages.calls()),
+      messages_(messages),
+      routing_(routing) {
+  for (const ring::RingNode& node : ring.nodes()) {
+    members_sum_ += ids_.emplace_back(id_of(node));
+  }
+}
+
+bool EnginePath::needs_engine(const ring::Quorum::Terms& terms,
+                              std::span<const ring::Replica> replicas) const {
+  if (!is_versioned() || terms.is_cursor) {
+    return false;
+  }
+  if (terms.is_write || terms.level != ring::Consistency::DcOne ||
+      routing_.members_sum != members_sum_) {
+    return true;
+  }
+  if (routing_.incomplete.empty()) {
+    return false;
+  }
+  const auto nearest = std::ranges::find(replicas, ring::Failure::None, &ring::Replica::failure);
+  // With `read_failover: off`, a read fails when the own rack cannot be asked.
+  if (nearest == replicas.end() || (nearest != replicas.begin() && !terms.fails_over)) {
+    return false;
+  }
+  return std::ranges::count(routing_.incomplete, ids_[nearest->node]) != 0;
+}
+
+bool EnginePath::has_log(const ring::Quorum::Terms& terms, const ring::BucketType* bucket) const {
+  return !routing_.log_datacenter.empty() && is_versioned() && !terms.is_cursor && may_log(bucket);
+}
+
+bool EnginePath::may_log(const ring::BucketType* bucket) const {
+  return bucket == nullptr || (bucket->copies_max == 0 &&
+                               std::ranges::count(routing_.unlogged_buckets, bucket->name) == 0);
+}
+
+ring::LogUse EnginePath::log_use(Operation::Kind kind, const ring::Quorum::Terms& terms,
+                                 const ring::BucketType* bucket) const {
+  if (!has_log(terms, bucket)) {
+    return ring::LogUse::Never;
+  }
+  return needs_log(kind, terms.level, routing_.is_in_log_datacenter) ? ring::LogUse::Always
+                                                                     : ring::LogUse::Optional;
+}
+
+ring::LogUse EnginePath::log_use(const redis::Request& request, const ring::Quorum::Terms& terms,
+                                 const ring::BucketType* bucket) const {
+  // In the log's datacenter all writes are alike, and elsewhere MSET and DEL become overwrites.
+  const bool is_like_overwrite =
+      terms.is_write &&
+      (routing_.is_in_log_datacenter || request.command.routing == redis::Routing::SplitKeys);
+  return log_use(is_like_overwrite ? Operation::Kind::Overwrite : kind_of(request, terms), terms,
+                 bucket);
+}
+
+ring::LogUse EnginePath::log_use(const memcache::Request& request, const ring::Quorum::Terms& terms,
+                                 const ring::BucketType* bucket) const {
+  return log_use(kind_of(request, terms), terms, bucket);
+}
+
+bool EnginePath::is_batched(const call::Call& call, ring::LogUse use) const {
+  return use == ring::LogUse::Always ||
+         (use == ring::LogUse::Optional &&
+          batcher_.backlog_of(call.origin.client) == RequestBatcher::Backlog::Logged);
+}
+
+std::int64_t EnginePath::unix_ms() const {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return std::chrono::floor<base::Millis>(now).count() + routing_.clock_correction_ms;
+}
+
+bool EnginePath::take(call::Call& call, const redis::Request& request,
+                      const ring::Quorum::Terms& terms, const Owners& owners) {
+  if (terms.is_cursor && routing_.databases.count != 0) [[unlikely]] {
+    send_query(call, request, terms.level);
+    return true;
+  }
+  const bool is_logged = is_batched(call, log_use(request, terms, owners.bucket));
+  // A plain request to another node cannot name a database.
+  if (!is_logged && request.database == 0 && !needs_engine(terms, owners.replicas)) {
+    return false;
+  }
+  const bool may_diverge = terms.is_nondeterministic && owners.replicas.size() > 1 && !is_logged;
+  find_distinct_keys(request, places_, request_.keys);
+  std::string_view refusal =
+      may_diverge ? ring::divergence_refusal(request)
+                  : refusal_of(request, is_logged && terms.level != ring::Consistency::DcOne);
+  refusal = refusal.empty() ? key_refusal_of(request_.keys) : refusal;
+  if (!refusal.empty()) {
+    ring::reject_redis(call, refusal);
+    return true;
+  }
+  if (note_scripts(request, hub_.scripts()) && is_logged) [[unlikely]] {
+    spread_script(call.origin, request.args[1], *owners.ring);
+  }
+  if (request_.keys.empty()) {
+    request_.keys.emplace_back();  // The stand-in of a script without keys.
+  }
+  const std::size_t key_count = request_.keys.size();
+  const auto stride = static_cast<std::size_t>(request.command.key_step);
+  // A key that is named twice needs its parts in order, so such a command stays whole.
+  const bool is_divisible = request.command.routing == redis::Routing::SplitKeys && key_count > 1 &&
+                            key_count * stride == request.args.size() - 1;
+  // The other writes may have to run without a leader, which only overwrites can.
+  const bool is_atomic =
+      is_logged && (!terms.is_write ||
+                    (routing_.is_in_log_datacenter && terms.level != ring::Consistency::DcOne));
+  EachKey each_key(*this, terms, owners);
+  if (!is_divisible || is_atomic ||
+      !fanout::RedisParts::start_each_key(calls_, call, request, each_key, true)) {
+    send_whole(call, request, terms, owners);
+  }
+  return true;
+}
+
+/// Only the leader runs an EVAL, but its client may then send EVALSHA to any node.
+void EnginePath::spread_script(const call::Origin& origin, std::string_view body,
+                               call::Target& ring) {
+  const std::array<std::string_view, 3> words = {"SCRIPT", "LOAD", body};
+  std::string bytes;
+  resp::append_request(words, bytes);
+  const redis::Command& command = *redis::resolve(words).command;
+  call::Call& call = calls_.acquire_child(origin, *this);
+  call.origin.is_unawaited = true;
+  call.redis_command = command.id;
+  ring.send(
+      call,
+      redis::Request{.command = command, .args = words, .arg_count = words.size(), .bytes = bytes});
+}
+
+call::Flow EnginePath::on_reply(call::Call& call, const call::ReplyPart& part) {
+  if (part.is_last) {
+    calls_.release(call);
+  }
+  return call::Flow::Continue;
+}
+
+void EnginePath::send_whole(call::Call& call, const redis::Request& request,
+                            const ring::Quorum::Terms& terms, const Owners& owners) {
+  const Operation::Kind kind = kind_of(request, terms);
+  compose(request, kind);
+  const bool is_script = request.command.key_rule == redis::KeyRule::Script;
+  send(is_script ? messages_.intercept(call) : call, kind, terms, owners);
+}
+
+const LogRequest& EnginePath::describe(const call::Origin& origin, const redis::Request& request,
+                                       call::Target& ring) {
+  if (note_scripts(request, hub_.scripts()) && request.command.id != redis::Id::ScriptLoad) {
+    spread_script(origin, request.args[1], ring);
+  }
+  find_distinct_keys(request, places_, request_.keys);
+  const Operation::Kind kind = kind_of(request, {.is_write = redis::changes_data(request)});
+  compose(request, kind);
+  request_.kind = logged_kind(kind);
+  return request_;
+}
+
+void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
+  if (request.database != 0) {
+    names_.clear();
+    for (const std::string_view key : request_.keys) {
+      append_key_name(names_, request.database, key);
+    }
+    std::string_view rest = names_;
+    for (std::string_view& key : request_.keys) {
+      key = rest.substr(0, kDatabasePrefixBytes + key.size());
+      rest.remove_prefix(key.size());
+    }
+  }
+  request_.command =
+      kind == Operation::Kind::Overwrite
+          ? overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0, command_)
+          : self_contained_command(request, hub_.scripts(), command_);
+}
+
+void EnginePath::send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
+                      const Owners& owners, bool runs_alone) {
+  if (const ring::LogUse use = log_use(kind, terms, owners.bucket); is_batched(call, use)) {
+    request_.kind = logged_kind(kind);
+    batcher_.add(
+        call, request_,
+        {.range = owners.group, .level = terms.level, .needs_log = use == ring::LogUse::Always});
+  } else {
+    port_.execute(call,
+                  {.kind = kind,
+                   .level = terms.level,
+                   .keys = std::vector<std::string>(request_.keys.begin(), request_.keys.end()),
+                   .command = std::string(request_.command),
+                   .runs_alone = runs_alone || (kind != Operation::Kind::Read &&
+                                                has_absolute_expiry(request_.command))});
+  }
+  if (command_.capacity() > kCommandBytesKept) {
+    std::string().swap(command_);
+  }
+}
+
+bool EnginePath::take(call::Call& call, const memcache::Request& request,
+                      const ring::Quorum::Terms& terms, const Owners& owners) {
+  const Operation::Kind kind = kind_of(request, terms);
+  // A pool places a base64 key by its text, and the engine by the key itself.
+  const bool is_special = is_versioned() && (returns_cas(request) || request.base64_key);
+  if (!is_special && !needs_engine(terms, owners.replicas) &&
+      !is_batched(call, log_use(kind, terms, owners.bucket))) {
+    return false;
+  }
+  if (const std::string_view refusal = refusal_of(request); !refusal.empty()) {
+    ring::fail_call(call, refusal, call::not_sent(call::FailureKind::Rejected), false);
+    return true;
+  }
+  const std::string decoded_key = request.base64_key ? plain_key(request) : std::string();
+  request_.keys.assign(1, request.base64_key ? decoded_key : request.key);
+  request_.command =
+      store_command(request, kind == Operation::Kind::Overwrite ? unix_ms() : 0, command_);
+  send(call, kind, terms, owners, ring::counts_on_cas(request));
+  return true;
+}
+
+bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
+  const std::string_view refusal = script_refusal_of(request);
+  if (!refusal.empty()) {
+    ring::reject_redis(call, refusal);
+  }
+  return !refusal.empty() || take_catalog_command(call, request);
+}
+
+bool EnginePath::take_catalog_command(call::Call& call, const redis::Request& request) {
+  const ScriptCatalog& scripts = hub_.scripts();
+  if (!scripts.is_active || !scripts.has_servers) {
+    return false;
+  }
+  if (request.command.id != redis::Id::ScriptExists &&
+      (!changes_libraries(request) || scripts.forbids_listing)) {
+    return false;
+  }
+  port_.execute(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});
+  return true;
+}
+
+bool EnginePath::take_keyspace(call::Call& call, const redis::Request& request,
+                               ring::Consistency level) {
+  const std::string_view refusal = database_refusal(routing_.databases, request.database);
+  if (!refusal.empty() && (request.command.flags & redis::kPubSub) == 0) {
+    ring::reject_redis(call, refusal);
+    return true;
+  }
+  const bool is_query = is_versioned() && request.command.has(redis::Trait::AllKeys) &&
+                        (request.command.id == redis::Id::Scan || key_query_of(request));
+  if (is_query) {
+    send_query(call, request, level);
+  }
+  return is_query;
+}
+
+void EnginePath::send_query(call::Call& call, const redis::Request& request,
+                            ring::Consistency level) {
+  const std::optional<KeyQuery> query = key_query_of(request);
+  if (!query) {
+    ring::reject_redis(call, "ERR invalid cursor");
+    return;
+  }
+  const bool is_read = query->kind != KeyQuery::Kind::Flush;
+  port_.execute(call, {.kind = is_read ? Operation::Kind::Read : Operation::Kind::Flush,
+                       .level = level,
+                       .command = encode(*query)});
+}
+
+bool EnginePath::take_flush(call::Call& call, const redis::Request& request) {
+  note_scripts(request, hub_.scripts());
+  if (!is_versioned() || !is_flush(request)) {
+    return false;
+  }
+  port_.execute(call, {.kind = Operation::Kind::Flush,
+                       .is_flushall = request.command.id == redis::Id::Flushall});
+  return true;
+}
+
+bool EnginePath::take_flush(call::Call& call, const memcache::Request& request) {
+  if (!is_versioned() || !is_flush(request)) {
+    return false;
+  }
+  port_.execute(call, {.kind = Operation::Kind::Flush});
+  return true;
+}
+
+}  // namespace kvferry::convergence

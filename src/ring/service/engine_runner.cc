@@ -1,0 +1,142 @@
+#include "ring/service/engine_runner.h"
+
+#include <string>
+#include <utility>
+
+#include "store/durable/database.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Updates that a peer sent just before it learned of the drain arrive within this time.
+constexpr base::Millis kDrainCheckInterval{20};
+/// A range that has no other leader by then elects one when this node has stopped.
+constexpr base::Millis kDrainTimeMax{1'500};
+
+/// The tails of the logs take at most this part of `memory_limit`, on top of it.
+constexpr std::size_t kMemoryLimitPerTail = 4;
+
+std::string name_of(const StorePlace& place) {
+  if (place.pool == nullptr) {
+    return place.durable == nullptr ? "its memory" : place.durable->path();
+  }
+  std::string servers;
+  for (const auto& server : place.pool->options.servers) {
+    servers += (servers.empty() ? "" : ", ") + server.label;
+  }
+  return servers;
+}
+
+Settings settings_of(const EngineSetup& setup, std::size_t limit_bytes) {
+  Settings settings = setup.settings;
+  settings.store_name = name_of(setup.store);
+  if (limit_bytes != 0) {
+    settings.log.tail_bytes_max =
+        std::min(settings.log.tail_bytes_max, limit_bytes / kMemoryLimitPerTail);
+  }
+  return settings;
+}
+
+NodeStoreOptions store_options_of(const EngineSetup& setup, const EnginePlan& plan, Hub& hub) {
+  const ring::ConvergenceOptions& options = setup.settings.options;
+  return {.is_redis = setup.is_redis,
+          .version_db = options.version_db,
+          .table_bytes_max = options.version_memory_limit_bytes,
+          .value_bytes_max = options.repair_value_bytes_max,
+          .hash_tag = plan.ring.ring->options().hash_tag,
+          .scripts = &hub.scripts()};
+}
+
+}  // namespace
+
+EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, ring::PeerStats& stats,
+                           const EngineSetup& setup, const EnginePlan& plan)
+    : hub_(hub),
+      loop_(loop),
+      peer_port_(*setup.peer_port),
+      environment_(loop, hub.log()),
+      store_(
+          make_node_store(loop, calls, hub.log(), store_options_of(setup, plan, hub), setup.store)),
+      suspendable_(*store_, environment_),
+      network_(loop, calls, stats,
+               [this](NodeId peer, LinkState state) { engine_.on_link(peer, state); }),
+      engine_({.host = *this,
+               .environment = environment_,
+               .network = network_,
+               .store = suspendable_,
+               .hints = hub.hints()},
+              settings_of(setup, loop.blocks().budget().limit_bytes()), plan.ring) {
+  hub_.scripts().may_use_servers = false;
+  follow(plan);
+  hub_.set_runner(this, loop.mailbox());
+}
+
+EngineRunner::~EngineRunner() {
+  hub_.set_runner(nullptr, nullptr);
+  hub_.set_drained(true);
+}
+
+void EngineRunner::execute(Operation operation, OperationHandler done) {
+  if (operation.kind == Operation::Kind::Update && operation.keys.empty()) {
+    scripts_.execute(std::move(operation.command), std::move(done));
+  } else {
+    engine_.execute(std::move(operation), std::move(done));
+  }
+}
+
+void EngineRunner::on_request(MessageType type, std::string_view payload,
+                              Engine::Responder respond) {
+  if (type == kScriptNewsType) {
+    scripts_.on_request(payload, std::move(respond));
+    return;
+  }
+  engine_.on_request(type, payload, std::move(respond));
+  if (type == MessageType::Status) {
+    scripts_.review();  // A node that has started needs the scripts before it leads a range.
+  }
+}
+
+void EngineRunner::follow(const EnginePlan& plan) {
+  // The engine learns that a connection has closed while it still knows that link.
+  network_.set_peers(plan.peers, plan.timeout_factor);
+  engine_.set_ring(plan.ring);
+  suspendable_.suspend(plan.suspended_because);
+}
+
+void EngineRunner::on_routing(const Routing& routing) {
+  store_->set_clock_correction(routing.clock_correction_ms);
+  ScriptCatalog& catalog = hub_.scripts();
+  catalog.is_active = !routing.log_datacenter.empty();
+  if (std::exchange(catalog.may_use_servers, routing.is_store_ready) != routing.is_store_ready) {
+    scripts_.review();
+  }
+  hub_.publish(routing);
+}
+
+void EngineRunner::drain() {
+  if (drain_deadline_) {
+    return;
+  }
+  drain_deadline_ = loop_.now() + kDrainTimeMax;
+  was_drained_ = false;
+  engine_.drain();
+  check_drained();
+}
+
+void EngineRunner::resume() {
+  if (std::exchange(drain_deadline_, std::nullopt)) {
+    drain_timer_.cancel();
+    hub_.set_drained(false);
+    engine_.resume();
+  }
+}
+
+void EngineRunner::check_drained() {
+  if (std::exchange(was_drained_, engine_.is_drained()) || loop_.now() >= drain_deadline_) {
+    hub_.set_drained(true);
+  } else {
+    loop_.timers().arm(drain_timer_, loop_.now() + kDrainCheckInterval);
+  }
+}
+
+}  // namespace kvferry::convergence

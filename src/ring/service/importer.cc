@@ -1,0 +1,192 @@
+#include "ring/service/importer.h"
+
+#include <utility>
+#include <vector>
+
+#include "ring/engine/ranges/batch_errand.h"
+#include "ring/model/key_name.h"
+#include "ring/service/engine_runner.h"
+#include "ring/service/keyspace_requests.h"
+#include "ring/service/redis_operation.h"
+#include "ring/stores/dialect.h"
+#include "ring/stores/resp_text.h"
+#include "ring/stores/values.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr std::size_t kImportShownKeyBytes = 100;
+
+/// Returns a reply without an error if the request has succeeded.
+ImportReply import_verdict(const OperationResult& result, const Dialect& dialect) {
+  const std::string_view reply = result.reply;
+  if (result.outcome != OperationResult::Outcome::Done) {
+    return {.error = "the ring has no quorum" + (reply.empty() ? "" : ": " + result.reply),
+            .may_retry = true};
+  }
+  if (dialect.is_error(reply) || reply.starts_with("NS")) {
+    return {.error = "the store answered " + std::string(reply.substr(0, reply.find('\r')))};
+  }
+  return {};
+}
+
+/// Submits the keys of a chunk, one batch after the other.
+class ChunkImport : public std::enable_shared_from_this<ChunkImport> {
+ public:
+  ChunkImport(EngineRunner& runner, bool is_redis, bool is_trial, std::string chunk,
+              Importer::Done done)
+      : runner_(runner),
+        dialect_(is_redis ? embedded_redis_dialect() : memcached_dialect()),
+        is_redis_(is_redis),
+        is_trial_(is_trial),
+        chunk_(std::move(chunk)),
+        done_(std::move(done)) {}
+
+  void run() {
+    const std::int64_t unix_ms =
+        runner_.environment().unix_ms() + runner_.engine().routing().clock_correction_ms;
+    keys_.clear();
+    while (!rest_.rest().empty() && batch_.size() < kBatchRequestsMax &&
+           batch_.requests.size() < kBatchRequestBytesMax) {
+      const bool is_sound = rest_.get(key_);
+      if (is_sound && key_.expiry != kPersistent && key_.expiry <= unix_ms) {
+        ++expired_keys_;
+      } else if (!is_sound || !is_storable() || !add_key()) {
+        fail(key_.key, {.error = "it is malformed, or this ring cannot hold it"});
+        return;
+      }
+    }
+    if (keys_.empty()) {
+      done_({.expired_keys = expired_keys_});
+      return;
+    }
+    runner_.engine().submit(std::exchange(batch_, {}),
+                            [self = shared_from_this()](const BatchResult& result) {
+                              self->on_written(unpack_results(result));
+                            });
+  }
+
+ private:
+  bool is_string() const { return static_cast<Encoding>(key_.encoding) == Encoding::String; }
+  bool is_storable() const {
+    return !key_.key.starts_with(kDatabaseMark) &&
+           database_refusal(runner_.engine().routing().databases, key_.database).empty() &&
+           (is_redis_ || (is_string() && dialect_.can_store(key_.key)));
+  }
+
+  /// An overwrite could bypass the log, so every command counts as an update.
+  void add(std::string_view command) {
+    const std::string name = key_name(key_.database, key_.key);
+    add_request(batch_, {LogRequest::Kind::Update, {name}, command});
+    keys_.push_back(key_.key);
+  }
+
+  bool add_key() {
+    std::string commands;
+    if (is_string()) {
+      dialect_.append_set(commands, key_.key,
+                          {.expiry = key_.expiry, .flags = key_.flags, .bytes = key_.value});
+      add(commands);
+    } else {
+      append_command(commands, {"UNLINK", key_.key});
+      const Value value{.encoding = key_.encoding, .bytes = std::string(key_.value)};
+      if (append_value_build(commands, key_.key, value) == 0) {
+        return false;
+      }
+      if (key_.expiry != kPersistent) {
+        append_expiry_change(commands, key_.key, key_.expiry);
+      }
+      std::string_view command;
+      for (resp::ReplyCursor cursor(commands); cursor.value(command);) {
+        add(command);
+      }
+    }
+    if (is_trial_) {
+      commands.clear();
+      dialect_.append_delete(commands, key_.key);
+      add(commands);
+    }
+    return true;
+  }
+
+  void on_written(const std::vector<OperationResult>& results) {
+    for (std::size_t i = 0; i < keys_.size(); ++i) {
+      if (ImportReply reply = import_verdict(results.at(i), dialect_); !reply.error.empty()) {
+        fail(keys_[i], std::move(reply));
+        return;
+      }
+    }
+    run();
+  }
+
+  void fail(std::string_view key, ImportReply reply) {
+    if (!is_trial_) {
+      reply.error =
+          "cannot write '" + std::string(key.substr(0, kImportShownKeyBytes)) + "': " + reply.error;
+    }
+    done_(std::move(reply));
+  }
+
+  EngineRunner& runner_;
+  const Dialect& dialect_;
+  const bool is_redis_;
+  const bool is_trial_;
+  const std::string chunk_;
+  Importer::Done done_;
+
+  Decoder rest_{chunk_};
+  BackupKey key_;
+  RequestBatch batch_;
+  std::vector<std::string_view> keys_;  // For each request of the batch.
+  std::uint64_t expired_keys_ = 0;
+};
+
+}  // namespace
+
+void Importer::take(EngineRunner& runner, const Import& piece, Done done) {
+  if (piece.offset == 0 && piece.is_last) {
+    write(runner, piece.kind, std::string(piece.bytes), std::move(done));
+    return;
+  }
+  if (piece.offset == 0) {
+    id_ = piece.id;
+    pieces_.clear();
+  }
+  if (piece.id != id_ || piece.offset != pieces_.size() ||
+      pieces_.size() + piece.bytes.size() > kBackupMessageBytesMax) {
+    done({.error = "the node has dropped a part of a large value; run one restore at a time",
+          .may_retry = true});
+    return;
+  }
+  pieces_ += piece.bytes;
+  if (piece.is_last) {
+    write(runner, piece.kind, std::exchange(pieces_, {}), std::move(done));
+    return;
+  }
+  runner.environment().after(kImportPauseMax,
+                             [self = shared_from_this(), id = id_, size = pieces_.size()] {
+                               if (self->id_ == id && self->pieces_.size() == size) {
+                                 std::string().swap(self->pieces_);
+                               }
+                             });
+  done({});
+}
+
+void Importer::write(EngineRunner& runner, Import::Kind kind, std::string bytes, Done done) const {
+  if (kind != Import::Kind::Library) {
+    std::make_shared<ChunkImport>(runner, is_redis_, kind == Import::Kind::Trial, std::move(bytes),
+                                  std::move(done))
+        ->run();
+  } else if (const std::string_view refusal = script_refusal_of(bytes); !refusal.empty()) {
+    done({.error = std::string(refusal)});
+  } else {
+    Operation operation{.kind = Operation::Kind::Update};
+    append_command(operation.command, {"FUNCTION", "LOAD", "REPLACE", bytes});
+    runner.execute(std::move(operation),
+                   [done = std::move(done)](const OperationResult& result) mutable {
+                     done(import_verdict(result, embedded_redis_dialect()));
+                   });
+  }
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,213 @@
+#include "ring/service/redis_operation.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <optional>
+#include <string_view>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/resp/integer.h"
+#include "core/protocol/resp/request_writer.h"
+#include "core/protocol/resp/words.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// No store rejects a time up to this one, even in seconds added to the present.
+constexpr std::int64_t kSafeExpirySeconds = 2'000'000'000;
+constexpr std::int64_t kMsPerSecond = 1'000;
+
+/// A SET with an expiry time, in any of its spellings.
+struct TimedSet {
+  std::string_view value;
+  std::int64_t ms = 0;
+  bool is_relative = true;
+};
+
+std::optional<TimedSet> timed_set_of(const redis::Request& request) {
+  const redis::Command& command = request.command;
+  const auto args = request.args;
+  TimedSet set;
+  std::string_view time;
+  bool is_seconds = !command.has(redis::Trait::Milliseconds);
+  if (command.has(redis::Trait::SetsWithTtl) && args.size() == 4) {
+    time = args[2];
+    set.value = args[3];
+  } else if (command.id == redis::Id::Set && args.size() == 5) {
+    const auto is = [&](std::string_view word) { return resp::is_word(args[3], word); };
+    is_seconds = is("ex") || is("exat");
+    set.is_relative = is("ex") || is("px");
+    set.value = args[2];
+    time = is_seconds || is("px") || is("pxat") ? args[4] : std::string_view();
+  }
+  const std::int64_t unit = is_seconds ? kMsPerSecond : 1;
+  if (!resp::read_integer(time, set.ms) || set.ms <= 0 ||
+      set.ms > kSafeExpirySeconds * (kMsPerSecond / unit)) {
+    return std::nullopt;
+  }
+  set.ms *= unit;
+  return set;
+}
+
+/// Removes leading blanks and one of `marks` from `text`, and returns whether that mark was there.
+bool take_mark(std::string_view& text, std::string_view marks) {
+  text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n")));
+  const bool is_found = !text.empty() && marks.find(text.front()) != std::string_view::npos;
+  text.remove_prefix(is_found ? 1 : 0);
+  return is_found;
+}
+
+/// `text` is the Lua code that follows the word "call".
+bool calls_other_database(std::string_view text) {
+  constexpr std::string_view kQuotes = "'\"";
+  constexpr std::array<std::string_view, 4> kCommands = {"select", "swapdb", "flushall", "move"};
+  take_mark(text, "(,");
+  if (!take_mark(text, kQuotes)) {
+    return false;
+  }
+  const std::string_view name = text.substr(0, text.find_first_of(kQuotes));
+  if (std::ranges::none_of(kCommands, [name](auto one) { return resp::is_word(name, one); })) {
+    return false;
+  }
+  text.remove_prefix(name.size());
+  take_mark(text, kQuotes);
+  take_mark(text, ",");
+  take_mark(text, kQuotes);
+  const bool names_database_0 = take_mark(text, "0") && take_mark(text, ")'\"");
+  return !(resp::is_word(name, "select") && names_database_0);
+}
+
+bool is_flush_mode(std::span<const std::string_view> options) {
+  return options.empty() || (options.size() == 1 && (resp::is_word(options[0], "async") ||
+                                                     resp::is_word(options[0], "sync")));
+}
+
+}  // namespace
+
+std::string_view script_refusal_of(const redis::Request& request) {
+  const redis::CommandId id = request.command.id;
+  std::string_view script;
+  if ((id == redis::Id::Eval || id == redis::Id::EvalRo) && request.args.size() > 1) {
+    script = request.args[1];
+  } else if (id == redis::Id::ScriptLoad || id == redis::Id::FunctionLoad) {
+    script = request.args.back();
+  }
+  return script_refusal_of(script);
+}
+
+std::string_view script_refusal_of(std::string_view script) {
+  constexpr std::string_view kCall = "call";
+  for (std::size_t at = script.find(kCall); at != std::string_view::npos; at = script.find(kCall)) {
+    script.remove_prefix(at + kCall.size());
+    if (calls_other_database(script)) {
+      return "ERR kvferry: a ring keeps its versions in another database of the store, so a script "
+             "cannot call SELECT, SWAPDB, MOVE or FLUSHALL";
+    }
+  }
+  return {};
+}
+
+bool is_overwrite(const redis::Request& request) {
+  const redis::Command& command = request.command;
+  if (!command.has(redis::Trait::Overwrites)) {
+    return false;
+  }
+  // The shortest form has one key and no options. A TTL needs a check, because it can be rejected.
+  const bool is_shortest = std::ssize(request.args) == std::abs(command.arity);
+  return (is_shortest && !command.has(redis::Trait::SetsWithTtl)) ||
+         timed_set_of(request).has_value();
+}
+
+std::string_view overwrite_command(const redis::Request& request, std::int64_t unix_ms,
+                                   std::string& scratch) {
+  const std::optional<TimedSet> set =
+      request.args.size() > 3 ? timed_set_of(request) : std::nullopt;
+  if (!set || !set->is_relative) {
+    return request.bytes;
+  }
+  const std::string at = std::to_string(unix_ms + set->ms);
+  const std::array<std::string_view, 5> words = {"SET", request.args[1], set->value, "PXAT", at};
+  scratch.clear();
+  scratch.reserve(request.bytes.size() + (2 * at.size()));
+  resp::append_request(words, scratch);
+  return scratch;
+}
+
+std::string_view refusal_of(const redis::Request& request, bool needs_leader) {
+  const redis::CommandId id = request.command.id;
+  const auto is_db = [](std::string_view word) { return resp::is_word(word, "db"); };
+  // Even DB 0 would name another database in a pool with a db_base.
+  if (id == redis::Id::Move || (id == redis::Id::Copy && request.args.size() > 3 &&
+                                std::ranges::any_of(request.args.subspan(3), is_db))) {
+    return "ERR kvferry: a ring cannot move or copy a key between databases; use RENAME, or COPY "
+           "without DB";
+  }
+  if (request.command.key_rule == redis::KeyRule::Sort && !needs_leader) {
+    const redis::SortPatterns patterns = redis::find_sort_patterns(request.args);
+    if (patterns.has_by || patterns.has_get) {
+      return "ERR kvferry: a ring with convergence cannot order the keys that BY and GET patterns "
+             "read without a leader; sort without them, or at DC_QUORUM in the ordering datacenter";
+    }
+  }
+  return {};
+}
+
+bool is_flush(const redis::Request& request) {
+  return request.command.has(redis::Trait::Flushes) && is_flush_mode(request.args.subspan(1));
+}
+
+void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
+                        std::vector<std::string_view>& keys) {
+  keys.clear();
+  const std::size_t sole_key = request.command.sole_key;
+  if (sole_key != 0 && sole_key < request.args.size()) {
+    keys.emplace_back(request.args[sole_key]);
+  } else if (redis::find_keys(request.command, request.args, places) == redis::KeyOutcome::Found) {
+    keys.reserve(places.size());
+    for (const redis::KeyPlace& place : places.all()) {
+      keys.emplace_back(request.args[place.index]);
+    }
+    std::ranges::sort(keys);
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+  }
+}
+
+bool changes_libraries(const redis::Request& request) {
+  const redis::CommandId id = request.command.id;
+  return id == redis::Id::FunctionLoad || id == redis::Id::FunctionDelete ||
+         id == redis::Id::FunctionFlush || id == redis::Id::FunctionRestore;
+}
+
+bool note_scripts(const redis::Request& request, ScriptCatalog& scripts) {
+  const redis::CommandId id = request.command.id;
+  if (id == redis::Id::ScriptFlush && is_flush_mode(request.args.subspan(2))) {
+    scripts.flush();
+  } else if ((id == redis::Id::Eval || id == redis::Id::EvalRo || id == redis::Id::ScriptLoad) &&
+             request.args.size() > 2) {
+    return scripts.add(request.args[id == redis::Id::ScriptLoad ? 2 : 1]);
+  }
+  return false;
+}
+
+std::string_view self_contained_command(const redis::Request& request, ScriptCatalog& scripts,
+                                        std::string& scratch) {
+  const redis::CommandId id = request.command.id;
+  const auto digest =
+      (id == redis::Id::Evalsha && !scripts.is_spread()) || id == redis::Id::EvalshaRo
+          ? pool::ScriptDigest::parse(request.args[1])
+          : std::nullopt;
+  const auto body = digest ? scripts.find(*digest) : nullptr;
+  if (body == nullptr) {
+    return request.bytes;
+  }
+  std::vector<std::string_view> words(request.args.begin(), request.args.end());
+  words[0] = id == redis::Id::Evalsha ? "EVAL" : "EVAL_RO";
+  words[1] = *body;
+  scratch.clear();
+  resp::append_request(words, scratch);
+  return scratch;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,201 @@
+// RequestBatcher: collects a worker's requests for the ranges' logs into batches, and answers their
+// calls from the results.
+//
+//   add() --> the lane of the client and range --one run at a time--> batch --> BatchTarget
+//
+// Open batches may take effect in any order. A lane therefore has only one run of consecutive
+// requests in flight, and the others wait in it. At the end of an event-loop iteration, the runs of
+// one range and level form one batch, or two if some runs only read.
+//
+// A batch costs each replica several system calls, however small it is. While a recent batch of the
+// same range and kind is open, a small one therefore waits for its end, and gathers more requests.
+//
+// A run may demand more than one of its requests does: a leader, or for a read a higher level. If
+// that request fails without effect, it is sent again on its own terms, unless a later write of the
+// run may have taken effect. The same applies to the reads that a batch has left unanswered after
+// answering its first request, so the engine may limit the size of the replies.
+//
+// A ring change may separate the keys of a command such as MSET on its way. It is then sent again
+// key by key, followed by the rest of its run.
+//
+// Memory:   Requests are charged to `memory_limit` until they are answered.
+// Lifetime: A call must live until it is answered.
+// Threads:  one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/callback.h"
+#include "core/base/object_pool.h"
+#include "core/call/call.h"
+#include "core/net/loop.h"
+#include "core/net/timer.h"
+#include "ring/engine/operation.h"
+#include "ring/model/compound.h"
+#include "ring/service/client_table.h"
+#include "ring/service/engine_call.h"
+
+namespace kvferry::convergence {
+
+/// A batch takes no more reads once their replies are expected to have this size.
+inline constexpr std::size_t kBatchReplyBytesExpectedMax = std::size_t{1} << 20;
+/// Reads that are expected to return more share no batch with writes, whose replies are replicated.
+inline constexpr std::size_t kReplicatedReadBytesMax = std::size_t{16} << 10;
+/// A batch of fewer requests than this waits for the previous one, until that has this age.
+inline constexpr std::size_t kGatherRequestsMax = 128;
+inline constexpr base::Millis kGatherTimeMax{4};
+
+class BatchTarget {
+ public:
+  /// Works like Engine::submit(), but may wait for flush().
+  virtual void submit(RequestBatch batch, BatchHandler done) = 0;
+  /// Follows the last batch of an event-loop iteration.
+  virtual void flush() = 0;
+
+ protected:
+  ~BatchTarget() = default;
+};
+
+class RequestBatcher {
+ public:
+  struct Terms {
+    std::uint32_t range = 0;  // The number of the keys' owner group in the worker's ring.
+    ring::Consistency level = ring::Consistency::DcQuorum;
+    bool needs_log = true;   // Otherwise the request only follows its client's earlier ones.
+    RequestTraits traits{};  // Only for a compound request, whose call gets the encoded reply.
+  };
+  /// Describes a client's unanswered requests.
+  enum class Backlog : std::uint8_t {
+    None,
+    Logged,     // At least one needs a log.
+    Following,  // None needs a log.
+    Stale,      // They were added before change_ring(), so new ones would not wait for them.
+  };
+
+  /// All references must outlive the batcher.
+  RequestBatcher(net::Loop& loop, call::CallPool& calls, BatchTarget& target, bool is_redis);
+  /// No call may be outstanding.
+  ~RequestBatcher();
+
+  /// `handler` runs when a client's last request has been answered.
+  void on_client_idle(base::Callback<void(call::ClientId)> handler) {
+    on_client_idle_ = std::move(handler);
+  }
+  /// Copies `request`. The call is never answered before this returns.
+  void add(call::Call& call, const LogRequest& request, const Terms& terms);
+  /// Declares that the ranges have new numbers from now on.
+  void change_ring() noexcept { ++ring_; }
+  /// Submits the requests whose turn has come, without waiting for more.
+  void flush() { submit_ready(false); }
+
+  Backlog backlog_of(call::ClientId id);
+  bool is_idle() const noexcept { return busy_lanes_ == 0; }
+
+ private:
+  using Outcome = OperationResult::Outcome;
+
+  struct Item {
+    call::Call* call = nullptr;
+    std::size_t bytes = 0;  // Of the encoded request.
+    LogRequest::Kind kind = LogRequest::Kind::Read;
+    ring::Consistency level = ring::Consistency::DcOne;
+    bool needs_log = false;
+    bool has_several_keys = false;
+    bool is_compound = false;  // Its `kind` is then Read or Update.
+    bool is_alone = false;
+    bool is_repeated = false;  // It shares a run only with requests that have the same terms.
+
+    bool is_read() const noexcept { return kind == LogRequest::Kind::Read; }
+  };
+  /// The first unanswered requests of a lane, or the sum of the runs of a batch.
+  struct Run {
+    ring::Consistency level = ring::Consistency::DcOne;
+    bool needs_log = false;
+    std::uint32_t size = 0;
+    std::uint32_t reads = 0;
+    std::uint32_t updates = 0;
+    std::size_t bytes = 0;
+    std::size_t reply_bytes = 0;  // An estimate for the reads.
+    bool is_compound = false;
+    bool is_alone = false;
+
+    bool has_writes() const noexcept { return reads != size; }
+    bool is_full() const noexcept;
+    bool takes(const Item& item, bool has_large_reads) const noexcept;
+    void add(const Run& other) noexcept;
+  };
+  struct Client;
+  struct Lane {
+    Client* client = nullptr;
+    std::uint32_t range = 0;
+    std::vector<Item> items{};
+    std::string requests{};  // Those of `items` start at `begin`.
+    std::size_t begin = 0;
+    Run run{};
+    Lane* next_in_batch = nullptr;
+    Lane* next_of_client = nullptr;
+  };
+  struct Client {
+    explicit Client(call::ClientId id_in) : id(id_in) {}
+    bool is_idle() const noexcept { return lanes == nullptr; }
+
+    call::ClientId id;
+    Lane* lanes = nullptr;
+    std::uint64_t ring = 0;
+    std::size_t logged = 0;                            // The requests that need a log.
+    std::size_t read_bytes = kReplicatedReadBytesMax;  // The expected size of a read's reply.
+  };
+
+  /// The latest batch of a range with writes, or the latest without.
+  struct LatestBatch {
+    const Lane* first = nullptr;  // Null once it has ended.
+    base::SteadyTime sent_at{};
+  };
+  class PartAppender;
+
+  void append(Lane& lane, call::Call& call, const LogRequest& request, const Terms& terms);
+  Lane& lane_of(Client& client, std::uint32_t range);
+  void schedule(Lane& lane);
+  static Run next_run(const Lane& lane);
+  void on_iteration_end() { submit_ready(true); }
+  void submit_ready(bool may_gather);
+  LatestBatch& latest_batch_like(const Lane& lane);
+  /// Returns whether the runs of one batch should wait, and then schedules their lanes again.
+  bool gathers(std::span<Lane* const> lanes);
+  /// Submits one batch with the runs of the first lanes, and returns their number.
+  std::size_t submit_first(std::span<Lane* const> lanes);
+  void finish(Lane* lanes, std::size_t size, const BatchResult& result);
+  void finish_run(Lane& lane, Decoder& replies);
+  /// `position` is that of the run in its batch.
+  void finish_failed_run(Lane& lane, Decoder& replies, const BatchResult& result,
+                         std::size_t position);
+  /// Appends a request for each key of `item`, or returns false if its command is not divisible.
+  bool divide(Lane& lane, const Item& item, std::string_view encoded);
+  void forget(Client& client, const Item& item);
+  void answer(Client& client, Item item, Outcome outcome, std::string_view reply);
+  /// Drops the lane's run, and schedules or frees the lane.
+  void advance(Lane& lane);
+
+  net::Loop& loop_;
+  call::CallPool& calls_;
+  BatchTarget& target_;
+  base::Callback<void(call::ClientId)> on_client_idle_ = [](call::ClientId /*id*/) {};
+  SteppedCharge charge_;
+  ClientTable<Client> clients_;
+  base::ObjectPool<Lane> lanes_;
+  std::vector<Lane*> ready_;     // They have requests, and no run in flight.
+  std::vector<Lane*> flushing_;  // What submit_ready() has taken from ready_.
+  net::Task flush_task_{net::Task::Callback::to<&RequestBatcher::on_iteration_end>(this)};
+  net::Timer gather_timer_{net::Timer::Callback::to<&RequestBatcher::on_iteration_end>(this)};
+  std::vector<LatestBatch> latest_batches_;  // Two for each range.
+  std::size_t busy_lanes_ = 0;
+  std::uint64_t ring_ = 0;
+  bool is_redis_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,250 @@
+#include "ring/service/sessions/waiting_pin.h"
+
+#include <memory>
+#include <utility>
+
+#include "core/protocol/redis_commands/reply_lifter.h"
+#include "ring/dynomite/failure.h"
+#include "ring/engine/ranges/batch_errand.h"
+#include "ring/model/compound.h"
+#include "ring/model/key_name.h"
+#include "ring/service/sessions/blocking_form.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A longer timeout would not fit into the clock.
+constexpr std::chrono::years kBlockingTimeMax{100};
+
+/// Returns the id of the first entry in a reply to XREVRANGE, or the lowest id.
+std::string_view first_stream_id(std::string_view reply) {
+  resp::ReplyCursor cursor(reply);
+  std::int64_t entries = 0;
+  std::int64_t fields = 0;
+  std::string_view id;
+  return cursor.array(entries) && cursor.array(fields) && cursor.text(id) ? id : "0-0";
+}
+
+}  // namespace
+
+/// The pin and the batch in flight share it.
+class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
+ public:
+  BlockedCommand(const SessionContext& context, BlockedCommands& all, call::Call& call,
+                 const redis::Request& request)
+      : context_(context),
+        all_(all),
+        call_(&call),
+        form_(request),
+        database_(request.database),
+        shape_(request.version == resp::Version::Two
+                   ? nullptr
+                   : &redis::shape_of(request.command, request.args)) {}
+
+  void start(const Requester& requester) {
+    for (std::string& key : form_.keys) {
+      key = key_name(database_, key);
+      names_.emplace_back(key);
+    }
+    const std::string_view error = context_.place(names_, requester, form_.queue.empty(), terms_);
+    if (!error.empty() || !form_.error.empty()) {
+      finish({Outcome::Done,
+              error.empty() ? std::string(form_.error) : '-' + std::string(error) + "\r\n"});
+      return;
+    }
+    if (form_.timeout && *form_.timeout < kBlockingTimeMax) {
+      context_.loop.timers().arm(timer_, context_.loop.now() + *form_.timeout);
+    }
+    form_.last_ids.empty() ? wait() : find_last_ids();
+  }
+
+  void unblock(call::Call& asker, call::Unblocking how) {
+    if (is_ending_ || call_ == nullptr) {
+      call::answer(asker, ":0\r\n", memcache::ReplyCode::Number);
+      return;
+    }
+    asker_ = &asker;
+    if (how == call::Unblocking::Error) {
+      miss_ = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
+    }
+    end();
+  }
+
+  void end() {
+    is_ending_ = true;
+    if (ticket_ != 0) {
+      context_.port.end_wait(ticket_);
+    }
+  }
+
+  void abandon() {
+    if (call::Call* const call = std::exchange(call_, nullptr)) {
+      end();
+      ring::fail_call(*call, "kvferry: the blocking command was cancelled",
+                      call::outcome_unknown(call::FailureKind::Down), true);
+    }
+  }
+
+ private:
+  using Outcome = OperationResult::Outcome;
+  using Next = void (BlockedCommand::*)(OperationResult&&);
+
+  void submit(LogRequest::Kind kind, std::string_view command, Next next) {
+    RequestBatch batch{.level = terms_.level};
+    add_request(batch, {.kind = kind, .keys = names_, .command = command});
+    context_.port.submit(std::move(batch), [self = shared_from_this(), next](BatchResult&& result) {
+      (*self.*next)(std::move(unpack_results(result).front()));
+    });
+  }
+
+  /// `$` must mean the same id in every attempt.
+  void find_last_ids() {
+    std::string parts;
+    for (const auto& [key, id] : form_.last_ids) {
+      std::string command;
+      append_command(command, {"XREVRANGE", form_.words[key], "+", "-", "COUNT", "1"});
+      const std::string name = key_name(database_, form_.words[key]);
+      Encoder(parts).put(
+          LogRequest{.keys = {name}, .command = command, .is_joined = !parts.empty()});
+    }
+    submit(LogRequest::Kind::Transaction, encode(Transaction{.parts = parts}),
+           &BlockedCommand::on_last_ids);
+  }
+
+  void on_last_ids(OperationResult&& result) {
+    if (result.outcome != Outcome::Done) {
+      finish(std::move(result));
+      return;
+    }
+    Decoder replies(result.reply);
+    for (const auto& [key, id] : form_.last_ids) {
+      std::string_view reply;
+      if (!replies.get(reply) || is_redis_error(reply)) {
+        finish({Outcome::Done, std::string(reply)});
+        return;
+      }
+      form_.words[id] = first_stream_id(reply);
+    }
+    wait();
+  }
+
+  void wait() {
+    const std::string command = form_.command();
+    all_.waiting_.insert(this);
+    ticket_ = context_.port.next_ticket();
+    submit(LogRequest::Kind::Attempt,
+           encode(Attempt{.ticket = ticket_,
+                          .queue = form_.queue,
+                          .awaited_keys = form_.awaited_keys,
+                          .outlasts_wrong_type = form_.outlasts_wrong_type,
+                          .command = command}),
+           &BlockedCommand::finish);
+    if (is_ending_ || all_.is_interrupted_) {
+      end();
+    }
+  }
+
+  void finish(OperationResult&& result) {
+    timer_.cancel();
+    all_.waiting_.erase(this);
+    const bool is_miss = Attempt{}.is_miss(result.reply);
+    if (asker_ != nullptr) {
+      call::answer(*asker_, is_miss ? ":1\r\n" : ":0\r\n", memcache::ReplyCode::Number);
+    }
+    if (call_ == nullptr) {
+      return;
+    }
+    if (is_miss && all_.is_interrupted_) {
+      call::Call& call = *std::exchange(call_, nullptr);
+      call.sink->on_reply(call, {.bytes = "-UNBLOCKED kvferry: this node is stopping\r\n",
+                                 .code = memcache::ReplyCode::ServerError,
+                                 .is_first = true,
+                                 .is_last = true,
+                                 .is_broken = true});
+      return;
+    }
+    std::string reply = is_miss ? std::string(miss_) : std::move(result.reply);
+    if (form_.needs_flat_reply) {
+      reply = flat_pop_reply(reply);
+    }
+    if (shape_ != nullptr && result.outcome == Outcome::Done) {
+      redis::ReplyLifter(*shape_).lift(std::exchange(reply, {}), reply);
+    }
+    answer_client(*std::exchange(call_, nullptr), Operation::Kind::Update, result.outcome, reply,
+                  true);
+  }
+
+  const SessionContext& context_;
+  BlockedCommands& all_;
+  call::Call* call_;  // Null once it is answered.
+  call::Call* asker_ = nullptr;
+  BlockingForm form_;
+  std::uint32_t database_;
+  const redis::ReplyShape* shape_;  // Only for RESP3.
+  std::vector<std::string_view> names_;
+  RequestBatcher::Terms terms_;
+  std::string_view miss_ = "*-1\r\n";
+  std::uint64_t ticket_ = 0;
+  net::Timer timer_{net::Timer::Callback::to<&BlockedCommand::end>(this)};
+  bool is_ending_ = false;
+};
+
+void BlockedCommands::interrupt() {
+  is_interrupted_ = true;
+  while (!waiting_.empty()) {
+    waiting_.extract(waiting_.begin()).value()->end();
+  }
+}
+
+namespace {
+
+/// A reply may release the pin, so each function keeps its own reference to the command.
+class WaitingPin final : public call::RedisPin {
+ public:
+  WaitingPin(const SessionContext& context, BlockedCommands& all, const ring::LevelOverride& wanted)
+      : context_(context), all_(all), wanted_(wanted) {}
+
+  bool is_lost() const override { return false; }
+
+  void send(call::Call& call, const redis::Request& request) override {
+    const auto command = command_ = std::make_shared<BlockedCommand>(context_, all_, call, request);
+    command->start({request.client_id, wanted_});
+  }
+
+  void execute(call::Call& call, const redis::Block& /*block*/) override {
+    ring::reject_redis(call, "ERR kvferry: a blocked client cannot run a transaction");
+  }
+
+  void unblock(call::Call& asker, call::Unblocking how) override {
+    if (const std::shared_ptr<BlockedCommand> command = command_) {
+      command->unblock(asker, how);
+    } else {
+      call::answer(asker, ":0\r\n", memcache::ReplyCode::Number);
+    }
+  }
+
+  void release() override {
+    if (command_ != nullptr) {
+      command_->abandon();
+    }
+    delete this;  // NOLINT(cppcoreguidelines-owning-memory): a released pin owns itself
+  }
+
+ private:
+  ~WaitingPin() = default;
+
+  const SessionContext& context_;
+  BlockedCommands& all_;
+  ring::LevelOverride wanted_;
+  std::shared_ptr<BlockedCommand> command_;
+};
+
+}  // namespace
+
+call::RedisPinPtr make_waiting_pin(const SessionContext& context, BlockedCommands& all,
+                                   const ring::LevelOverride& wanted) {
+  return call::RedisPinPtr(new WaitingPin(context, all, wanted));
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,35 @@
+// StoreChannel: a pipeline of commands to one store, whose replies come back in groups and in
+// order.
+// The store is the server that holds a ring node's replicas, and the engine versions and repairs
+// them.
+//
+// Lifetime: the replies are valid only during the callback that receives them.
+// Threads:  that of the engine.
+#pragma once
+
+#include <cstddef>
+#include <string_view>
+
+#include "proxy/backend/command_connection.h"
+
+namespace kvferry::convergence {
+
+using backend::quote_reply;
+using backend::recycle;
+using backend::Replies;
+
+class StoreChannel {
+ public:
+  using OnReplies = backend::CommandConnection::OnReplies;
+
+  /// Queues whole commands.
+  virtual void send(std::string_view commands) = 0;
+  /// Ends a group of `count` commands, which may be none. `done` runs after the callbacks of all
+  /// earlier groups, and never within this call. `extra_time` is added to the reply timeout.
+  virtual void expect(std::size_t count, base::Millis extra_time, OnReplies done) = 0;
+
+ protected:
+  ~StoreChannel() = default;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,167 @@
+#include "ring/stores/durable/disk_log.h"
+
+#include <utility>
+
+#include "ring/stores/durable/record_format.h"
+#include "ring/stores/strings/application.h"
+#include "ring/stores/strings/execution.h"
+
+namespace kvferry::convergence {
+namespace {
+
+class DiskItems final : public Items {
+ public:
+  explicit DiskItems(durable::Transaction& transaction) : transaction_(transaction) {
+    transaction.waive_size_limit();
+  }
+  virtual ~DiskItems() = default;
+
+  std::string_view run(const StoreCommand& command) override {
+    reply_.clear();
+    if (command.words.empty()) {
+      transaction_.run_memcached(command.text, reply_);
+    } else {
+      transaction_.run_redis_words(command.words, reply_);
+    }
+    return reply_;
+  }
+  Probed probe(std::string_view key, bool /*with_value*/, Expiry /*expected*/) override {
+    const std::optional<durable::Item> item = transaction_.find_item(key);
+    if (!item) {
+      return {};
+    }
+    return {.expiry = item->expiry_ms == 0 ? kPersistent : item->expiry_ms,
+            .flags = item->client_flags,
+            .bytes = item->value};
+  }
+  std::optional<TableEntry> find_record(std::string_view key) override {
+    write_version_record_key(key, record_key_);
+    return unpack_version_record(transaction_.find_record(record_key_).value_or(""));
+  }
+  std::optional<TableEntry> swap_record(std::string_view key, const TableEntry& entry) override {
+    const std::optional<TableEntry> before = find_record(key);
+    write_version_record(entry, record_);
+    transaction_.put_record(record_key_, record_);
+    return before;
+  }
+  void prefetch(std::span<const std::string_view> keys, bool with_records) override {
+    for (const std::string_view key : keys) {
+      transaction_.prefetch_item(key);
+      if (with_records) {
+        write_version_record_key(key, record_key_);
+        transaction_.prefetch_record(record_key_);
+      }
+    }
+  }
+
+ private:
+  durable::Transaction& transaction_;
+  std::string reply_;
+  std::string record_key_;
+  std::string record_;
+};
+
+}  // namespace
+
+DiskLogWork::DiskLogWork(const LogWork& work, bool is_redis)
+    : is_redis_(is_redis), steps_(work.steps.begin(), work.steps.end()), work_(work) {
+  std::size_t size = work.marks.size();
+  for (const LogStep& step : steps_) {
+    size += step.bytes.size();
+  }
+  bytes_.reserve(size);
+  const auto keep = [this](std::string_view& view) {
+    bytes_ += view;
+    view = std::string_view(bytes_).substr(bytes_.size() - view.size());
+  };
+  for (LogStep& step : steps_) {
+    keep(step.bytes);
+  }
+  keep(work_.marks);
+  work_.steps = steps_;
+}
+
+Refusals DiskLogWork::refusals() const {
+  if (allowed_ == Allowed::All && unreadable_.empty()) {
+    return {};
+  }
+  CommandPlanner planner(is_redis_, 0);
+  return find_refusals(steps_, [&](const StringExecution::Cursor& at) -> std::string_view {
+    if (const auto found = unreadable_.find(at.number()); found != unreadable_.end()) {
+      return found->second;
+    }
+    const bool is_write = at.element().kind != LogRequest::Kind::Read;
+    const CommandPlan::Change change =
+        planner.plan(at.element().command, kInitialCas, is_write).change;
+    const bool is_allowed =
+        allowed_ == Allowed::All || change == CommandPlan::Change::None ||
+        (allowed_ == Allowed::ReadsAndDeletes && change == CommandPlan::Change::Deletes);
+    return is_allowed ? std::string_view() : error_;
+  });
+}
+
+LogExecuted DiskLogWork::execute(durable::Transaction& transaction) {
+  DiskItems items(transaction);
+  StringExecution execution(work_, is_redis_, transaction.now_ms(), refusals());
+  culprit_.reset();
+  execution.run_all(items, [&](const StringExecution::Cursor& at) {
+    if (transaction.has_fault()) {
+      return false;
+    }
+    culprit_ = at.number();
+    return true;
+  });
+  const bool writes = !is_read_only() && allowed_ != Allowed::Reads;
+  if (!transaction.has_fault() || (writes && !transaction.is_writable())) {
+    culprit_.reset();
+  }
+  LogExecuted executed = execution.take_result();
+  executed.is_full = allowed_ != Allowed::All;
+  if (writes) {
+    transaction.put_record(marks_record_key(work_.slot), work_.marks);
+  } else if (!is_read_only()) {
+    executed.outcome = StoreOutcome::Rejected;
+  }
+  return executed;
+}
+
+LogApplied DiskLogWork::apply(durable::Transaction& transaction) const {
+  DiskItems items(transaction);
+  StringApplication application(work_, is_redis_, transaction.now_ms());
+  LogApplied applied = application.run(items);
+  application.discard_missed(items);
+  if (work_.marks.empty()) {
+    transaction.remove_record(marks_record_key(work_.slot));
+  } else {
+    transaction.put_record(marks_record_key(work_.slot), work_.marks);
+  }
+  return applied;
+}
+
+bool DiskLogWork::narrow(std::string error, bool may_write) {
+  const std::optional<std::size_t> culprit = std::exchange(culprit_, std::nullopt);
+  error_ = std::move(error);
+  if (culprit && (may_write || is_read_only())) {
+    return unreadable_.size() < kUnreadableRequestsMax &&
+           unreadable_.emplace(*culprit, error_).second;
+  }
+  if (!work_.is_forced || is_read_only() || allowed_ == Allowed::Reads) {
+    return false;
+  }
+  allowed_ = allowed_ == Allowed::All && may_write ? Allowed::ReadsAndDeletes : Allowed::Reads;
+  return true;
+}
+
+LogExecuted DiskLogWork::rejection() const {
+  // Reads change nothing, so their errors are ordinary replies.
+  LogExecuted executed{.outcome = is_read_only() ? StoreOutcome::Done : StoreOutcome::Rejected,
+                       .is_full = !is_read_only() && unreadable_.empty()};
+  executed.steps.resize(steps_.size());
+  Refusals all = find_refusals(steps_, [this](const auto&) { return std::string_view(error_); });
+  for (StringExecution::Cursor at(steps_); at.next();) {
+    Encoder(executed.steps[at.step()].replies).put(all[at.number()]);
+  }
+  return executed;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,235 @@
+#include "ring/stores/durable/disk_replica.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "core/base/number_text.h"
+#include "ring/stores/durable/record_format.h"
+#include "ring/stores/resp_text.h"
+#include "ring/stores/server_store.h"
+#include "ring/stores/values.h"
+
+namespace kvferry::convergence {
+namespace {
+
+Expiry expiry_of_item(const std::optional<durable::Item>& item) noexcept {
+  if (!item) {
+    return kAbsent;
+  }
+  return item->expiry_ms == 0 ? kPersistent : item->expiry_ms;
+}
+
+std::int64_t item_expiry_ms(Expiry expiry) noexcept {
+  return expiry == kPersistent ? 0 : expiry;
+}
+
+Written rolled_back_write(std::string_view error, std::size_t command) {
+  return {.outcome = StoreOutcome::Rejected,
+          .replies = {std::string(error)},
+          .rejected_command = command};
+}
+
+}  // namespace
+
+TableEntry DiskReplica::find_entry(std::string_view key) {
+  const std::optional<std::string_view> record = transaction_.find_record(version_record_key(key));
+  return unpack_version_record(record.value_or("")).value_or(TableEntry{});
+}
+
+void DiskReplica::put_entry(std::string_view key, const TableEntry& entry) {
+  if (entry.version.is_zero()) {
+    transaction_.remove_record(version_record_key(key));
+  } else {
+    transaction_.put_record(version_record_key(key), pack_version_record(entry));
+  }
+}
+
+std::optional<durable::Item> DiskReplica::find_item(std::string_view key) {
+  return dialect_.can_store(key) ? transaction_.find_item(key) : std::nullopt;
+}
+
+Expiry DiskReplica::find_expiry(std::string_view key) {
+  return expiry_of_item(find_item(key));
+}
+
+bool DiskReplica::has_passed(Expiry expiry) const {
+  return expiry != kPersistent && expiry <= transaction_.now_ms();
+}
+
+void DiskReplica::set_expiry(std::string_view key, Expiry expiry) {
+  const bool is_expired = has_passed(expiry);
+  std::optional<durable::Item> item = find_item(key);
+  if (!item || expiry_of_item(item) == expiry) {
+    return;
+  }
+  if (is_expired) {
+    transaction_.remove_item(key);
+  } else {
+    item->expiry_ms = item_expiry_ms(expiry);
+    transaction_.put_item(key, *item);
+  }
+}
+
+std::string DiskReplica::run(std::string_view command) {
+  std::string reply;
+  if (is_redis_) {
+    transaction_.run_redis(command, reply);
+  } else {
+    transaction_.run_memcached(command, reply);
+  }
+  return reply;
+}
+
+Inspection DiskReplica::inspect(std::span<const std::string> keys, Detail detail) {
+  Inspection inspection{.outcome = StoreOutcome::Done};
+  inspection.keys.reserve(keys.size());
+  for (const std::string& key : keys) {
+    KeyState state{.version = find_entry(key).version};
+    if (detail != Detail::VersionOnly) {
+      const std::optional<durable::Item> item = find_item(key);
+      state.expiry = expiry_of_item(item);
+      if (item && detail == Detail::WithDigest) {
+        state.digest = string_digest(item->value, item->client_flags);
+      }
+    }
+    inspection.keys.push_back(state);
+  }
+  return inspection;
+}
+
+Inspection DiskReplica::read(std::span<const std::string> keys, std::string_view command) {
+  std::string adapted;
+  CommandNotes notes;
+  const std::string_view error =
+      dialect_.append_client_command(adapted, command, std::nullopt, notes);
+  const std::string reply = error.empty() ? run(adapted) : std::string(error);
+  if (!error.empty() || (notes.shows_presence && dialect_.is_error(reply))) {
+    return {.outcome = StoreOutcome::Rejected, .reply = reply};
+  }
+  Inspection inspection{.outcome = StoreOutcome::Done};
+  inspection.keys.reserve(keys.size());
+  TableEntry entry;
+  for (const std::string& key : keys) {
+    entry = find_entry(key);
+    const bool is_present =
+        notes.shows_presence ? dialect_.is_hit(reply) : find_item(key).has_value();
+    inspection.keys.push_back(
+        {.version = entry.version, .expiry = is_present ? kPersistent : kAbsent});
+  }
+  inspection.reply = dialect_.client_reply(notes, reply, entry.cas);
+  return inspection;
+}
+
+Written DiskReplica::write(const Write& write) {
+  std::vector<bool> was_present;
+  for (const std::string& key : write.keys) {
+    if (!dialect_.can_store(key)) {
+      return rolled_back_write(dialect_.error_of(Refusal::BadKey), 0);
+    }
+    if (!write.is_overwrite) {
+      was_present.push_back(find_item(key).has_value());
+    }
+  }
+  // Commands that concern CAS values have one key.
+  TableEntry first = find_entry(write.keys.front());
+  Written written = run_commands(write, first.cas);
+  if (written.outcome != StoreOutcome::Done) {
+    transaction_.roll_back();
+    return written;
+  }
+  written.previous = first.version;
+  written.was_present = std::move(was_present);
+  for (std::size_t i = 0; i < write.keys.size(); ++i) {
+    const std::string& key = write.keys[i];
+    put_entry(key, {.version = write.version, .cas = i == 0 ? first.cas : find_entry(key).cas});
+    if (i < write.set_expiry.size() && write.set_expiry[i] != kAbsent) {
+      set_expiry(key, write.set_expiry[i]);
+    } else if (write.set_expiry.empty() && !write.is_overwrite) {
+      written.expiry.push_back(find_expiry(key));
+    }
+  }
+  return written;
+}
+
+Written DiskReplica::run_commands(const Write& write, std::uint64_t& cas) {
+  Written written{.outcome = StoreOutcome::Done};
+  written.replies.reserve(write.commands.size());
+  // A TableStore decides all conditions before it sees a reply, and all replicas must decide alike.
+  bool is_cas_known = !write.is_overwrite;
+  for (std::size_t i = 0; i < write.commands.size(); ++i) {
+    std::string adapted;
+    CommandNotes notes;
+    const std::string_view error = dialect_.append_client_command(
+        adapted, write.commands[i], is_cas_known ? std::optional(cas) : std::nullopt, notes);
+    const std::string reply = error.empty() ? run(adapted) : std::string(error);
+    if (!error.empty() || (write.is_overwrite && dialect_.is_error(reply))) {
+      return rolled_back_write(reply, i);
+    }
+    is_cas_known = is_cas_known && !notes.may_change_item && !notes.may_create_item;
+    if (dialect_.has_changed_item(notes, reply)) {
+      cas = cas_after(write.version, i);
+    }
+    written.replies.push_back(dialect_.client_reply(notes, reply, cas));
+  }
+  return written;
+}
+
+Loaded DiskReplica::load(const std::string& key, std::uint64_t value_bytes_max) {
+  const TableEntry entry = find_entry(key);
+  Loaded loaded{.outcome = StoreOutcome::Done, .item = {.version = entry.version}};
+  const std::optional<durable::Item> item = find_item(key);
+  if (item && value_bytes_max != 0 && item->value.size() > value_bytes_max) {
+    loaded.outcome = StoreOutcome::Rejected;
+  } else if (item) {
+    loaded.item.expiry = expiry_of_item(item);
+    loaded.item.value = {
+        .flags = item->client_flags, .cas = entry.cas, .bytes = std::string(item->value)};
+  }
+  return loaded;
+}
+
+StoreOutcome DiskReplica::install(const std::string& key, const Item& item) {
+  if (!dialect_.can_store(key)) {
+    const bool is_erase = !item.is_present() && item.version.is_zero();
+    return is_erase ? StoreOutcome::Done : StoreOutcome::Rejected;
+  }
+  if (!item.is_present() || has_passed(item.expiry)) {
+    transaction_.remove_item(key);
+  } else if (static_cast<Encoding>(item.value.encoding) != Encoding::String ||
+             !transaction_.put_item(key, {.value = item.value.bytes,
+                                          .expiry_ms = item_expiry_ms(item.expiry),
+                                          .client_flags = item.value.flags,
+                                          .is_base64_key = !is_redis_ && needs_base64(key)})) {
+    return StoreOutcome::Rejected;
+  }
+  put_entry(key, {.version = item.version, .cas = std::max(item.value.cas, kInitialCas)});
+  return StoreOutcome::Done;
+}
+
+Listing DiskReplica::list(std::uint32_t segment) {
+  Listing listing{.outcome = StoreOutcome::Done};
+  transaction_.scan_records(
+      segment_prefix(segment), {}, [&listing](std::string_view key, std::string_view value) {
+        if (const std::optional<TableEntry> entry = unpack_version_record(value)) {
+          listing.records.push_back({std::string(key.substr(kSegmentPrefixBytes)), entry->version});
+        }
+        return true;
+      });
+  return listing;
+}
+
+ScanPage DiskReplica::scan(std::string_view cursor) {
+  ScanPage page{.outcome = StoreOutcome::Done};
+  const std::uint64_t next =
+      transaction_.scan_items(base::leading_number(cursor), kScanPageKeys,
+                              [&page](std::string_view key, const durable::Item& /*item*/) {
+                                page.keys.emplace_back(key);
+                              });
+  if (next != 0) {
+    page.cursor = Decimal(next).text();
+  }
+  return page;
+}
+
+}  // namespace kvferry::convergence

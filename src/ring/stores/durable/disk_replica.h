@@ -1,0 +1,61 @@
+// DiskReplica: the operations of Store on keys, carried out within one job of a durable database.
+//
+// The functions are synchronous forms of their namesakes in ring/model/store.h. They read or
+// change the data of a key together with its version.
+//
+// Lifetime: It keeps `transaction`, so it must not outlive the job's run().
+// Threads:  the database's.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "ring/model/store.h"
+#include "ring/stores/dialect.h"
+#include "ring/stores/version_table.h"
+#include "store/durable/transaction.h"
+
+namespace kvferry::convergence {
+
+class DiskReplica {
+ public:
+  /// `is_redis` selects the protocol of commands and replies.
+  DiskReplica(durable::Transaction& transaction, bool is_redis) noexcept
+      : transaction_(transaction),
+        is_redis_(is_redis),
+        dialect_(is_redis ? embedded_redis_dialect() : memcached_dialect()) {}
+
+  durable::Transaction& transaction() const noexcept { return transaction_; }
+
+  Inspection inspect(std::span<const std::string> keys, Detail detail);
+  Inspection read(std::span<const std::string> keys, std::string_view command);
+  /// It does not use Write::before.
+  Written write(const Write& write);
+  /// `value_bytes_max` is 0 if there is no limit.
+  Loaded load(const std::string& key, std::uint64_t value_bytes_max);
+  StoreOutcome install(const std::string& key, const Item& item);
+  /// Returns the versions of the keys in one segment, which is a range of key hashes.
+  Listing list(std::uint32_t segment);
+  /// Returns one page of the keys that are present. A walk begins and ends with an empty cursor.
+  ScanPage scan(std::string_view cursor);
+
+ private:
+  TableEntry find_entry(std::string_view key);
+  void put_entry(std::string_view key, const TableEntry& entry);
+  std::optional<durable::Item> find_item(std::string_view key);
+  Expiry find_expiry(std::string_view key);
+  void set_expiry(std::string_view key, Expiry expiry);
+  bool has_passed(Expiry expiry) const;
+  std::string run(std::string_view command);
+  /// Runs the commands of `write`, and updates `cas`, the CAS value of its first key.
+  Written run_commands(const Write& write, std::uint64_t& cas);
+
+  durable::Transaction& transaction_;
+  const bool is_redis_;
+  const Dialect& dialect_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,361 @@
+// The store of a node that keeps its data in a durable database.
+//
+//   Closed --timer--> Opening --> Open --failed commit, lost trust record or stalled disk--> Closed
+//
+// Opening has no time limit, because an upgrade in place keeps the database from the new process
+// until the old one has released it.
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "core/base/printable.h"
+#include "ring/stores/durable/disk_log.h"
+#include "ring/stores/durable/disk_state.h"
+#include "ring/stores/durable/replica_jobs.h"
+#include "ring/stores/server_store.h"
+#include "store/durable/database.h"
+#include "store/durable/layout.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// At this interval, a closed store tries to open, and an open one checks its database.
+constexpr base::Millis kDurableTick{1'000};
+constexpr base::Millis kDamagedReopenDelay{60'000};
+/// The store closes after this many ticks in which no job has finished, which bounds its queue.
+constexpr unsigned kStalledTicksMax = 10;
+constexpr std::string_view kDurableWriteRefusal =
+    "the durable store's disk is full or has failed; see the node's log";
+
+template <typename T>
+std::vector<T> owned(std::span<const T> elements) {
+  return {elements.begin(), elements.end()};
+}
+
+class DurableStore final : public ServerStore {
+ public:
+  DurableStore(const StoreContext& context, const StorePlace& place)
+      : context_(context),
+        database_(place.durable),
+        jobs_(context.loop, place.durable, context.options.is_redis),
+        timer_(net::Timer::Callback::to<&DurableStore::on_tick>(this)) {}
+
+  void open(StoreListener& listener) override {
+    listener_ = &listener;
+    tick_after({});
+  }
+  void close(std::string_view reason) override { close_for(kDurableTick, reason); }
+  void update(const StorePlace& /*place*/, std::size_t /*index*/) override {}
+
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
+    submit(OnRefusal::Reject, std::move(done), [names = owned(keys), detail](DiskReplica& disk) {
+      return disk.inspect(names, detail);
+    });
+  }
+  void read(std::span<const std::string> keys, std::string_view command,
+            Done<Inspection> done) override {
+    submit(OnRefusal::Reject, std::move(done),
+           [names = owned(keys), text = std::string(command)](DiskReplica& disk) {
+             return disk.read(names, text);
+           });
+  }
+  void write(const Write& write, Done<Written> done) override {
+    refresh_state();
+    submit(
+        OnRefusal::Reject, std::move(done),
+        [keys = owned(write.keys), version = write.version, commands = owned(write.commands),
+         is_overwrite = write.is_overwrite, expiry = owned(write.set_expiry)](DiskReplica& disk) {
+          return disk.write({.keys = keys,
+                             .version = version,
+                             .commands = commands,
+                             .is_overwrite = is_overwrite,
+                             .set_expiry = expiry});
+        });
+  }
+  std::optional<std::string> replay_form(std::string_view /*command*/,
+                                         std::string_view /*reply*/) const override {
+    return std::nullopt;
+  }
+
+  void execute(const LogWork& work, Done<LogExecuted> done) override {
+    if (!work.marks.empty()) {
+      refresh_state();
+    }
+    submit_execution(std::make_shared<DiskLogWork>(work, context_.options.is_redis),
+                     std::move(done));
+  }
+  void apply(const LogWork& work, Done<LogApplied> done) override {
+    refresh_state();
+    submit(OnRefusal::Reject, std::move(done),
+           [copy = std::make_unique<DiskLogWork>(work, context_.options.is_redis)](
+               DiskReplica& disk) { return copy->apply(disk.transaction()); });
+  }
+
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
+    submit<Loaded>(
+        OnRefusal::Reject,
+        [this, name = key, finish = std::move(done)](Loaded&& loaded) mutable {
+          if (loaded.outcome == StoreOutcome::Rejected && loaded.item.version.is_zero()) {
+            reject_with_version(name, std::move(finish));
+          } else {
+            finish(std::move(loaded));
+          }
+        },
+        [name = key, limit = context_.value_limit(terms.is_for_log)](DiskReplica& disk) {
+          return disk.load(name, limit);
+        });
+  }
+  void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
+    refresh_state();
+    submit(OnRefusal::Reject, std::move(done),
+           [name = key, content = item](DiskReplica& disk) { return disk.install(name, content); });
+  }
+  void list(std::uint32_t segment, Done<Listing> done) override {
+    submit(OnRefusal::CloseAsDamaged, std::move(done),
+           [segment](DiskReplica& disk) { return disk.list(segment); });
+  }
+  void scan(const std::string& cursor, Done<ScanPage> done) override {
+    submit(OnRefusal::Reject, std::move(done),
+           [from = cursor](DiskReplica& disk) { return disk.scan(from); });
+  }
+  void browse(const KeyQuery& query, Done<Browsed> done) override {
+    KeyQuery widened = query;
+    widened.cursor *= durable::kCursorStep;
+    ServerStore::browse(widened, [finish = std::move(done)](Browsed&& browsed) mutable {
+      browsed.page.cursor /= durable::kCursorStep;
+      finish(std::move(browsed));
+    });
+  }
+
+  void save(std::string_view state, Done<StoreOutcome> done) override {
+    state_ = state;
+    store_state(false, std::move(done));
+  }
+  void check_wipe(Done<FlushRefusals> done) override {
+    inspect({}, Detail::VersionOnly, [this, finish = std::move(done)](Inspection&& found) mutable {
+      const durable::Figures figures = database_->figures();
+      const bool can_clear = figures.is_writable || figures.is_full;
+      finish({.outcome = found.outcome, .any = can_clear ? "" : error_reply(kDurableWriteRefusal)});
+    });
+  }
+  void wipe(std::string_view state, Done<StoreOutcome> done) override {
+    state_ = state;
+    ++wipes_;
+    store_state(true, std::move(done));
+  }
+
+ private:
+  enum class Stage : std::uint8_t { Closed, Opening, Open };
+  /// The engine repeats a wipe, or its listing of all records, only after a new opening.
+  enum class OnRefusal : std::uint8_t { Reject, Close, CloseAsDamaged };
+
+  template <typename Result, typename Work>
+  void submit(OnRefusal on_refusal, Done<Result> done, Work work) {
+    jobs_.submit({.needs_fsync = !may_skip_fsync_}, std::move(work),
+                 [this, on_refusal, finish = std::move(done)](const durable::JobOutcome& outcome,
+                                                              ReplicaJobs::Result* result) mutable {
+                   const bool is_refused = outcome.status == durable::JobStatus::Refused;
+                   if (is_refused && on_refusal == OnRefusal::Reject) {
+                     finish(rejection<Result>(outcome.error));
+                   } else if (is_refused && on_refusal == OnRefusal::CloseAsDamaged) {
+                     close_for(
+                         kDamagedReopenDelay,
+                         "cannot read the versions in " + database_->path() + " (" +
+                             std::string(outcome.error) +
+                             "); if they are damaged, restart the node with an empty directory");
+                     finish(Result{StoreOutcome::Failed});
+                   } else if (has_succeeded(outcome, result)) {
+                     finish(std::move(*std::get_if<Result>(result)));
+                   } else {
+                     finish(Result{StoreOutcome::Failed});
+                   }
+                 });
+  }
+
+  void submit_execution(const std::shared_ptr<DiskLogWork>& work, Done<LogExecuted> done) {
+    jobs_.submit(
+        {.needs_fsync = !work->is_read_only() && !may_skip_fsync_, .is_read = work->is_read_only()},
+        [work](DiskReplica& disk) { return work->execute(disk.transaction()); },
+        [this, work, wipes = wipes_, finish = std::move(done)](
+            const durable::JobOutcome& outcome, ReplicaJobs::Result* result) mutable {
+          if (outcome.status != durable::JobStatus::Refused) {
+            finish(has_succeeded(outcome, result) ? std::move(*std::get_if<LogExecuted>(result))
+                                                  : LogExecuted{});
+          } else if (work->narrow(error_reply(outcome.error), wipes == wipes_)) {
+            submit_execution(work, std::move(finish));
+          } else {
+            finish(work->rejection());
+          }
+        });
+  }
+
+  /// A peer must learn the version of a value that cannot be read, or it takes the key for absent.
+  void reject_with_version(const std::string& key, Done<Loaded> done) {
+    submit(OnRefusal::CloseAsDamaged, std::move(done), [name = key](DiskReplica& disk) {
+      const Version version = disk.inspect({&name, 1}, Detail::VersionOnly).keys.front().version;
+      return Loaded{.outcome = StoreOutcome::Rejected, .item = {.version = version}};
+    });
+  }
+
+  template <typename Result>
+  Result rejection(std::string_view error) const {
+    Result result{StoreOutcome::Rejected};
+    if constexpr (std::is_same_v<Result, Written>) {
+      result.replies.push_back(error_reply(error));
+      result.is_full = !database_->is_writable();
+    } else if constexpr (std::is_same_v<Result, Inspection>) {
+      result.reply = error_reply(error);
+    }
+    return result;
+  }
+
+  std::string error_reply(std::string_view error) const {
+    return (context_.options.is_redis ? "-ERR kvferry: " : "SERVER_ERROR kvferry: ") +
+           base::printable(error) + "\r\n";
+  }
+
+  /// Closes the store unless the job has a result.
+  bool has_succeeded(const durable::JobOutcome& outcome, const ReplicaJobs::Result* result) {
+    if (result == nullptr) {
+      return false;
+    }
+    if (outcome.status != durable::JobStatus::Done) {
+      close_for(kDurableTick, std::string(outcome.error));
+      return false;
+    }
+    if (std::holds_alternative<std::monostate>(*result)) {
+      close_for(
+          {},
+          "the durable store was changed past the ring; send writes only to the ring's listener");
+      return false;
+    }
+    return true;
+  }
+
+  bool is_fsync_relaxed() const { return database_->policy().fsync != durable::Fsync::Always; }
+
+  /// Precedes each write, which must not be stored under a state that is out of date.
+  void refresh_state() {
+    if (!state_.empty() && (is_state_refused_ || is_state_relaxed_ != is_fsync_relaxed())) {
+      store_state(false, [](StoreOutcome /*outcome*/) {});
+    }
+  }
+
+  void store_state(bool wipes, Done<StoreOutcome> done) {
+    const bool is_relaxed = is_fsync_relaxed();
+    is_state_relaxed_ = is_relaxed;
+    is_state_refused_ = false;
+    may_skip_fsync_ = may_skip_fsync_ && is_relaxed;
+    submit<StoreOutcome>(
+        wipes ? OnRefusal::Close : OnRefusal::Reject,
+        [this, is_relaxed, finish = std::move(done)](StoreOutcome outcome) mutable {
+          is_state_refused_ = outcome == StoreOutcome::Rejected;
+          may_skip_fsync_ = outcome == StoreOutcome::Done && is_relaxed && is_state_relaxed_;
+          finish(StoreOutcome{outcome});
+        },
+        [path = database_->path(), state = state_, is_relaxed, wipes](DiskReplica& disk) {
+          if (wipes) {
+            disk.transaction().clear_items();
+            disk.transaction().clear_records();
+          }
+          save_disk_state(disk.transaction(), path, state, is_relaxed);
+          return StoreOutcome::Done;
+        });
+  }
+
+  void close_for(base::Millis delay, std::string_view reason) {
+    if (std::exchange(stage_, Stage::Closed) == Stage::Closed) {
+      return;
+    }
+    // A save declares the replica intact, so only the engine may make the first one of an opening.
+    state_.clear();
+    may_skip_fsync_ = false;
+    tick_after(delay);
+    listener_->on_store_closed(reason);
+    jobs_.abandon();
+  }
+
+  void tick_after(base::Millis delay) {
+    context_.loop.timers().arm(timer_, context_.loop.now() + delay);
+  }
+
+  void on_tick() {
+    if (stage_ == Stage::Closed) {
+      begin_opening();
+      return;
+    }
+    tick_after(kDurableTick);
+    measure();
+    const bool is_stalled = !jobs_.is_idle() && jobs_.finished_count() == finished_at_tick_;
+    finished_at_tick_ = jobs_.finished_count();
+    stalled_ticks_ = is_stalled ? stalled_ticks_ + 1 : 0;
+    if (stalled_ticks_ >= kStalledTicksMax) {
+      close("the disk of the durable store does not respond");
+    } else if (jobs_.is_idle()) {
+      // Even an empty job checks the trust record.
+      inspect({}, Detail::VersionOnly, [](Inspection&& /*found*/) {});
+    }
+  }
+
+  void measure() {
+    note_own_clock(context_);
+    const durable::Figures figures = database_->figures();
+    listener_->on_store_measured(
+        {.items = figures.items,
+         .bytes = figures.disk_bytes,
+         .limit_bytes = figures.disk_bytes + figures.room_bytes,
+         .write_refusal = std::string(figures.is_writable ? "" : kDurableWriteRefusal)});
+  }
+
+  void begin_opening() {
+    stage_ = Stage::Opening;
+    jobs_.submit(
+        {.needs_trust = false},
+        [path = database_->path()](DiskReplica& disk) {
+          return open_disk_state(disk.transaction(), path);
+        },
+        [this](const durable::JobOutcome& outcome, ReplicaJobs::Result* result) {
+          if (has_succeeded(outcome, result)) {
+            finish_opening(std::move(*std::get_if<std::optional<StoreOpening>>(result)));
+          }
+        });
+  }
+
+  void finish_opening(std::optional<StoreOpening> opening) {
+    if (!opening) {
+      close("the versions in " + database_->path() +
+            " have an unknown format; run the release that wrote them, or empty the directory");
+      return;
+    }
+    stage_ = Stage::Open;
+    stalled_ticks_ = 0;
+    tick_after(kDurableTick);
+    measure();
+    listener_->on_store_opened(*std::move(opening));
+  }
+
+  const StoreContext& context_;
+  const std::shared_ptr<durable::Database> database_;
+  ReplicaJobs jobs_;
+  net::Timer timer_;
+  StoreListener* listener_ = nullptr;
+  Stage stage_ = Stage::Closed;
+  std::uint64_t finished_at_tick_ = 0;
+  unsigned stalled_ticks_ = 0;
+  std::uint64_t wipes_ = 0;  // Work that is submitted again must not write behind a later wipe.
+
+  std::string state_;  // The last one that the engine has given since the opening.
+  bool is_state_refused_ = false;
+  bool is_state_relaxed_ = false;  // The last submitted save has set DiskHeader::skips_fsync.
+  bool may_skip_fsync_ = false;    // Such a save is on the disk, and no other follows it.
+};
+
+}  // namespace
+
+std::unique_ptr<ServerStore> make_durable_store(const StoreContext& context,
+                                                const StorePlace& place) {
+  return std::make_unique<DurableStore>(context, place);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,59 @@
+#include "ring/stores/durable/record_format.h"
+
+#include <array>
+
+#include "ring/model/codec.h"
+
+namespace kvferry::convergence {
+
+static_assert(kSegmentBits == 16, "a record's key has two bytes for its segment");
+
+std::string segment_prefix(std::uint32_t segment) {
+  std::string prefix(kVersionRecordPrefix);
+  prefix += static_cast<char>(segment >> 8U);
+  prefix += static_cast<char>(segment & 0xffU);
+  return prefix;
+}
+
+void write_version_record_key(std::string_view item_key, std::string& out) {
+  out.clear();
+  out.append(segment_prefix(segment_of(item_key))).append(item_key);
+}
+
+std::string version_record_key(std::string_view item_key) {
+  std::string key;
+  write_version_record_key(item_key, key);
+  return key;
+}
+
+std::string marks_record_key(std::uint64_t slot) {
+  return std::string(kMarksRecordPrefix) + encode(slot);
+}
+
+void write_version_record(const TableEntry& entry, std::string& out) {
+  const std::array<char, kVersionBytes> version = pack_version(entry.version);
+  out.assign(version.data(), version.size());
+  if (entry.cas != kInitialCas) {
+    Encoder(out).put(entry.cas);
+  }
+}
+
+std::string pack_version_record(const TableEntry& entry) {
+  std::string bytes;
+  write_version_record(entry, bytes);
+  return bytes;
+}
+
+std::optional<TableEntry> unpack_version_record(std::string_view bytes) {
+  const std::optional<Version> version = unpack_version(bytes.substr(0, kVersionBytes));
+  if (!version) {
+    return std::nullopt;
+  }
+  TableEntry entry{.version = *version};
+  if (bytes.size() > kVersionBytes && !decode(bytes.substr(kVersionBytes), entry.cas)) {
+    return std::nullopt;
+  }
+  return entry;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,65 @@
+#include "ring/stores/durable/replica_jobs.h"
+
+#include <utility>
+
+#include "ring/stores/durable/disk_state.h"
+
+namespace kvferry::convergence {
+
+class ReplicaJobs::Job final : public durable::Job {
+ public:
+  Job(ReplicaJobs& owner, Terms terms, Work work)
+      : owner_(owner), is_redis_(owner.is_redis_), terms_(terms), work_(std::move(work)) {}
+
+  void run(durable::Transaction& transaction) override {
+    if (terms_.needs_trust && !is_disk_trusted(transaction)) {
+      result_ = {};
+      return;
+    }
+    DiskReplica replica(transaction, is_redis_);
+    result_ = work_(replica);
+    if (terms_.needs_fsync) {
+      transaction.require_fsync();
+    }
+  }
+
+  void finish(const durable::JobOutcome& outcome) override {
+    Waiter waiter = std::move(owner_.waiters_.front());
+    owner_.waiters_.pop_front();
+    ++owner_.finished_count_;
+    waiter(outcome, &result_);
+  }
+
+ private:
+  ReplicaJobs& owner_;  // Only finish() may use it.
+  const bool is_redis_;
+  const Terms terms_;
+  Work work_;
+  Result result_;
+};
+
+ReplicaJobs::ReplicaJobs(net::Loop& loop, std::shared_ptr<durable::Database> database,
+                         bool is_redis)
+    : loop_(loop),
+      database_(std::move(database)),
+      is_redis_(is_redis),
+      client_(std::make_unique<durable::Client>(loop_, database_)) {}
+
+void ReplicaJobs::submit(Terms terms, Work work, Waiter waiter) {
+  waiters_.push_back(std::move(waiter));
+  auto job = std::make_unique<Job>(*this, terms, std::move(work));
+  if (terms.is_read) {
+    client_->submit_read(std::move(job));
+  } else {
+    client_->submit(std::move(job));
+  }
+}
+
+void ReplicaJobs::abandon() {
+  client_ = std::make_unique<durable::Client>(loop_, database_);
+  for (Waiter& waiter : std::exchange(waiters_, {})) {
+    waiter({.status = durable::JobStatus::Failed}, nullptr);
+  }
+}
+
+}  // namespace kvferry::convergence

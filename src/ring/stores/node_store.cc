@@ -1,0 +1,412 @@
+// PoolStore joins the stores of a node's servers into one, which is open only while all of them
+// are.
+#include "ring/stores/node_store.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "ring/stores/ring_time.h"
+#include "ring/stores/saved_state.h"
+#include "ring/stores/server_group.h"
+
+namespace kvferry::convergence {
+namespace {
+
+class PoolStore final : public NodeStore {
+ public:
+  PoolStore(StoreContext context, StorePlace place)
+      : context_(std::move(context)),
+        place_(std::move(place)),
+        answer_task_(net::Task::Callback::to<&PoolStore::run_answers>(this)),
+        place_task_(net::Task::Callback::to<&PoolStore::apply_place>(this)) {}
+
+  void open(StoreListener& listener) override {
+    listener_ = &listener;
+    context_.loop.defer(place_task_);
+  }
+  void relocate(const StorePlace& place) override {
+    place_ = place;
+    if (listener_ != nullptr) {
+      context_.loop.defer(place_task_);
+    }
+  }
+  void set_clock_correction(std::int64_t correction_ms) override {
+    if (std::exchange(context_.clock_correction_ms, correction_ms) == correction_ms) {
+      return;
+    }
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      group_->server(i).clock_shift().on_ring_corrected(context_.ring_base_ms());
+    }
+  }
+
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      group_->inspect(keys, detail, std::move(done));
+    }
+  }
+  void read(std::span<const std::string> keys, std::string_view command,
+            Done<Inspection> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+      return;
+    }
+    if (const std::optional<std::size_t> index = server_of_all(group_->layout(), keys)) {
+      group_->server(*index).read(keys, command, group_->in_turn(*index, std::move(done)));
+    } else {
+      answer_later(Inspection{.outcome = StoreOutcome::Rejected,
+                              .reply = std::string(keys_apart_error(context_.options.is_redis))},
+                   std::move(done));
+    }
+  }
+  void write(const Write& write, Done<Written> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+      return;
+    }
+    if (const std::optional<std::size_t> index = server_of_all(group_->layout(), write.keys)) {
+      write_in_ring_time(group_->server(*index), write, group_->in_turn(*index, std::move(done)));
+    } else {
+      answer_later(Written{.outcome = StoreOutcome::Rejected,
+                           .replies = {std::string(keys_apart_error(context_.options.is_redis))}},
+                   std::move(done));
+    }
+  }
+  std::optional<std::string> replay_form(std::string_view command,
+                                         std::string_view reply) const override {
+    return members_.empty() ? std::nullopt : group_->server(0).replay_form(command, reply);
+  }
+
+  void execute(const LogWork& work, Done<LogExecuted> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      group_->execute(work, std::move(done));
+    }
+  }
+  void apply(const LogWork& work, Done<LogApplied> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      group_->apply(work, std::move(done));
+    }
+  }
+
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      const std::size_t index = group_->layout().server_of(key);
+      load_in_ring_time(group_->server(index), key, terms, group_->in_turn(index, std::move(done)));
+    }
+  }
+  void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      const std::size_t index = group_->layout().server_of(key);
+      install_in_ring_time(group_->server(index), key, item,
+                           group_->in_turn(index, std::move(done)));
+    }
+  }
+  void erase(const std::string& key, Done<StoreOutcome> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      const std::size_t index = group_->layout().server_of(key);
+      group_->server(index).erase(key, group_->in_turn(index, std::move(done)));
+    }
+  }
+
+  void list(std::uint32_t segment, Done<Listing> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      group_->list(segment, std::move(done));
+    }
+  }
+  void scan(const std::string& cursor, Done<ScanPage> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      group_->scan(cursor, std::move(done));
+    }
+  }
+  void browse(const KeyQuery& query, Done<Browsed> done) override {
+    if (!is_open_ || !context_.options.is_redis) {
+      answer_later(Browsed{is_open_ ? StoreOutcome::Rejected : StoreOutcome::Failed},
+                   std::move(done));
+    } else {
+      group_->browse(query, std::move(done));
+    }
+  }
+
+  void save(std::string_view state, Done<StoreOutcome> done) override {
+    store(state, false, std::move(done));
+  }
+  void check_wipe(Done<FlushRefusals> done) override {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
+      group_->check_wipe(std::move(done));
+    }
+  }
+  void wipe(std::string_view state, Done<StoreOutcome> done) override {
+    store(state, true, std::move(done));
+  }
+
+ private:
+  /// Listens to one server.
+  struct Member final : StoreListener {
+    Member(PoolStore& pool_store, std::size_t server_index)
+        : owner(pool_store), index(server_index) {}
+    virtual ~Member() = default;
+
+    void on_store_opened(StoreOpening found) override {
+      opening = std::move(found);
+      is_open = true;
+      owner.on_member_opened();
+    }
+    void on_store_closed(std::string_view reason) override {
+      is_open = false;
+      owner.on_member_closed(index, reason);
+    }
+    void on_store_measured(const StoreFigures& found) override {
+      figures = found;
+      owner.on_member_measured();
+    }
+
+    PoolStore& owner;
+    const std::size_t index;
+    bool is_open = false;
+    StoreOpening opening;
+    StoreFigures figures;
+  };
+
+  template <typename Result>
+  void fail_later(Done<Result> done) {
+    answer_later(Result{StoreOutcome::Failed}, std::move(done));
+  }
+
+  template <typename Result>
+  void answer_later(Result result, Done<Result> done) {
+    answers_.emplace_back([answer = std::move(result), finish = std::move(done)]() mutable {
+      finish(std::move(answer));
+    });
+    context_.loop.defer(answer_task_);
+  }
+
+  void run_answers() {
+    if (!is_open_ && !has_reported_closed_ && listener_ != nullptr && !answers_.empty()) {
+      report_closed("the store has not opened yet");
+    }
+    for (base::Callback<void()>& answer : std::exchange(answers_, {})) {
+      answer();
+    }
+  }
+
+  void report_closed(std::string_view reason) {
+    has_reported_closed_ = true;
+    listener_->on_store_closed(reason);
+  }
+
+  void apply_place() {
+    if (group_ != nullptr && group_->layout().is_same_as(KeyLayout(context_.options, place_))) {
+      for (std::size_t i = 0; i < members_.size(); ++i) {
+        group_->server(i).update(place_, i);
+      }
+      return;
+    }
+    if (group_ != nullptr) {
+      has_moved_keys_ = true;
+      close_members("the store's servers or the placement of its keys have changed");
+    }
+    group_ = std::make_unique<ServerGroup>(context_, place_);
+    members_.clear();
+    for (std::size_t i = 0; i < group_->layout().server_count(); ++i) {
+      group_->server(i).open(*members_.emplace_back(std::make_unique<Member>(*this, i)));
+    }
+    if (!group_->layout().problem().empty()) {
+      report_closed(group_->layout().problem());
+    }
+  }
+
+  /// Closes all servers, so that every outstanding operation ends and every opening is fresh.
+  void close_members(std::string_view reason) {
+    is_open_ = false;
+    report_closed(reason);
+    is_closing_members_ = true;
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      group_->server(i).close(reason);
+    }
+    is_closing_members_ = false;
+  }
+
+  std::string labelled(std::size_t index, std::string_view text) const {
+    const bool has_label = place_.pool != nullptr && index < place_.pool->options.servers.size();
+    return (has_label ? place_.pool->options.servers[index].label + ": " : "") + std::string(text);
+  }
+
+  void on_member_measured() {
+    StoreFigures sum;
+    bool has_limit = true;
+    for (const std::unique_ptr<Member>& member : members_) {
+      const StoreFigures& part = member->figures;
+      sum.items += part.items;
+      sum.bytes += part.bytes;
+      sum.limit_bytes += part.limit_bytes;
+      sum.evictions += part.evictions;
+      has_limit = has_limit && part.limit_bytes != 0;
+      if (!part.write_refusal.empty()) {
+        sum.write_refusal = labelled(member->index, part.write_refusal);
+      }
+      if (!part.scan_refusal.empty()) {
+        sum.scan_refusal = labelled(member->index, part.scan_refusal);
+      }
+    }
+    sum.limit_bytes = has_limit ? sum.limit_bytes : 0;
+    listener_->on_store_measured(sum);
+  }
+
+  void on_member_closed(std::size_t index, std::string_view reason) {
+    if (is_closing_members_) {
+      return;
+    }
+    const std::string text = labelled(index, reason);
+    if (is_open_) {
+      close_members(text);
+    } else {
+      report_closed(text);
+    }
+  }
+
+  void on_member_opened() {
+    if (!std::ranges::all_of(members_, [](const auto& member) { return member->is_open; })) {
+      return;
+    }
+    // Operations that failed earlier must not appear to have failed after this opening.
+    run_answers();
+    StoreOpening opening = merge_openings();
+    is_open_ = true;
+    listener_->on_store_opened(std::move(opening));
+  }
+
+  std::vector<StoredMarks> merge_marks() const {
+    std::map<std::uint64_t, std::vector<std::string_view>> by_slot;
+    for (const std::unique_ptr<Member>& member : members_) {
+      for (const StoredMarks& marks : member->opening.marks) {
+        by_slot[marks.slot].push_back(marks.bytes);
+      }
+    }
+    std::vector<StoredMarks> merged;
+    for (auto& [slot, values] : by_slot) {
+      values.resize(std::max(values.size(), members_.size()));
+      std::ranges::sort(values);
+      values.erase(std::ranges::unique(values).begin(), values.end());
+      for (const std::string_view value : values) {
+        merged.push_back({slot, std::string(value)});
+      }
+    }
+    return merged;
+  }
+
+  StoreOpening merge_openings() {
+    StoreOpening merged{.is_intact = !has_moved_keys_,
+                        .has_records = false,
+                        .has_data = false,
+                        .format = members_.front()->opening.format,
+                        .marks = merge_marks(),
+                        .syncs_writes = true};
+    std::vector<PoolState> states;
+    for (const std::unique_ptr<Member>& member : members_) {
+      const StoreOpening& opening = member->opening;
+      std::optional<PoolState> state = unwrap_state<PoolState>(opening.state);
+      // A server that lacks more than the last save, which may have failed, has an older file.
+      const bool has_reloaded = opening.has_reloaded && state && state->saves + 1 >= saves_;
+      merged.has_reloaded = merged.has_reloaded || has_reloaded;
+      merged.syncs_writes = merged.syncs_writes && opening.syncs_writes;
+      merged.is_intact = merged.is_intact && (opening.is_intact || has_reloaded) && state &&
+                         state->placement == group_->layout().fingerprint(member->index);
+      merged.has_records = merged.has_records || opening.has_records;
+      merged.has_data = merged.has_data || opening.has_data;
+      merged.evicts = merged.evicts || opening.evicts;
+      merged.has_flash = merged.has_flash || opening.has_flash;
+      merged.databases.intersect(opening.databases);
+      merged.is_volatile = opening.is_volatile;
+      if (opening.format != merged.format) {
+        merged.format = "mixed";  // It equals the format of no server.
+      }
+      if (state) {
+        states.push_back(std::move(*state));
+      }
+    }
+    merged.databases.count = std::max(merged.databases.count, 1U);
+    choose_state(states, merged);
+    merged.has_reloaded = merged.has_reloaded && merged.is_intact;
+    merged.is_intact = merged.is_intact && !merged.has_reloaded;
+    return merged;
+  }
+
+  /// If a wipe has missed a server, the state from before it makes the engine repeat the wipe.
+  void choose_state(const std::vector<PoolState>& states, StoreOpening& merged) {
+    const PoolState* chosen = nullptr;
+    for (const PoolState& state : states) {
+      merged.is_intact = merged.is_intact && state.wipes == states.front().wipes;
+      wipes_ = std::max(wipes_, state.wipes);
+      saves_ = std::max(saves_, state.saves);
+      if (chosen == nullptr || state.wipes < chosen->wipes ||
+          (state.wipes == chosen->wipes && state.saves > chosen->saves)) {
+        chosen = &state;
+      }
+    }
+    merged.state = chosen == nullptr ? "" : chosen->state;
+  }
+
+  void store(std::string_view state, bool wipes, Done<StoreOutcome> done) {
+    if (!is_open_) {
+      fail_later(std::move(done));
+      return;
+    }
+    wipes_ += wipes ? 1U : 0U;
+    PoolState saved{.wipes = wipes_, .saves = ++saves_, .state = std::string(state)};
+    std::vector<std::string> states;
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      saved.placement = group_->layout().fingerprint(i);
+      states.push_back(wrap_state(saved));
+    }
+    group_->save(states, wipes, [this, finish = std::move(done)](StoreOutcome outcome) mutable {
+      has_moved_keys_ = has_moved_keys_ && !(is_open_ && outcome == StoreOutcome::Done);
+      finish(StoreOutcome{outcome});
+    });
+  }
+
+  StoreContext context_;
+  StorePlace place_;
+  StoreListener* listener_ = nullptr;
+  std::vector<std::unique_ptr<Member>> members_;
+  std::unique_ptr<ServerGroup> group_;
+  std::vector<base::Callback<void()>> answers_;
+  net::Task answer_task_;
+  net::Task place_task_;
+  bool is_open_ = false;
+  bool has_reported_closed_ = false;
+  bool is_closing_members_ = false;
+  bool has_moved_keys_ = false;  // Since the last save.
+  std::uint64_t wipes_ = 0;
+  std::uint64_t saves_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<NodeStore> make_node_store(net::Loop& loop, call::CallPool& calls, base::Log& log,
+                                           const NodeStoreOptions& options,
+                                           const StorePlace& place) {
+  return std::make_unique<PoolStore>(
+      StoreContext{.loop = loop, .calls = calls, .log = log, .options = options}, place);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,33 @@
+// Reads what a Redis store needs to know from its server's reply to INFO.
+//
+// Errors:  A missing field counts as 0 or as empty.
+// Threads: pure functions.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "ring/stores/redis_link.h"
+
+namespace kvferry::convergence {
+
+/// Returns the value of `name`, such as "id=", in a line of such fields.
+std::string_view field_of(std::string_view line, std::string_view name, char separator);
+std::uint64_t info_number(std::string_view info, std::string_view name);
+
+/// Counts the successful calls of FLUSHALL, FLUSHDB and SWAPDB.
+std::uint64_t flushes_in(std::string_view info);
+bool evicts_by(std::string_view info);
+/// `config` is the reply to CONFIG GET for the settings of the append-only file.
+bool syncs_writes_by(std::string_view config);
+/// Returns StoreOpening::format.
+std::string format_in(std::string_view info);
+
+std::uint64_t keys_in(std::string_view info, const std::string& database);
+/// Counts the keys of all databases that the ring's clients use.
+std::uint64_t client_keys_in(std::string_view info, const RedisLink& link);
+/// Whether the version database may hold records.
+bool shows_records(std::string_view info, const RedisLink& link, bool has_state);
+
+}  // namespace kvferry::convergence

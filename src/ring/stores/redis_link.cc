@@ -1,0 +1,217 @@
+#include "ring/stores/redis_link.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+#include "ring/stores/redis_scripts.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+struct ErrorAdvice {
+  std::string_view prefix;
+  std::string_view advice;
+};
+
+constexpr std::array kOutages = {
+    ErrorAdvice{"LOADING ", "wait until it has loaded its data"},
+    ErrorAdvice{"BUSY ", "wait for the running script, or end it with SCRIPT KILL"},
+    ErrorAdvice{"READONLY ", "point the pool at a primary, or run REPLICAOF NO ONE"},
+    ErrorAdvice{"MASTERDOWN ", "point the pool at a primary, or run REPLICAOF NO ONE"},
+    ErrorAdvice{"MISCONF ", "repair its persistence, which its own log explains"},
+    ErrorAdvice{"NOREPLICAS ", "restore its replicas, or lower min-replicas-to-write"},
+    ErrorAdvice{"NOAUTH ", "set the pool's user and password"},
+    ErrorAdvice{"WRONGPASS ", "correct the pool's user and password"},
+};
+
+std::string_view advice_for_own_command(std::string_view reply) noexcept {
+  if (const std::string_view advice = outage_advice(reply); !advice.empty()) {
+    return advice;
+  }
+  const auto mentions = [reply](std::string_view words) {
+    return is_redis_error(reply) && reply.find(words) != std::string_view::npos;
+  };
+  if (mentions("NOPERM") || mentions("can't run this command") || mentions("ACL failure")) {
+    return "allow the command for the pool's user with ACL SETUSER";
+  }
+  if (mentions("DB index")) {
+    return "set version_db and db_base below the server's `databases` setting";
+  }
+  if (mentions("nknown")) {
+    return "convergence needs Redis 7.0 or later, or Valkey, without renamed commands";
+  }
+  if (mentions("WRONGTYPE")) {
+    return "set version_db to a database that nothing else uses";
+  }
+  return "check that the server is a standalone Redis 7.0 or later, or Valkey, and see its log";
+}
+
+/// Collects the short pieces around a key, which is faster than appending each to a string.
+class RecordText {
+ public:
+  RecordText& add(std::string_view piece) noexcept {
+    size_ += piece.copy(bytes_.data() + size_, piece.size());
+    return *this;
+  }
+  RecordText& add_line(std::uint32_t number) noexcept {
+    char* const begin = bytes_.data();
+    size_ = static_cast<std::size_t>(
+        std::to_chars(begin + size_, begin + size_ + kDigitsMax, number).ptr - begin);
+    return add("\r\n");
+  }
+  RecordText& add_segment_name(std::uint32_t segment) noexcept {
+    static_assert(kSegmentBits <= 16, "the length of a name has one digit");
+    const std::size_t name_at = add("$0\r\n").size_;
+    add("kvf:").add_line(segment);
+    bytes_[name_at - 3] = static_cast<char>('0' + (size_ - 2 - name_at));
+    return *this;
+  }
+  RecordText& add_length_of(std::string_view key) noexcept {
+    return add("$").add_line(static_cast<std::uint32_t>(key.size()));
+  }
+  std::string_view text() const noexcept { return {bytes_.data(), size_}; }
+
+ private:
+  static constexpr std::size_t kDigitsMax = 10;
+  std::array<char, 48> bytes_{};
+  std::size_t size_ = 0;
+};
+
+}  // namespace
+
+void append_segment_name(std::string& out, std::uint32_t segment) {
+  out += RecordText().add_segment_name(segment).text();
+}
+
+void append_record_read(std::string& out, std::string_view key, std::uint64_t key_hash) {
+  RecordText head;
+  head.add("*3\r\n$4\r\nHGET\r\n").add_segment_name(segment_of_hash(key_hash)).add_length_of(key);
+  out.append(head.text()).append(key).append("\r\n");
+}
+
+void append_record_change(std::string& out, std::string_view key, const Version& version) {
+  RecordText head;
+  RecordText tail;
+  if (version.is_zero()) {
+    head.add("*3\r\n$4\r\nHDEL\r\n");
+  } else {
+    static_assert(kVersionBytes == 16);
+    head.add("*4\r\n$4\r\nHSET\r\n");
+    tail.add("\r\n$16\r\n").add({pack_version(version).data(), kVersionBytes});
+  }
+  head.add_segment_name(segment_of(key)).add_length_of(key);
+  out.append(head.text()).append(key).append(tail.add("\r\n").text());
+}
+
+std::string_view outage_advice(std::string_view error) noexcept {
+  if (!is_redis_error(error)) {
+    return {};
+  }
+  error.remove_prefix(1);
+  constexpr std::string_view kAborted = "EXECABORT Transaction discarded because of: ";
+  if (error.starts_with(kAborted)) {
+    error.remove_prefix(kAborted.size());
+  }
+  for (const ErrorAdvice& outage : kOutages) {
+    if (error.starts_with(outage.prefix)) {
+      return outage.advice;
+    }
+  }
+  return {};
+}
+
+std::string cause_of_abort(std::string_view error) {
+  constexpr std::string_view kBecause = "-EXECABORT Transaction discarded because of: ";
+  return error.starts_with(kBecause) ? "-" + std::string(error.substr(kBecause.size()))
+                                     : std::string(error);
+}
+
+bool is_write_ban(std::string_view error) noexcept {
+  return error.starts_with("-MISCONF ") || error.starts_with("-NOREPLICAS ");
+}
+
+RedisLink::RedisLink(const StoreContext& store_context, backend::SessionHost& host,
+                     const pool::PoolSnapshot& pool, std::size_t index)
+    : context(store_context),
+      session(store_context.loop, host, session_setup(pool, index)),
+      data_db(pool.options.redis.db_base),
+      data_db_text(std::to_string(data_db)),
+      version_db_text(std::to_string(store_context.options.version_db)),
+      databases_max(std::max(pool.options.redis.databases, 1U)) {
+  append_command(select_data, {"SELECT", data_db_text});
+  append_command(select_versions, {"SELECT", version_db_text});
+}
+
+void RedisLink::append_select(std::string& out, std::uint32_t database) const {
+  append_command(out, {"SELECT", Decimal(server_database(database)).text()});
+}
+
+void RedisLink::claim(std::uint32_t database) {
+  if (!databases.insert(database).second) {
+    return;
+  }
+  std::string command;
+  append_command(command, {"EVAL", kClaimScript, "0", version_db_text, Decimal(database).text(),
+                           data_db_text});
+  session.send(command);
+  session.expect(1, {}, [this, database](Replies replies) {
+    if (!replies.is_lost && is_write_ban(replies.all.front())) {
+      databases.erase(database);  // The server refuses the write too.
+    } else {
+      accept(replies);
+    }
+  });
+}
+
+void RedisLink::close_for(std::string_view reply) {
+  session.close("the server answered " + quote_reply(reply) + "; " +
+                std::string(advice_for_own_command(reply)));
+}
+
+bool RedisLink::accept(const Replies& replies) {
+  const auto error = std::ranges::find_if(replies.all, is_redis_error);
+  if (error != replies.all.end()) {
+    close_for(*error);
+    return false;
+  }
+  return !replies.is_lost;
+}
+
+void RedisLink::note_expiring_keys(std::string_view info) {
+  for (const std::uint32_t database : databases) {
+    const std::string_view line =
+        resp::info_field(info, "db" + std::to_string(server_database(database)));
+    has_expiring_keys = has_expiring_keys || is_redis_error(info) ||
+                        (!line.empty() && line.find(",expires=0,") == std::string_view::npos);
+  }
+}
+
+Version RedisLink::decode_reply(std::uint64_t key_hash, std::string_view reply) {
+  if (const std::optional<std::string_view> record = resp::bulk_of(reply)) {
+    return decode_record(key_hash, *record);
+  }
+  if (reply != kNullBulk) {
+    close_for(reply);
+  }
+  return {};
+}
+
+Version RedisLink::decode_record(std::uint64_t key_hash, std::string_view record) {
+  const std::optional<Version> version = unpack_version(record);
+  if (!version) {
+    session.close("database " + version_db_text +
+                  " holds a damaged version record; empty it with FLUSHDB, or set version_db to a "
+                  "database that nothing else uses");
+    return {};
+  }
+  for (const RecordCorrection& correction : corrections) {
+    if (correction.key_hash == key_hash && correction.wrong == *version) {
+      return correction.right;
+    }
+  }
+  return *version;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,120 @@
+// RedisLink: what the parts of a Redis store share: the session, the databases and the layout of
+// the records.
+//
+// Between groups of commands, the connection always has the version database selected. Reads rely
+// on that, and close the store if a SELECT fails. Writes select their database inside their own
+// transaction or script, so they never reach the wrong one.
+//
+// A record holds the version of one key. The records of one segment, which is a range of key
+// hashes, share a Redis hash in the version database.
+//
+// Threads: that of the engine, which versions and repairs the replicas of this node.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ring/model/key_name.h"
+#include "ring/stores/redis_session.h"
+#include "ring/stores/server_store.h"
+
+namespace kvferry::convergence {
+
+/// segment_of() for a key whose hash_bytes() is known.
+constexpr std::uint32_t segment_of_hash(std::uint64_t key_hash) noexcept {
+  return static_cast<std::uint32_t>(key_hash >> (64 - kSegmentBits));
+}
+
+/// Appends the name of the hash that holds the records of `segment`, as a bulk string.
+void append_segment_name(std::string& out, std::uint32_t segment);
+/// Appends HGET for the record of `key`, whose hash_bytes() is `key_hash`.
+void append_record_read(std::string& out, std::string_view key, std::uint64_t key_hash);
+/// Appends HSET for the record of `key`, or HDEL for the zero version.
+void append_record_change(std::string& out, std::string_view key, const Version& version);
+
+/// Returns what the operator should do if `error` shows that the server cannot serve the ring at
+/// present, whatever the command was. Otherwise it returns "".
+std::string_view outage_advice(std::string_view error) noexcept;
+
+/// EXEC reports a cause that arose after the commands were queued inside its own error.
+std::string cause_of_abort(std::string_view error);
+/// Whether `error` shows that the server takes no writes at all, although it serves reads.
+bool is_write_ban(std::string_view error) noexcept;
+inline bool is_out_of_memory(std::string_view error) noexcept {
+  return error.starts_with("-OOM ");
+}
+
+/// A record that a failed overwrite has changed, and that is being set back.
+struct RecordCorrection {
+  std::uint64_t key_hash = 0;
+  Version wrong{};
+  Version right{};
+};
+
+struct RedisLink {
+  /// Uses server number `index` of `pool`. `store_context` and `host` must outlive the link.
+  RedisLink(const StoreContext& store_context, backend::SessionHost& host,
+            const pool::PoolSnapshot& pool, std::size_t index);
+
+  /// Returns the server's number for the clients' database `database`.
+  std::uint32_t server_database(std::uint32_t database) const noexcept {
+    return data_db + database;
+  }
+  /// Appends SELECT for the clients' database `database`.
+  void append_select(std::string& out, std::uint32_t database) const;
+  /// Whether the server has that database for clients.
+  bool can_hold(std::uint32_t database) const noexcept {
+    return database < database_count && server_database(database) != context.options.version_db;
+  }
+  /// Adds a database to `databases`, and on the server too before any later command.
+  void claim(std::uint32_t database);
+
+  /// Closes the store because of an unexpected reply to one of the node's own commands.
+  void close_for(std::string_view reply);
+  /// Returns whether `replies` arrived and has no error. An error closes the store.
+  bool accept(const Replies& replies);
+  /// Decodes the record of the key whose hash_bytes() is `key_hash`. Damage closes the store.
+  Version decode_record(std::uint64_t key_hash, std::string_view record);
+  /// The same for a reply to HGET. An error closes the store.
+  Version decode_reply(std::uint64_t key_hash, std::string_view reply);
+  /// Sets `has_expiring_keys` from a reply to INFO keyspace.
+  void note_expiring_keys(std::string_view info);
+  /// Notes that the data database may have held `count` keys.
+  void note_keys(std::uint64_t count) noexcept { keys_seen = std::max(keys_seen, count); }
+
+  const StoreContext& context;
+  RedisSession session;
+  const std::uint32_t data_db;
+  const std::string data_db_text;
+  const std::string version_db_text;
+  std::string select_data;  // Whole commands.
+  std::string select_versions;
+  /// The clients' databases that belong to the ring: 0, and those that it has written to.
+  std::set<std::uint32_t> databases{0};
+  std::uint32_t databases_max;       // The pool's `databases`.
+  std::uint32_t database_count = 1;  // The same, as far as the server has them.
+
+  /// The calls of wipe() so far. A write that began before one takes no further step after it.
+  std::uint64_t wipes = 0;
+  /// The error with which a read-only server refuses writes. While it is set, none is sent.
+  std::string write_ban;
+  bool is_full = false;        // As of the last check or refusal.
+  bool has_seen_loss = false;  // The state key does not record it yet.
+  bool evicts_persistent_keys = false;
+  bool has_expiring_keys = false;  // Some check on this connection has found one.
+  bool allows_evalsha = true;
+  bool allows_mset = true;
+  /// The most keys since a range's leader last made sure that the server has not been flushed.
+  std::uint64_t keys_seen = 0;
+  std::set<std::uint64_t> slots;  // Those that have marks.
+  std::vector<RecordCorrection> corrections;
+  /// Keys whose data may not match their record. The next opening removes both.
+  std::vector<std::string> spoiled_keys;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,154 @@
+#include "ring/stores/redis_log/redis_apply.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/protocol/redis_commands/command_table.h"
+#include "ring/stores/resp_text.h"
+#include "ring/stores/strings/items.h"
+
+namespace kvferry::convergence {
+
+void RedisApply::start(const LogWork& work, Store::Done<LogApplied> done) {
+  begin_work(work);
+  done_ = std::move(done);
+  link_.session.reserve([this] { begin(); });
+}
+
+void RedisApply::begin() {
+  if (!link_.write_ban.empty()) {
+    await([this](Replies replies) {
+      finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
+    });
+    return;
+  }
+  compose(link_.allows_mset);
+  send_transaction();
+  await([this](Replies replies) { on_transaction(replies); });
+}
+
+void RedisApply::compose(bool merges_sets) {
+  merges_sets_ = merges_sets;
+  applied_ = {};
+  clear_work();
+  reuse(words_);
+  reuse(checks_);
+  reuse(first_uses_);
+  std::size_t count = 0;
+  for (const LogStep& step : work_.steps) {
+    for_each_in(step.bytes, effect_, [&] { add_effect(count++, step.version); });
+  }
+  add_records(false);
+}
+
+std::string& RedisApply::add_command(std::size_t effect, std::string_view reply) {
+  checks_.push_back({effect, commands_.count, reply});
+  return commands_.add();
+}
+
+// Anything but one write of keys could disturb the connection or the transaction.
+bool RedisApply::is_runnable() {
+  if (effect_.kind == Effect::Kind::Opaque || effect_.keys.empty() ||
+      !resp::split_words(effect_.command, words_) || words_.empty()) {
+    return false;
+  }
+  const redis::Resolution found = redis::resolve(words_);
+  return found.state == redis::Resolution::State::Known && found.command->is_write() &&
+         found.command->key_rule != redis::KeyRule::None;
+}
+
+void RedisApply::add_effect(std::size_t number, const Version& version) {
+  for (const EffectKey& key : effect_.keys) {
+    use_database(database_of(key.name));
+    if (key.is_written && !version.is_zero()) {
+      keys_[key_index(key.name)].stored = version;
+      first_uses_.resize(keys_.size(), applied_.had_record.size());
+    }
+    if (key.is_written) {
+      applied_.had_record.push_back(true);
+    }
+    if (effect_.kind == Effect::Kind::Overwrite) {
+      continue;
+    }
+    if (key.expiry == kAbsent && !key.version.is_zero()) {
+      append_command(add_command(number), {"UNLINK", plain_key_of(key.name)});
+    } else if (key.expiry >= 0 || (key.expiry == kPersistent && link_.evicts_persistent_keys)) {
+      append_command(add_command(number, ":1\r\n"), {"EXISTS", plain_key_of(key.name)});
+    }
+  }
+  if (is_runnable()) {
+    if (merges_sets_) {
+      commands_.add_or_merge(effect_.command);
+    } else {
+      commands_.add() += effect_.command;
+    }
+    // The note of a store of strings is not a reply.
+    checks_.push_back(
+        {number, commands_.count - 1, effect_.note == kJoinedNote ? "" : effect_.note});
+    const EffectKey& key = effect_.keys.front();
+    if (effect_.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0) {
+      append_expiry_change(add_command(number), plain_key_of(key.name), key.expiry);
+    }
+  } else if (!effect_.command.empty() || effect_.kind == Effect::Kind::Opaque) {
+    applied_.missed.push_back(number);
+  }
+}
+
+void RedisApply::on_transaction(Replies replies) {
+  if (replies.is_lost) {
+    finish(StoreOutcome::Failed);
+    return;
+  }
+  if (!is_redis_error(replies.all.back())) {
+    on_results(replies.all.back());
+    return;
+  }
+  const bool is_full = note_abort(replies.all);
+  if (!link_.session.is_open()) {
+    finish(StoreOutcome::Failed);
+  } else if (!link_.write_ban.empty() || (is_full && !work_.is_forced && !keys_.empty())) {
+    finish(StoreOutcome::Rejected);
+  } else {
+    compose(false);
+    send_forced(link_.select_data + commands_.bytes + link_.select_versions + records_.bytes);
+    await([this](Replies forced) {
+      if (forced.is_lost || note_write_ban(forced.all.front())) {
+        finish(forced.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
+      } else {
+        on_results(forced.all.front());
+      }
+    });
+  }
+}
+
+void RedisApply::on_results(std::string_view reply) {
+  if (!take_results(reply, 2 + commands_.count + records_.count) ||
+      !accept_records(ReplyList(results_).last(records_.count))) {
+    finish(StoreOutcome::Failed);
+    return;
+  }
+  std::vector<std::size_t>& missed = applied_.missed;
+  for (const Check& check : checks_) {
+    const std::string_view result = results_[1 + check.command];
+    if (check.reply.empty() ? is_redis_error(result) : result != check.reply) {
+      missed.push_back(check.effect);
+    }
+  }
+  std::ranges::sort(missed);
+  missed.erase(std::ranges::unique(missed).begin(), missed.end());
+  for (std::size_t i = 0; i < keys_.size(); ++i) {
+    applied_.had_record[first_uses_[i]] = results_[2 + commands_.count + i] == ":0\r\n";
+  }
+  link_.note_keys(1);
+  finish(StoreOutcome::Done);
+}
+
+void RedisApply::finish(StoreOutcome outcome) {
+  LogApplied applied = std::exchange(applied_, {});
+  applied.outcome = outcome;
+  Store::Done<LogApplied> done = std::move(done_);
+  end_work();
+  done(outcome == StoreOutcome::Done ? std::move(applied) : LogApplied{outcome});
+}
+
+}  // namespace kvferry::convergence

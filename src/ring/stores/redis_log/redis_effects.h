@@ -1,0 +1,111 @@
+// RedisEffects: turns a Redis write that has run into the effects that repeat it on other replicas.
+//
+// The inputs are the command, its reply, the expiry of its keys from before, and for some commands
+// the reply to one probe that ran just after it.
+//
+// Errors:  a reply or an option that is not understood gives an opaque effect.
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/delegate.h"
+#include "core/protocol/redis_commands/key_places.h"
+#include "ring/model/batch.h"
+#include "ring/stores/redis_log/redis_words.h"
+
+namespace kvferry::convergence {
+
+/// What must be read after a command. The recorder of scripts uses the same numbers.
+enum class RedisProbe : std::uint8_t { None, ExpiryTime, FirstEntry, Clock };
+
+/// Returns the probe that some forms of `command` need.
+RedisProbe probe_for(const redis::Command& command) noexcept;
+/// Returns the probe that this form needs.
+RedisProbe probe_for(const redis::Command& command, RedisWords words) noexcept;
+void append_probe(std::string& out, RedisProbe probe, std::string_view key);
+/// Whether the effects of `command` depend on the expiry that its keys had before.
+bool needs_old_expiry(const redis::Command& command) noexcept;
+/// Whether `command` returns the new value of its string, so that its effect is a SET.
+bool is_counter(const redis::Command& command) noexcept;
+/// Whether this is a stream command whose effect each server would choose for itself.
+bool depends_on_replica(const redis::Command& command, RedisWords words) noexcept;
+
+/// The expiry of a key whose probe has failed, or may have been out of date when the command ran.
+inline constexpr Expiry kUncertainExpiry = -3;
+
+struct RedisWrite {
+  const redis::Command* command = nullptr;
+  RedisWords words{};
+  std::string_view bytes{};           // The whole command.
+  std::span<const EffectKey> keys{};  // From add_keys(), with their expiry but without versions.
+  std::string_view reply{};
+  std::string_view probe{};     // The reply to probe_for().
+  std::int64_t unix_ms = 0;     // An estimate of the server's clock, in case it refuses that probe.
+  bool is_from_script = false;  // Lua has rounded the large integers in the reply.
+  bool may_add_consumer = true;  // An XREADGROUP that has found nothing may still have done that.
+};
+
+class RedisEffects {
+ public:
+  /// The receiver fills in the versions, and adds the database to the names. The effect is valid
+  /// only during the call.
+  using OnEffect = base::Delegate<void(Effect&)>;
+
+  explicit RedisEffects(OnEffect on_effect) noexcept : on_effect_(on_effect) {}
+
+  /// Appends the distinct keys of a built-in command to `keys`, or returns false if they cannot be
+  /// found. `expiry` is empty, or has the expiry of the key that each word names.
+  bool add_keys(const redis::Command& command, RedisWords words, std::span<const Expiry> expiry,
+                std::vector<EffectKey>& keys);
+  /// Reports the effects of `write`, if it has any.
+  void derive(const RedisWrite& write);
+  /// Reports that `keys` may have changed in any way.
+  void report_opaque(std::span<const EffectKey> keys);
+
+ private:
+  bool has_changed_nothing() const;
+  void derive_by_name();
+  void derive_other();
+  void derive_each_key(std::size_t stride);
+  void derive_set();
+  void derive_counter();
+  void derive_key_expiry();
+  void derive_field_expiry();
+  void derive_pop();
+  void derive_multi_pop();
+  void derive_group_read();
+  void derive_trim();
+  void derive_claim();
+  void derive_autoclaim();
+
+  /// Returns the result of RedisProbe::Clock in Unix milliseconds. It overwrites `parts_`.
+  std::optional<std::int64_t> probed_time();
+  /// Makes `key` the only key of the next effect, or returns false if the write does not name it.
+  bool narrow_to(std::string_view key);
+  /// Reports the XCLAIM in `words_` with a delivery time.
+  void report_claim(std::int64_t delivered_at_ms);
+  /// Appends the ids of an array of stream entries that exist, or of ids, to `words_`.
+  bool add_ids(std::string_view reply);
+  void add_words(RedisWords words) { words_.insert(words_.end(), words.begin(), words.end()); }
+  /// Reports that the only key now holds the string `value`, or nothing if `expiry` is kAbsent.
+  void report_string(std::string_view value, Expiry expiry);
+  void report_words(Effect::Kind kind);
+  void report(Effect::Kind kind, std::string_view command = {}, std::string_view note = {});
+
+  const OnEffect on_effect_;
+  const RedisWrite* write_ = nullptr;
+  Effect effect_;
+  redis::KeyPlaces places_;
+  std::vector<std::string_view> words_;  // Of a rewritten command.
+  std::vector<std::string_view> parts_;
+  std::string command_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,421 @@
+#include "ring/stores/redis_log/redis_execute.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "ring/stores/redis_scripts.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr std::string_view kWriteAmongReadsError =
+    "-ERR kvferry: the ring has received a write in a batch of reads\r\n";
+
+/// The first new attempt merges no commands, so it shows which requests the second must leave out.
+constexpr int kTransactionRetriesMax = 2;
+/// Beyond this size of an entry's effects, followers copy the keys of its further scripts.
+constexpr std::size_t kEntryEffectBytesMax = 4 * kScriptEffectBytesMax;
+
+/// An error has this text if it arose while a script was running.
+constexpr std::string_view kScriptLocation = " on @";
+/// Stands for the old version of an undeclared key until its record has been read.
+constexpr Version kUnreadVersion{.count = 1};
+
+/// Whether `reply` is an error with which a server declines to start a script.
+bool is_script_refusal(std::string_view reply) noexcept {
+  constexpr std::array<std::string_view, 6> kPrefixes = {"-NOSCRIPT ",
+                                                         "-NOPERM ",
+                                                         "-OOM ",
+                                                         "-ERR Function not found",
+                                                         "-ERR Error compiling",
+                                                         "-ERR Invalid script shebang"};
+  return std::ranges::any_of(kPrefixes,
+                             [reply](auto prefix) { return reply.starts_with(prefix); }) &&
+         (is_out_of_memory(reply) || reply.find(kScriptLocation) == std::string_view::npos);
+}
+
+}  // namespace
+
+RedisExecute::RedisExecute(RedisLink& link, RedisIdentity& identity, RedisRecorder& recorder,
+                           const ClockShift& shift)
+    : RedisWork(link),
+      identity_(identity),
+      recorder_(recorder),
+      shift_(shift),
+      effects_(RedisEffects::OnEffect::to<&RedisExecute::on_effect>(this)) {}
+
+template <void (RedisExecute::*Next)(RedisWork::ReplyList)>
+void RedisExecute::then() {
+  await([this](Replies replies) {
+    replies.is_lost ? finish(StoreOutcome::Failed) : (this->*Next)(replies.all);
+  });
+}
+
+void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
+  begin_work(work);
+  done_ = std::move(done);
+  executed_.outcome = StoreOutcome::Done;
+  wipes_ = link_.wipes;
+  aborts_ = 0;
+  for (std::size_t step = 0; step < work.steps.size(); ++step) {
+    for_each_in(work.steps[step].bytes, decoded_, [this, step] { add_request(step); });
+  }
+  declared_count_ = keys_.size();
+  link_.session.reserve([this] { begin(); });
+}
+
+void RedisExecute::begin() {
+  for (Request& request : requests_) {
+    if (request.is_script && is_call_by_digest(*request.command)) {
+      request.script = recorder_.wrap(*request.command, words_of(request)[1]);
+      request.is_checked = request.script == nullptr;
+    }
+    if (request.is_checked) {
+      append_foreign_check(commands_.add(), words_of(request)[1]);
+    }
+  }
+  if (needs_libraries()) {
+    commands_.add() += kListLibraries;
+  }
+  if (commands_.count == 0) {
+    run();
+  } else {
+    send(commands_);
+    then<&RedisExecute::on_scripts_found>();
+  }
+}
+
+void RedisExecute::on_scripts_found(ReplyList replies) {
+  Replies rest{.all = replies};
+  for (Request& request : requests_) {
+    // No node has loaded a script into a server that forbids SCRIPT.
+    const std::string_view reply = request.is_checked ? rest.next() : "";
+    request.is_foreign =
+        reply == kForeignScriptReply || (is_redis_error(reply) && outage_advice(reply).empty());
+  }
+  if (!rest.all.empty()) {
+    recorder_.set_libraries(rest.next());
+  }
+  run();
+}
+
+void RedisExecute::run() {
+  if (work_.marks.empty()) {
+    run_reads(kWriteAmongReadsError);
+  } else if (!link_.write_ban.empty()) {
+    reject();
+  } else {
+    run_transaction();
+  }
+}
+
+void RedisExecute::run_transaction() {
+  compose(Mode::Transaction);
+  records_.clear();
+  add_records(true);
+  send_transaction();
+  then<&RedisExecute::on_transaction>();
+}
+
+bool RedisExecute::take_records(ReplyList replies) {
+  if (!accept_records(replies)) {
+    return false;
+  }
+  for (Key& key : keys_) {
+    key.current = link_.decode_reply(key.hash, replies.front());
+    replies = replies.subspan(key.stored.is_zero() ? 1 : 2);
+  }
+  return link_.session.is_open();
+}
+
+void RedisExecute::on_transaction(ReplyList replies) {
+  if (is_redis_error(replies.back())) {
+    on_aborted(replies);
+    return;
+  }
+  if (!take_results(replies.back(), 2 + commands_.count + records_.count) ||
+      !take_records(ReplyList(results_).last(records_.count))) {
+    finish(StoreOutcome::Failed);
+    return;
+  }
+  if (has_one_script_) {
+    const auto call = std::ranges::find_if(requests_, [](const Request& request) {
+      return request.is_wrapped && request.refusal.empty();
+    });
+    // Without EVALSHA, some of the calls have sent the text and have run.
+    if (link_.allows_evalsha && results_[1 + call->command_index].starts_with("-NOSCRIPT ")) {
+      call->script->is_loaded = false;
+      recorder_.forget_scripts();
+      run_plainly(Mode::OneByOne);
+      return;
+    }
+  }
+  on_results(ReplyList(results_).first(2 + commands_.count));
+}
+
+void RedisExecute::on_aborted(ReplyList replies) {
+  const bool is_full = note_abort(replies);
+  if (!link_.session.is_open()) {
+    finish(StoreOutcome::Failed);
+    return;
+  }
+  if (!link_.write_ban.empty() ||
+      (is_full && !work_.is_forced && std::ranges::any_of(requests_, &Request::is_write))) {
+    reject();
+    return;
+  }
+  ++aborts_;
+  if (is_full || aborts_ > 1) {
+    note_refusals(replies.subspan(2), is_full);
+  }
+  if (!is_full && aborts_ <= kTransactionRetriesMax &&
+      std::ranges::any_of(requests_, &Request::is_joined)) {
+    run_transaction();
+  } else {
+    send_forced(records_.bytes);
+    then<&RedisExecute::on_records_forced>();
+  }
+}
+
+void RedisExecute::on_records_forced(ReplyList replies) {
+  if (note_write_ban(replies.front())) {
+    reject();
+  } else if (take_results(replies.front(), records_.count) && take_records(results_)) {
+    run_plainly(Mode::OneByOne);
+  } else {
+    finish(StoreOutcome::Failed);
+  }
+}
+
+void RedisExecute::reject() {
+  executed_.outcome = StoreOutcome::Rejected;
+  executed_.is_full = true;
+  if (work_.is_forced) {
+    run_reads(texts_.emplace_back(link_.write_ban));
+  } else {
+    await([this](Replies replies) {
+      finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
+    });
+  }
+}
+
+void RedisExecute::run_reads(std::string_view refusal) {
+  for (Request& request : requests_) {
+    request.refusal = request.is_write && request.refusal.empty() ? refusal : request.refusal;
+  }
+  run_plainly(Mode::ReadsOnly);
+}
+
+void RedisExecute::run_plainly(Mode mode) {
+  compose(mode);
+  send_commands();
+  then<&RedisExecute::on_results>();
+}
+
+void RedisExecute::on_results(ReplyList replies) {
+  // A client's script can return any error, so only the node's own commands prove an outage.
+  const std::size_t own_count = outage_advice(replies[1]).empty() ? 1 : 2;
+  if (!link_.accept({.all = replies.first(own_count)}) || !link_.accept({.all = replies.last(1)})) {
+    finish(StoreOutcome::Failed);
+    return;
+  }
+  const std::optional<std::int64_t> key_count = resp::integer_of(replies[1]);
+  may_be_flushed_ = key_count && 2 * static_cast<std::uint64_t>(*key_count) < link_.keys_seen;
+  const auto is_counted = [](const Key& key) { return !has_database(key.name); };
+  key_count_ = std::max<std::uint64_t>(static_cast<std::uint64_t>(key_count.value_or(0)),
+                                       std::ranges::any_of(keys_, is_counted) ? 1 : 0);
+  link_.note_keys(key_count_);
+  unix_ms_ = link_.context.ring_unix_ms() + (shift_.seconds() * kMillisPerSecond);
+  executed_.steps.resize(work_.steps.size());
+  Replies rest{.all = replies.subspan(2)};
+  if (skips_counter_probes_) {
+    link_.note_expiring_keys(rest.next());
+  }
+  for (const Request& request : requests_) {
+    request_ = &request;
+    std::string_view reply = request.refusal;
+    if (reply.empty()) {
+      rest.all = rest.all.subspan(request.selects ? 1 : 0);
+      reply = request.command == nullptr ? rest.next() : take_write(request, rest);
+    }
+    executed_.is_full = executed_.is_full || (mode_ == Mode::OneByOne && is_out_of_memory(reply));
+    Encoder(executed_.steps[request.step].replies).put(reply);
+  }
+  mode_ == Mode::ReadsOnly ? check_for_flush() : settle();
+}
+
+std::string_view RedisExecute::take_write(const Request& request, Replies& replies) {
+  const std::span<EffectKey> uses = uses_of(request);
+  for (EffectKey& use : request.probes_keys ? uses : std::span<EffectKey>()) {
+    use.expiry = resp::integer_of(replies.next()).value_or(kUncertainExpiry);
+    // Outside a transaction, the key may have expired between the probe and the command.
+    if (mode_ == Mode::OneByOne && use.expiry >= 0 &&
+        use.expiry <= unix_ms_ + (2 * kClockTolerance.count())) {
+      use.expiry = kUncertainExpiry;
+    }
+  }
+  if (skips_counter_probes_ && link_.has_expiring_keys && is_counter(*request.command)) {
+    uses.front().expiry = kUncertainExpiry;
+  }
+  const std::size_t group_count = request.probes_groups ? uses.size() : 0;
+  const auto take_groups = [&] {
+    return std::exchange(replies.all, replies.all.subspan(group_count)).first(group_count);
+  };
+  const ReplyList groups_before = take_groups();
+  const std::string_view reply = request.is_merged ? last_write_reply_ : replies.next();
+  last_write_reply_ = reply;
+  if (request.is_script) {
+    return take_script(request, reply);
+  }
+  if (request.is_understood) {
+    const std::string_view probe = request.probe == RedisProbe::None ? "" : replies.next();
+    effects_.derive({.command = request.command,
+                     .words = words_of(request),
+                     .bytes = request.bytes,
+                     .keys = uses,
+                     .reply = reply,
+                     .probe = probe,
+                     .unix_ms = unix_ms_,
+                     .may_add_consumer = !std::ranges::equal(groups_before, take_groups())});
+  } else if (!is_redis_error(reply)) {
+    effects_.report_opaque(uses);
+  }
+  return reply;
+}
+
+std::string_view RedisExecute::take_script(const Request& request, std::string_view reply) {
+  WrappedScript* const script = request.script.get();
+  bool may_have_written = !is_script_refusal(reply) &&
+                          (request.command->flags & redis::kReadonly) == 0 &&
+                          (script == nullptr || !script->is_read_only);
+  if (script != nullptr && request.is_wrapped) {
+    if (report_.read(reply, *script)) {
+      script->is_loaded = true;
+      report_.derive(effects_, uses_of(request), unix_ms_);
+      if (report_.has_pending_keys()) {
+        append_command(settlement_.add(), {"HDEL", kPendingKey, pending_field(request)});
+      }
+      return report_.client_reply();
+    }
+    if (reply.starts_with("-NOSCRIPT ")) {
+      recorder_.forget_scripts();
+    }
+    // The wrapper catches the script's errors, so one with a location is the wrapper's own.
+    may_have_written =
+        !is_redis_error(reply) || reply.find(kScriptLocation) != std::string_view::npos;
+    reply = report_.read_failure(reply, *script);
+  }
+  if (may_have_written) {
+    effects_.report_opaque(uses_of(request));
+  }
+  return reply;
+}
+
+void RedisExecute::on_effect(Effect& effect) {
+  if (effect.keys.empty()) {
+    return;
+  }
+  const std::size_t step = request_->step;
+  for (EffectKey& use : effect.keys) {
+    const std::size_t known_count = keys_.size();
+    Key& key = key_of(request_->database, plain_key_of(use.name));
+    use.name = key.name;
+    if (keys_.size() != known_count) {
+      key.current = kUnreadVersion;
+    }
+    use.version = key.current;
+    if (use.is_written) {
+      key.current = work_.steps[step].version;
+      key.is_changed = true;
+    }
+  }
+  std::string& out = executed_.steps[step].effects;
+  if (out.empty()) {
+    out.reserve(work_.steps[step].bytes.size() * 2);
+  }
+  if (request_->is_script && out.size() > kEntryEffectBytesMax) {
+    effect.kind = Effect::Kind::Opaque;
+    effect.command = {};
+  }
+  Encoder(out).put(effect);
+}
+
+void RedisExecute::settle() {
+  for (const Key& key : keys_) {
+    if ((key.is_changed || !key.stored.is_zero()) && key.current != key.stored) {
+      append_record_change(settlement_.add(), key.name, key.current);
+    }
+  }
+  for (const Key& key : std::span(keys_).subspan(declared_count_)) {
+    append_record_read(lookups_.add(), key.name, key.hash);
+  }
+  if (settlement_.count + lookups_.count == 0) {
+    check_for_flush();
+    return;
+  }
+  send(lookups_);
+  send_forced(settlement_.bytes);
+  then<&RedisExecute::on_settled>();
+}
+
+void RedisExecute::on_settled(ReplyList replies) {
+  if (take_results(replies.back(), settlement_.count) && !link_.accept({.all = results_})) {
+    spoil_keys();
+  }
+  const auto complete = [&](EffectKey& use) {
+    const std::size_t index = key_index(use.name);
+    if (index >= declared_count_ && use.version == kUnreadVersion) {
+      use.version = link_.decode_reply(keys_[index].hash, replies[index - declared_count_]);
+    }
+  };
+  Effect effect;
+  for (std::size_t step = 0; lookups_.count != 0 && step < executed_.steps.size(); ++step) {
+    std::string& out = executed_.steps[step].effects;
+    for_each_in(std::exchange(out, {}), effect, [&] {
+      std::ranges::for_each(effect.keys, complete);
+      Encoder(out).put(effect);
+    });
+  }
+  link_.session.is_open() ? check_for_flush() : finish(StoreOutcome::Failed);
+}
+
+// Otherwise a leader would serve from a flushed server until the next check of its identity.
+void RedisExecute::check_for_flush() {
+  if (may_be_flushed_) {
+    send("*2\r\n$4\r\nINFO\r\n$12\r\ncommandstats\r\n", 1);
+    then<&RedisExecute::on_statistics>();
+  } else {
+    finish(executed_.outcome);
+  }
+}
+
+void RedisExecute::on_statistics(ReplyList replies) {
+  // A wipe that waits for this work has already been counted.
+  if (link_.accept({.all = replies}) && wipes_ == link_.wipes) {
+    identity_.check_flushes(replies.front());
+    link_.keys_seen = key_count_;
+    if (!link_.session.is_open()) {
+      spoil_keys();
+    }
+  }
+  finish(link_.session.is_open() ? executed_.outcome : StoreOutcome::Failed);
+}
+
+void RedisExecute::finish(StoreOutcome outcome) {
+  LogExecuted executed = std::exchange(executed_, {});
+  Store::Done<LogExecuted> done = std::move(done_);
+  reuse(requests_);
+  reuse(words_);
+  reuse(uses_);
+  texts_.clear();
+  settlement_.clear();
+  lookups_.clear();
+  pending_prefix_.clear();
+  end_work();
+  done(outcome == StoreOutcome::Failed ? LogExecuted{} : std::move(executed));
+}
+
+}  // namespace kvferry::convergence

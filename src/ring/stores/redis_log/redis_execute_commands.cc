@@ -1,0 +1,293 @@
+// The part of RedisExecute that turns requests into commands for the server.
+#include <algorithm>
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "ring/stores/redis_log/redis_execute.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A server keeps at least this many of the scripts that EVAL has sent last.
+constexpr std::uint64_t kServerScriptsKept = 256;
+
+constexpr std::string_view kUnframedCommandError =
+    "-ERR kvferry: the ring has received a malformed command\r\n";
+constexpr std::string_view kKeylessWriteError =
+    "-ERR kvferry: a range's log cannot run a write without keys; send it outside a "
+    "transaction\r\n";
+/// A server answers this command with NOSCRIPT.
+constexpr std::string_view kUnknownScriptCall = "*3\r\n$7\r\nEVALSHA\r\n$1\r\n0\r\n$1\r\n0\r\n";
+constexpr std::string_view kSortPatternError =
+    "-ERR kvferry: the keys that BY and GET patterns read may be on other nodes or servers; sort "
+    "without them\r\n";
+constexpr std::string_view kDiscardedPrefix = "-EXECABORT Transaction discarded because of: ";
+
+/// Commands such as EXEC and QUIT would disturb the connection.
+bool is_sendable(RedisWords words) {
+  return words.size() > 1 ||
+         (words.size() == 1 && (redis::resolve(words).command->flags & redis::kNoScript) == 0);
+}
+
+bool has_sort_patterns(RedisWords words) {
+  if (!is_among(words[0], {"sort", "sort_ro"})) {
+    return false;
+  }
+  const redis::SortPatterns patterns = redis::find_sort_patterns(words);
+  return patterns.has_by || patterns.has_get;
+}
+
+}  // namespace
+
+RedisWork::Key& RedisExecute::key_of(std::uint32_t database, std::string_view key) {
+  if (database != 0) {
+    name_.clear();
+    append_key_name(name_, database, key);
+    key = name_;
+  }
+  const std::size_t known_count = keys_.size();
+  Key& found = keys_[key_index(key)];
+  if (keys_.size() != known_count) {
+    found.name = texts_.emplace_back(key);
+  }
+  return found;
+}
+
+void RedisExecute::add_request(std::size_t step) {
+  Request& request = requests_.emplace_back();
+  request.step = step;
+  request.bytes = decoded_.command;
+  request.database = decoded_.keys.empty() ? 0 : database_of(decoded_.keys.front());
+  request.is_joined = decoded_.is_joined;
+  if (!resp::split_words(request.bytes, results_) || !is_sendable(results_)) {
+    request.refusal = kUnframedCommandError;
+    return;
+  }
+  if (!recorder_.tags(work_.has_other_ranges).empty() && has_sort_patterns(results_)) {
+    request.refusal = kSortPatternError;
+    return;
+  }
+  request.is_write = decoded_.kind != LogRequest::Kind::Read;
+  if (!request.is_write && (recorder_.tags(work_.has_other_ranges).empty() ||
+                            !is_among(results_[0], {"eval_ro", "evalsha_ro", "fcall_ro"}))) {
+    return;
+  }
+  const redis::Command& command = *redis::resolve(results_).command;
+  if (command.key_rule == redis::KeyRule::None && command.id != redis::Id::Unknown) {
+    request.refusal = command.is_write() ? kKeylessWriteError : "";
+    request.is_write = false;
+    return;
+  }
+  request.command = &command;
+  request.is_script = is_script_call(command, results_);
+  request.words_begin = static_cast<std::uint32_t>(words_.size());
+  request.word_count = static_cast<std::uint32_t>(results_.size());
+  words_.insert(words_.end(), results_.begin(), results_.end());
+  if (request.is_write) {
+    add_write(request);
+  }
+}
+
+void RedisExecute::add_write(Request& request) {
+  request.uses_begin = static_cast<std::uint32_t>(uses_.size());
+  request.is_understood = effects_.add_keys(*request.command, results_, {}, uses_);
+  if (request.is_understood) {
+    request.probe = probe_for(*request.command, results_);
+    request.probes_groups = request.command->id == redis::Id::Xreadgroup;
+  } else if (request.command->key_rule == redis::KeyRule::Script) {
+    return;  // Its only name is a stand-in.
+  } else {
+    for (const std::string_view name : decoded_.keys) {
+      uses_.push_back({.name = plain_key_of(name)});
+    }
+  }
+  request.use_count = static_cast<std::uint32_t>(uses_.size()) - request.uses_begin;
+  // The request has the full names, so key_of() need not store them.
+  for (std::size_t i = 0; request.database != 0 && i < decoded_.keys.size(); ++i) {
+    key_index(decoded_.keys[i]);
+  }
+  for (const EffectKey& use : uses_of(request)) {
+    Key& key =
+        request.database == 0 ? keys_[key_index(use.name)] : key_of(request.database, use.name);
+    key.stored = use.is_written ? work_.steps[request.step].version : key.stored;
+  }
+}
+
+bool RedisExecute::needs_libraries() {
+  return std::ranges::any_of(requests_, [this](const Request& request) {
+    return request.is_script && is_function_call(*request.command) &&
+           (!recorder_.catalog().is_active ||
+            recorder_.wrap(*request.command, words_of(request)[1]) == nullptr);
+  });
+}
+
+void RedisExecute::find_scripts() {
+  const bool is_confined = !recorder_.tags(work_.has_other_ranges).empty();
+  const Request* last = nullptr;
+  has_one_script_ = true;
+  for (Request& request : requests_) {
+    if (request.command == nullptr || !request.refusal.empty()) {
+      continue;
+    }
+    if (request.is_script && request.script == nullptr) {
+      request.script = recorder_.wrap(*request.command, words_of(request)[1]);
+    }
+    const WrappedScript* const script = request.script.get();
+    request.is_wrapped =
+        script != nullptr && !script->text.empty() && (is_confined || !script->is_read_only);
+    has_one_script_ = has_one_script_ && request.is_write && request.is_wrapped &&
+                      script->is_loaded && (last == nullptr || last->script == request.script);
+    last = &request;
+  }
+  has_one_script_ = has_one_script_ && last != nullptr;
+}
+
+void RedisExecute::discard_transactions() {
+  const auto is_refused = [](const Request& request) { return !request.refusal.empty(); };
+  for (auto begin = requests_.begin(); begin != requests_.end();) {
+    const std::span parts(
+        begin, std::ranges::find(begin + 1, requests_.end(), false, &Request::is_joined));
+    begin += std::ssize(parts);
+    const auto cause = std::ranges::find_if(parts, is_refused);
+    if (parts.size() == 1 || cause == parts.end() || cause->refusal.starts_with(kDiscardedPrefix)) {
+      continue;
+    }
+    const std::string& error = texts_.emplace_back(kDiscardedPrefix).append(cause->refusal, 1);
+    for (Request& part : parts) {
+      part.refusal = error;
+    }
+  }
+}
+
+// A full server queues nothing, but on its own it runs every command that needs no memory.
+void RedisExecute::note_refusals(ReplyList queued, bool is_full) {
+  constexpr std::string_view kFullError =
+      "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
+  for (std::size_t i = 0; i < requests_.size(); ++i) {
+    Request& request = requests_[i];
+    const bool is_part =
+        request.is_joined || (i + 1 < requests_.size() && requests_[i + 1].is_joined);
+    if (!request.refusal.empty() || (is_full && !is_part)) {
+      continue;
+    }
+    const std::string_view reply = queued[request.command_index];
+    if (is_full && request.is_write &&
+        (request.is_script || !request.is_understood ||
+         (request.command->flags & redis::kDenyOom) != 0)) {
+      request.refusal = kFullError;
+      executed_.is_full = true;
+    } else if (is_redis_error(reply) && !is_out_of_memory(reply)) {
+      request.refusal = texts_.emplace_back(reply);
+    }
+  }
+}
+
+// One INFO can prove that no key has an expiry time, provided that no request sets one.
+bool RedisExecute::may_skip_counter_probes() const {
+  constexpr std::size_t kProbesPerInfo = 32;
+  std::size_t counters = 0;
+  for (const Request& request : requests_) {
+    if (request.command == nullptr) {
+      continue;
+    }
+    const redis::Command& command = *request.command;
+    const bool is_plain_set = command.id == redis::Id::Set && request.word_count == 3;
+    if (!request.is_understood || request.is_script || request.database != 0 ||
+        (command.has(redis::Trait::SetsExpiry) && !is_plain_set)) {
+      return false;
+    }
+    counters += is_counter(command) ? 1U : 0U;
+  }
+  return counters >= kProbesPerInfo;
+}
+
+void RedisExecute::compose(Mode mode) {
+  mode_ = mode;
+  discard_transactions();
+  find_scripts();
+  commands_.clear();
+  commands_.add() += "*1\r\n$6\r\nDBSIZE\r\n";
+  skips_counter_probes_ =
+      mode == Mode::Transaction && !link_.has_expiring_keys && may_skip_counter_probes();
+  if (skips_counter_probes_) {
+    append_command(commands_.add(), {"INFO", "keyspace"});
+  }
+  const std::uint64_t texts_before = recorder_.texts_sent;
+  for (Request& request : requests_) {
+    if (request.refusal.empty()) {
+      add_commands(request, texts_before);
+    }
+  }
+}
+
+void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
+  request.selects = use_database(request.database);
+  request.is_merged = false;
+  request.probes_keys = request.is_understood && needs_old_expiry(*request.command) &&
+                        !(skips_counter_probes_ && is_counter(*request.command));
+  for (const EffectKey& use : request.probes_keys ? uses_of(request) : std::span<EffectKey>()) {
+    append_probe(commands_.add(), RedisProbe::ExpiryTime, use.name);
+  }
+  add_group_probes(request);
+  if (request.is_wrapped) {
+    add_script_call(request, texts_before);
+  } else if (request.is_script && is_call_by_digest(*request.command)) {
+    // A script that a node has seen may rely on being recorded, so its client must send it again.
+    if (request.script == nullptr) {
+      commands_.add() += request.is_foreign ? request.bytes : kUnknownScriptCall;
+    } else {
+      append_script_call(commands_.add(), {"EVAL", request.script->body}, words_of(request), {});
+    }
+  } else if (mode_ == Mode::Transaction && aborts_ == 0 && link_.allows_mset &&
+             request.is_understood) {
+    request.is_merged = commands_.add_or_merge(request.bytes);
+  } else {
+    commands_.add() += request.bytes;
+  }
+  request.command_index = commands_.count - 1;
+  if (request.probe != RedisProbe::None) {
+    append_probe(commands_.add(), request.probe, words_of(request)[1]);
+  }
+  add_group_probes(request);
+}
+
+void RedisExecute::add_group_probes(const Request& request) {
+  for (const EffectKey& use : request.probes_groups ? uses_of(request) : std::span<EffectKey>()) {
+    append_command(commands_.add(), {"XINFO", "GROUPS", use.name});
+  }
+}
+
+std::string RedisExecute::pending_field(const Request& request) const {
+  return encode(work_.slot) + encode(static_cast<std::uint32_t>(&request - requests_.data()));
+}
+
+// A script that the server has forgotten cannot run after the writes that follow it. So its text is
+// sent once in each transaction, unless there are no other writes or the client expects NOSCRIPT.
+void RedisExecute::add_script_call(const Request& request, std::uint64_t texts_before) {
+  WrappedScript& script = *request.script;
+  const bool is_kept =
+      script.is_loaded && recorder_.texts_sent - script.sent_at < kServerScriptsKept;
+  const bool sends_digest =
+      mode_ == Mode::Transaction && link_.allows_evalsha && request.is_write &&
+      (has_one_script_ ||
+       (is_kept && (script.sent_at > texts_before || is_call_by_digest(*request.command))));
+  if (!sends_digest) {
+    script.sent_at = ++recorder_.texts_sent;
+  }
+  if (pending_prefix_.empty()) {
+    pending_prefix_ = pending_prefix(std::ranges::max(work_.steps, {}, &LogStep::version).version);
+  }
+  const std::string_view name = request.is_write ? "EVAL" : "EVAL_RO";
+  append_script_call(commands_.add(),
+                     {sends_digest ? "EVALSHA" : name, sends_digest ? script.digest : script.text},
+                     words_of(request),
+                     {.mode = request.is_write && !script.is_read_only ? "logged" : "read",
+                      .database = request.database,
+                      .tags = recorder_.tags(work_.has_other_ranges),
+                      .field = pending_field(request),
+                      .prefix = pending_prefix_});
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,210 @@
+// The part of RedisEffects for the stream commands that depend on a server's clock or memory
+// layout.
+#include <algorithm>
+#include <optional>
+
+#include "core/base/number_text.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "ring/stores/redis_log/redis_effects.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// No entry has been idle for this long, so XCLAIM only creates its consumer and drops the pending
+/// entries that have been deleted.
+constexpr std::string_view kEndlessIdleTime = "9223372036854775807";
+constexpr std::size_t kClaimIdsAt = 5;
+
+struct GroupRead {
+  std::string_view group{};
+  std::string_view consumer{};
+  bool is_acknowledged = true;
+  bool has_other_option = false;  // Such as CLAIM.
+};
+
+GroupRead group_read_of(RedisWords words) noexcept {
+  GroupRead read;
+  for (std::size_t at = 1; at + 2 < words.size() && !resp::is_word(words[at], "streams"); ++at) {
+    if (resp::is_word(words[at], "group")) {
+      read.group = words[at + 1];
+      read.consumer = words[at + 2];
+      at += 2;
+    } else if (is_among(words[at], {"count", "block"})) {
+      ++at;
+    } else if (resp::is_word(words[at], "noack")) {
+      read.is_acknowledged = false;
+    } else {
+      read.has_other_option = true;
+    }
+  }
+  return read;
+}
+
+/// A pending entry that has been deleted has a null in place of its fields.
+bool is_deleted_entry(std::string_view entry) noexcept {
+  resp::ReplyCursor cursor(entry);
+  std::int64_t count = 0;
+  return cursor.array(count) && cursor.skip() && (count < 2 || cursor.null());
+}
+
+}  // namespace
+
+bool depends_on_replica(const redis::Command& command, RedisWords words) noexcept {
+  switch (command.id) {
+    case redis::Id::Xadd:
+    case redis::Id::Xtrim:
+      return has_among(words, 2, {"*", "~"});
+    case redis::Id::Xclaim:
+    case redis::Id::Xautoclaim:
+      return words.size() > kClaimIdsAt && words[kClaimIdsAt - 1] != "0";
+    case redis::Id::Xreadgroup:
+      return group_read_of(words).has_other_option;
+    default:
+      return false;
+  }
+}
+
+// The command itself moves the group and counts the deliveries. XCLAIM with JUSTID then changes
+// nothing but their time.
+void RedisEffects::derive_group_read() {
+  const GroupRead read = group_read_of(write_->words);
+  if (read.has_other_option) {
+    report(Effect::Kind::Opaque);
+    return;
+  }
+  report(write_->keys.size() == 1 ? Effect::Kind::KeepsExpiry : Effect::Kind::Update,
+         write_->bytes);
+  const std::optional<std::int64_t> now_ms = probed_time();
+  resp::ReplyCursor streams(write_->reply);
+  std::int64_t count = 0;
+  if (!read.is_acknowledged || !now_ms || !streams.array(count)) {
+    return;
+  }
+  std::string_view key;
+  std::string_view entries;
+  // A script that speaks RESP3 gets a map, whose pairs are not arrays.
+  while ((streams.type() != '*' || streams.array(count)) && streams.text(key) &&
+         streams.value(entries)) {
+    words_ = {"XCLAIM", key, read.group, read.consumer, "0"};
+    if (add_ids(entries) && words_.size() > kClaimIdsAt && narrow_to(key)) {
+      words_.emplace_back("JUSTID");
+      report_claim(*now_ms);
+    }
+  }
+}
+
+void RedisEffects::report_claim(std::int64_t delivered_at_ms) {
+  const Decimal time(delivered_at_ms);
+  words_.insert(words_.end(), {"TIME", time.text()});
+  report_words(Effect::Kind::KeepsExpiry);
+}
+
+// How much `~` trims depends on how a server has packed the entries.
+void RedisEffects::derive_trim() {
+  const RedisWords words = write_->words;
+  words_ = {words[0], words[1]};
+  bool is_approximate = false;
+  std::size_t at = 2;
+  while (at < words.size()) {
+    const bool is_trim = at + 1 < words.size() && is_among(words[at], {"maxlen", "minid"});
+    if (is_trim && words[at + 1] == "~") {
+      const std::optional<std::string_view> first_id = first_text_in(write_->probe);
+      words_.insert(words_.end(), {first_id ? "MINID" : "MAXLEN", first_id.value_or("0")});
+      is_approximate = true;
+      at += 3;
+    } else if (is_trim) {
+      const std::size_t count = words[at + 1] == "=" && at + 2 < words.size() ? 3 : 2;
+      add_words(words.subspan(at, count));
+      at += count;
+    } else if (resp::is_word(words[at], "limit")) {
+      at += 2;
+    } else if (is_among(words[at], {"nomkstream", "keepref", "delref", "acked"})) {
+      words_.push_back(words[at++]);
+    } else {
+      break;
+    }
+  }
+  const std::optional<std::string_view> id = resp::bulk_of(write_->reply);
+  const bool has_id = id && at < words.size() && words[at].find_first_of("*0123456789") == 0;
+  if ((!has_id && at != words.size()) || (is_approximate && has_among(words_, 2, {"acked"}))) {
+    report(Effect::Kind::Opaque);
+    return;
+  }
+  if (has_id) {
+    words_.push_back(*id);
+    add_words(words.subspan(at + 1));
+  }
+  report_words(Effect::Kind::KeepsExpiry);
+}
+
+void RedisEffects::derive_claim() {
+  const RedisWords words = write_->words;
+  const std::size_t options_at =
+      index_among(words, kClaimIdsAt, {"idle", "time", "retrycount", "force", "justid", "lastid"});
+  words_ = {words[0], words[1], words[2], words[3], "0"};
+  if (!add_ids(write_->reply)) {
+    report(Effect::Kind::Opaque);
+    return;
+  }
+  const bool has_claimed_all = words_.size() == options_at;
+  if (words_.size() > kClaimIdsAt) {
+    const std::int64_t now_ms = probed_time().value_or(write_->unix_ms);
+    std::int64_t time = now_ms;
+    for (std::size_t at = options_at; at < words.size(); ++at) {
+      if (at + 1 == words.size() || !is_among(words[at], {"idle", "time"})) {
+        words_.push_back(words[at]);
+        continue;
+      }
+      // A server takes a time before 1970 or in the future as the present.
+      const auto given = base::leading_number<std::int64_t>(words[at + 1]);
+      time = now_ms;
+      if (given >= 0 && given <= now_ms) {
+        time = resp::is_word(words[at], "idle") ? now_ms - given : given;
+      }
+      ++at;
+    }
+    report_claim(time);
+  }
+  if (!has_claimed_all) {
+    words_.assign(words.begin(), words.end());
+    words_[kClaimIdsAt - 1] = kEndlessIdleTime;
+    report_words(Effect::Kind::KeepsExpiry);
+  }
+}
+
+// The reply has a cursor, the claimed entries, and the ids of deleted ones.
+void RedisEffects::derive_autoclaim() {
+  const RedisWords words = write_->words;
+  words_ = {"XCLAIM", words[1], words[2], words[3], "0"};
+  if (!resp::split_array(write_->reply, parts_) || parts_.size() != 3 || !add_ids(parts_[1]) ||
+      !add_ids(parts_[2])) {
+    report(Effect::Kind::Opaque);
+    return;
+  }
+  if (words_.size() == kClaimIdsAt) {
+    words_.emplace_back("0-0");  // No entry has this id, but the consumer may have been created.
+  }
+  if (has_among(words, kClaimIdsAt, {"justid"})) {
+    words_.emplace_back("JUSTID");
+  }
+  report_claim(probed_time().value_or(write_->unix_ms));
+}
+
+bool RedisEffects::add_ids(std::string_view reply) {
+  resp::ReplyCursor cursor(reply);
+  std::int64_t count = 0;
+  cursor.array(count);
+  for (std::string_view entry; count > 0 && cursor.value(entry); --count) {
+    const std::optional<std::string_view> id = first_text_in(entry);
+    if (!id) {
+      return false;
+    }
+    if (!is_deleted_entry(entry)) {
+      words_.push_back(*id);
+    }
+  }
+  return cursor.is_over();
+}
+
+}  // namespace kvferry::convergence

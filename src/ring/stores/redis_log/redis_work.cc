@@ -1,0 +1,215 @@
+#include "ring/stores/redis_log/redis_work.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/protocol/resp/request_writer.h"
+#include "core/protocol/resp/words.h"
+#include "ring/stores/redis_scripts.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+
+bool CommandList::add_or_merge(std::string_view command) {
+  constexpr std::size_t kMergedSetsMax = 256;
+  constexpr std::string_view kSetHead = "*3\r\n$3\r\nset\r\n";
+  const bool is_set = resp::is_word(command.substr(0, kSetHead.size()), kSetHead);
+  if (!is_set || set_count == 0 || set_count == kMergedSetsMax) {
+    sets_begin = bytes.size();
+    add() += command;
+    set_count = is_set ? 1 : 0;
+    return false;
+  }
+  if (++set_count == 2) {
+    bytes.replace(sets_begin, kSetHead.size(), "*5\r\n$4\r\nMSET\r\n");
+  } else {
+    bytes.replace(sets_begin, bytes.find('$', sets_begin) - sets_begin,
+                  resp::LengthLine('*', 1 + (2 * set_count)).text());
+  }
+  bytes += command.substr(kSetHead.size());
+  return true;
+}
+
+void RedisWork::begin_work(const LogWork& work) {
+  work_ = work;
+  is_idle_ = false;
+}
+
+void RedisWork::clear_work() {
+  reuse(keys_);
+  reuse(buckets_);
+  reuse(results_);
+  commands_.clear();
+  records_.clear();
+}
+
+void RedisWork::end_work() {
+  clear_work();
+  is_idle_ = true;
+  link_.session.release();
+}
+
+std::uint32_t& RedisWork::bucket_of(std::string_view name, std::uint64_t hash) noexcept {
+  for (std::uint64_t at = hash;; ++at) {
+    std::uint32_t& bucket = buckets_[at & (buckets_.size() - 1)];
+    if (bucket == 0 || (keys_[bucket - 1].hash == hash && keys_[bucket - 1].name == name)) {
+      return bucket;
+    }
+  }
+}
+
+std::size_t RedisWork::key_index(std::string_view name) {
+  constexpr std::size_t kBucketsMin = 256;
+  if (2 * keys_.size() >= buckets_.size()) {
+    buckets_.assign(std::max(kBucketsMin, 4 * buckets_.size()), 0);
+    for (std::uint32_t i = 0; i < keys_.size(); ++i) {
+      bucket_of(keys_[i].name, keys_[i].hash) = i + 1;
+    }
+  }
+  const std::uint64_t hash = hash_bytes(name);
+  std::uint32_t& bucket = bucket_of(name, hash);
+  if (bucket == 0) {
+    keys_.push_back({.name = name, .hash = hash});
+    bucket = static_cast<std::uint32_t>(keys_.size());
+  }
+  return bucket - 1;
+}
+
+bool RedisWork::use_database(std::uint32_t database) {
+  if (std::exchange(commands_.database, database) == database) {
+    return false;
+  }
+  link_.append_select(commands_.add(), database);
+  return true;
+}
+
+void RedisWork::add_records(bool reads_old) {
+  for (const Key& key : keys_) {
+    if (reads_old) {
+      append_record_read(records_.add(), key.name, key.hash);
+    }
+    if (!key.stored.is_zero()) {
+      append_record_change(records_.add(), key.name, key.stored);
+    }
+  }
+  if (work_.marks.empty()) {
+    append_command(records_.add(), {"HDEL", kMarksKey, Decimal(work_.slot).text()});
+  } else {
+    append_command(records_.add(), {"HSET", kMarksKey, Decimal(work_.slot).text(), work_.marks});
+  }
+}
+
+bool RedisWork::accept_records(ReplyList replies) {
+  if (const auto error = std::ranges::find_if(replies, is_redis_error); error != replies.end()) {
+    spoil_keys();
+    link_.close_for(*error);
+  } else if (work_.marks.empty()) {
+    link_.slots.erase(work_.slot);
+  } else if (replies.back() == ":1\r\n" && !link_.slots.insert(work_.slot).second) {
+    // The commands may have run on empty keys, whose new versions would then hide the loss.
+    spoil_keys();
+    link_.has_seen_loss = true;
+    link_.session.close(
+        "the key kvf:marks vanished, so the server was flushed or evicts records; flush only "
+        "through the ring, and avoid the allkeys-* eviction policies");
+  }
+  return link_.session.is_open();
+}
+
+void RedisWork::send(std::string_view commands, std::size_t count) {
+  link_.session.reserved().send(commands);
+  unawaited_ += count;
+}
+
+void RedisWork::send_commands() {
+  send(link_.select_data, 1);
+  send(commands_);
+  send(link_.select_versions, 1);
+}
+
+void RedisWork::send_transaction() {
+  send("*1\r\n$5\r\nMULTI\r\n", 1);
+  send_commands();
+  send(records_);
+  send("*1\r\n$4\r\nEXEC\r\n", 1);
+}
+
+void RedisWork::send_forced(std::string_view commands) {
+  std::string arguments;
+  for (const std::string_view word : std::initializer_list<std::string_view>{
+           "EVAL", kForcedCommandsScript, "0", link_.version_db_text}) {
+    append_bulk(arguments, word);
+  }
+  std::int64_t total = 4;
+  resp::ReplyCursor cursor(commands);
+  for (std::string_view command; cursor.value(command);) {
+    std::int64_t count = 0;
+    resp::ReplyCursor(command).array(count);
+    append_bulk(arguments, Decimal(count).text());
+    arguments += command.substr(command.find('\n') + 1);
+    total += 1 + count;
+  }
+  std::string header;
+  append_array_header(header, static_cast<std::size_t>(total));
+  send(header, 1);
+  send(arguments, 0);
+}
+
+void RedisWork::await(StoreChannel::OnReplies done) {
+  link_.session.reserved().expect(std::exchange(unawaited_, 0), {}, std::move(done));
+}
+
+bool RedisWork::take_results(std::string_view reply, std::size_t count) {
+  if (resp::split_array(reply, results_) && results_.size() == count) {
+    return true;
+  }
+  if (!is_redis_error(reply)) {
+    spoil_keys();
+  }
+  link_.close_for(reply);
+  return false;
+}
+
+bool RedisWork::note_abort(ReplyList replies) {
+  bool is_full = false;
+  if (is_redis_error(replies.front()) &&
+      !std::ranges::all_of(replies.last(records_.count + 1), is_redis_error)) {
+    spoil_keys();  // Without MULTI, the commands have run one by one.
+  }
+  for (std::size_t i = 0; i < replies.size() && link_.session.is_open(); ++i) {
+    if (!is_redis_error(replies[i])) {
+      continue;
+    }
+    const std::string cause = cause_of_abort(replies[i]);
+    const auto names = [&cause](std::string_view lower) {
+      return !std::ranges::search(cause, lower, {}, resp::small_letter).empty();
+    };
+    link_.allows_evalsha = link_.allows_evalsha && !names("'evalsha'");
+    link_.allows_mset = link_.allows_mset && (!names("'mset'") || names("number of arguments"));
+    const bool is_own = i < 2 || (i >= 2 + commands_.count && i + 1 < replies.size());
+    if (is_out_of_memory(cause)) {
+      is_full = true;
+    } else if (!note_write_ban(cause) && (is_own || !outage_advice(cause).empty())) {
+      link_.close_for(cause);
+    }
+  }
+  link_.is_full = link_.is_full || is_full;
+  return is_full;
+}
+
+bool RedisWork::note_write_ban(std::string_view reply) {
+  if (is_write_ban(reply)) {
+    link_.write_ban = reply;
+  }
+  return is_write_ban(reply);
+}
+
+void RedisWork::spoil_keys() {
+  for (const Key& key : keys_) {
+    if (!key.stored.is_zero() || key.is_changed) {
+      link_.spoiled_keys.emplace_back(key.name);
+    }
+  }
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,178 @@
+#include "ring/stores/redis_reads.h"
+
+#include <utility>
+
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// The replies of a batch are buffered together, and a client's values may be large.
+constexpr std::size_t kReadsPerBatchMax = 64;
+
+}  // namespace
+
+void RedisReads::inspect(std::span<const std::string> keys, bool with_expiry,
+                         Store::Done<Inspection> done) {
+  if (!with_expiry) {
+    add(Kind::Versions, keys).on_inspected = std::move(done);
+    return;
+  }
+  for (const std::string& key : keys) {
+    commands_in(database_of(key)) += "*2\r\n$11\r\nPEXPIRETIME\r\n";
+    append_bulk(value_commands_, plain_key_of(key));
+  }
+  add(Kind::Expiries, keys).on_inspected = std::move(done);
+}
+
+void RedisReads::read(std::span<const std::string> keys, std::string_view command,
+                      Store::Done<Inspection> done) {
+  if (batch_->reads.size() >= kReadsPerBatchMax) {
+    flush();
+  }
+  commands_in(keys.empty() ? 0 : database_of(keys.front())) += command;
+  if (keys.size() == 1 && has_command_name(command, "get")) {
+    add(Kind::Get, keys).on_inspected = std::move(done);
+    return;
+  }
+  for (const std::string& key : keys) {
+    commands_in(database_of(key)) += "*2\r\n$6\r\nEXISTS\r\n";
+    append_bulk(value_commands_, plain_key_of(key));
+  }
+  add(Kind::Command, keys).on_inspected = std::move(done);
+}
+
+std::string& RedisReads::commands_in(std::uint32_t database, std::size_t count) {
+  if (std::exchange(database_, database) != database || value_command_count_ == 0) {
+    link_.append_select(value_commands_, database);
+    batch_->selects.push_back(value_command_count_++);
+  }
+  value_command_count_ += count;
+  unassigned_count_ += count;
+  return value_commands_;
+}
+
+void RedisReads::query(std::span<const std::string> keys, base::Millis extra_time, OnValues done) {
+  extra_time_ += extra_time;
+  add(Kind::Query, keys).on_values = std::move(done);
+}
+
+RedisReads::Read& RedisReads::add(Kind kind, std::span<const std::string> keys) {
+  for (const std::string& key : keys) {
+    const std::uint64_t hash = hash_bytes(key);
+    batch_->key_hashes.push_back(hash);
+    append_record_read(record_commands_, key, hash);
+  }
+  link_.context.loop.defer(flush_);
+  Read& read = batch_->reads.emplace_back();
+  read.kind = kind;
+  read.key_count = keys.size();
+  read.command_count = std::exchange(unassigned_count_, 0);
+  return read;
+}
+
+void RedisReads::flush() {
+  if (batch_->reads.empty()) {
+    return;
+  }
+  RedisSession& session = link_.session;
+  std::size_t count = batch_->key_hashes.size();
+  session.send(record_commands_);
+  if (value_command_count_ != 0) {
+    batch_->selects.push_back(value_command_count_);
+    session.send(value_commands_);
+    session.send(link_.select_versions);
+    count += 1 + std::exchange(value_command_count_, 0);
+  }
+  recycle(record_commands_);
+  recycle(value_commands_);
+  auto sent = std::exchange(batch_, spare_ ? std::move(spare_) : std::make_unique<Batch>());
+  session.expect(count, std::exchange(extra_time_, base::Millis(0)),
+                 [this, batch = std::move(sent)](Replies replies) mutable {
+                   on_replies(*batch, replies);
+                   batch->reads.clear();
+                   batch->key_hashes.clear();
+                   batch->selects.clear();
+                   spare_ = std::move(batch);
+                 });
+}
+
+void RedisReads::take_records(const Batch& batch, Replies& replies) {
+  versions_.clear();
+  for (const std::uint64_t hash : batch.key_hashes) {
+    versions_.push_back(link_.decode_reply(hash, replies.next()));
+  }
+  values_.clear();
+  auto select = batch.selects.begin();
+  for (std::size_t i = 0; i < replies.all.size(); ++i) {
+    if (i == *select) {
+      link_.accept({.all = replies.all.subspan(i, 1)});
+      ++select;
+    } else {
+      values_.push_back(replies.all[i]);
+    }
+  }
+  replies.all = values_;
+}
+
+void RedisReads::on_replies(Batch& batch, Replies replies) {
+  if (!replies.is_lost) {
+    take_records(batch, replies);
+  }
+  std::size_t first_key = 0;
+  for (Read& read : batch.reads) {
+    Replies own{.is_lost = true};
+    std::span<const Version> versions;
+    if (!replies.is_lost && link_.session.is_open()) {
+      own = {.all = replies.all.first(read.command_count)};
+      replies.all = replies.all.subspan(read.command_count);
+      versions = std::span(versions_).subspan(first_key, read.key_count);
+      first_key += read.key_count;
+    }
+    if (read.kind == Kind::Query) {
+      read.on_values(versions, own);
+    } else {
+      read.on_inspected(own.is_lost ? Inspection{} : inspection_of(read, versions, own));
+    }
+  }
+}
+
+Inspection RedisReads::inspection_of(const Read& read, std::span<const Version> versions,
+                                     Replies replies) {
+  Inspection inspection{.outcome = StoreOutcome::Done};
+  if (read.kind == Kind::Get || read.kind == Kind::Command) {
+    inspection.reply = replies.next();
+  }
+  inspection.keys.reserve(versions.size());
+  for (const Version& version : versions) {
+    inspection.keys.push_back({.version = version});
+  }
+  const bool reports_outage = !outage_advice(inspection.reply).empty();
+  if (read.kind == Kind::Get) {
+    if (reports_outage) {
+      link_.close_for(inspection.reply);
+      return {};
+    }
+    if (is_redis_error(inspection.reply) && !inspection.reply.starts_with("-WRONGTYPE")) {
+      return {.outcome = StoreOutcome::Rejected, .reply = std::move(inspection.reply)};
+    }
+    inspection.keys.front().expiry = inspection.reply == kNullBulk ? kAbsent : kPersistent;
+    return inspection;
+  }
+  for (std::size_t i = 0; i < replies.all.size(); ++i) {
+    const std::optional<std::int64_t> number = resp::integer_of(replies.all[i]);
+    if (!number) {
+      link_.close_for(replies.all[i]);
+      return {};
+    }
+    const Expiry presence = *number == 0 ? kAbsent : kPersistent;
+    inspection.keys[i].expiry = read.kind == Kind::Expiries ? *number : presence;
+  }
+  // A client's script can return any error, so only the node's own commands prove an outage.
+  if (reports_outage) {
+    return {.outcome = StoreOutcome::Rejected, .reply = std::move(inspection.reply)};
+  }
+  return inspection;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,307 @@
+// The store of one Redis or Valkey server, which keeps the records in a database of their own.
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "core/base/number_text.h"
+#include "ring/model/batch.h"
+#include "ring/stores/redis_copy.h"
+#include "ring/stores/redis_identity.h"
+#include "ring/stores/redis_log/redis_apply.h"
+#include "ring/stores/redis_log/redis_execute.h"
+#include "ring/stores/redis_reads.h"
+#include "ring/stores/redis_writes.h"
+#include "ring/stores/resp_text.h"
+#include "ring/stores/scripts/script_installer.h"
+#include "ring/stores/server_store.h"
+#include "ring/stores/values.h"
+
+namespace kvferry::convergence {
+namespace {
+
+class RedisStore final : public ServerStore, private backend::SessionHost {
+ public:
+  RedisStore(const StoreContext& context, const pool::PoolSnapshot& pool, std::size_t index)
+      : flush_(net::Task::Callback::to<&RedisStore::flush>(this)),
+        link_(context, *this, pool, index),
+        reads_(link_, flush_),
+        writes_(link_, flush_),
+        identity_(link_, RedisIdentity::OnOpened::to<&RedisStore::on_opened>(this),
+                  RedisIdentity::OnMeasured::to<&RedisStore::on_measured>(this)),
+        recorder_(context.options, pool.options),
+        installer_(link_, recorder_) {}
+
+  void open(StoreListener& listener) override {
+    listener_ = &listener;
+    link_.session.start();
+  }
+  void close(std::string_view reason) override { link_.session.close(reason); }
+  void update(const StorePlace& place, std::size_t index) override {
+    link_.session.update(session_setup(*place.pool, index));
+    const std::uint32_t databases = std::max(place.pool->options.redis.databases, 1U);
+    if (std::exchange(link_.databases_max, databases) != databases) {
+      close("the pool's number of databases has changed");
+    }
+  }
+  std::string_view write_ban() const noexcept override { return link_.write_ban; }
+  bool is_full() const noexcept override { return link_.is_full; }
+
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
+    if (!admit(keys, false, done)) {
+      return;
+    }
+    if (detail == Detail::WithDigest) {
+      digest_redis_keys(link_, reads_, keys, std::move(done));
+    } else {
+      reads_.inspect(keys, detail == Detail::WithExpiry, std::move(done));
+    }
+  }
+  void read(std::span<const std::string> keys, std::string_view command,
+            Done<Inspection> done) override {
+    if (admit(keys, false, done)) {
+      reads_.read(keys, command, std::move(done));
+    }
+  }
+  void write(const Write& write, Done<Written> done) override {
+    if (!admit(write.keys, true, done)) {
+      return;
+    }
+    if (link_.write_ban.empty()) {
+      link_.note_keys(1);
+      write_guarded(write, std::move(done));
+    } else {
+      reject(
+          Written{.outcome = StoreOutcome::Rejected, .replies = {link_.write_ban}, .is_full = true},
+          std::move(done));
+    }
+  }
+  std::optional<std::string> replay_form(std::string_view command,
+                                         std::string_view reply) const override {
+    if (recorder_.catalog().is_active && !recorder_.is_repeatable(command)) {
+      return std::string(kUnrepeatable);
+    }
+    return redis_replay_form(command, reply);
+  }
+
+  void execute(const LogWork& work, Done<LogExecuted> done) override {
+    if (!admit_work(work, request_, done)) {
+      return;
+    }
+    flush();
+    idle_of(executions_, identity_, recorder_, clock_shift()).start(work, std::move(done));
+  }
+  void apply(const LogWork& work, Done<LogApplied> done) override {
+    if (!admit_work(work, effect_, done)) {
+      return;
+    }
+    flush();
+    idle_of(applications_).start(work, std::move(done));
+  }
+
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
+    if (!admit(std::span(&key, 1), false, done)) {
+      return;
+    }
+    load_redis_item(link_, reads_, key, terms, identity_.format(), std::move(done));
+  }
+  void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
+    if (!admit(std::span(&key, 1), item.is_present(), done)) {
+      return;
+    }
+    link_.note_keys(1);
+    const bool is_string = static_cast<Encoding>(item.value.encoding) == Encoding::String;
+    if (!link_.write_ban.empty()) {
+      reject(StoreOutcome::Rejected, std::move(done));
+    } else if (item.is_present() && (!is_string || link_.is_full)) {
+      install_by_staging(link_, key, item, std::move(done));
+    } else {
+      writes_.install(key, item, std::move(done));
+    }
+  }
+
+  void list(std::uint32_t segment, Done<Listing> done) override {
+    reads_.flush();  // The servers of a pool must agree on the order of listings and inspections.
+    std::string command = "*2\r\n$7\r\nHGETALL\r\n";
+    append_segment_name(command, segment);
+    link_.session.send(command);
+    link_.session.expect(1, {}, [this, finish = std::move(done)](Replies replies) mutable {
+      finish(replies.is_lost ? Listing{} : listing_of(replies.next()));
+    });
+  }
+  /// A cursor is a database, a slash, and the server's cursor.
+  void scan(const std::string& cursor, Done<ScanPage> done) override {
+    const auto database = static_cast<std::uint32_t>(base::leading_number(cursor));
+    append_command(reads_.commands_in(database),
+                   {"SCAN", cursor.empty() ? "0" : cursor.substr(cursor.find('/') + 1), "COUNT",
+                    Decimal(kScanPageKeys).text()});
+    reads_.query({}, {},
+                 [this, database, finish = std::move(done)](std::span<const Version>,
+                                                            Replies replies) mutable {
+                   finish(replies.is_lost ? ScanPage{} : page_of(database, replies.next()));
+                 });
+  }
+
+  void save(std::string_view state, Done<StoreOutcome> done) override {
+    flush();
+    identity_.save(state, std::move(done));
+  }
+  void check_wipe(Done<FlushRefusals> done) override { identity_.check_wipe(std::move(done)); }
+  void wipe(std::string_view state, Done<StoreOutcome> done) override {
+    flush();
+    identity_.wipe(state, std::move(done));
+  }
+
+ private:
+  void on_session_started() override {
+    clock_shift().on_reconnected();
+    identity_.open();
+  }
+  void on_check_due() override {
+    identity_.check();
+    installer_.review(true);
+  }
+  void on_session_closed(std::string_view reason) override {
+    flush();  // What has been collected fails with the connection.
+    listener_->on_store_closed(reason);
+  }
+  void on_opened(StoreOpening opening) {
+    installer_.on_opened();
+    listener_->on_store_opened(std::move(opening));
+  }
+  void on_measured(const StoreFigures& figures, std::int64_t unix_ms, base::Millis error) {
+    if (unix_ms != 0) {
+      note_clock(link_.context, unix_ms, error);
+    }
+    listener_->on_store_measured(figures);
+  }
+
+  /// Claims the databases of keys that are written. If the server lacks one, this closes the store
+  /// and fails the operation, because a transaction would carry on after its SELECT has failed.
+  template <typename Keys, typename Result, typename Name = std::identity>
+  bool admit(const Keys& keys, bool is_write, Done<Result>& done, Name name = {}) {
+    for (const auto& key : keys) {
+      const std::uint32_t database = database_of(std::invoke(name, key));
+      if (!link_.can_hold(database)) {
+        link_.session.expect(0, {}, [this, database, finish = std::move(done)](Replies) mutable {
+          close("the ring uses database " + std::to_string(database) +
+                ", which this store lacks; give all nodes the same `databases` and version_db");
+          finish(Result{StoreOutcome::Failed});
+        });
+        return false;
+      }
+      if (is_write && database != 0) {
+        link_.claim(database);
+      }
+    }
+    return true;
+  }
+  bool admit(const LogRequest& request, Done<LogExecuted>& done) {
+    return admit(request.keys, request.kind != LogRequest::Kind::Read, done);
+  }
+  bool admit(const Effect& effect, Done<LogApplied>& done) {
+    return admit(effect.keys, true, done, &EffectKey::name);
+  }
+  template <typename Element, typename Result>
+  bool admit_work(const LogWork& work, Element& element, Done<Result>& done) {
+    bool is_admitted = true;
+    for (const LogStep& step : work.steps) {
+      if (step.bytes.find(kDatabaseMark) != std::string_view::npos) {
+        for_each_in(step.bytes, element,
+                    [&] { is_admitted = is_admitted && admit(element, done); });
+      }
+    }
+    return is_admitted;
+  }
+
+  ScanPage page_of(std::uint32_t database, std::string_view reply) const {
+    ScanPage page = read_scan_reply(reply);
+    std::erase_if(page.keys, has_database);
+    for (std::string& key : page.keys) {
+      key = key_name(database, key);
+    }
+    const auto next = link_.databases.upper_bound(database);
+    if (!page.cursor.empty()) {
+      page.cursor = std::to_string(database) + "/" + page.cursor;
+    } else if (next != link_.databases.end()) {
+      page.cursor = std::to_string(*next) + "/0";
+    }
+    return page;
+  }
+
+  template <typename Result>
+  void reject(Result rejection, Done<Result> done) {
+    link_.session.expect(
+        0, {}, [result = std::move(rejection), finish = std::move(done)](Replies replies) mutable {
+          finish(replies.is_lost ? Result{StoreOutcome::Failed} : std::move(result));
+        });
+  }
+
+  template <typename Work, typename... Parts>
+  Work& idle_of(std::deque<Work>& all, Parts&... parts) {
+    const auto idle = std::ranges::find_if(all, &Work::is_idle);
+    return idle != all.end() ? *idle : all.emplace_back(link_, parts...);
+  }
+
+  /// A ring with logs accepts scripts that protocol 1 could not replicate.
+  void write_guarded(Write write, Done<Written> done) {
+    std::vector<std::string> commands;
+    if (!write.is_overwrite && recorder_.catalog().is_active) {
+      for (const std::string& command : write.commands) {
+        commands.push_back(recorder_.unordered_form(command, database_of(write.keys.front())));
+      }
+      write.commands = commands;
+    }
+    writes_.write(write, std::move(done));
+  }
+
+  void flush() {
+    reads_.flush();
+    writes_.flush();
+  }
+
+  Listing listing_of(std::string_view reply) {
+    if (!resp::split_words(reply, words_) || words_.size() % 2 != 0) {
+      link_.close_for(reply);
+      return {};
+    }
+    Listing listing{.outcome = StoreOutcome::Done};
+    listing.records.reserve(words_.size() / 2);
+    for (std::size_t i = 0; i < words_.size(); i += 2) {
+      const std::uint64_t key_hash = link_.corrections.empty() ? 0 : hash_bytes(words_[i]);
+      const Version version = link_.decode_record(key_hash, words_[i + 1]);
+      if (!version.is_zero()) {
+        listing.records.push_back({std::string(words_[i]), version});
+      }
+    }
+    if (!link_.session.is_open()) {
+      return {};
+    }
+    return listing;
+  }
+
+  StoreListener* listener_ = nullptr;
+  net::Task flush_;
+  RedisLink link_;
+  RedisReads reads_;
+  RedisWrites writes_;
+  RedisIdentity identity_;
+  mutable RedisRecorder recorder_;  // replay_form() may fill its cache.
+  ScriptInstaller installer_;
+  // Each has as many elements as there have been ranges at work at once.
+  std::deque<RedisExecute> executions_;
+  std::deque<RedisApply> applications_;
+  std::vector<std::string_view> words_;
+  LogRequest request_;
+  Effect effect_;
+};
+
+}  // namespace
+
+std::unique_ptr<ServerStore> make_redis_store(const StoreContext& context,
+                                              const pool::PoolSnapshot& pool, std::size_t index) {
+  return std::make_unique<RedisStore>(context, pool, index);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,253 @@
+#include "ring/stores/ring_time.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <memory>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "core/base/line_end.h"
+#include "core/protocol/memcache/number.h"
+#include "core/protocol/memcache/token_walker.h"
+#include "core/protocol/resp/integer.h"
+#include "core/protocol/resp/reply_cursor.h"
+#include "core/protocol/resp/request_writer.h"
+#include "core/protocol/resp/words.h"
+#include "ring/model/batch.h"
+#include "ring/stores/dialect.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A later time stays as it is, because shifting it could overflow.
+constexpr std::int64_t kShiftedTimeMax = std::numeric_limits<std::int64_t>::max() / 2;
+
+std::int64_t shifted_time(std::int64_t time, std::int64_t shift) noexcept {
+  return time < 0 || time > kShiftedTimeMax ? time : std::max<std::int64_t>(time + shift, 1);
+}
+
+Expiry shifted_expiry(Expiry expiry, std::int64_t seconds) noexcept {
+  return shifted_time(expiry, seconds * kMillisPerSecond);
+}
+
+/// Returns how many units of word `at` make a second if it is an absolute time, and otherwise 0.
+std::int64_t absolute_time_unit(std::span<const std::string_view> words, std::size_t at) {
+  const auto is = [words](std::size_t index, std::string_view name) {
+    return resp::is_word(words[index], name);
+  };
+  const auto has = [words](std::size_t begin, std::size_t end, std::string_view name) {
+    return begin < end && std::ranges::any_of(
+                              words.subspan(begin, end - begin),
+                              [name](auto word) { return resp::is_word(word, name); });
+  };
+  if (is(0, "restore")) {
+    return at == 2 && has(4, words.size(), "absttl") ? kMillisPerSecond : 0;
+  }
+  if (is(0, "xclaim")) {
+    return at > 4 && is(at - 1, "time") ? kMillisPerSecond : 0;
+  }
+  const bool is_option = (is(0, "set") && at > 3) || (is(0, "getex") && at > 2) ||
+                         ((is(0, "hsetex") || is(0, "hgetex")) && at > 2 && !has(2, at, "fields"));
+  if (is_option ? is(at - 1, "exat") : at == 2 && (is(0, "expireat") || is(0, "hexpireat"))) {
+    return 1;
+  }
+  if (is_option ? is(at - 1, "pxat") : at == 2 && (is(0, "pexpireat") || is(0, "hpexpireat"))) {
+    return kMillisPerSecond;
+  }
+  return 0;
+}
+
+std::string shifted_redis_command(std::string_view command, std::int64_t seconds) {
+  std::vector<std::string_view> words;
+  if (!resp::split_words(command, words)) {
+    return std::string(command);
+  }
+  for (std::size_t at = 2; at < words.size(); ++at) {
+    const std::int64_t unit = absolute_time_unit(words, at);
+    if (std::int64_t time = 0; unit != 0 && resp::read_integer(words[at], time) && time > 0) {
+      const std::string shifted = std::to_string(shifted_time(time, seconds * unit));
+      words[at] = shifted;
+      std::string out;
+      resp::append_request(words, out);
+      return out;
+    }
+  }
+  return std::string(command);
+}
+
+/// Returns the exptime in word number `at` of the memcached command `name`, or "".
+std::string_view exptime_in(std::string_view name, std::size_t at, std::string_view word) {
+  constexpr std::array<std::string_view, 4> kStorageCommands = {"set", "add", "replace", "cas"};
+  if (name == "mg" || name == "ms" || name == "ma" || name == "md") {
+    return at > 1 && (word.starts_with('T') || word.starts_with('N')) ? word.substr(1) : "";
+  }
+  const bool is_exptime = (at == 1 && (name == "gat" || name == "gats")) ||
+                          (at == 2 && name == "touch") ||
+                          (at == 3 && std::ranges::count(kStorageCommands, name) != 0);
+  return is_exptime ? word : "";
+}
+
+std::string shifted_memcached_command(std::string_view command, std::int64_t seconds) {
+  memcache::TokenWalker words(base::without_line_end(command.substr(0, command.find('\n') + 1)));
+  const std::string_view name = words.next();
+  std::string out;
+  std::size_t copied = 0;
+  std::size_t at = 1;
+  for (std::string_view word = words.next(); !word.empty(); word = words.next(), ++at) {
+    const std::string_view exptime = exptime_in(name, at, word);
+    std::int32_t time = 0;
+    if (!exptime.empty() && memcache::read_number(exptime, time) && time > kRelativeExptimeMax) {
+      const auto begin = static_cast<std::size_t>(exptime.data() - command.data());
+      out += command.substr(copied, begin - copied);
+      out += std::to_string(std::clamp<std::int64_t>(time + seconds, kRelativeExptimeMax + 1,
+                                                     std::numeric_limits<std::int32_t>::max()));
+      copied = begin + exptime.size();
+    }
+  }
+  out += command.substr(copied);
+  return out;
+}
+
+/// Returns a batch of LogRequest or Effect with `seconds` added to its expiry times.
+template <typename Element>
+std::string shifted_batch(std::string_view bytes, std::int64_t seconds) {
+  std::string out;
+  Element element;
+  for_each_in(bytes, element, [&] {
+    const std::string command = with_shifted_expiry(element.command, seconds);
+    element.command = command;
+    if constexpr (std::is_same_v<Element, Effect>) {
+      for (EffectKey& key : element.keys) {
+        key.expiry = shifted_expiry(key.expiry, seconds);
+      }
+    }
+    Encoder(out).put(element);
+  });
+  return out;
+}
+
+/// A LogWork in a server's time, with the memory to which its steps refer.
+struct ShiftedWork {
+  std::vector<std::string> batches;
+  std::vector<LogStep> steps;
+  LogWork work;
+};
+
+template <typename Element>
+std::unique_ptr<ShiftedWork> shifted_work(const LogWork& work, std::int64_t seconds) {
+  auto shifted = std::make_unique<ShiftedWork>();
+  shifted->batches.reserve(work.steps.size());
+  for (const LogStep& step : work.steps) {
+    shifted->steps.push_back(
+        {shifted->batches.emplace_back(shifted_batch<Element>(step.bytes, seconds)), step.version});
+  }
+  shifted->work = work;
+  shifted->work.steps = shifted->steps;
+  return shifted;
+}
+
+}  // namespace
+
+std::string with_shifted_expiry(std::string_view command, std::int64_t seconds) {
+  return command.starts_with('*') ? shifted_redis_command(command, seconds)
+                                  : shifted_memcached_command(command, seconds);
+}
+
+void inspect_in_ring_time(ServerStore& server, std::span<const std::string> keys, Detail detail,
+                          Store::Done<Inspection> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.inspect(keys, detail, std::move(done));
+    return;
+  }
+  server.inspect(keys, detail, [seconds, finish = std::move(done)](Inspection&& found) mutable {
+    for (KeyState& state : found.keys) {
+      state.expiry = shifted_expiry(state.expiry, -seconds);
+    }
+    finish(std::move(found));
+  });
+}
+
+void write_in_ring_time(ServerStore& server, const Write& write, Store::Done<Written> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.write(write, std::move(done));
+    return;
+  }
+  std::vector<std::string> commands;
+  commands.reserve(write.commands.size());
+  for (const std::string& command : write.commands) {
+    commands.push_back(with_shifted_expiry(command, seconds));
+  }
+  std::vector<Expiry> set_expiry(write.set_expiry.begin(), write.set_expiry.end());
+  for (Expiry& expiry : set_expiry) {
+    expiry = shifted_expiry(expiry, seconds);
+  }
+  Write shifted = write;
+  shifted.commands = commands;
+  shifted.set_expiry = set_expiry;
+  server.write(shifted, [seconds, finish = std::move(done)](Written&& written) mutable {
+    for (Expiry& expiry : written.expiry) {
+      expiry = shifted_expiry(expiry, -seconds);
+    }
+    finish(std::move(written));
+  });
+}
+
+void load_in_ring_time(ServerStore& server, const std::string& key, const LoadTerms& terms,
+                       Store::Done<Loaded> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.load(key, terms, std::move(done));
+    return;
+  }
+  server.load(key, terms, [seconds, finish = std::move(done)](Loaded&& loaded) mutable {
+    loaded.item.expiry = shifted_expiry(loaded.item.expiry, -seconds);
+    finish(std::move(loaded));
+  });
+}
+
+void install_in_ring_time(ServerStore& server, const std::string& key, const Item& item,
+                          Store::Done<StoreOutcome> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0 || item.expiry < 0) [[likely]] {
+    server.install(key, item, std::move(done));
+    return;
+  }
+  Item shifted = item;
+  shifted.expiry = shifted_expiry(item.expiry, seconds);
+  server.install(key, shifted, std::move(done));
+}
+
+void execute_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogExecuted> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.execute(work, std::move(done));
+    return;
+  }
+  std::unique_ptr<ShiftedWork> shifted = shifted_work<LogRequest>(work, seconds);
+  const LogWork& own = shifted->work;
+  server.execute(own, [seconds, kept = std::move(shifted),
+                       finish = std::move(done)](LogExecuted&& executed) mutable {
+    for (LogExecuted::Step& step : executed.steps) {
+      step.effects = shifted_batch<Effect>(step.effects, -seconds);
+    }
+    finish(std::move(executed));
+  });
+}
+
+void apply_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogApplied> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.apply(work, std::move(done));
+    return;
+  }
+  std::unique_ptr<ShiftedWork> shifted = shifted_work<Effect>(work, seconds);
+  const LogWork& own = shifted->work;
+  server.apply(own, [kept = std::move(shifted), finish = std::move(done)](
+                        LogApplied&& applied) mutable { finish(std::move(applied)); });
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,108 @@
+#include "ring/stores/scripts/script_catalog.h"
+
+#include <algorithm>
+
+#include "ring/model/codec.h"
+#include "ring/model/version.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr char kLibrariesFormat = 1;
+/// An upper bound of what the cache charges for a script beyond its body.
+constexpr std::size_t kScriptOverheadBytes = 256;
+
+}  // namespace
+
+void LibrarySet::merge(std::span<const Library> others) {
+  bool is_changed = false;
+  for (const Library& other : others) {
+    const auto own = std::ranges::lower_bound(all_, other.name, {}, &Library::name);
+    if (own == all_.end() || own->name != other.name) {
+      all_.insert(own, other);
+      is_changed = true;
+    } else if (Library::fields(*own) < Library::fields(other)) {
+      *own = other;
+      is_changed = true;
+    }
+  }
+  const auto rank = [](const Library& one) { return std::pair(!one.code.empty(), one.time); };
+  auto deleted = static_cast<std::size_t>(std::ranges::count(all_, std::string(), &Library::code));
+  for (; deleted > kDeletedLibrariesMax; --deleted) {
+    all_.erase(std::ranges::min_element(all_, {}, rank));
+  }
+  if (is_changed) {
+    hash_ = hash_bytes(encode(all_));
+  }
+}
+
+void LibrarySet::change(std::string_view name, std::string_view code, std::uint64_t unix_ms) {
+  const Library* const known = find(name);
+  const Library library{.name = std::string(name),
+                        .time = known == nullptr ? unix_ms : std::max(unix_ms, known->time + 1),
+                        .code = std::string(code)};
+  merge({&library, 1});
+}
+
+const Library* LibrarySet::find(std::string_view name) const {
+  const auto found = std::ranges::lower_bound(all_, name, {}, &Library::name);
+  return found != all_.end() && found->name == name ? &*found : nullptr;
+}
+
+std::string LibrarySet::stored_form() const {
+  return kLibrariesFormat + encode(all_);
+}
+
+bool LibrarySet::merge_stored(std::string_view value) {
+  std::vector<Library> stored;
+  if (!value.starts_with(kLibrariesFormat) || !decode(value.substr(1), stored)) {
+    return false;
+  }
+  merge(stored);
+  return true;
+}
+
+bool ScriptCatalog::add(std::string_view body, bool is_from_peer) {
+  const pool::ScriptDigest digest = pool::ScriptDigest::of(body);
+  const std::lock_guard lock(mutex_);
+  if (cache_.find(digest) != nullptr) {
+    return false;
+  }
+  if (cache_.bytes() + body.size() + kScriptOverheadBytes > pool::ScriptCache::kBytesMaxDefault) {
+    has_overflowed_ = true;
+    if (is_from_peer) {
+      return false;
+    }
+  }
+  if (by_number_.size() >= sweep_size_) {
+    std::erase_if(by_number_, [](const auto& entry) { return entry.second.expired(); });
+    sweep_size_ = 2 * by_number_.size();
+  }
+  // The number comes first, so that no thread finds the script while is_spread() still holds.
+  const std::uint64_t number = ++last_number_;
+  cache_.put(digest, body);
+  by_number_.emplace(number, cache_.find(digest));
+  return true;
+}
+
+void ScriptCatalog::flush() {
+  const std::lock_guard lock(mutex_);
+  cache_.clear();
+  by_number_.clear();
+  has_overflowed_ = false;
+}
+
+std::vector<std::string> ScriptCatalog::page_after(std::uint64_t& cursor) {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> page;
+  auto next = by_number_.upper_bound(cursor);
+  for (std::size_t bytes = 0; next != by_number_.end() && bytes < kScriptPageBytesMax; ++next) {
+    if (const std::shared_ptr<const std::string> body = next->second.lock()) {
+      bytes += page.emplace_back(*body).size() + kScriptOverheadBytes;
+    }
+  }
+  cursor = next == by_number_.end() ? last_number_.load() : next->first - 1;
+  return page;
+}
+
+}  // namespace kvferry::convergence

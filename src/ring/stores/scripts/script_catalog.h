@@ -1,0 +1,119 @@
+// ScriptCatalog: the scripts and function libraries that a node knows.
+//
+// Scripts are a cache, as in a server. They are numbered as they arrive, so that a server or a peer
+// can be sent those that it lacks. Each library has a time, and a deleted one leaves a tombstone,
+// so nodes that merge their libraries in any order end with the same ones.
+//
+// Threads: any for the scripts and the flags; that of the engine for `libraries` and `servers`.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "proxy/pool/redis/script_cache.h"
+
+namespace kvferry::convergence {
+
+/// One round trip carries no further script once it has this many bytes.
+inline constexpr std::size_t kScriptPageBytesMax = std::size_t{512} << 10;
+/// Beyond this number, the oldest tombstones of libraries are dropped.
+inline constexpr std::size_t kDeletedLibrariesMax = 1024;
+
+struct Library {
+  std::string name{};
+  std::uint64_t time = 0;  // In Unix milliseconds; 0 if the library was found in a server.
+  std::string code{};      // It is empty if the library has been deleted.
+
+  static auto fields(auto& self) { return std::tie(self.name, self.time, self.code); }
+};
+
+class LibrarySet {
+ public:
+  /// Keeps the later version of each library.
+  void merge(std::span<const Library> others);
+  /// Records a change that replaces every known version of the library.
+  void change(std::string_view name, std::string_view code, std::uint64_t unix_ms);
+  /// Returns null for an unknown name.
+  const Library* find(std::string_view name) const;
+  const std::vector<Library>& all() const noexcept { return all_; }
+  /// It is equal for equal sets, and 0 for the empty one.
+  std::uint64_t hash() const noexcept { return hash_; }
+
+  /// Returns the value of `kvf:functions`.
+  std::string stored_form() const;
+  /// Merges such a value, or returns false if it has another format.
+  bool merge_stored(std::string_view value);
+
+ private:
+  std::vector<Library> all_;  // Sorted by name.
+  std::uint64_t hash_ = 0;
+};
+
+/// The request and the reply with which two nodes compare their catalogs.
+struct ScriptNews {
+  std::uint64_t cache_id =
+      0;  // It changes when the scripts are lost, and is 0 while none is taken.
+  bool has_overflowed = false;
+  /// A request asks the receiver to install the libraries first, and the reply confirms that.
+  bool is_stored = false;
+  std::uint64_t libraries_hash = 0;
+  std::vector<Library> libraries{};    // Only if the receiver is known to have others.
+  std::vector<std::string> scripts{};  // Only in a request.
+
+  static auto fields(auto& self) {
+    return std::tie(self.cache_id, self.has_overflowed, self.is_stored, self.libraries_hash,
+                    self.libraries, self.scripts);
+  }
+};
+
+class ScriptInstaller;
+
+class ScriptCatalog {
+ public:
+  std::shared_ptr<const std::string> find(const pool::ScriptDigest& digest) {
+    return cache_.find(digest);
+  }
+  /// Returns whether the script is new. One from a peer evicts no other script, because the nodes
+  /// would otherwise pass scripts around forever.
+  bool add(std::string_view body, bool is_from_peer = false);
+  /// Removes all scripts.
+  void flush();
+  std::uint64_t flushes() const noexcept { return cache_.clears(); }
+  /// Whether a script has been evicted or turned away since the last flush.
+  bool has_overflowed() const noexcept { return has_overflowed_; }
+
+  std::uint64_t last_number() const noexcept { return last_number_; }
+  /// Returns the next page of the scripts after number `cursor`, and advances that.
+  std::vector<std::string> page_after(std::uint64_t& cursor);
+  /// Whether every reachable node has all scripts of this one, so that a digest suffices.
+  bool is_spread() const noexcept { return spread_number == last_number_; }
+
+  std::atomic<std::uint64_t> spread_number{0};  // The reachable nodes have the scripts up to it.
+  /// The ring has logs. Until then, libraries are not managed, and scripts run as they are.
+  std::atomic<bool> is_active{false};
+  std::atomic<bool> has_servers{false};      // The store consists of Redis servers.
+  std::atomic<bool> forbids_listing{false};  // They refuse FUNCTION LIST.
+  /// False until the engine has accepted the store, so that a foreign one keeps its libraries.
+  bool may_use_servers = true;
+  LibrarySet libraries;
+  std::vector<ScriptInstaller*> servers;  // Each adds and removes itself.
+
+ private:
+  pool::ScriptCache cache_;
+  std::mutex mutex_;
+  std::map<std::uint64_t, std::weak_ptr<const std::string>> by_number_;
+  std::size_t sweep_size_ = 0;  // At this size, `by_number_` drops the evicted scripts.
+  std::atomic<std::uint64_t> last_number_{0};
+  std::atomic<bool> has_overflowed_{false};
+};
+
+}  // namespace kvferry::convergence

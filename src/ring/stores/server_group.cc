@@ -1,0 +1,147 @@
+#include "ring/stores/server_group.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "core/base/number_text.h"
+#include "ring/stores/resp_text.h"
+#include "ring/stores/ring_time.h"
+
+namespace kvferry::convergence {
+
+static_assert(StoreOutcome::Done < StoreOutcome::Rejected &&
+                  StoreOutcome::Rejected < StoreOutcome::Failed,
+              "the outcome of several parts is their maximum");
+
+ServerGroup::ServerGroup(const StoreContext& context, const StorePlace& place)
+    : layout_(context.options, place), order_(layout_.server_count()) {
+  for (std::size_t i = 0; i < layout_.server_count(); ++i) {
+    if (place.durable != nullptr) {
+      servers_.push_back(make_durable_store(context, place));
+    } else if (place.pool == nullptr) {
+      servers_.push_back(make_embedded_store(context, place));
+    } else if (context.options.is_redis) {
+      servers_.push_back(make_redis_store(context, *place.pool, i));
+    } else {
+      servers_.push_back(make_memcached_store(context, *place.pool, i));
+    }
+  }
+}
+
+template <typename Result>
+ServerGroup::Gathering<Result> ServerGroup::gather(std::size_t server_count, Result initial,
+                                                   Done<Result> done) {
+  Gathering<Result> gathering{std::make_shared<Result>(std::move(initial)),
+                              std::make_shared<CallbackOrder::Operation>()};
+  gathering.operation->server_count = server_count;
+  gathering.operation->finish = [result = gathering.result, finish = std::move(done)]() mutable {
+    finish(std::move(*result));
+  };
+  return gathering;
+}
+
+void ServerGroup::inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) {
+  if (const std::optional<std::size_t> index = server_of_all(layout_, keys)) {
+    inspect_in_ring_time(*servers_[*index], keys, detail, in_turn(*index, std::move(done)));
+    return;
+  }
+  std::vector<std::vector<std::size_t>> positions(servers_.size());
+  std::size_t server_count = 0;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    std::vector<std::size_t>& own = positions[layout_.server_of(keys[i])];
+    server_count += own.empty() ? 1U : 0U;
+    own.push_back(i);
+  }
+  const Gathering<Inspection> whole =
+      gather(server_count,
+             Inspection{.outcome = StoreOutcome::Done, .keys = std::vector<KeyState>(keys.size())},
+             std::move(done));
+  for (std::size_t index = 0; index < servers_.size(); ++index) {
+    std::vector<std::string> own_keys;
+    for (const std::size_t position : positions[index]) {
+      own_keys.push_back(keys[position]);
+    }
+    if (own_keys.empty()) {
+      continue;
+    }
+    inspect_in_ring_time(*servers_[index], own_keys, detail,
+                         [this, index, whole, own = std::move(positions[index])](Inspection part) {
+                           whole.result->outcome = std::max(whole.result->outcome, part.outcome);
+                           if (!part.reply.empty()) {
+                             whole.result->reply = std::move(part.reply);
+                           }
+                           for (std::size_t i = 0; i < part.keys.size(); ++i) {
+                             whole.result->keys[own[i]] = part.keys[i];
+                           }
+                           order_.on_arrival(index, whole.operation);
+                         });
+  }
+}
+
+void ServerGroup::list(std::uint32_t segment, Done<Listing> done) {
+  if (servers_.size() == 1) {
+    servers_.front()->list(segment, std::move(done));
+    return;
+  }
+  const Gathering<Listing> whole =
+      gather(servers_.size(), Listing{.outcome = StoreOutcome::Done}, std::move(done));
+  for (std::size_t index = 0; index < servers_.size(); ++index) {
+    servers_[index]->list(segment, [this, index, whole](const Listing& part) {
+      whole.result->outcome = std::max(whole.result->outcome, part.outcome);
+      std::ranges::copy_if(
+          part.records, std::back_inserter(whole.result->records),
+          [&](const Record& record) { return layout_.server_of(record.key) == index; });
+      order_.on_arrival(index, whole.operation);
+    });
+  }
+}
+
+// A cursor is the index of a server, a colon, and that server's cursor.
+void ServerGroup::scan(const std::string& cursor, Done<ScanPage> done) {
+  const std::size_t index =
+      std::min<std::size_t>(base::leading_number(cursor), servers_.size() - 1);
+  servers_[index]->scan(cursor.substr(cursor.find(':') + 1),
+                        [this, index, finish = std::move(done)](ScanPage page) mutable {
+                          std::erase_if(page.keys, [&](const std::string& key) {
+                            return layout_.server_of(key) != index;
+                          });
+                          const std::size_t next = page.cursor.empty() ? index + 1 : index;
+                          if (page.outcome == StoreOutcome::Done && next < servers_.size()) {
+                            page.cursor = std::to_string(next) + ":" + page.cursor;
+                          }
+                          finish(std::move(page));
+                        });
+}
+
+void ServerGroup::check_wipe(Done<FlushRefusals> done) {
+  const Gathering<FlushRefusals> whole =
+      gather(servers_.size(), FlushRefusals{.outcome = StoreOutcome::Done}, std::move(done));
+  for (std::size_t index = 0; index < servers_.size(); ++index) {
+    servers_[index]->check_wipe([this, index, whole](const FlushRefusals& part) {
+      FlushRefusals& all = *whole.result;
+      all.outcome = std::max(all.outcome, part.outcome);
+      all.any = all.any.empty() ? part.any : all.any;
+      all.flushall = all.flushall.empty() ? part.flushall : all.flushall;
+      order_.on_arrival(index, whole.operation);
+    });
+  }
+}
+
+void ServerGroup::save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done) {
+  const Gathering<StoreOutcome> whole =
+      gather(servers_.size(), StoreOutcome::Done, std::move(done));
+  for (std::size_t index = 0; index < servers_.size(); ++index) {
+    Done<StoreOutcome> on_part = [this, index, whole](StoreOutcome part) {
+      *whole.result = std::max(*whole.result, part);
+      order_.on_arrival(index, whole.operation);
+    };
+    if (wipes) {
+      servers_[index]->wipe(states[index], std::move(on_part));
+    } else {
+      servers_[index]->save(states[index], std::move(on_part));
+    }
+  }
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,136 @@
+// ServerStore: the Store of one server, or of the embedded store, as a part of a node's store.
+//
+// It keeps the contract of Store, except that its operations may be called only while it is open,
+// and that its expiry times follow the server's own clock (see ring_time.h).
+//
+// A Store holds data together with one version for each key. Its callbacks run once, after their
+// call has returned, or never if it is destroyed first. The ring's clock is this machine's Unix
+// time plus a correction that aligns it with other nodes.
+//
+// Threads: that of the engine, which versions and repairs the replicas of this node.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+
+#include "proxy/backend/server_session.h"
+#include "ring/stores/channel.h"
+#include "ring/stores/clock_shift.h"
+#include "ring/stores/node_store.h"
+
+namespace kvferry::convergence {
+
+inline constexpr std::int64_t kMillisPerSecond = 1'000;
+
+template <typename Clock>
+std::int64_t millis_on() noexcept {
+  return std::chrono::floor<base::Millis>(Clock::now().time_since_epoch()).count();
+}
+
+/// What every part of a node's store is made with.
+struct StoreContext {
+  net::Loop& loop;
+  call::CallPool& calls;
+  base::Log& log;
+  NodeStoreOptions options{};
+  std::int64_t clock_correction_ms = 0;  // The ring's clock minus this machine's.
+
+  std::int64_t ring_unix_ms() const noexcept {
+    return millis_on<std::chrono::system_clock>() + clock_correction_ms;
+  }
+  /// Returns the ring's clock minus the steady clock, which changes only when a clock is adjusted.
+  std::int64_t ring_base_ms() const noexcept {
+    return ring_unix_ms() - millis_on<std::chrono::steady_clock>();
+  }
+  /// See LoadTerms. The result is 0 if there is no limit.
+  std::uint64_t value_limit(bool is_for_log) const noexcept {
+    return is_for_log ? kCopiedValueBytesMax : options.value_bytes_max;
+  }
+  bool exceeds_value_limit(std::uint64_t bytes, bool is_for_log) const noexcept {
+    return value_limit(is_for_log) != 0 && bytes > value_limit(is_for_log);
+  }
+};
+
+inline constexpr std::string_view kStoreLogModule = "convergence";
+
+/// The number of keys that scan() aims at for one page.
+inline constexpr std::size_t kScanPageKeys = 512;
+
+inline constexpr base::Millis kStoreReconnectMin{50};
+inline constexpr base::Millis kStoreReconnectMax{500};
+/// The replies of one group of commands are held in memory together.
+inline constexpr std::size_t kStoreGroupBytesMax = std::size_t{2} << 30;
+
+class ServerStore : public Store {
+ public:
+  void erase(const std::string& key, Done<StoreOutcome> done) final {
+    install(key, Item{}, std::move(done));
+  }
+  /// Runs the query's command with read().
+  void browse(const KeyQuery& query, Done<Browsed> done) override;
+  /// Fails the outstanding operations, and opens again later.
+  virtual void close(std::string_view reason) = 0;
+  /// Applies new settings that move no key. This part is server number `index` of `place`.
+  virtual void update(const StorePlace& place, std::size_t index) = 0;
+  /// Returns the error with which a read-only server refuses all writes, or "".
+  virtual std::string_view write_ban() const noexcept { return {}; }
+  /// Whether the server is known to have no memory left.
+  virtual bool is_full() const noexcept { return false; }
+
+  ClockShift& clock_shift() noexcept { return clock_shift_; }
+
+ protected:
+  /// Notes that the server's clock shows `unix_ms` now, give or take `error`.
+  void note_clock(const StoreContext& context, std::int64_t unix_ms, base::Millis error) noexcept {
+    clock_shift_.on_store_reading(
+        {.base_ms = unix_ms - millis_on<std::chrono::steady_clock>(), .error = error},
+        context.ring_base_ms());
+  }
+  /// The same for a store in this process.
+  void note_own_clock(const StoreContext& context) noexcept {
+    note_clock(context, millis_on<std::chrono::system_clock>(), {});
+  }
+
+ private:
+  ClockShift clock_shift_;
+};
+
+/// Returns the time for which a reply has been outstanding, which bounds the age of its content.
+inline base::Millis time_since(base::SteadyTime sent_at) noexcept {
+  return std::chrono::ceil<base::Millis>(std::chrono::steady_clock::now() - sent_at);
+}
+
+/// Returns the connection settings for server `index`, which must be one of the pool's servers.
+inline backend::SessionSetup session_setup(const pool::PoolSnapshot& pool, std::size_t index) {
+  const backend::PoolOptions& options = pool.options;
+  const bool is_redis = options.protocol == backend::Protocol::Redis;
+  return {
+      .endpoint = {index < pool.addresses.size() ? pool.addresses[index] : net::Address(),
+                   pool.tls_of(index), options.servers[index].host,
+                   is_redis ? backend::redis_greeting(pool.login_of(index), resp::Version::Two, 0)
+                            : backend::Greeting(),
+                   options.protocol},
+      .opening_timeout =
+          std::max(options.connect_timeout, options.timeout.value_or(base::Millis(0))),
+      .timeout = options.timeout,
+      .backoff_min = kStoreReconnectMin,
+      .backoff_max = kStoreReconnectMax,
+      .input_bytes_max = kStoreGroupBytesMax};
+}
+
+// `context` outlives the store that these return.
+std::unique_ptr<ServerStore> make_redis_store(const StoreContext& context,
+                                              const pool::PoolSnapshot& pool, std::size_t index);
+std::unique_ptr<ServerStore> make_memcached_store(const StoreContext& context,
+                                                  const pool::PoolSnapshot& pool,
+                                                  std::size_t index);
+std::unique_ptr<ServerStore> make_embedded_store(const StoreContext& context,
+                                                 const StorePlace& place);
+std::unique_ptr<ServerStore> make_durable_store(const StoreContext& context,
+                                                const StorePlace& place);
+
+}  // namespace kvferry::convergence

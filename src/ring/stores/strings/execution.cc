@@ -1,0 +1,181 @@
+#include "ring/stores/strings/execution.h"
+
+#include <algorithm>
+
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/resp/reply_cursor.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Whether the request's key is only a stand-in. The store itself refuses a script.
+bool needs_no_key(std::string_view text) {
+  std::vector<std::string_view> words;
+  if (!resp::split_words(text, words) || words.empty()) {
+    return false;
+  }
+  const redis::Command& command = *redis::resolve(words).command;
+  return command.key_rule == redis::KeyRule::Script ||
+         (command.key_rule == redis::KeyRule::None && !command.is_write());
+}
+
+}  // namespace
+
+StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms,
+                                 Refusals refusals)
+    : work_(work), refusals_(std::move(refusals)), planner_(is_redis, now_ms) {
+  result_.steps.resize(work.steps.size());
+}
+
+CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
+  if (const auto refusal = refusals_.find(at.number()); refusal != refusals_.end()) {
+    return {.error = refusal->second};
+  }
+  const LogRequest& request = at.element();
+  const Dialect& dialect = planner_.dialect();
+  const bool is_write = request.kind != LogRequest::Kind::Read;
+  const auto is_storable = [&dialect](std::string_view key) { return dialect.can_store(key); };
+  if (request.keys.empty() || !std::ranges::all_of(request.keys, is_storable)) {
+    return planner_.is_redis() && needs_no_key(request.command)
+               ? planner_.plan(request.command, std::nullopt, false)
+               : CommandPlan{.error = dialect.error_of(Refusal::BadKey)};
+  }
+  std::optional<std::uint64_t> cas;
+  if (request.kind == LogRequest::Kind::Update && !planner_.is_redis()) {
+    cas = items.find_record(request.keys.front()).value_or(TableEntry{}).cas;
+  }
+  return planner_.plan(request.command, cas, is_write);
+}
+
+void StringExecution::rehearse(const LogRequest& request, const CommandPlan& plan,
+                               Items& items) const {
+  if (!plan.error.empty()) {
+    return;
+  }
+  if (plan.probes_before()) {
+    items.probe(request.keys.front(), false, kAbsent);
+  }
+  items.run(planner_.command());
+  for (const std::string_view key : request.keys) {
+    if (plan.probes_after() && plan.writes(key)) {
+      items.probe(key, plan.change == CommandPlan::Change::Computes, plan.expiry);
+    }
+  }
+}
+
+void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& items) {
+  const Dialect& dialect = planner_.dialect();
+  const LogRequest& request = at.element();
+  Encoder replies(result_.steps[at.step()].replies);
+  if (!plan.error.empty()) {
+    result_.is_full = result_.is_full || reports_full_store(plan.error) ||
+                      plan.error.find(": OOM ") != std::string_view::npos;
+    replies.put(plan.error);
+    return;
+  }
+  const Expiry before =
+      plan.probes_before() ? items.probe(request.keys.front(), false, kAbsent).expiry : kPersistent;
+  const std::string_view reply = items.run(planner_.command());
+  std::uint64_t cas = kInitialCas;
+  if (planner_.is_redis()) {
+    replies.put(reply);
+  } else {
+    if (dialect.has_changed_item(plan.notes, reply)) {
+      cas = cas_after(at.version(), at.number());
+    } else if (plan.notes.returns_cas || plan.change == CommandPlan::Change::Touches) {
+      cas = items.find_record(request.keys.front()).value_or(TableEntry{}).cas;
+    }
+    replies.put(memcached_client_reply(plan.notes, reply, cas, text_));
+  }
+  if (plan.change == CommandPlan::Change::None) {
+    return;
+  }
+  if (!planner_.proves_change(plan, reply)) {
+    result_.is_full = result_.is_full || reports_full_store(reply);
+    return;
+  }
+  effect_.keys.resize(1);
+  for (const std::string_view key : request.keys) {
+    if (!plan.writes(key)) {
+      continue;
+    }
+    const Probed after =
+        plan.probes_after()
+            ? items.probe(key, plan.change == CommandPlan::Change::Computes, plan.expiry)
+            : Probed{.expiry = plan.expiry};
+    effect_.kind = Effect::Kind::Overwrite;
+    effect_.keys.front() = {.name = key, .expiry = before};
+    effect_.command = request.command;
+    if (plan.change == CommandPlan::Change::Repeats || describe_change(plan, after, reply)) {
+      record_change(at, {at.version(), cas, expiry_seconds_of(after.expiry)}, items);
+    }
+  }
+}
+
+bool StringExecution::describe_change(const CommandPlan& plan, const Probed& after,
+                                      std::string_view reply) {
+  using enum CommandPlan::Change;
+  const Dialect& dialect = planner_.dialect();
+  const EffectKey& key = effect_.keys.front();
+  const bool has_won = plan.change == Touches && !planner_.is_redis() && has_won_lease(reply);
+  const bool is_idle_edit = plan.change == Edits && plan.value.empty() && planner_.is_redis();
+  if (after.expiry == key.expiry && (is_idle_edit || (plan.change == Touches && !has_won))) {
+    return false;
+  }
+  text_.clear();
+  if (plan.change == Deletes || after.expiry == kAbsent) {
+    dialect.append_delete(text_, key.name);
+  } else if (plan.change == Computes) {
+    dialect.append_set(text_, key.name, after);
+  } else if (plan.change == Stores) {
+    dialect.append_set(text_, key.name,
+                       {.expiry = after.expiry, .flags = plan.flags, .bytes = plan.value});
+  } else if (plan.change == Edits) {
+    describe_edit(plan, after, reply);
+  } else if (has_won) {
+    effect_.kind = Effect::Kind::Update;
+    append_memcached_lease(text_, key.name, key.expiry == kAbsent, after.expiry);
+  } else {
+    effect_.kind = Effect::Kind::Update;
+    dialect.append_expiry(text_, key.name, after.expiry);
+  }
+  effect_.command = text_;
+  return true;
+}
+
+void StringExecution::describe_edit(const CommandPlan& plan, const Probed& after,
+                                    std::string_view reply) {
+  EffectKey& key = effect_.keys.front();
+  // An edit keeps the expiry, so another one shows that the old item ended just before it.
+  if (key.expiry != after.expiry && (planner_.is_redis() || plan.notes.may_create_item)) {
+    key.expiry = kAbsent;
+  }
+  // So does the length of the result, if making room for it has evicted the old item.
+  if (plan.appends && after.expiry == kPersistent &&
+      resp::integer_of(reply) == std::ssize(plan.value)) {
+    key.expiry = kAbsent;
+  }
+  if (planner_.is_redis()) {
+    effect_.kind = key.expiry == kAbsent ? Effect::Kind::Update : Effect::Kind::KeepsExpiry;
+    text_ = effect_.command;
+  } else if (key.expiry == kAbsent) {
+    planner_.dialect().append_set(
+        text_, key.name, {.expiry = after.expiry, .flags = plan.flags, .bytes = plan.value});
+  } else {
+    effect_.kind = Effect::Kind::KeepsExpiry;
+    append_memcached_join(text_, key.name, plan.value, plan.prepends);
+  }
+}
+
+void StringExecution::record_change(const Cursor& at, const TableEntry& entry, Items& items) {
+  EffectKey& key = effect_.keys.front();
+  key.version = items.swap_record(key.name, entry).value_or(TableEntry{}).version;
+  if (!planner_.is_redis()) {
+    effect_.note = {reinterpret_cast<const char*>(&entry.cas), sizeof(entry.cas)};
+  } else {
+    effect_.note = at.element().is_joined || at.element().keys.size() > 1 ? kJoinedNote : "";
+  }
+  Encoder(result_.steps[at.step()].effects).put(effect_);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,67 @@
+// StringExecution: runs the requests of one Store::execute() on a store of strings, and derives
+// their effects.
+//
+// Lifetime: the steps of the work must outlive it.
+// Threads:  one at a time.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "ring/stores/strings/command_plan.h"
+#include "ring/stores/strings/refusals.h"
+
+namespace kvferry::convergence {
+
+class StringExecution {
+ public:
+  using Cursor = StepCursor<LogRequest>;
+
+  /// `now_ms` is the store's Unix time.
+  StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms, Refusals refusals = {});
+
+  /// Runs all requests on a store that answers at once. `admit(cursor)` returns false to abandon
+  /// the work.
+  template <typename Admit>
+  void run_all(Items& items, Admit admit) {
+    Cursor ahead(work_.steps);
+    for (Cursor at(work_.steps); at.next();) {
+      if (at.number() % kLookaheadKeys == 0) {
+        ahead.prefetch(items, !work_.marks.empty() || !planner_.is_redis());
+      }
+      const CommandPlan planned = plan(at, items);
+      if (!admit(at)) {
+        return;
+      }
+      run(at, planned, items);
+    }
+  }
+
+  /// Plans the next request. It uses only the records of `items`.
+  CommandPlan plan(const Cursor& at, Items& items);
+  /// Makes all the calls of Items::run() and Items::probe() that run() may make for the request
+  /// that was planned last, and ignores their results.
+  void rehearse(const LogRequest& request, const CommandPlan& plan, Items& items) const;
+  /// Runs the request that was planned last, or an earlier one if `items` replays its rehearsal.
+  void run(const Cursor& at, const CommandPlan& plan, Items& items);
+
+  LogExecuted take_result() noexcept { return std::move(result_); }
+
+ private:
+  /// These fill in `effect_`, whose key has its expiry from before. The first returns false if
+  /// nothing has changed.
+  bool describe_change(const CommandPlan& plan, const Probed& after, std::string_view reply);
+  void describe_edit(const CommandPlan& plan, const Probed& after, std::string_view reply);
+  void record_change(const Cursor& at, const TableEntry& entry, Items& items);
+
+  const LogWork work_;
+  const Refusals refusals_;
+  CommandPlanner planner_;
+  LogExecuted result_{.outcome = StoreOutcome::Done};
+  Effect effect_;
+  std::string text_;
+};
+
+}  // namespace kvferry::convergence

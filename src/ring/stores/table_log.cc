@@ -1,0 +1,319 @@
+// The operations of a TableStore for a range's log.
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "ring/stores/strings/application.h"
+#include "ring/stores/strings/execution.h"
+#include "ring/stores/table_store.h"
+
+namespace kvferry::convergence {
+namespace {
+
+bool writes_key(const LogRequest& request, std::string_view /*key*/) noexcept {
+  return request.kind != LogRequest::Kind::Read;
+}
+bool writes_key(const Effect& /*effect*/, const EffectKey& key) noexcept {
+  return key.is_written;
+}
+
+template <typename Element>
+std::uint64_t new_record_bytes(const VersionTable& table, const Element& element) {
+  std::uint64_t bytes = 0;
+  for (const auto& key : element.keys) {
+    if (writes_key(element, key) && !table.find(key_name(key))) {
+      bytes += VersionTable::cost_of(key_name(key));
+    }
+  }
+  return bytes;
+}
+
+/// The room that a version table has for the new records of one operation.
+class TableRoom {
+ public:
+  TableRoom(const VersionTable& table, std::uint64_t bytes, const LogWork& work)
+      : table_(table), bytes_(bytes) {
+    std::uint64_t work_bytes = 0;
+    for (const LogStep& step : work.steps) {
+      work_bytes += step.bytes.size();
+    }
+    // Even if each byte of the work were a key, it would fit.
+    is_ample_ = work_bytes * VersionTable::cost_of(" ") <= bytes;
+  }
+
+  template <typename Element>
+  bool fits(const LogWork& work) const {
+    std::uint64_t bytes = 0;
+    for (StepCursor<Element> at(work.steps); !is_ample_ && at.next();) {
+      bytes += new_record_bytes(table_, at.element());
+    }
+    return bytes <= bytes_;
+  }
+  /// Takes the room for each request in turn, and refuses those for which none is left.
+  Refusals admit(const LogWork& work, const Dialect& dialect) {
+    if (is_ample_ || !work.is_forced) {
+      return {};
+    }
+    return find_refusals(work.steps, [&](const StepCursor<LogRequest>& at) {
+      const std::uint64_t bytes = new_record_bytes(table_, at.element());
+      if (bytes > bytes_) {
+        return dialect.error_of(Refusal::TableFull);
+      }
+      bytes_ -= bytes;
+      return std::string_view();
+    });
+  }
+
+ private:
+  const VersionTable& table_;
+  std::uint64_t bytes_;
+  bool is_ample_ = false;
+};
+
+}  // namespace
+
+/// The items behind the channel. Calls first collect commands, and after replay() the same calls
+/// receive their replies.
+class TableStore::Pipeline final : public Items {
+ public:
+  explicit Pipeline(TableStore& store) noexcept : store_(store) {}
+  virtual ~Pipeline() = default;
+
+  void collect() noexcept {
+    is_replaying_ = false;
+    count_ = 0;
+  }
+  std::size_t count() const noexcept { return count_; }
+  void replay(Replies replies) noexcept {
+    is_replaying_ = true;
+    replies_ = replies;
+  }
+  bool is_lost() const noexcept { return replies_.is_lost; }
+
+  /// Makes lost work look as if it had not run, and its keys had been evicted.
+  template <typename Element>
+  void undo(const LogWork& work) {
+    for (; !replaced_.empty(); replaced_.pop_back()) {
+      const auto& [key, entry] = replaced_.back();
+      if (entry && store_.table_.find(key)) {
+        store_.table_.put(key, *entry);
+      } else {
+        store_.table_.erase(key);
+      }
+    }
+    for (StepCursor<Element> at(work.steps); at.next();) {
+      for (const auto& key : at.element().keys) {
+        if (writes_key(at.element(), key) && store_.dialect_.can_store(key_name(key))) {
+          store_.unsettled_keys_.emplace_back(key_name(key));
+        }
+      }
+    }
+  }
+
+  std::string_view run(const StoreCommand& command) override {
+    if (!is_replaying_) {
+      store_.commands_ += command.text;
+      ++count_;
+    }
+    return is_replaying_ && !is_lost() ? replies_.next() : "\r\n";
+  }
+  Probed probe(std::string_view key, bool with_value, Expiry expected) override {
+    if (is_replaying_) {
+      return store_.take_probe(key, with_value, replies_, expected);
+    }
+    count_ += store_.append_probe(key, with_value);
+    return {};
+  }
+  std::optional<TableEntry> find_record(std::string_view key) override {
+    return store_.table_.find(key);
+  }
+  std::optional<TableEntry> swap_record(std::string_view key, const TableEntry& entry) override {
+    return replaced_.emplace_back(key, store_.table_.put(key, entry)).second;
+  }
+  void prefetch(std::span<const std::string_view> keys, bool /*with_records*/) override {
+    store_.table_.prefetch(keys);
+  }
+
+ private:
+  TableStore& store_;
+  bool is_replaying_ = false;
+  std::size_t count_ = 0;
+  Replies replies_;
+  std::vector<std::pair<std::string_view, std::optional<TableEntry>>> replaced_;
+};
+
+/// One execute() through the channel. It takes a further round for each CAS condition that depends
+/// on an earlier reply.
+class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
+ public:
+  Rounds(TableStore& store, const LogWork& work, Refusals refusals, Done<LogExecuted> done)
+      : store_(store),
+        work_(work),
+        done_(std::move(done)),
+        pipeline_(store),
+        execution_(work, store.context_.options.is_redis, store.unix_ms(), std::move(refusals)),
+        unsent_(work.steps),
+        answered_(work.steps),
+        has_unsent_(unsent_.next()) {}
+
+  void send() {
+    collect();
+    StoreChannel::OnReplies done = [self = shared_from_this()](Replies replies) {
+      self->on_replies(replies);
+    };
+    if (holds_gate_) {
+      store_.send_past_gate(pipeline_.count(), std::move(done));
+    } else {
+      holds_gate_ = has_unsent_;
+      store_.send_commands(pipeline_.count(), std::move(done), holds_gate_);
+    }
+  }
+
+ private:
+  struct Sent {
+    CommandPlan plan;
+    std::size_t first_reply = 0;
+  };
+
+  void collect() {
+    pipeline_.collect();
+    sent_.clear();
+    changing_.clear();
+    for (; has_unsent_; has_unsent_ = unsent_.next()) {
+      const LogRequest& request = unsent_.element();
+      const CommandPlan plan = execution_.plan(unsent_, pipeline_);
+      if (plan.notes.may_change_item || plan.notes.may_create_item) {
+        // A condition that fails now fails later too, because no client knows the new CAS values.
+        const std::uint64_t hash = hash_bytes(request.keys.front());
+        if (plan.notes.matches_cas && std::ranges::count(changing_, hash) != 0) {
+          return;
+        }
+        changing_.push_back(hash);
+      }
+      sent_.push_back({plan, pipeline_.count()});
+      execution_.rehearse(request, plan, pipeline_);
+    }
+  }
+
+  void on_replies(Replies replies) {
+    pipeline_.replay(replies);
+    for (std::size_t i = 0; i < sent_.size() && !pipeline_.is_lost() && answered_.next(); ++i) {
+      pipeline_.replay({.all = replies.all.subspan(sent_[i].first_reply)});
+      execution_.run(answered_, sent_[i].plan, pipeline_);
+    }
+    if (pipeline_.is_lost()) {
+      pipeline_.undo<LogRequest>(work_);
+    } else if (has_unsent_) {
+      send();
+      return;
+    } else if (!work_.marks.empty()) {
+      store_.set_marks(work_);
+    }
+    done_(pipeline_.is_lost() ? LogExecuted{} : execution_.take_result());
+    if (holds_gate_) {
+      store_.gate_.release(store_.channel(), pipeline_.is_lost());
+    }
+  }
+
+  TableStore& store_;
+  const LogWork work_;
+  Done<LogExecuted> done_;
+  Pipeline pipeline_;
+  StringExecution execution_;
+  StringExecution::Cursor unsent_;
+  StringExecution::Cursor answered_;
+  bool has_unsent_;
+  bool holds_gate_ = false;
+  std::vector<Sent> sent_;
+  std::vector<std::uint64_t> changing_;  // The hashes of the keys that this round may change.
+};
+
+std::uint64_t TableStore::table_room_bytes() const noexcept {
+  if (table_bytes_max_ == 0) {
+    return std::numeric_limits<std::uint64_t>::max();
+  }
+  return table_bytes_max_ - std::min(table_bytes_max_, table_.bytes() + reserved_bytes_);
+}
+
+void TableStore::set_marks(const LogWork& work) {
+  if (work.marks.empty()) {
+    marks_.erase(work.slot);
+  } else {
+    marks_[work.slot] = work.marks;
+  }
+}
+
+void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
+  TableRoom room(table_, table_room_bytes(), work);
+  if (!work.is_forced && !room.fits<LogRequest>(work)) {
+    answer_later(LogExecuted{.outcome = StoreOutcome::Rejected, .is_full = true}, std::move(done));
+    return;
+  }
+  Items* const items = gate_.is_held() ? nullptr : direct_items(finished_groups_);
+  if (items == nullptr) {
+    std::make_shared<Rounds>(*this, work, room.admit(work, dialect_), std::move(done))->send();
+    return;
+  }
+  StringExecution execution(work, context_.options.is_redis, unix_ms(), room.admit(work, dialect_));
+  execution.run_all(*items, [](const StringExecution::Cursor& /*at*/) { return true; });
+  items->set_isolated(false);
+  if (!work.marks.empty()) {
+    set_marks(work);
+  }
+  answer_later(execution.take_result(), std::move(done));
+}
+
+void TableStore::apply(const LogWork& work, Done<LogApplied> done) {
+  if (!work.is_forced && !TableRoom(table_, table_room_bytes(), work).fits<Effect>(work)) {
+    answer_later(LogApplied{.outcome = StoreOutcome::Rejected}, std::move(done));
+    return;
+  }
+  StringApplication application(work, context_.options.is_redis, unix_ms());
+  if (Items* const items = gate_.is_held() ? nullptr : direct_items(finished_groups_)) {
+    LogApplied applied = application.run(*items);
+    application.discard_missed(*items);
+    items->set_isolated(false);
+    set_marks(work);
+    answer_later(std::move(applied), std::move(done));
+    return;
+  }
+  Pipeline pipeline(*this);
+  // No other operation may see what a missed edit leaves behind. A failed overwrite leaves nothing.
+  const bool is_exclusive = !application.rehearse(pipeline);
+  send_commands(
+      pipeline.count(),
+      [this, work, is_exclusive, finish = std::move(done)](Replies replies) mutable {
+        LogApplied applied = on_applied(work, replies);
+        const bool is_lost = applied.outcome == StoreOutcome::Failed;
+        finish(std::move(applied));
+        if (is_exclusive) {
+          gate_.release(channel(), is_lost);
+        }
+      },
+      is_exclusive);
+}
+
+LogApplied TableStore::on_applied(const LogWork& work, Replies replies) {
+  StringApplication application(work, context_.options.is_redis, unix_ms());
+  Pipeline pipeline(*this);
+  pipeline.replay(replies);
+  LogApplied applied = replies.is_lost ? LogApplied{} : application.run(pipeline);
+  if (pipeline.is_lost()) {
+    pipeline.undo<Effect>(work);
+    return {};
+  }
+  set_marks(work);
+  if (const auto& missed = application.missed_keys(); !missed.empty()) {
+    pipeline.collect();
+    application.discard_missed(pipeline);
+    send_past_gate(pipeline.count(), [this, keys = std::vector<std::string>(
+                                                missed.begin(), missed.end())](Replies last) {
+      if (last.is_lost) {
+        unsettled_keys_.insert(unsettled_keys_.end(), keys.begin(), keys.end());
+      }
+    });
+  }
+  return applied;
+}
+
+}  // namespace kvferry::convergence

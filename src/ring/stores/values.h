@@ -1,0 +1,52 @@
+// The encodings in which values travel between stores, and digests of their logical content.
+//
+// Errors:  values come from peers, so the functions accept any bytes.
+// Threads: pure functions.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "ring/model/store.h"
+
+namespace kvferry::convergence {
+
+/// The values of Value::encoding, which are part of the peer protocol. List, Set, Hash and
+/// SortedSet are RESP2 arrays of bulk strings, as the command in parentheses returns them.
+enum class Encoding : std::uint8_t {
+  String = 0,
+  Dump = 1,       // The payload of DUMP.
+  List = 2,       // Elements (LRANGE).
+  Set = 3,        // Members (SMEMBERS).
+  Hash = 4,       // Fields and values in turn (HGETALL).
+  SortedSet = 5,  // Members and scores in turn (ZRANGE WITHSCORES).
+};
+
+/// The format's version (2 bytes) and a checksum end every payload of DUMP.
+inline constexpr std::size_t kDumpFooterBytes = 10;
+
+/// Returns the portable encoding for a reply of TYPE, such as "zset", or Dump if there is none.
+Encoding encoding_of_type(std::string_view type) noexcept;
+
+/// Appends the command that reads `key` in `encoding`. A string is read with MGET.
+void append_value_read(std::string& out, std::string_view key, Encoding encoding);
+
+/// Appends commands that create `key`, which must be absent, from a value that is not a string.
+/// Returns their number, or 0 if the value is malformed or has an unknown encoding.
+std::size_t append_value_build(std::string& out, std::string_view key, const Value& value);
+
+/// Whether `payload`, the DUMP of a hash, has expiry times of fields, which Hash cannot carry.
+bool has_field_expiry(std::string_view payload) noexcept;
+
+// No digest is 0.
+/// `flags` are memcached's client flags.
+std::uint64_t string_digest(std::string_view bytes, std::uint32_t flags) noexcept;
+/// Returns nothing unless `bytes` is a well-formed list, set, hash or sorted set.
+std::optional<std::uint64_t> collection_digest(Encoding encoding, std::string_view bytes);
+/// The digest of any other type, from bytes that depend on the content alone.
+std::uint64_t opaque_digest(std::string_view type, std::string_view bytes) noexcept;
+
+}  // namespace kvferry::convergence

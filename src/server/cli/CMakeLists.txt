@@ -1,0 +1,12 @@
+kvferry_library(cli
+  EXCLUDE main.cc
+  LIBS OpenSSL::Crypto
+  DEPS base net takeover placement ring_topology ring_membership ring_discovery ring_node ring_model ring_stores ring_service durable config mcrouter stats runtime embed)
+
+add_executable(kvferry main.cc)
+target_link_libraries(kvferry PRIVATE kvf_cli)
+add_dependencies(kvferry kvferry_archive)  # Building the program builds all that can be installed.
+kvferry_precompiled(kvferry kvf_common_headers)
+set_target_properties(kvferry PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
+
+include(KvferryStandalone)

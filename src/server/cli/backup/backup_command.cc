@@ -1,0 +1,141 @@
+#include "server/cli/backup/backup_command.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <utility>
+
+#include "config/syntax/address_text.h"
+#include "config/syntax/secret.h"
+#include "ring/node/convergence_json.h"
+#include "server/cli/backup/ring_backup.h"
+#include "server/cli/backup/ring_restore.h"
+#include "server/cli/exit_status.h"
+
+namespace kvferry::cli {
+namespace {
+
+constexpr int kExitTransferFailed = 1;
+constexpr int kExitTransferWithoutNode = 3;
+
+struct TransferRequest {
+  bool is_restore = false;
+  config::Endpoint address{};
+  config::Secret token{};
+  RestoreOptions options{};  // A backup has only the path.
+};
+
+/// Returns the mistake in the operands, or an empty text.
+std::string read_transfer_operands(const std::vector<std::string>& operands,
+                                   TransferRequest& request) {
+  if (operands.size() != 2 || operands[1].empty()) {
+    return "give the stats_listen address of a node, such as 127.0.0.1:22222, and then one file";
+  }
+  if (operands[0].find("://") != std::string::npos && operands[0].find('@') != std::string::npos) {
+    return "the node's address comes before the source";
+  }
+  if (const auto error = config::parse_endpoint(operands[0], {}, request.address); error.is_set()) {
+    return "ADDRESS " + error.message;
+  }
+  if (operands[1].find("://") == std::string::npos) {
+    request.options.path = operands[1];
+    return {};
+  }
+  auto url = parse_redis_url(operands[1]);
+  if (!request.is_restore || !url) {
+    return request.is_restore ? url.error().text() : "a backup can be written only to a file";
+  }
+  if (const char* const password = std::getenv("REDISCLI_AUTH");
+      password != nullptr && url->password.empty()) {
+    url->password = password;
+  }
+  request.options.server = std::move(url).value();
+  return {};
+}
+
+/// Returns the mistake in the arguments, or an empty text.
+std::string read_transfer_request(const std::vector<std::string>& arguments,
+                                  TransferRequest& request) {
+  request.is_restore = arguments.front() == "restore";
+  std::vector<std::string> operands;
+  for (std::size_t at = 1; at < arguments.size(); ++at) {
+    const std::string& word = arguments[at];
+    if (word == "--token-file") {
+      if (++at == arguments.size()) {
+        return "--token-file needs a file";
+      }
+      request.token = config::parse_secret("file:" + arguments[at]);
+    } else if (word == "--replace" && request.is_restore) {
+      request.options.may_replace = true;
+    } else if (word == "--check" && request.is_restore) {
+      request.options.only_checks = true;
+    } else if (word.starts_with('-')) {
+      return fmt::format("this command has no option '{}'", word);
+    } else {
+      operands.push_back(word);
+    }
+  }
+  if (request.options.may_replace && request.options.only_checks) {
+    return "--replace has no effect with --check, which restores nothing";
+  }
+  return read_transfer_operands(operands, request);
+}
+
+int run_transfer(std::string_view verb, const TransferRequest& request) {
+  ProgressLine line(stdout, terminal_columns(stdout));
+  const auto give_up = [&](int exit_status, std::string_view reason) {
+    line.clear();
+    fmt::print(stderr, "kvferry ring {}: {}\n", verb, printable(reason));
+    return exit_status;
+  };
+  const auto token = config::read_secret(request.token);
+  if (!token) {
+    return give_up(kExitUsage, "--token-file: " + token.error().text());
+  }
+  const auto console = ConsoleClient::open(request.address);
+  if (!console) {
+    return give_up(kExitTransferWithoutNode, console.error().text());
+  }
+  if (const auto status = (*console)->status(); !status || !status->report) {
+    return give_up(kExitTransferWithoutNode,
+                   status ? std::string(ring::kConvergenceOffText) : status.error().text());
+  }
+  RingClient client(**console, request.address.to_string(), *token);
+  const auto done = request.is_restore ? restore_ring(client, request.options, line)
+                                       : back_up_ring(client, request.options.path, line);
+  return done ? 0 : give_up(kExitTransferFailed, done.error().text());
+}
+
+}  // namespace
+
+bool is_backup_command(const std::vector<std::string>& arguments) {
+  if (arguments.empty() || (arguments.front() != "backup" && arguments.front() != "restore")) {
+    return false;
+  }
+  struct stat file{};
+  if (stat(arguments.front().c_str(), &file) != 0 || S_ISDIR(file.st_mode)) {
+    return true;
+  }
+  // A node's file may have the name of the command, but no address follows such a file.
+  TransferRequest request;
+  return read_transfer_request(arguments, request).empty() &&
+         (stat(request.address.path.c_str(), &file) != 0 || S_ISSOCK(file.st_mode));
+}
+
+int run_backup_command(const std::vector<std::string>& arguments) {
+  if (std::ranges::any_of(arguments,
+                          [](const auto& word) { return word == "-h" || word == "--help"; })) {
+    fmt::print("{}", kRingBackupUsage);
+    return 0;
+  }
+  TransferRequest request;
+  if (const std::string mistake = read_transfer_request(arguments, request); !mistake.empty()) {
+    fmt::print(stderr, "kvferry ring {}: {}\n{}", arguments.front(), printable(mistake),
+               kRingBackupUsage);
+    return kExitUsage;
+  }
+  return run_transfer(arguments.front(), request);
+}
+
+}  // namespace kvferry::cli

@@ -1,0 +1,170 @@
+#include "server/cli/backup/restore_check.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "ring/model/codec.h"
+#include "ring/model/key_name.h"
+#include "ring/service/keyspace_requests.h"
+#include "ring/service/redis_operation.h"
+#include "ring/stores/dialect.h"
+#include "ring/stores/values.h"
+#include "server/cli/backup/transfer_text.h"
+
+namespace kvferry::cli {
+namespace {
+
+/// Every store takes a key and a string of this size together.
+constexpr std::size_t kUntriedItemBytesMax = 512;
+/// A server may hold a collection in this fraction of its encoded size.
+constexpr std::size_t kCollectionShrinkMax = 4;
+
+ring::BucketTypes bucket_types_in(const convergence::RingProfile& profile) {
+  std::vector<ring::BucketType> types;
+  std::string_view default_name;
+  for (const convergence::BucketProfile& bucket : profile.buckets) {
+    types.push_back({.name = bucket.name, .copies_max = bucket.copies_max});
+    if (bucket.is_default) {
+      default_name = bucket.name;
+    }
+  }
+  return {std::move(types), default_name};
+}
+
+bool has_encoding(const convergence::BackupKey& key, convergence::Encoding encoding) {
+  return key.encoding == static_cast<std::uint8_t>(encoding);
+}
+
+}  // namespace
+
+RestoreCheck::RestoreCheck(const convergence::RingProfile& ring, std::uint64_t trial_id)
+    : ring_(ring),
+      buckets_(bucket_types_in(ring)),
+      trial_key_(fmt::format("kvferry:{:016x}", trial_id)) {
+  for (const convergence::MemberProfile& member : ring.members) {
+    if (member.format == "memcached" || member.format == "embedded" || member.format == "durable") {
+      string_store_ = fmt::format("the {} store of {}", member.format, member.name);
+    }
+  }
+}
+
+std::string RestoreCheck::check_members(bool may_replace) const {
+  for (const convergence::MemberProfile& member : ring_.members) {
+    if (member.format.empty()) {
+      return member.name + " or its store is down; wait until `kvferry ring status` succeeds";
+    }
+    if (member.has_keys && !may_replace) {
+      return "the ring is not empty; flush it, or add --replace to overwrite keys of the same name "
+             "and keep the others";
+    }
+  }
+  return {};
+}
+
+std::string RestoreCheck::check_library(std::string_view code) const {
+  const std::string subject =
+      fmt::format("the function library '{:.60}'", printable(code.substr(0, code.find('\n'))));
+  if (!string_store_.empty()) {
+    return fmt::format("{} cannot run in {}; use a ring of Redis or Valkey servers", subject,
+                       string_store_);
+  }
+  const std::string_view refusal = convergence::script_refusal_of(code);
+  return refusal.empty() ? "" : fmt::format("{} is refused: {}", subject, refusal);
+}
+
+std::string RestoreCheck::find_misfit(const convergence::BackupKey& key) const {
+  if (!convergence::database_refusal(ring_.databases, key.database).empty()) {
+    return std::ranges::count(ring_.databases.reserved, key.database) != 0
+               ? "is in the ring's version_db; give the nodes another version_db"
+               : "is in a database that the ring's stores lack; use Redis servers with more "
+                 "databases";
+  }
+  if (key.key.starts_with(convergence::kDatabaseMark)) {
+    return "begins with bytes that a ring reserves; rename it";
+  }
+  if (const ring::BucketType* const bucket = buckets_.find(key.key);
+      bucket != nullptr && bucket->copies_max != 0) {
+    return "has a bucket type with n_val, whose keys no log carries; remove that n_val";
+  }
+  if (ring_.is_redis && key.flags != 0) {
+    return "has memcached's client flags, which Redis clients cannot see; use a memcached ring";
+  }
+  if (string_store_.empty()) {
+    return {};
+  }
+  if (!has_encoding(key, convergence::Encoding::String)) {
+    return "is not a string, and " + string_store_ +
+           " holds only strings; use a ring of Redis or Valkey servers";
+  }
+  const convergence::Dialect& dialect =
+      ring_.is_redis ? convergence::embedded_redis_dialect() : convergence::memcached_dialect();
+  return dialect.can_store(key.key) ? ""
+                                    : "is empty or too long for " + string_store_ +
+                                          "; use a ring of Redis or Valkey servers";
+}
+
+void RestoreCheck::consider_for_trial(const convergence::BackupKey& key) {
+  const bool is_dump = has_encoding(key, convergence::Encoding::Dump);
+  const std::size_t bytes = key.key.size() + key.value.size();
+  if (!is_dump && (string_store_.empty() || bytes <= kUntriedItemBytesMax)) {
+    return;
+  }
+  std::string kind;
+  if (is_dump) {
+    kind = key.value.substr(key.value.size() - convergence::kDumpFooterBytes, 2);
+    kind += key.value.front();
+  }
+  Trial& trial = trials_[kind];
+  if (trial.bytes != 0 && (is_dump ? bytes >= trial.bytes : bytes <= trial.bytes)) {
+    return;
+  }
+  // A store's limit covers the key and the value together.
+  std::string name = trial_key_;
+  name.resize(std::max(name.size(), key.key.size()), '-');
+  trial = {.subject = fmt::format("{} ({}{})", key_text(key.database, key.key),
+                                  size_text(key.value.size()),
+                                  is_dump ? " in the DUMP format of its server's version" : ""),
+           .bytes = bytes,
+           .chunk = convergence::encode(convergence::BackupKey{
+               .key = name,
+               .encoding = key.encoding,
+               .flags = key.flags,
+               .value = is_dump ? key.value : key.value.substr(0, bytes - name.size())})};
+}
+
+std::string RestoreCheck::add_key(const convergence::BackupKey& key) {
+  if (key.expiry != convergence::kPersistent && key.expiry <= ring_.unix_ms) {
+    return {};
+  }
+  if (const std::string misfit = find_misfit(key); !misfit.empty()) {
+    return key_text(key.database, key.key) + " " + misfit;
+  }
+  const bool is_string = has_encoding(key, convergence::Encoding::String);
+  bytes_min_ += key.key.size() + (key.value.size() / (is_string ? 1 : kCollectionShrinkMax));
+  consider_for_trial(key);
+  return {};
+}
+
+std::string RestoreCheck::check_capacity() const {
+  std::map<std::string, std::uint64_t> limits;
+  std::set<std::string> unlimited;
+  for (const convergence::MemberProfile& member : ring_.members) {
+    limits[member.rack] += member.limit_bytes;
+    if (member.limit_bytes == 0) {
+      unlimited.insert(member.rack);
+    }
+  }
+  for (const auto& [rack, limit] : limits) {
+    if (limit < bytes_min_ && !unlimited.contains(rack)) {
+      return fmt::format(
+          "the keys need more than {}, and the stores of rack {} hold {}; raise their limits, or "
+          "add nodes",
+          size_text(bytes_min_), rack, size_text(limit));
+    }
+  }
+  return {};
+}
+
+}  // namespace kvferry::cli

@@ -1,0 +1,86 @@
+#include "server/cli/backup/ring_client.h"
+
+#include <fmt/format.h>
+#include <thread>
+#include <utility>
+
+#include "core/protocol/http/request.h"
+#include "ring/model/codec.h"
+#include "ring/node/backup_console.h"
+
+namespace kvferry::cli {
+namespace {
+
+/// A piece leaves room for the other fields of its Import.
+constexpr std::size_t kImportPieceBytesMax = http::kBodyBytesMax - 64;
+constexpr base::Millis kTransferTimeout = ring::kBackupAnswerTimeMax + base::Seconds(30);
+
+}  // namespace
+
+RingClient::RingClient(ConsoleClient& console, std::string address, const std::string& token)
+    : console_(console),
+      address_(std::move(address)),
+      fields_(token.empty() ? "" : "Authorization: Bearer " + token + "\r\n") {}
+
+template <typename Reply>
+base::Result<Reply> RingClient::call(const char* path, std::string_view body) {
+  const auto response =
+      console_.post(path, fields_, body, convergence::kBackupMessageBytesMax, kTransferTimeout);
+  if (Reply reply; response && convergence::decode(*response, reply)) {
+    return reply;
+  }
+  std::string cause = response ? "" : response.error().text();
+  if (response || cause.starts_with("status 404")) {
+    cause = "this is no node with backups; run the same release of kvferry on all nodes and here";
+  } else if (cause.starts_with("status 401")) {
+    cause = fields_.empty() ? "the node needs its admin token; pass it with --token-file"
+                            : "the token is not this node's admin token";
+  } else if (response.error().code() != base::ErrorCode::Refused) {
+    cause += "; check that the node is running";
+  }
+  return base::Error(base::ErrorCode::Refused, address_ + ": " + cause);
+}
+
+base::Result<convergence::RingProfile> RingClient::profile() {
+  auto profile = call<convergence::RingProfile>(ring::kProfilePath, "-");
+  if (profile && !profile->error.empty()) {
+    return base::Error(base::ErrorCode::Unsupported, profile->error);
+  }
+  return profile;
+}
+
+base::Result<convergence::ExportReply> RingClient::read(const convergence::Export& request) {
+  return call<convergence::ExportReply>(ring::kExportPath, convergence::encode(request));
+}
+
+base::Result<convergence::ImportReply> RingClient::write_pieces(convergence::Import::Kind kind,
+                                                                std::string_view bytes) {
+  for (convergence::Import piece{.kind = kind, .id = random_id()};;
+       piece.offset += piece.bytes.size()) {
+    piece.bytes = bytes.substr(piece.offset, kImportPieceBytesMax);
+    piece.is_last = piece.offset + piece.bytes.size() == bytes.size();
+    auto reply = call<convergence::ImportReply>(ring::kImportPath, convergence::encode(piece));
+    if (!reply || !reply->error.empty() || piece.is_last) {
+      return reply;
+    }
+  }
+}
+
+base::Result<std::uint64_t> RingClient::write(convergence::Import::Kind kind,
+                                              std::string_view bytes) {
+  for (unsigned attempt = 1;; ++attempt) {
+    const auto reply = write_pieces(kind, bytes);
+    if (!reply) {
+      return reply.error();
+    }
+    if (reply->error.empty()) {
+      return reply->expired_keys;
+    }
+    if (!reply->may_retry || attempt == kTransferAttemptsMax) {
+      return base::Error(base::ErrorCode::Refused, reply->error);
+    }
+    std::this_thread::sleep_for(kTransferRetryPause);
+  }
+}
+
+}  // namespace kvferry::cli

@@ -1,0 +1,231 @@
+#include "server/cli/backup/ring_restore.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <sys/stat.h>
+#include <thread>
+#include <utility>
+
+#include "ring/model/batch.h"
+#include "server/cli/backup/backup_file.h"
+#include "server/cli/backup/redis_source.h"
+#include "server/cli/backup/restore_check.h"
+#include "server/cli/backup/staged_file.h"
+#include "server/cli/backup/transfer_text.h"
+
+namespace kvferry::cli {
+namespace {
+
+/// Nodes measure their stores about once a second.
+constexpr base::Millis kStoreFiguresAgeMax{1'500};
+
+base::Result<void> unless_refused(std::string refusal) {
+  if (refusal.empty()) {
+    return {};
+  }
+  return base::Error(base::ErrorCode::Refused, std::move(refusal));
+}
+
+std::string spool_folder() {
+  const char* const folder = std::getenv("TMPDIR");
+  return folder == nullptr || *folder == '\0' ? "/var/tmp" : folder;
+}
+
+class RingRestore {
+ public:
+  RingRestore(RingClient& client, const convergence::RingProfile& ring,
+              const RestoreOptions& options, ProgressLine& line)
+      : client_(client),
+        ring_(ring),
+        options_(options),
+        line_(line),
+        check_(ring, client.random_id()),
+        spool_(fmt::format("{}/kvferry-restore-{:x}", spool_folder(), client.random_id())) {}
+
+  base::Result<void> run() {
+    if (const auto checked = check(); !checked) {
+      return base::Error(checked.error().code(),
+                         checked.error().text() + ". Nothing was restored.");
+    }
+    if (options_.only_checks) {
+      line_.print("restore: the source is intact, and the ring accepts its " +
+                  contents_text(keys_, libraries_));
+      return {};
+    }
+    if (const auto written = pass("restore", &RingRestore::write_frame); !written) {
+      return base::Error(written.error().code(),
+                         written.error().text() +
+                             ". The ring may hold a part of the data; remove the cause, and "
+                             "restore again with --replace.");
+    }
+    line_.print("restore: wrote " + contents_text(keys_ - expired_keys_, libraries_) +
+                (expired_keys_ == 0
+                     ? ""
+                     : fmt::format("; {} had expired", contents_text(expired_keys_, 0))));
+    return check_evictions();
+  }
+
+ private:
+  using Kind = convergence::Import::Kind;
+  using Visit = base::Result<void> (RingRestore::*)(Kind, std::string_view);
+
+  base::Result<void> check() {
+    if (auto fit =
+            unless_refused(check_.check_members(options_.may_replace || options_.only_checks));
+        !fit) {
+      return fit;
+    }
+    if (auto opened = options_.server ? spool(*options_.server) : open_file(); !opened) {
+      return opened;
+    }
+    if (auto checked = pass("check", &RingRestore::check_frame); !checked) {
+      return checked;
+    }
+    if (auto fit = unless_refused(check_.check_capacity()); !fit) {
+      return fit;
+    }
+    for (const auto& [kind, trial] : check_.trials()) {
+      if (const auto tried = client_.write(Kind::Trial, trial.chunk); !tried) {
+        return unless_refused("the ring does not take " + trial.subject + ": " +
+                              tried.error().text());
+      }
+    }
+    return {};
+  }
+
+  base::Result<void> open_file() {
+    name_ = options_.path;
+    struct stat facts{};
+    if (stat(name_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
+      return unless_refused(name_ +
+                            " is not a regular file, which a restore needs to read it twice");
+    }
+    // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): FilePtr is the owner
+    opened_.reset(std::fopen(name_.c_str(), "re"));
+    file_ = opened_.get();
+    if (file_ == nullptr || fstat(fileno(file_), &facts) != 0) {
+      return base::Error::from_errno("cannot open " + name_, errno);
+    }
+    size_bytes_ = static_cast<std::uint64_t>(facts.st_size);
+    return {};
+  }
+
+  base::Result<void> spool(const RedisUrl& server) {
+    name_ = "the temporary file in " + spool_folder() + " (TMPDIR)";
+    const auto file = spool_.open();
+    if (!file) {
+      return unless_refused(file.error().text() + "; set TMPDIR to a writable directory");
+    }
+    file_ = *file;
+    BackupWriter writer(file_, name_, ring_.unix_ms);
+    auto copied = copy_redis(server, writer, line_);
+    size_bytes_ = writer.mark().bytes;
+    return copied;
+  }
+
+  /// Reads the whole file, and counts its content.
+  base::Result<void> pass(std::string_view step, Visit visit) {
+    keys_ = 0;
+    libraries_ = 0;
+    convergence::BackupKey key;
+    for (BackupReader reader(file_, size_bytes_);;) {
+      const auto frame = reader.next();
+      if (!frame) {
+        return unless_refused(name_ + " " + frame.error().text());
+      }
+      base::Result<void> visited;
+      if (*frame == BackupFrame::Keys) {
+        convergence::for_each_in(reader.payload(), key, [this] { ++keys_; });
+        visited = (this->*visit)(Kind::Keys, reader.payload());
+        show_transfer(line_, step, reader.offset_bytes(), size_bytes_, keys_);
+      } else if (*frame == BackupFrame::Library) {
+        ++libraries_;
+        visited = (this->*visit)(Kind::Library, reader.payload());
+      }
+      if (!visited || *frame == BackupFrame::End) {
+        return visited;
+      }
+    }
+  }
+
+  base::Result<void> check_frame(Kind kind, std::string_view payload) {
+    if (kind == Kind::Library) {
+      return unless_refused(check_.check_library(payload));
+    }
+    std::string refusal;
+    convergence::BackupKey key;
+    for (convergence::Decoder keys(payload); refusal.empty() && keys.get(key);) {
+      refusal = check_.add_key(key);
+    }
+    return unless_refused(refusal);
+  }
+
+  base::Result<void> write_frame(Kind kind, std::string_view payload) {
+    const auto expired = client_.write(kind, payload);
+    if (!expired) {
+      return unless_refused((kind == Kind::Library ? "cannot load a function library: " : "") +
+                            expired.error().text());
+    }
+    expired_keys_ += *expired;
+    return {};
+  }
+
+  /// An evicting store accepts every write, so only its counter shows that the keys did not fit.
+  base::Result<void> check_evictions() {
+    using Member = convergence::MemberProfile;
+    if (std::ranges::none_of(ring_.members, &Member::evicts)) {
+      return {};
+    }
+    std::this_thread::sleep_for(kStoreFiguresAgeMax);
+    const auto after = client_.profile();
+    if (!after) {
+      return unless_refused("cannot check for evictions: " + after.error().text());
+    }
+    for (const Member& member : after->members) {
+      const auto before = std::ranges::find(ring_.members, member.id, &Member::id);
+      if (before != ring_.members.end() && member.evictions > before->evictions) {
+        return unless_refused(
+            fmt::format("the store of {} has evicted {} meanwhile; give it more memory, and "
+                        "restore again with --replace",
+                        member.name, contents_text(member.evictions - before->evictions, 0)));
+      }
+    }
+    return {};
+  }
+
+  RingClient& client_;
+  const convergence::RingProfile& ring_;
+  const RestoreOptions& options_;
+  ProgressLine& line_;
+  RestoreCheck check_;
+
+  StagedFile spool_;
+  FilePtr opened_;
+  std::FILE* file_ = nullptr;  // One of the two above.
+  std::string name_;
+  std::uint64_t size_bytes_ = 0;
+
+  std::uint64_t keys_ = 0;
+  std::uint64_t libraries_ = 0;
+  std::uint64_t expired_keys_ = 0;
+};
+
+}  // namespace
+
+base::Result<void> restore_ring(RingClient& client, const RestoreOptions& options,
+                                ProgressLine& line) {
+  auto ring = client.profile();
+  // A ring that has just been emptied may still report its keys.
+  if (ring && !options.may_replace && !options.only_checks &&
+      std::ranges::any_of(ring->members, &convergence::MemberProfile::has_keys)) {
+    std::this_thread::sleep_for(kStoreFiguresAgeMax);
+    ring = client.profile();
+  }
+  if (!ring) {
+    return ring.error();
+  }
+  return RingRestore(client, *ring, options, line).run();
+}
+
+}  // namespace kvferry::cli

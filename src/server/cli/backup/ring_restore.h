@@ -1,0 +1,26 @@
+// Checks a backup against a running ring, and then writes it there.
+//
+// Errors:  each says whether the ring has changed.
+// Threads: one.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "server/cli/backup/ring_client.h"
+#include "server/cli/redis_connection.h"
+#include "server/cli/ring/terminal_text.h"
+
+namespace kvferry::cli {
+
+struct RestoreOptions {
+  std::string path{};  // It is unused if there is a server.
+  std::optional<RedisUrl> server{};
+  bool may_replace = false;  // The ring need not be empty.
+  bool only_checks = false;
+};
+
+base::Result<void> restore_ring(RingClient& client, const RestoreOptions& options,
+                                ProgressLine& line);
+
+}  // namespace kvferry::cli

@@ -1,0 +1,96 @@
+#include "server/cli/cli_config.h"
+
+#include <fmt/format.h>
+#include <string_view>
+
+#include "config/document.h"
+#include "config/loader.h"
+#include "config/ring/dynomite_writer.h"
+#include "config/server_loader.h"
+#include "config/show.h"
+#include "server/cli/exit_status.h"
+#include "server/cli/mcrouter_mode.h"
+
+namespace kvferry::cli {
+namespace {
+
+constexpr std::string_view kConfigUsage =
+    "usage: kvferry config show -c FILE      every setting, defaults included\n"
+    "       kvferry config convert -c FILE   the file in kvferry's own form\n"
+    "       kvferry config keys              the reference of all keys, in Markdown\n";
+
+int config_usage_error(std::string_view what) {
+  fmt::print(stderr, "kvferry config: {}\n{}", what, kConfigUsage);
+  return kExitUsage;
+}
+
+}  // namespace
+
+int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err) {
+  const auto [loaded, node] = load_any_format(paths);
+  if (!loaded.model) {
+    fmt::print(err, "{}", loaded.text());
+    return 1;
+  }
+  fmt::print(out, "{}",
+             node ? config::node_to_yaml(*node, *loaded.model)
+                  : config::to_yaml(*loaded.model, config::YamlForm::Everything));
+  return 0;
+}
+
+int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err) {
+  const auto [loaded, node] = load_any_format(paths);
+  if (!loaded.model) {
+    fmt::print(err, "{}", loaded.text());
+    return 1;
+  }
+  if (loaded.model->process.has_expanded_files) {
+    fmt::print(err, "{}",
+               "kvferry config: cannot convert a file with 'expand_env: true', because the result "
+               "would have the values of its variables; use 'config show' to see those\n");
+    return 1;
+  }
+  for (const config::Problem& problem : loaded.problems) {
+    // A line break in a name would end the comment.
+    const std::string line = config::headline(problem);
+    fmt::print(out, "# {} {}\n", problem.code, config::printable(line, line.size()));
+  }
+  constexpr auto kForm = config::YamlForm::Changes;
+  constexpr auto kSecrets = config::Secrets::Kept;
+  fmt::print(out, "{}",
+             node ? config::node_to_yaml(*node, *loaded.model, kForm, kSecrets)
+                  : config::to_yaml(*loaded.model, kForm, kSecrets));
+  return 0;
+}
+
+int run_config(const std::vector<std::string>& arguments) {
+  const std::string_view what = arguments.empty() ? std::string_view() : arguments.front();
+  if (what == "-h" || what == "--help") {
+    fmt::print(stdout, "{}", kConfigUsage);
+    return 0;
+  }
+  if (what == "keys" && arguments.size() == 1) {
+    fmt::print(stdout, "{}", config::configuration_document());
+    return 0;
+  }
+  if (what != "show" && what != "convert") {
+    return config_usage_error("expected show, convert or keys");
+  }
+  std::vector<std::string> paths;
+  for (std::size_t index = 1; index < arguments.size(); ++index) {
+    if (arguments[index] == "-c") {
+      continue;
+    }
+    if (arguments[index].starts_with('-')) {
+      return config_usage_error(fmt::format("unknown option '{}'", arguments[index]));
+    }
+    paths.push_back(arguments[index]);
+  }
+  if (paths.empty()) {
+    return config_usage_error("no configuration given; add -c FILE");
+  }
+  return what == "show" ? run_config_show(paths, stdout, stderr)
+                        : run_config_convert(paths, stdout, stderr);
+}
+
+}  // namespace kvferry::cli

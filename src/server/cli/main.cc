@@ -1,0 +1,111 @@
+// Entry point: decides between serving and the subcommands.
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "config/mcrouter/loader.h"
+#include "core/takeover/successor_process.h"
+#include "server/cli/backend_flags.h"
+#include "server/cli/cli_check.h"
+#include "server/cli/cli_config.h"
+#include "server/cli/command_line.h"
+#include "server/cli/explain/cli_explain.h"
+#include "server/cli/mcrouter_mode.h"
+#include "server/cli/memcached/memcached_mode.h"
+#include "server/cli/program_name.h"
+#include "server/cli/ring/ring_command.h"
+#include "server/cli/serve.h"
+#include "server/cli/upgrade_command.h"
+
+namespace {
+
+/// The commands of `kvferry <word> ...`; a value is the exit status.
+std::optional<int> run_word(std::string_view word, const std::vector<std::string>& arguments) {
+  if (word == "check") {
+    return kvferry::cli::run_check(arguments);
+  }
+  if (word == "config") {
+    return kvferry::cli::run_config(arguments);
+  }
+  if (word == "explain") {
+    return kvferry::cli::run_explain(arguments);
+  }
+  if (word == "mcrouter") {
+    return kvferry::cli::run_mcrouter(arguments);
+  }
+  if (word == "memcached") {
+    return kvferry::cli::run_memcached(arguments);
+  }
+  if (word == "ring") {
+    return kvferry::cli::run_ring(arguments);
+  }
+  if (word == "upgrade") {
+    return kvferry::cli::run_upgrade(arguments);
+  }
+  return std::nullopt;
+}
+
+/// Rewrites `help [COMMAND...]` and `version` as the options that do the same.
+void spell_as_options(std::span<char*> words) {
+  static auto help = std::to_array("--help");
+  static auto version = std::to_array("--version");
+  if (std::string_view(words.front()) == "help") {
+    std::ranges::rotate(words, words.begin() + 1);
+    words.back() = help.data();
+  } else if (std::string_view(words.front()) == "version") {
+    words.front() = version.data();
+  }
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  if (argc > 0 && kvferry::cli::program_called(argv[0]) == kvferry::cli::Program::Memcached) {
+    return kvferry::cli::run_memcached(std::vector<std::string>(argv + 1, argv + argc));
+  }
+  if (argc > 0 && kvferry::cli::program_called(argv[0]) == kvferry::cli::Program::Mcrouter) {
+    return kvferry::cli::run_mcrouter(std::vector<std::string>(argv + 1, argv + argc));
+  }
+  if (argc > 1) {
+    spell_as_options({argv + 1, argv + argc});
+    if (const auto status = run_word(argv[1], std::vector<std::string>(argv + 2, argv + argc))) {
+      return *status;
+    }
+  }
+  // Parsing may reorder the arguments.
+  auto successor = kvferry::takeover::own_command(argc, argv);
+  const kvferry::cli::CommandLine line = kvferry::cli::parse_command_line(argc, argv);
+  if (line.action != kvferry::cli::CommandLine::Action::Exit &&
+      kvferry::mcrouter::is_mcrouter_file(line.server.config_paths)) {
+    return kvferry::cli::fail_start(
+        "this is a file for mcrouter; run 'kvferry mcrouter -p PORT -f FILE', or convert it with "
+        "'kvferry config convert -c FILE'");
+  }
+  switch (line.action) {
+    case kvferry::cli::CommandLine::Action::Exit:
+      return line.exit_status;
+    case kvferry::cli::CommandLine::Action::Check:
+      return kvferry::cli::run_check(
+          kvferry::cli::CheckOptions{.paths = line.server.config_paths,
+                                     .program = std::string(name_of(line.program))},
+          stdout, stderr);
+    case kvferry::cli::CommandLine::Action::Serve:
+      break;
+  }
+  kvferry::cli::ServeOptions options = kvferry::cli::serve_options_of(line);
+  if (!line.server.backends.empty()) {
+    const auto text = kvferry::cli::describe_proxy(line.server.listen, line.server.backends);
+    if (!text) {
+      return kvferry::cli::fail_start(text.error().text());
+    }
+    options.server.config.text = *text;
+  }
+  options.server.takeover.successor = std::move(successor);
+  return kvferry::cli::serve(std::move(options));
+}

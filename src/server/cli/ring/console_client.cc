@@ -1,0 +1,141 @@
+#include "server/cli/ring/console_client.h"
+
+#include <cstddef>
+#include <fmt/format.h>
+#include <string_view>
+#include <utility>
+
+#include "ring/node/convergence_console.h"
+#include "ring/node/convergence_json.h"
+
+namespace kvferry::cli {
+namespace {
+
+constexpr base::Millis kConsoleTimeout{5'000};
+constexpr std::size_t kReportBytesMax = std::size_t{16} << 20;
+
+/// Directs the HTTP client, which knows only host names, to a Unix socket.
+class UnixSocketResolver final : public net::Resolver {
+ public:
+  explicit UnixSocketResolver(const net::Address& address) : address_(address) {}
+
+  void resolve(const std::string& /*host*/, std::uint16_t /*port*/, Callback callback) override {
+    callback(net::Resolution{.addresses = {address_}});
+  }
+  void resolve_txt(const std::string& name, TxtCallback callback) override {
+    callback(base::Error(base::ErrorCode::NotFound, name + " has no TXT records"));
+  }
+  void resolve_srv(const std::string& name, SrvCallback callback) override {
+    callback(base::Error(base::ErrorCode::NotFound, name + " has no SRV records"));
+  }
+
+ private:
+  net::Address address_;
+};
+
+base::Result<std::unique_ptr<net::Resolver>> open_resolver_for(const config::Endpoint& address,
+                                                               net::Loop& loop) {
+  if (!address.is_unix()) {
+    return net::Resolver::open(loop, {});
+  }
+  auto path = net::Address::from_path(address.path);
+  if (!path) {
+    return std::move(path).error();
+  }
+  return std::unique_ptr<net::Resolver>(std::make_unique<UnixSocketResolver>(*path));
+}
+
+/// Returns the first line of `text`, without `prefix` if it starts with that.
+std::string_view first_line_after(std::string_view text, std::string_view prefix) {
+  text.remove_prefix(text.starts_with(prefix) ? prefix.size() : 0);
+  return text.substr(0, text.find_first_of("\r\n"));
+}
+
+}  // namespace
+
+ConsoleClient::ConsoleClient(config::Endpoint address) : address_(std::move(address)) {}
+
+base::Result<std::unique_ptr<ConsoleClient>> ConsoleClient::open(const config::Endpoint& address) {
+  std::unique_ptr<ConsoleClient> client(new ConsoleClient(address));
+  auto loop = net::Loop::open({.io = net::Io::Epoll}, client->budget_);
+  if (!loop) {
+    return std::move(loop).error();
+  }
+  client->loop_ = std::move(loop).value();
+  auto resolver = open_resolver_for(address, *client->loop_);
+  if (!resolver) {
+    return std::move(resolver).error();
+  }
+  client->transport_ =
+      std::make_unique<ring::Transport>(ring::Transport{.loop = *client->loop_,
+                                                        .resolver = std::move(resolver).value(),
+                                                        .tls = nullptr,
+                                                        .timeout = kConsoleTimeout});
+  return client;
+}
+
+base::Result<std::string> ConsoleClient::exchange(const std::string& path, std::string_view body) {
+  return post(path, {}, body, kReportBytesMax, kConsoleTimeout);
+}
+
+base::Result<std::string> ConsoleClient::post(const std::string& path, std::string_view fields,
+                                              std::string_view body, std::size_t bytes_max,
+                                              base::Millis timeout) {
+  transport_->timeout = timeout;
+  const config::Endpoint host =
+      address_.is_unix() ? config::Endpoint{.host = "localhost", .port = 80, .path = {}, .mode = {}}
+                         : address_;
+  const ring::SeedEndpoint endpoint{.host = host.host, .port = host.port};
+  base::Result<std::string> outcome = std::string();
+  ring::HttpClient client(*transport_, bytes_max);
+  client.send(endpoint, ring::compose_request(endpoint, path, fields, body),
+              [&outcome](base::Result<std::string> response) { outcome = std::move(response); });
+  while (client.is_busy()) {
+    loop_->run_turn(true);
+  }
+  if (outcome) {
+    return outcome;
+  }
+  return base::Error(outcome.error().code(), std::string(first_line_after(
+                                                 outcome.error().text(), host.to_string() + ": ")));
+}
+
+base::Result<ConsoleClient::Status> ConsoleClient::status() {
+  const auto failure = [this](const base::Error& cause, std::string_view advice) {
+    return base::Error(cause.code(), fmt::format("cannot get the status from {}: {}; {}",
+                                                 address_.to_string(), cause.text(), advice));
+  };
+  constexpr std::string_view kCheckVersion =
+      "check that this is the stats_listen of a ring node, and that the node runs this version "
+      "of kvferry";
+  auto body = exchange(ring::kConvergencePath, {});
+  if (!body) {
+    return failure(body.error(),
+                   body.error().code() == base::ErrorCode::Refused
+                       ? kCheckVersion
+                       : "check that the node is running, and that this is its stats_listen");
+  }
+  auto report = ring::parse_report_json(*body);
+  if (!report) {
+    return failure(report.error(), kCheckVersion);
+  }
+  return Status{.json = std::move(body).value(), .report = std::move(report).value()};
+}
+
+base::Result<void> ConsoleClient::send(const convergence::OperatorCommand& command) {
+  const auto body = exchange(ring::path_of(command), "{}");
+  if (body) {
+    return {};
+  }
+  const base::Error& error = body.error();
+  if (error.code() == base::ErrorCode::Refused) {
+    return base::Error(error.code(), fmt::format("{} refused the command: {}", address_.to_string(),
+                                                 first_line_after(error.text(), "status 409: ")));
+  }
+  return base::Error(error.code(),
+                     fmt::format("{0} did not confirm the command: {1}; run 'kvferry ring status "
+                                 "{0}' to see whether it took effect",
+                                 address_.to_string(), error.text()));
+}
+
+}  // namespace kvferry::cli

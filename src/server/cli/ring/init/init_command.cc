@@ -1,0 +1,401 @@
+#include "server/cli/ring/init/init_command.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <fmt/format.h>
+#include <map>
+#include <memory>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "config/server_loader.h"
+#include "config/syntax/source.h"
+#include "core/base/number_text.h"
+#include "core/base/text.h"
+#include "core/base/text_file.h"
+#include "ring/membership/seeds.h"
+#include "server/cli/exit_status.h"
+#include "server/cli/ring/init/new_directory.h"
+#include "server/cli/ring/init/node_file.h"
+#include "server/cli/ring/init/ring_secrets.h"
+#include "server/cli/ring/init/ring_setup.h"
+#include "server/cli/ring/node_plan.h"
+#include "server/cli/ring/terminal_text.h"
+
+namespace kvferry::cli {
+namespace {
+
+/// With fewer racks, one failure leaves no majority.
+constexpr std::uint32_t kSafeRacksMin = 3;
+
+struct InitRequest {
+  RingSetup setup{};  // It has no nodes yet.
+  std::string out{};
+  std::string from{};
+  std::vector<std::string> added{};
+  std::vector<std::string> removed{};
+};
+
+base::Error init_error(std::string text) {
+  return {base::ErrorCode::InvalidInput, std::move(text)};
+}
+
+bool parse_setup_store(std::string_view text, RingSetup& setup) {
+  if (text == "durable" || text == "memory") {
+    setup.store = text == "durable" ? SetupStore::Durable : SetupStore::Memory;
+    return true;
+  }
+  const std::string_view kind = base::take_until(text, ":");
+  const bool is_redis = kind == "redis" || kind == "valkey";
+  setup.store = is_redis ? SetupStore::Redis : SetupStore::Memcached;
+  setup.store_port = is_redis ? 6379 : 11211;
+  return (is_redis || kind == "memcached" || kind == "memcache") &&
+         (text.empty() || base::read_number(text, setup.store_port)) && setup.store_port != 0;
+}
+
+/// Checks the options against each other, and applies the defaults.
+base::Result<InitRequest> settle_init_request(InitRequest request, const std::string& store) {
+  RingSetup& setup = request.setup;
+  if (request.from.empty() && !request.removed.empty()) {
+    return init_error("--remove needs --from, with the directory of the ring's files");
+  }
+  if (request.from.empty() && request.added.empty()) {
+    return init_error("give the hosts, such as 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1");
+  }
+  if (!request.from.empty() &&
+      (!store.empty() || !setup.home.empty() || setup.has_tls || setup.has_passwords)) {
+    return init_error("--from keeps --store, --home, --tls and --passwords; leave them out");
+  }
+  if (!store.empty() && !parse_setup_store(store, setup)) {
+    return init_error(fmt::format(
+        "--store must be durable, memory, redis[:PORT] or memcached[:PORT], found '{}'", store));
+  }
+  if (!setup.home.empty() && !setup.home.starts_with('/')) {
+    return init_error(fmt::format("--home must be an absolute path, found '{}'", setup.home));
+  }
+  if (request.out.empty()) {
+    request.out = "ring";
+  }
+  for (std::string* const path : {&request.out, &request.from, &setup.home}) {
+    while (path->size() > 1 && path->ends_with('/')) {
+      path->pop_back();
+    }
+  }
+  return request;
+}
+
+base::Result<InitRequest> parse_init_request(std::span<const std::string> arguments) {
+  InitRequest request;
+  std::string store;
+  const std::map<std::string_view, std::string*> options = {
+      {"--out", &request.out},
+      {"--from", &request.from},
+      {"--store", &store},
+      {"--home", &request.setup.home},
+      {"--ordering-datacenter", &request.setup.ordering_datacenter}};
+  for (std::size_t at = 0; at < arguments.size(); ++at) {
+    const std::string& word = arguments[at];
+    if (!word.starts_with('-')) {
+      request.added.push_back(word);
+      continue;
+    }
+    if (word == "--tls" || word == "--passwords") {
+      (word == "--tls" ? request.setup.has_tls : request.setup.has_passwords) = true;
+      continue;
+    }
+    std::string_view value = word;
+    const std::string_view name = base::take_until(value, "=");
+    if (name != "--remove" && !options.contains(name)) {
+      return init_error(fmt::format("unknown option '{}'", word));
+    }
+    if (name == word && ++at < arguments.size()) {
+      value = arguments[at];
+    }
+    std::string& target = name == "--remove" ? request.removed.emplace_back() : *options.at(name);
+    if (value.empty() || value.starts_with("--") || !target.empty()) {
+      return init_error(fmt::format("'{}' needs exactly one value", name));
+    }
+    target = value;
+  }
+  return settle_init_request(std::move(request), store);
+}
+
+std::string host_file_name(const ring::RingNode& node, std::string_view name) {
+  return fmt::format("{}/{}", peer_address_of(node).host, name);
+}
+
+/// The loader would read the user's password file, which only the node's host will have. Its path
+/// therefore counts as the password here.
+config::Loaded load_away_from_host(NewFile file) {
+  constexpr std::string_view kFileRule = " >file:";
+  if (const std::size_t at = file.content.find(kFileRule); at != std::string::npos) {
+    file.content.replace(at, kFileRule.size(), " >");
+  }
+  return config::load_server_text({file.name, file.content}).loaded;
+}
+
+/// Collects the files of one request in memory, and then writes them.
+class RingInit {
+ public:
+  explicit RingInit(const InitRequest& request) : request_(request), setup_(request.setup) {}
+
+  base::Result<void> write() {
+    for (const auto step : {&RingInit::inherit, &RingInit::plan, &RingInit::add_configurations,
+                            &RingInit::add_certificates, &RingInit::add_passwords}) {
+      if (base::Result<void> done = (this->*step)(); !done) {
+        return done;
+      }
+    }
+    return write_new_directory(request_.out, files_);
+  }
+
+  // These are valid after write() has succeeded.
+  const RingSetup& setup() const { return setup_; }
+  const ring::Ring& layout() const { return *ring_; }
+  const std::vector<std::string>& warnings() const { return warnings_; }
+
+ private:
+  base::Result<std::string> read_earlier(const std::string& name) const {
+    return base::read_text_file(request_.from + "/" + name, config::kFileBytesMax,
+                                base::BareCr::IsText);
+  }
+
+  base::Result<void> inherit() {
+    if (request_.from.empty()) {
+      return {};
+    }
+    base::Result<RingSetup> earlier = read_setup(request_.from);
+    if (!earlier) {
+      return earlier.error();
+    }
+    setup_ = std::move(*earlier);
+    for (const ring::RingNode& node : setup_.nodes) {
+      const std::string name = host_file_name(node, kNodeFileName);
+      if (const auto text = read_earlier(name); text && *text != node_file_text(setup_, node)) {
+        warnings_.push_back(fmt::format("{}/{} has been edited; repeat those edits in {}",
+                                        request_.from, name, request_.out));
+      }
+    }
+    if (!request_.setup.ordering_datacenter.empty()) {
+      setup_.ordering_datacenter = request_.setup.ordering_datacenter;
+    }
+    return {};
+  }
+
+  base::Result<void> plan() {
+    auto nodes = plan_nodes(setup_.nodes, request_.removed, request_.added, kSetupHash);
+    if (!nodes) {
+      return nodes.error();
+    }
+    setup_.nodes = std::move(*nodes);
+    if (setup_.ordering_datacenter.empty() && !setup_.nodes.empty()) {
+      setup_.ordering_datacenter = setup_.nodes.front().datacenter;
+    }
+    if (std::error_code error; setup_.is_trial() && setup_.home.empty()) {
+      setup_.home = std::filesystem::absolute(request_.out, error);
+    }
+    if (setup_.has_passwords && setup_.home.find(' ') != std::string::npos) {
+      return init_error(fmt::format(
+          "a user's rule cannot name a password file in '{}'; choose a path without spaces",
+          setup_.home));
+    }
+    const auto made = ring::Ring::make({.hash = kSetupHash}, setup_.nodes);
+    if (!made) {
+      return made.error();
+    }
+    ring_ = *made;
+    return check_setup(setup_);
+  }
+
+  base::Result<void> add_configurations() {
+    const std::string seeds = seed_file_text(setup_);
+    if (const auto parsed = ring::parse_seed_file(seeds); !parsed) {
+      return parsed.error();
+    }
+    for (const ring::RingNode& node : setup_.nodes) {
+      NewFile file{host_file_name(node, kNodeFileName), node_file_text(setup_, node)};
+      const config::Loaded loaded = load_away_from_host(file);
+      for (const config::Problem& problem : loaded.problems) {
+        if (problem.severity == config::Severity::Error) {
+          return init_error(fmt::format("{} would be invalid: {}", file.name, problem.message));
+        }
+      }
+      files_.push_back(std::move(file));
+      files_.push_back({host_file_name(node, kSeedFileName), seeds});
+    }
+    return {};
+  }
+
+  base::Result<CertifiedKey> find_authority() const {
+    if (request_.from.empty()) {
+      return make_ring_authority();
+    }
+    const base::Result<std::string> certificate = read_earlier("ca.crt");
+    const base::Result<std::string> key = read_earlier("ca.key");
+    if (!certificate || !key) {
+      return certificate ? key.error() : certificate.error();
+    }
+    return CertifiedKey{.certificate = *certificate, .key = *key};
+  }
+
+  base::Result<void> add_certificates() {
+    if (!setup_.has_tls) {
+      return {};
+    }
+    const base::Result<CertifiedKey> authority = find_authority();
+    if (!authority) {
+      return authority.error();
+    }
+    files_.push_back({.name = "ca.key", .content = authority->key, .is_secret = true});
+    add_everywhere({.name = "ca.crt", .content = authority->certificate});
+    for (const ring::RingNode& node : setup_.nodes) {
+      const base::Result<CertifiedKey> own = certify_node(*authority, peer_address_of(node).host);
+      if (!own) {
+        return own.error();
+      }
+      files_.push_back({.name = host_file_name(node, "node.crt"), .content = own->certificate});
+      files_.push_back(
+          {.name = host_file_name(node, "node.key"), .content = own->key, .is_secret = true});
+    }
+    return {};
+  }
+
+  base::Result<void> add_passwords() {
+    if (!setup_.has_passwords) {
+      return {};
+    }
+    for (const std::string name : {"app.pw", "admin.pw"}) {
+      const auto password = request_.from.empty() ? make_password() : read_earlier(name);
+      if (!password) {
+        return password.error();
+      }
+      add_everywhere({.name = name,
+                      .content = password->ends_with('\n') ? *password : *password + "\n",
+                      .is_secret = true});
+    }
+    return {};
+  }
+
+  /// Adds the file to the output directory itself, and to that of each node.
+  void add_everywhere(const NewFile& file) {
+    files_.push_back(file);
+    for (const ring::RingNode& node : setup_.nodes) {
+      files_.emplace_back(file).name = host_file_name(node, file.name);
+    }
+  }
+
+  const InitRequest& request_;
+  RingSetup setup_;
+  std::shared_ptr<const ring::Ring> ring_;
+  std::vector<NewFile> files_;
+  std::vector<std::string> warnings_;
+};
+
+void print_setup_table(const ring::Ring& ring, const std::string& out) {
+  std::vector<TableRow> rows = {{"FILES", "DATACENTER", "RACK", "TOKEN", "KEYS", "CLIENTS"}};
+  const std::vector<double> shares = ring.shares();
+  for (std::size_t at = 0; at < shares.size(); ++at) {
+    const ring::RingNode& node = ring.nodes()[at];
+    rows.push_back({out + "/" + peer_address_of(node).host, printable(node.datacenter),
+                    printable(node.rack), token_list(node),
+                    fmt::format("{:.1f} %", shares[at] * 100),
+                    client_address_of(node).to_string()});
+  }
+  fmt::print("{}\n", table_text(rows, "<<<>><"));
+}
+
+void print_next_steps(const RingSetup& setup, const std::string& out) {
+  if (setup.store_port != 0) {
+    fmt::print("Each node needs a {} server of its own at {}:{}.\n",
+               setup.store == SetupStore::Redis ? "Redis" : "memcached",
+               setup.is_trial() ? "HOST" : "127.0.0.1", setup.store_port);
+  }
+  const std::string home = printable(setup.home);
+  if (setup.home.empty()) {
+    fmt::print(
+        "Copy each host's files to its /etc/kvferry for the user kvferry, and restart the "
+        "service.\n");
+  } else if (!setup.is_trial()) {
+    fmt::print("Copy each host's files to its {0}, and run: kvferry -c {0}/{1}\n", home,
+               kNodeFileName);
+  } else {
+    fmt::print("Start each node on this machine with: kvferry -c {}/HOST/{}\n", home,
+               kNodeFileName);
+  }
+  if (std::ranges::any_of(setup.nodes, [](const ring::RingNode& node) {
+        return peer_address_of(node).port != kSetupPeerPort;
+      })) {
+    fmt::print(
+        "If another ring runs on these hosts, give this one its own directory with --home and its\n"
+        "own stores, and change the ports of stats_listen and admin in its files.\n");
+  }
+  if (setup.has_passwords) {
+    fmt::print("Clients log in with the password in {}/app.pw.\n", out);
+  }
+  if (setup.has_tls) {
+    fmt::print("Keep {}/ca.key secret and off the hosts: it admits nodes to the ring.\n", out);
+  }
+}
+
+std::vector<std::string> find_setup_risks(const RingSetup& setup, const ring::Ring& ring) {
+  std::vector<std::string> risks;
+  for (const ring::Ring::Datacenter& datacenter : ring.datacenters()) {
+    if (datacenter.rack_count < kSafeRacksMin) {
+      risks.push_back(
+          fmt::format("datacenter {} has fewer than {} racks, so one failed node ends its quorum",
+                      datacenter.name, kSafeRacksMin));
+    }
+  }
+  if (!setup.is_trial() && !(setup.has_tls && setup.has_passwords)) {
+    risks.emplace_back(
+        "without both --tls and --passwords, any host that reaches a node can read and write all "
+        "keys; use a private network");
+  }
+  if (!std::ranges::all_of(setup.nodes, [](const ring::RingNode& node) {
+        return is_ip_address(peer_address_of(node).host);
+      })) {
+    risks.emplace_back("a node that is given by name listens on all IPv4 interfaces of its host");
+  }
+  return risks;
+}
+
+}  // namespace
+
+int run_ring_init(std::span<const std::string> arguments) {
+  if (std::ranges::any_of(arguments,
+                          [](const auto& word) { return word == "-h" || word == "--help"; })) {
+    fmt::print("{}", kRingInitUsage);
+    return 0;
+  }
+  const base::Result<InitRequest> request = parse_init_request(arguments);
+  if (!request) {
+    fmt::print(stderr, "kvferry ring init: {}\n{}", printable(request.error().text()),
+               kRingInitUsage);
+    return kExitUsage;
+  }
+  RingInit init(*request);
+  if (const base::Result<void> written = init.write(); !written) {
+    fmt::print(stderr, "kvferry ring init: {}\n", printable(written.error().text()));
+    return 1;
+  }
+  const std::string out = printable(request->out);
+  print_setup_table(init.layout(), out);
+  if (request->from.empty()) {
+    print_next_steps(init.setup(), out);
+  } else {
+    fmt::print(
+        "Install all files on a new host. Running nodes need only the file '{}', and no restart.\n",
+        kSeedFileName);
+  }
+  static_cast<void>(std::fflush(stdout));
+  for (const auto& warnings : {init.warnings(), find_setup_risks(init.setup(), init.layout())}) {
+    for (const std::string& warning : warnings) {
+      fmt::print(stderr, "warning: {}\n", printable(warning));
+    }
+  }
+  return 0;
+}
+
+}  // namespace kvferry::cli

@@ -1,0 +1,56 @@
+// RingSetup holds everything that decides the configurations that `kvferry ring init` writes.
+//
+// Threads: the main thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/result.h"
+#include "ring/membership/node_config.h"
+#include "ring/topology/ring.h"
+
+namespace kvferry::cli {
+
+/// Every node gets a list of all nodes, so the output grows with the square of their number.
+inline constexpr std::size_t kSetupNodesMax = 1000;
+inline constexpr std::string_view kNodeFileName = "kvferry.yml";
+inline constexpr std::string_view kSeedFileName = "seeds";
+inline constexpr std::string_view kPackageDataDirectory = "/var/lib/kvferry";
+inline constexpr std::uint16_t kSetupPeerPort = 8101;  // Of a host that is given without a port.
+inline constexpr std::uint16_t kSetupAdminPort = 9115;
+inline constexpr std::uint16_t kSetupConsolePort = 22222;
+/// Equal ranges need a hash that also spreads keys that differ only in their last bytes.
+inline constexpr ring::KeyHash kSetupHash = ring::KeyHash::Murmur;
+
+enum class SetupStore : std::uint8_t { Durable, Memory, Redis, Memcached };
+
+struct RingSetup {
+  std::vector<ring::RingNode> nodes{};
+  std::string ordering_datacenter{};
+  SetupStore store = SetupStore::Durable;
+  std::uint16_t store_port = 0;  // Of the Redis or memcached server beside each node.
+  /// The directory of a node's files and data on its host. If it is empty, the node uses the paths
+  /// of the Debian package. In a trial, each node has a subdirectory of it.
+  std::string home{};
+  bool has_tls = false;
+  bool has_passwords = false;
+
+  /// Whether the nodes have loopback addresses, and therefore share one machine.
+  bool is_trial() const;
+};
+
+ring::NodeAddress peer_address_of(const ring::RingNode& node);
+bool is_ip_address(const std::string& host);
+
+/// Checks what the configuration loader cannot see in a single file. After a success, there is at
+/// least one node, and each has a host of its own that is safe as a file name.
+base::Result<void> check_setup(const RingSetup& setup);
+
+/// Returns the setup with which `directory` was written.
+base::Result<RingSetup> read_setup(const std::string& directory);
+
+}  // namespace kvferry::cli

@@ -1,0 +1,271 @@
+#include "server/cli/ring/ring_operator_command.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdio>
+#include <fmt/format.h>
+#include <optional>
+#include <sys/stat.h>
+#include <thread>
+#include <utility>
+
+#include "config/syntax/address_text.h"
+#include "core/base/check.h"
+#include "ring/membership/node_config.h"
+#include "ring/node/convergence_json.h"
+#include "server/cli/exit_status.h"
+#include "server/cli/ring/console_client.h"
+#include "server/cli/ring/job_tracker.h"
+#include "server/cli/ring/ring_status.h"
+#include "server/cli/ring/terminal_text.h"
+
+namespace kvferry::cli {
+namespace {
+
+using convergence::OperatorCommand;
+
+constexpr int kExitUnhealthy = 1;  // Also for a command that was refused or has failed.
+constexpr int kExitNoReport = 3;
+
+constexpr base::Millis kProgressPollInterval{200};
+/// How long a node may fail to report while a command waits for it.
+constexpr base::Millis kNodeSilenceMax{10'000};
+
+struct RingVerb {
+  std::string_view word;
+  std::optional<OperatorCommand::Kind> kind;  // Not set for `status`.
+  std::string_view operand{};                 // Names what follows the address, if anything does.
+  std::optional<OperatorCommand::Kind> forced{};  // The kind with --force, if it has that option.
+};
+constexpr std::array<RingVerb, 9> kRingVerbs = {
+    {{"status", std::nullopt},
+     {"repair", OperatorCommand::Kind::Repair},
+     {"scrub", OperatorCommand::Kind::Scrub},
+     {"leave", OperatorCommand::Kind::Leave},
+     {"join", OperatorCommand::Kind::Join},
+     {"force", OperatorCommand::Kind::Force},
+     {"add", OperatorCommand::Kind::Add, "the new node's seed, such as 10.0.4.2:8101:c:dc1:0",
+      OperatorCommand::Kind::ForcedAdd},
+     {"remove", OperatorCommand::Kind::Remove, "the member to remove",
+      OperatorCommand::Kind::ForcedRemove},
+     {"failover", OperatorCommand::Kind::Failover, "the datacenter that is to order the ring",
+      OperatorCommand::Kind::ForcedFailover}}};
+
+const RingVerb* find_ring_verb(std::string_view word) {
+  const auto* const verb = std::ranges::find(kRingVerbs, word, &RingVerb::word);
+  return verb == kRingVerbs.end() ? nullptr : verb;
+}
+
+/// Whether `word` can only be a node's address: a Unix socket, or a host and port that no file has
+/// as its name.
+bool is_node_address(const std::string& word) {
+  struct stat file{};
+  if (stat(word.c_str(), &file) == 0) {
+    return S_ISSOCK(file.st_mode);
+  }
+  config::Endpoint address;
+  return !config::parse_endpoint(word, {}, address).is_set() && !address.is_unix();
+}
+
+struct NodeRequest {
+  std::string_view verb{};
+  std::optional<OperatorCommand> command{};  // Not set for `status`.
+  config::Endpoint address{};
+  bool prints_json = false;
+  bool waits = true;
+};
+
+base::Error node_usage_error(std::string text) {
+  return {base::ErrorCode::InvalidInput, std::move(text)};
+}
+
+base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
+                                             const std::vector<std::string>& arguments) {
+  NodeRequest request{.verb = verb.word};
+  std::optional<OperatorCommand::Kind> kind = verb.kind;
+  std::vector<std::string> operands;
+  for (std::size_t at = 1; at < arguments.size(); ++at) {
+    const std::string& word = arguments[at];
+    if (word == "--json" && !verb.kind) {
+      request.prints_json = true;
+    } else if (word == "--no-wait" && verb.kind) {
+      request.waits = false;
+    } else if (word == "--force" && verb.forced) {
+      kind = verb.forced;
+    } else if (word.starts_with('-')) {
+      return node_usage_error(fmt::format("this command has no option '{}'", word));
+    } else {
+      operands.push_back(word);
+    }
+  }
+  const std::size_t expected = verb.operand.empty() ? 1 : 2;
+  if (operands.empty()) {
+    return node_usage_error("give the stats_listen address of a node, such as 127.0.0.1:22222");
+  }
+  if (operands.size() > expected) {
+    return node_usage_error(fmt::format("unexpected argument '{}'", operands[expected]));
+  }
+  if (operands.size() < expected || (expected == 2 && operands.back().empty())) {
+    return node_usage_error(
+        fmt::format("give the address of a running node, then {}", verb.operand));
+  }
+  if (const auto error = config::parse_endpoint(operands[0], {}, request.address); error.is_set()) {
+    return node_usage_error("ADDRESS " + error.message);
+  }
+  if (kind) {
+    request.command = {.kind = *kind, .node = expected == 2 ? operands.back() : ""};
+  }
+  if (verb.kind == OperatorCommand::Kind::Add) {
+    const base::Result<ring::Seed> seed = ring::parse_seed(operands.back());
+    if (!seed) {
+      return seed.error();
+    }
+    request.command->seed = ring::node_of(*seed);
+  }
+  return request;
+}
+
+/// Runs one request against its node.
+class NodeSession {
+ public:
+  NodeSession(const NodeRequest& request, ConsoleClient& client)
+      : request_(request), client_(client), line_(stdout, terminal_columns(stdout)) {}
+
+  int run() {
+    const auto status = client_.status();
+    if (!status) {
+      return give_up(kExitNoReport, status.error().text());
+    }
+    if (request_.prints_json) {
+      fmt::print("{}", status->json);
+    }
+    const std::optional<convergence::Report>& report = status->report;
+    if (!report) {
+      return give_up(kExitNoReport, ring::kConvergenceOffText);
+    }
+    if (request_.command) {
+      return run_command(*request_.command, *report);
+    }
+    if (!request_.prints_json) {
+      fmt::print("{}", status_text(*report));
+    }
+    return is_healthy(*report) ? 0 : kExitUnhealthy;
+  }
+
+ private:
+  int run_command(const OperatorCommand& command, const convergence::Report& before) {
+    const bool is_member = before.condition < convergence::Condition::Leaving;
+    const bool only_follows = command.kind == OperatorCommand::Kind::Join && is_member;
+    if (const auto sent = only_follows ? base::Result<void>() : client_.send(command); !sent) {
+      const bool is_refused = sent.error().code() == base::ErrorCode::Refused;
+      return give_up(is_refused ? kExitUnhealthy : kExitNoReport, sent.error().text());
+    }
+    if (command.kind == OperatorCommand::Kind::ForcedFailover) {
+      warn_of_loss(before);
+    }
+    fmt::print("{}", change_warning_text(command, before));
+    if (request_.waits) {
+      return follow(JobTracker(command, before));
+    }
+    line_.print(fmt::format("{}: {} {}; 'kvferry ring status {}' shows its progress", request_.verb,
+                            before.name, only_follows ? "is a member" : "accepted the command",
+                            request_.address.to_string()));
+    return 0;
+  }
+
+  void warn_of_loss(const convergence::Report& before) {
+    const auto status = client_.status();
+    const convergence::Report after = status ? status->report.value_or(before) : before;
+    fmt::print("{}", failover_loss_text(before.ordering.datacenter, after));
+  }
+
+  int follow(JobTracker tracker) {
+    base::SteadyTime reported_at = std::chrono::steady_clock::now();
+    for (;; std::this_thread::sleep_for(kProgressPollInterval)) {
+      const auto status = client_.status();
+      const base::SteadyTime now = std::chrono::steady_clock::now();
+      if (!status) {
+        if (now - reported_at >= kNodeSilenceMax) {
+          return give_up(kExitNoReport, status.error().text());
+        }
+        line_.update(fmt::format("{}: the node does not answer", request_.verb), now);
+        continue;
+      }
+      reported_at = now;
+      const std::optional<convergence::Report>& report = status->report;
+      if (!report) {
+        return give_up(kExitNoReport, ring::kConvergenceOffText);
+      }
+      const JobTracker::Step step = tracker.observe(*report, now);
+      if (step.state == JobTracker::State::Failed) {
+        return give_up(kExitUnhealthy, step.text);
+      }
+      const std::string text = fmt::format("{}: {}", request_.verb, step.text);
+      if (step.state == JobTracker::State::Finished) {
+        line_.print(text);
+        return 0;
+      }
+      show_progress(text, report->blocked_by, now);
+    }
+  }
+
+  /// The reason for a block gets a line of its own, because it may be wider than the terminal.
+  void show_progress(const std::string& text, const std::string& blocked_by, base::SteadyTime now) {
+    if (std::exchange(blocked_by_, blocked_by) != blocked_by && !blocked_by.empty()) {
+      line_.print("blocked: " + blocked_by);
+    }
+    line_.update(blocked_by.empty() ? text : text + " (blocked)", now);
+  }
+
+  int give_up(int exit_status, std::string_view reason) {
+    line_.clear();
+    fmt::print(stderr, "kvferry ring {}: {}\n", request_.verb, printable(reason));
+    return exit_status;
+  }
+
+  const NodeRequest& request_;
+  ConsoleClient& client_;
+  ProgressLine line_;
+  std::string blocked_by_;
+};
+
+}  // namespace
+
+bool is_ring_operator_command(const std::vector<std::string>& arguments) {
+  if (arguments.empty() || find_ring_verb(arguments.front()) == nullptr) {
+    return false;
+  }
+  struct stat file{};
+  if (stat(arguments.front().c_str(), &file) != 0) {
+    return true;
+  }
+  const auto next = std::find_if(arguments.begin() + 1, arguments.end(), [](const auto& word) {
+    return word != "--json" && word != "--no-wait" && word != "--force";
+  });
+  return next != arguments.end() && is_node_address(*next);
+}
+
+int run_ring_operator_command(const std::vector<std::string>& arguments) {
+  const RingVerb* const verb = find_ring_verb(arguments.front());
+  KVF_CHECK(verb != nullptr);
+  if (std::ranges::any_of(arguments,
+                          [](const auto& word) { return word == "-h" || word == "--help"; })) {
+    fmt::print("{}", kRingOperatorUsage);
+    return 0;
+  }
+  const auto request = parse_node_request(*verb, arguments);
+  if (!request) {
+    fmt::print(stderr, "kvferry ring {}: {}\n{}", verb->word, printable(request.error().text()),
+               kRingOperatorUsage);
+    return kExitUsage;
+  }
+  const auto client = ConsoleClient::open(request->address);
+  if (!client) {
+    fmt::print(stderr, "kvferry ring {}: {}\n", verb->word, client.error().text());
+    return kExitNoReport;
+  }
+  return NodeSession(*request, **client).run();
+}
+
+}  // namespace kvferry::cli

@@ -1,0 +1,299 @@
+#include "server/cli/ring/ring_status.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <fmt/format.h>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "server/cli/ring/terminal_text.h"
+
+namespace kvferry::cli {
+namespace {
+
+using convergence::Condition;
+using convergence::RangeReplicaReport;
+using convergence::RangeReport;
+
+constexpr std::size_t kRangeRowsMax = 16;
+/// With fewer racks, a majority needs every replica.
+constexpr std::size_t kRacksWithSpareMin = 3;
+
+bool is_in_order(const convergence::MemberReport& member) {
+  return (member.condition == Condition::Serving && !member.refuses_writes) ||
+         member.condition == Condition::Left;
+}
+
+std::string age_cell(const std::optional<double>& seconds) {
+  return seconds ? duration_text(*seconds) : "-";
+}
+
+std::string clock_cell(double offset_seconds) {
+  const std::string amount = duration_text(std::abs(offset_seconds));
+  const char* const sign = offset_seconds < 0 ? "-" : "+";
+  return (amount == duration_text(0) ? "" : sign) + amount;
+}
+
+TableRow row_of(const convergence::MemberReport& member) {
+  // The records and the clock of a member come from its own reports.
+  const bool reports = member.is_self || member.condition <= Condition::Left;
+  return {printable(member.name) + (member.is_self ? " *" : ""),
+          member.address.empty() ? "-" : printable(member.address),
+          std::string(name_of(member.condition)),
+          age_cell(member.behind_seconds),
+          age_cell(member.synced_age_seconds),
+          reports ? std::to_string(member.records) : "-",
+          member.hint_bytes == 0 ? "-" : size_text(member.hint_bytes),
+          reports && !member.is_self ? clock_cell(member.clock_offset_seconds) : "-"};
+}
+
+std::string member_table(const convergence::Report& report) {
+  std::vector<TableRow> rows = {
+      {"NODE", "ADDRESS", "STATE", "BEHIND", "COMPARED", "RECORDS", "HINTS", "CLOCK"}};
+  for (const convergence::MemberReport& member : report.members) {
+    rows.push_back(row_of(member));
+  }
+  return table_text(rows, "<<<>>>>>");
+}
+
+bool has_replica(const RangeReport& range, RangeReplicaReport::Role role) {
+  return std::ranges::find(range.replicas, role, &RangeReplicaReport::role) != range.replicas.end();
+}
+
+bool makes_unhealthy(const RangeReport& range) {
+  return range.is_own &&
+         (range.leader.empty() || has_replica(range, RangeReplicaReport::Role::Copying));
+}
+
+auto urgency_of(const RangeReport* range) {
+  std::uint64_t behind_max = 0;
+  for (const RangeReplicaReport& replica : range->replicas) {
+    behind_max = std::max(behind_max, replica.behind_entries.value_or(0));
+  }
+  return std::tuple(makes_unhealthy(*range), range->leader.empty(),
+                    has_replica(*range, RangeReplicaReport::Role::Copying),
+                    has_replica(*range, RangeReplicaReport::Role::Down), behind_max);
+}
+
+std::string leader_cell(const RangeReport& range) {
+  return range.leader.empty() ? "none" : printable(range.leader);
+}
+
+std::string followers_cell(const RangeReport& range) {
+  std::string text;
+  for (const RangeReplicaReport& replica : range.replicas) {
+    if (replica.role == RangeReplicaReport::Role::Leader) {
+      continue;
+    }
+    text += (text.empty() ? "" : ", ") + printable(replica.name);
+    if (replica.role != RangeReplicaReport::Role::Follower) {
+      text +=
+          fmt::format(" {}", convergence::kRoleNames.at(static_cast<std::size_t>(replica.role)));
+    }
+    if (replica.behind_entries) {
+      text += fmt::format(" ({})", *replica.behind_entries);
+    }
+  }
+  return text.empty() ? "-" : text;
+}
+
+std::string leader_counts_table(const std::vector<RangeReport>& ranges) {
+  std::map<std::string, std::size_t> counts;
+  for (const RangeReport& range : ranges) {
+    ++counts[leader_cell(range)];
+  }
+  std::vector<TableRow> rows = {{"LEADER", "RANGES"}};
+  for (const auto& [leader, count] : counts) {
+    rows.push_back({leader, std::to_string(count)});
+  }
+  return table_text(rows, "<>");
+}
+
+std::string ranges_text(const convergence::Report& report) {
+  if (report.ranges.empty()) {
+    return fmt::format("The ring speaks protocol {}, and has no range leaders.\n", report.protocol);
+  }
+  std::vector<const RangeReport*> shown;
+  shown.reserve(report.ranges.size());
+  for (const RangeReport& range : report.ranges) {
+    shown.push_back(&range);
+  }
+  std::string omitted;
+  if (shown.size() > kRangeRowsMax) {
+    std::ranges::stable_sort(shown, std::greater(), urgency_of);
+    shown.resize(kRangeRowsMax);
+    omitted = fmt::format("These are {} of {} ranges, the worst first; --json lists all.\n\n{}",
+                          kRangeRowsMax, report.ranges.size(), leader_counts_table(report.ranges));
+  }
+  std::vector<TableRow> rows = {{"RANGE", "TERM", "LEADER", "FOLLOWERS (ENTRIES BEHIND)"}};
+  for (const RangeReport* range : shown) {
+    rows.push_back({printable(range->name) + (range->is_own ? " *" : ""),
+                    std::to_string(range->term), leader_cell(*range), followers_cell(*range)});
+  }
+  return table_text(rows, "<><<") + omitted;
+}
+
+std::string running_jobs_text(const convergence::Report& report) {
+  std::string text;
+  // A node that waits for the ring or its store has a recovery ahead, but has not begun it.
+  if (report.recovery.is_running && report.condition == Condition::Recovering) {
+    text += fmt::format("recovery: {}\n", segments_text(report.recovery));
+  }
+  if (report.handover.is_running) {
+    text += fmt::format("handover: {}\n", segments_text(report.handover));
+  }
+  if (report.repair.is_running) {
+    text += fmt::format("repair: {}\n", segments_text(report.repair));
+  }
+  if (report.scrub.is_running) {
+    text += fmt::format("{}: {}\n", report.condition == Condition::Adopting ? "adoption" : "scrub",
+                        scrubbed_keys_text(report.scrub));
+  }
+  return text;
+}
+
+std::string ordering_text(const convergence::OrderingReport& ordering) {
+  if (ordering.failovers == 0) {
+    return {};
+  }
+  std::string text = fmt::format("failover: {} {} the ring", ordering.datacenter,
+                                 ordering.is_moving ? "is taking over" : "orders");
+  for (const std::string& name : ordering.without) {
+    text += ", without " + name;
+  }
+  if (ordering.in_file != ordering.datacenter) {
+    text += fmt::format("; this overrides 'ordering_datacenter: {}' in the node's file",
+                        ordering.in_file);
+  }
+  return printable(text) + "\n";
+}
+
+std::string store_problems_text(const convergence::Report& report) {
+  std::string text;
+  for (const convergence::MemberReport& member : report.members) {
+    if (member.refuses_writes) {
+      text += fmt::format("the store of {} refuses writes: {}\n", printable(member.name),
+                          member.is_self ? printable(report.store.write_refusal)
+                                         : "that node's status has the cause");
+    }
+  }
+  if (report.store.evictions != 0) {
+    text += fmt::format(
+        "warning: this node's store has evicted {} keys; unless the ring is a cache, give the "
+        "store more than {}\n",
+        report.store.evictions, size_text(report.store.limit_bytes));
+  }
+  return text;
+}
+
+}  // namespace
+
+bool is_healthy(const convergence::Report& report) {
+  return (report.condition == Condition::Serving || report.condition == Condition::Left) &&
+         report.blocked_by.empty() && report.unrepairable_keys == 0 &&
+         std::ranges::all_of(report.members, is_in_order) &&
+         std::ranges::none_of(report.ranges, makes_unhealthy);
+}
+
+std::string status_text(const convergence::Report& report) {
+  std::string text = member_table(report) + "\n" + ranges_text(report);
+  text += fmt::format("\n{} (*) is in state {}; the ring is {}.\n", printable(report.name),
+                      name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
+  text += ordering_text(report.ordering);
+  text += running_jobs_text(report);
+  text += store_problems_text(report);
+  if (report.unrepairable_keys != 0) {
+    text += fmt::format(
+        "unrepairable keys: {}; see the node's log, then raise repair_value_max or run equal "
+        "server versions\n",
+        report.unrepairable_keys);
+  }
+  for (const convergence::Notice& notice : report.notices) {
+    if (notice.text != report.blocked_by) {
+      text += fmt::format("warning: {}\n", printable(notice.text));
+    }
+  }
+  if (!report.blocked_by.empty()) {
+    text += fmt::format("blocked: {}\n", printable(report.blocked_by));
+  }
+  return text;
+}
+
+std::string failover_loss_text(const std::string& previous, const convergence::Report& report) {
+  std::string text;
+  for (const std::string& name : report.ordering.without) {
+    text += name == previous ? fmt::format(
+                                   "warning: writes that {0} acknowledged to its own clients, and "
+                                   "had not yet sent on, are lost.\n"
+                                   "Writes at DC_EACH_SAFE_QUORUM, and quorum writes through other "
+                                   "datacenters, are kept.\n"
+                                   "If {0} still runs without an ordering_lease, stop its nodes: "
+                                   "its further writes are lost too.\n",
+                                   printable(name))
+                             : fmt::format(
+                                   "warning: if {} has been made the ordering datacenter "
+                                   "meanwhile, one side's writes are lost.\n",
+                                   printable(name));
+  }
+  return text;
+}
+
+std::string change_warning_text(const convergence::OperatorCommand& command,
+                                const convergence::Report& before) {
+  using Kind = convergence::OperatorCommand::Kind;
+  std::string text;
+  if (command.kind == Kind::ForcedAdd || command.kind == Kind::ForcedRemove) {
+    text =
+        "warning: acknowledged writes that only the unreachable members have are lost.\n"
+        "If those members still run, stop them: they may acknowledge further writes, which are "
+        "lost too.\n";
+  }
+  const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;
+  const auto subject = std::ranges::find_if(before.members, [&](const auto& member) {
+    return removes ? member.name == command.node || member.address == command.node
+                   : command.kind == Kind::Leave && member.is_self;
+  });
+  if (subject == before.members.end() || subject->condition == Condition::Left) {
+    return text;
+  }
+  // A name has the form datacenter/rack/token.
+  const std::string datacenter = subject->name.substr(0, subject->name.find('/'));
+  const auto rack_of = [](const std::string& name) { return name.substr(0, name.rfind('/')); };
+  std::set<std::string> racks;
+  for (const convergence::MemberReport& member : before.members) {
+    if (member.name.starts_with(datacenter + "/") && member.name != subject->name &&
+        member.condition != Condition::Left && member.condition != Condition::Leaving) {
+      racks.insert(rack_of(member.name));
+    }
+  }
+  if (!racks.empty() && racks.size() < kRacksWithSpareMin &&
+      !racks.contains(rack_of(subject->name))) {
+    text += fmt::format(
+        "warning: {} will have {} {} of each key and no spare replica, so the next failure stops "
+        "its quorum requests; add a rack with 'kvferry ring add'\n",
+        printable(datacenter), racks.size(), racks.size() == 1 ? "replica" : "replicas");
+  }
+  return text;
+}
+
+std::string segments_text(const convergence::Progress& job) {
+  if (job.total == 0) {
+    return "starting";
+  }
+  const double share = static_cast<double>(job.done) / static_cast<double>(job.total);
+  return fmt::format("{:.0f} % ({} of {} segments)", std::floor(std::min(share, 1.0) * 100),
+                     job.done, job.total);
+}
+
+std::string scrubbed_keys_text(const convergence::Progress& scrub) {
+  return fmt::format("{} of about {} keys", scrub.done, std::max(scrub.done, scrub.total));
+}
+
+}  // namespace kvferry::cli

@@ -1,0 +1,160 @@
+#include "server/runtime/pools/delete_keeper.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kvferry::runtime {
+
+base::Result<std::shared_ptr<backend::DeleteLog>> DeleteLogs::open(const std::string& path) {
+  if (std::shared_ptr<backend::DeleteLog> log = logs_[path].lock()) {
+    return log;
+  }
+  std::erase_if(logs_, [](const auto& entry) { return entry.second.expired(); });
+  auto opened = backend::DeleteLog::open(
+      path, [this, &loop = loop_] { loop.post([this] { wake_keepers(); }); });
+  if (opened) {
+    logs_[path] = *opened;
+  }
+  return opened;
+}
+
+void DeleteLogs::wake_keepers() const {
+  for (DeleteKeeper* const keeper : keepers_) {
+    keeper->wake();
+  }
+}
+
+DeleteKeeper::DeleteKeeper(const Setup& setup, std::shared_ptr<backend::DeleteLog> log)
+    : setup_(setup),
+      log_(std::move(log)),
+      tick_timer_(net::Timer::Callback::to<&DeleteKeeper::tick>(this)),
+      attempt_timer_(net::Timer::Callback::to<&DeleteKeeper::attempt>(this)),
+      reported_{.replayed = log_->figures().replayed} {}
+
+DeleteKeeper::~DeleteKeeper() {
+  setup_.context.delete_logs->remove(*this);
+}
+
+void DeleteKeeper::start() {
+  setup_.context.delete_logs->add(*this);
+  tick();
+}
+
+bool DeleteKeeper::may_flush() const {
+  const backend::PoolOptions& options = setup_.options;
+  if (options.delete_log.overflow == backend::OnOverflow::Auto) {
+    return options.protocol != backend::Protocol::Redis ||
+           options.on_return == backend::OnReturn::Flush;
+  }
+  return options.delete_log.overflow == backend::OnOverflow::Flush;
+}
+
+void DeleteKeeper::tick() {
+  const base::Result<void> refreshed = log_->refresh();
+  if (!std::exchange(has_reported_removal_, !refreshed) && !refreshed) {
+    report(base::LogLevel::Error, "delete log was removed, and will not survive a restart", "error",
+           refreshed.error().text());
+  }
+  report_loss();
+  const backend::DeleteFigures now = log_->figures();
+  if (!std::exchange(reported_.is_pending, now.is_pending) && now.is_pending) {
+    report(base::LogLevel::Warning, "backend has missed deletes, and is withheld until the replay",
+           "bytes", std::to_string(now.bytes));
+  }
+  if (!now.is_pending && now.replayed != reported_.replayed) {
+    report(base::LogLevel::Notice, "missed deletes replayed", "count",
+           std::to_string(now.replayed - std::exchange(reported_.replayed, now.replayed)));
+  }
+  wake();
+  net::Loop& loop = setup_.context.loop;
+  loop.timers().arm(tick_timer_, loop.now() + kSyncInterval);
+}
+
+bool DeleteKeeper::wake() {
+  const bool is_pending = log_->is_pending();
+  if (is_pending && replay_ == nullptr && !attempt_timer_.is_armed()) {
+    setup_.context.loop.timers().arm(attempt_timer_, setup_.context.loop.now());
+  }
+  return is_pending;
+}
+
+bool DeleteKeeper::start_over() {
+  replay_.reset();
+  return wake();
+}
+
+void DeleteKeeper::attempt() {
+  net::Loop& loop = setup_.context.loop;
+  std::optional<backend::Endpoint> endpoint = setup_.endpoint();
+  if (!endpoint) {
+    return;
+  }
+  if (!log_->claim()) {
+    loop.timers().arm(attempt_timer_, loop.now() + kRetryInterval);
+    return;
+  }
+  const backend::PoolOptions& options = setup_.options;
+  replay_ = std::make_unique<backend::DeleteReplay>(
+      loop, *log_,
+      backend::DeleteReplay::Setup{
+          .endpoint = *std::move(endpoint),
+          .timeout = std::max(options.check_timeout, options.timeout.value_or(base::Millis(0))),
+          .flush = may_flush() ? std::optional(backend::flush_question(options, setup_.server))
+                               : std::nullopt,
+          .on_flushed =
+              [this] {
+                report(base::LogLevel::Warning, "backend flushed", "reason",
+                       "its delete log was lost");
+              },
+          .on_caught_up = [this] { setup_.on_replayed({}); },
+          .on_end = [this](const base::Result<void>& outcome) { on_end(outcome); }});
+  if (log_->loss()) {
+    report_loss();
+    const base::Result<void> restarted =
+        may_flush() ? log_->restart()
+                    : base::Error(base::ErrorCode::InvalidInput, "the delete log is lost");
+    if (!restarted) {
+      on_end(restarted);
+      return;
+    }
+  }
+  replay_->start();
+}
+
+void DeleteKeeper::on_end(const base::Result<void>& outcome) {
+  replay_.reset();
+  if (outcome) {
+    reported_failure_.clear();
+  } else {
+    const std::string& reason = outcome.error().text();
+    if (std::exchange(reported_failure_, reason) != reason) {
+      report(base::LogLevel::Warning, "cannot replay missed deletes", "error", reason);
+    }
+    net::Loop& loop = setup_.context.loop;
+    loop.timers().arm(attempt_timer_, loop.now() + kRetryInterval);
+  }
+  setup_.on_replayed(outcome);
+}
+
+void DeleteKeeper::report_loss() {
+  const std::optional<std::string> reason = log_->loss();
+  const std::uint64_t losses = log_->figures().losses;
+  if (reason && std::exchange(reported_.losses, losses) != losses) {
+    report(base::LogLevel::Error,
+           may_flush()
+               ? "delete log is lost; the backend will be flushed"
+               : "delete log is lost; empty the backend, then remove the file to readmit it",
+           "reason", *reason);
+  }
+}
+
+void DeleteKeeper::report(base::LogLevel level, std::string_view what, std::string_view field,
+                          std::string_view value) const {
+  setup_.context.log.write(level, "pool", what,
+                           {{"pool", setup_.options.name},
+                            {"backend", setup_.server.label},
+                            {"file", log_->path()},
+                            {field, value}});
+}
+
+}  // namespace kvferry::runtime

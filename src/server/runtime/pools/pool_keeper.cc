@@ -1,0 +1,485 @@
+#include "server/runtime/pools/pool_keeper.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "proxy/backend/server_credentials.h"
+#include "proxy/placement/placement.h"
+#include "proxy/topology/dns_servers.h"
+#include "server/runtime/pools/layout_text.h"
+
+namespace kvferry::runtime {
+namespace {
+
+using PlacementResult = base::Result<std::shared_ptr<const placement::Placement>>;
+
+placement::Placement::Absent absent_rule(backend::OnDown on_down) {
+  using Absent = placement::Placement::Absent;
+  return on_down == backend::OnDown::Next   ? Absent::Succeeded
+         : on_down == backend::OnDown::Pool ? Absent::Vacant
+                                            : Absent::LeftOut;
+}
+
+std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout,
+                                                 const backend::PoolOptions& options) {
+  const std::vector<LayoutMember> members = members_of(layout);
+  std::vector<placement::ServerOptions> servers;
+  servers.reserve(members.size());
+  for (const LayoutMember& member : members) {
+    placement::ServerOptions& server = servers.emplace_back(*member.server);
+    if (server.host.empty()) {
+      server.name = member.shard;  // The name tells two unknown primaries apart.
+    }
+  }
+  // TLS asks for a server's host and verifies it, so a `dns+` server has its entry's name there.
+  for (std::size_t i = 0; options.tls && i < layout.shards.size(); ++i) {
+    if (std::string name = topology::address_name_of(layout.shards[i].origin); !name.empty()) {
+      servers[i].host = std::move(name);
+      servers[i].name = servers[i].label;
+      servers[i].discovery = placement::Discovery::Addresses;
+    }
+  }
+  return servers;
+}
+
+base::Result<void> open_server_tls(const std::optional<net::TlsOptions>& options,
+                                   const std::string& label, const KeeperContext& context,
+                                   net::TlsContextPtr& out) {
+  if (!options) {
+    return {};
+  }
+  auto opened = net::TlsContext::open(*options, label, context.tls_monitor);
+  if (auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
+    return base::Error(base::ErrorCode::InvalidInput, "tls: " + problem->text);
+  }
+  out = std::get<net::TlsContextPtr>(std::move(opened));
+  return {};
+}
+
+std::vector<std::uint32_t> spare_indexes(const topology::Layout& layout) {
+  const std::vector<LayoutMember> members = members_of(layout);
+  std::vector<std::uint32_t> indexes;
+  for (std::uint32_t i = 0; i < members.size(); ++i) {
+    if (members[i].role == "spare" && members[i].problem.empty()) {
+      indexes.push_back(i);
+    }
+  }
+  return indexes;
+}
+
+bool has_same_primaries(const pool::PoolSnapshot& left, const pool::PoolSnapshot& right) {
+  return left.layout == right.layout || (left.layout != nullptr && right.layout != nullptr &&
+                                         place_alike(*left.layout, *right.layout));
+}
+
+PlacementResult place_slots(const topology::Layout* layout) {
+  std::vector<std::vector<placement::SlotRange>> slots;
+  if (layout != nullptr) {
+    slots.reserve(layout->shards.size());
+    for (const topology::Shard& shard : layout->shards) {
+      slots.push_back(shard.slots);
+    }
+  }
+  return placement::Placement::make_cluster(slots);
+}
+
+PlacementResult place_shards(const pool::PoolSnapshot& snapshot, const std::vector<bool>& is_live) {
+  const backend::PoolOptions& options = snapshot.options;
+  if (options.topology.kind == backend::TopologyKind::Cluster) {
+    return place_slots(snapshot.layout.get());
+  }
+  std::vector<placement::ServerOptions> owners = options.servers;
+  owners.resize(snapshot.shard_count());
+  for (std::size_t i = 0; i < snapshot.shards.size(); ++i) {
+    const topology::Shard& shard = snapshot.layout->shards[i];
+    owners[i] = shard.name.empty() ? shard.primary : shard_owner(shard.name, shard.weight);
+    if (options.placement.distribution == placement::DistributionKind::Jump) {
+      owners[i].weight = 1;  // SRV records may have weights.
+    }
+  }
+  return placement::Placement::make(options.placement, owners, is_live,
+                                    absent_rule(options.on_down));
+}
+
+/// Returns advice if a server in `mode`, as INFO names it, needs another `protocol`.
+std::string_view hint_for_mode(const backend::TopologyOptions& topology, std::string_view mode) {
+  if (mode == "cluster" && topology.kind != backend::TopologyKind::Cluster) {
+    return "backend is a Redis Cluster node; set protocol: redis_cluster";
+  }
+  if (mode == "sentinel") {
+    return "backend is a Sentinel; set protocol: redis_sentinel, with sentinels and masters in "
+           "place of servers";
+  }
+  return {};
+}
+
+/// Returns advice if `error` shows that the pool's settings do not suit its servers.
+std::string_view hint_for_error(const backend::TopologyOptions& topology, std::string_view error) {
+  if (error.starts_with('-')) {
+    error.remove_prefix(1);
+  }
+  if (error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN")) {
+    return hint_for_mode(topology, "cluster");
+  }
+  if (!error.starts_with("READONLY")) {
+    return {};
+  }
+  if (topology.kind == backend::TopologyKind::Fixed ||
+      topology.kind == backend::TopologyKind::Dns) {
+    return "backend is a read-only replica; to follow failovers, set protocol: redis_sentinel, "
+           "or groups with role_source: probe";
+  }
+  if (topology.kind == backend::TopologyKind::Groups &&
+      topology.role_source == backend::RoleSource::Config) {
+    return "the first server of a group is a read-only replica; to follow failovers, set "
+           "role_source: probe";
+  }
+  return {};
+}
+
+}  // namespace
+
+PoolKeeper::PoolKeeper(Context context, backend::PoolOptions options)
+    : context_(std::move(context)), options_(std::move(options)) {
+  for (std::function<void()>* const publish : {&context_.publish, &context_.publish_soon}) {
+    *publish = [this, send = *publish] {
+      is_snapshot_stale_ = true;
+      send();
+    };
+  }
+}
+
+base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& context,
+                                                           const backend::PoolOptions& options,
+                                                           const PoolKeeper* before,
+                                                           const PoolKeeper* sibling) {
+  std::unique_ptr<PoolKeeper> keeper(new PoolKeeper(context, options));
+  if (options.protocol == backend::Protocol::Redis) {
+    // Sessions go on listening over a reload.
+    keeper->subscriptions_ = before != nullptr && before->subscriptions_ != nullptr
+                                 ? before->subscriptions_
+                                 : std::make_shared<pubsub::SharedSubscriptionCounts>();
+    keeper->redis_ = before != nullptr && before->redis_ != nullptr
+                         ? before->redis_
+                         : std::make_shared<pool::RedisShared>();
+  }
+  keeper->connect_rate_ =
+      before != nullptr ? before->connect_rate_ : std::make_shared<backend::ConnectRate>();
+  if (auto opened = keeper->open_tls(); !opened) {
+    return std::move(opened).error();
+  }
+  if (options.topology.kind != backend::TopologyKind::Fixed) {
+    const PoolKeeper* const origin = before != nullptr ? before : sibling;
+    keeper->layouts_ = std::make_unique<LayoutKeeper>(
+        LayoutKeeper::Setup{
+            .context = keeper->context_,
+            .options = keeper->options_,
+            .tls = keeper->tls_,
+            .on_change = [pool = keeper.get()](bool is_urgent) { pool->follow_layout(is_urgent); }},
+        origin == nullptr ? nullptr : origin->layouts_.get());
+  }
+  if (auto filled = keeper->fill_servers(before, sibling); !filled) {
+    return std::move(filled).error();
+  }
+  if (auto made = keeper->make_snapshot(); !made) {
+    return std::move(made).error();
+  }
+  return keeper;
+}
+
+/// Reads the files anew for each configuration, so that a reload is what brings new certificates.
+base::Result<void> PoolKeeper::open_tls() {
+  for (backend::ServerCredentials& entry : options_.credentials) {
+    const std::string label = "pool " + options_.name + ", server " + entry.match;
+    if (auto opened = open_server_tls(entry.tls, label, context_, entry.tls_context); !opened) {
+      return opened;
+    }
+  }
+  return open_server_tls(options_.tls, "pool " + options_.name, context_, tls_);
+}
+
+base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const PoolKeeper* sibling) {
+  std::vector<placement::ServerOptions> wanted;
+  if (layouts_ == nullptr) {
+    wanted = options_.servers;
+  } else if (layouts_->layout() != nullptr) {
+    wanted = servers_of(*layouts_->layout(), options_);
+  } else if (options_.topology.kind == backend::TopologyKind::Dns && before != nullptr &&
+             before->options_.protocol == options_.protocol &&
+             before->snapshot()->layout == nullptr) {
+    // A reload has replaced a fixed list with a name. The list serves until DNS has answered.
+    wanted = before->snapshot()->options.servers;
+  }
+  for (placement::ServerOptions& server : wanted) {
+    backend::assign_credentials(options_, server);
+    const ServerKeeper* const old = before == nullptr ? nullptr : before->find_same(server);
+    const ServerKeeper* const twin = sibling == nullptr ? nullptr : sibling->find_same(server);
+    auto made = ServerKeeper::make({context_, options_, tls_}, std::move(server), old);
+    if (!made) {
+      return std::move(made).error();
+    }
+    servers_.push_back(std::move(made).value());
+    if (twin != nullptr) {
+      servers_.back()->take_address(*twin);
+    }
+  }
+  // A source reports these later, when a socket path that is too long could no longer be refused.
+  std::vector<placement::ServerOptions> listed = options_.servers;
+  for (const backend::ServerGroup& group : options_.topology.groups) {
+    listed.insert(listed.end(), group.servers.begin(), group.servers.end());
+  }
+  for (const placement::ServerOptions& server : listed) {
+    if (auto path = net::Address::from_path(server.host); server.is_unix && !path) {
+      return std::move(path).error();
+    }
+  }
+  return {};
+}
+
+void PoolKeeper::follow_layout(bool is_urgent) {
+  Servers before = std::exchange(servers_, {});
+  std::vector<ServerKeeper*> added;
+  for (placement::ServerOptions& server : servers_of(*layouts_->layout(), options_)) {
+    backend::assign_credentials(options_, server);
+    const auto found = std::ranges::find_if(
+        before, [&server](const auto& kept) { return kept != nullptr && kept->is_same(server); });
+    if (found != before.end()) {
+      (*found)->update(std::move(server));
+      servers_.push_back(std::move(*found));
+    } else {
+      servers_.push_back(
+          ServerKeeper::make({context_, options_, tls_}, std::move(server), nullptr).value());
+      added.push_back(servers_.back().get());
+      if (!before.empty()) {
+        added.back()->mark_as_joining();
+      }
+    }
+  }
+  before.clear();
+  is_snapshot_stale_ = true;
+  for (ServerKeeper* const server : added) {
+    server->start();
+  }
+  if (is_urgent) {
+    context_.publish();
+  } else {
+    context_.publish_soon();
+  }
+}
+
+std::vector<pool::SnapshotShard> PoolKeeper::make_shards() const {
+  const topology::Layout& layout = *layouts_->layout();
+  std::vector<pool::SnapshotShard> shards;
+  shards.reserve(layout.shards.size());
+  auto index = static_cast<std::uint32_t>(layout.shards.size());
+  for (const topology::Shard& shard : layout.shards) {
+    shards.push_back({.name = shard.name, .replicas = {}});
+    for (const topology::Replica& replica : shard.replicas) {
+      const ServerKeeper& server = *servers_[index];
+      if (replica.problem.empty() && server.address().is_set() && !server.is_taken_out()) {
+        shards.back().replicas.push_back(index);
+      }
+      ++index;
+    }
+  }
+  return shards;
+}
+
+std::vector<bool> PoolKeeper::find_live_shards(std::size_t shard_count) const {
+  std::vector<bool> is_live(shard_count);
+  for (std::size_t i = 0; i < shard_count; ++i) {
+    const ServerKeeper& primary = *servers_[i];
+    if (options_.topology.kind == backend::TopologyKind::Dns && primary.is_absent()) {
+      continue;  // A new SRV target takes over its keys once its own name is resolved.
+    }
+    is_live[i] =
+        options_.on_down == backend::OnDown::Keep ||
+        (!primary.is_taken_out() && !primary.has_fallen() && !primary.server().host.empty());
+  }
+  return is_live;
+}
+
+base::Result<void> PoolKeeper::make_snapshot() const {
+  auto snapshot = std::make_shared<pool::PoolSnapshot>();
+  snapshot->options = options_;
+  snapshot->options.servers.clear();
+  if (layouts_ != nullptr && layouts_->is_starting() &&
+      (!layouts_->has_refreshed() || is_resolving())) {
+    // Workers hold the requests that have no server for this long, so a reload fails none.
+    snapshot->options.restart_wait = std::max(options_.restart_wait, LayoutKeeper::kStartWait);
+  }
+  snapshot->tls = tls_;
+  snapshot->connect_rate = connect_rate_;
+  snapshot->redis = redis_;
+  snapshot->subscriptions = subscriptions_;
+  for (const auto& server : servers_) {
+    snapshot->options.servers.push_back(server->server());
+    // Without an address nothing is sent there, and where keys are stays as it is.
+    snapshot->addresses.push_back(server->is_taken_out() ? net::Address() : server->address());
+    snapshot->health.push_back(server->health());
+  }
+  if (layouts_ != nullptr && layouts_->layout() != nullptr) {
+    snapshot->layout = layouts_->layout();
+    snapshot->layout_checked_at = layouts_->checked_at();
+    snapshot->shards = make_shards();
+    snapshot->spares = spare_indexes(*snapshot->layout);
+  }
+  std::vector<bool> is_live = find_live_shards(snapshot->shard_count());
+  // Workers treat a new placement as a sign that keys have moved.
+  if (snapshot_ != nullptr && is_live == is_live_ && has_same_primaries(*snapshot, *snapshot_)) {
+    snapshot->placement = snapshot_->placement;
+  } else {
+    PlacementResult placement = place_shards(*snapshot, is_live);
+    if (!placement) {
+      return std::move(placement).error();
+    }
+    snapshot->placement = std::move(placement).value();
+  }
+  if (auto added = add_delete_logs(*snapshot); !added) {
+    return added;
+  }
+  snapshot_ = std::move(snapshot);
+  is_live_ = std::move(is_live);
+  return {};
+}
+
+base::Result<void> PoolKeeper::add_delete_logs(pool::PoolSnapshot& snapshot) const {
+  if (!options_.delete_log.is_on()) {
+    return {};
+  }
+  for (const auto& server : servers_) {
+    snapshot.delete_logs.push_back(server->delete_log());
+  }
+  const std::vector<bool> all_live(servers_.size(), true);
+  if (find_live_shards(servers_.size()) == all_live) {
+    snapshot.home_placement = snapshot.placement;
+    return {};
+  }
+  PlacementResult home =
+      snapshot_ != nullptr ? snapshot_->home_placement : place_shards(snapshot, all_live);
+  if (!home) {
+    return std::move(home).error();
+  }
+  snapshot.home_placement = std::move(home).value();
+  return {};
+}
+
+const std::shared_ptr<const pool::PoolSnapshot>& PoolKeeper::snapshot() const {
+  if (std::exchange(is_snapshot_stale_, false)) {
+    if (auto made = make_snapshot(); !made) {
+      context_.log.write(base::LogLevel::Error, "pool",
+                         "cannot recompute the key placement; keeping the current one",
+                         {{"pool", options_.name}, {"error", made.error().text()}});
+    }
+  }
+  return snapshot_;
+}
+
+bool PoolKeeper::is_resolving() const {
+  return (layouts_ != nullptr && layouts_->is_starting() && layouts_->layout() == nullptr) ||
+         std::ranges::any_of(servers_, &ServerKeeper::is_resolving);
+}
+
+bool PoolKeeper::awaits_first_layout() const {
+  return layouts_ != nullptr && layouts_->is_starting() && is_resolving();
+}
+
+void PoolKeeper::start() {
+  connect_rate_->set(options_.connect_rate);
+  if (redis_ != nullptr) {
+    redis_->scripts.set_limit(options_.redis.script_cache_bytes);
+  }
+  for (const auto& server : servers_) {
+    server->start();
+  }
+  if (layouts_ != nullptr) {
+    layouts_->start();
+  }
+}
+
+ServerKeeper* PoolKeeper::find(const std::string& label) const {
+  const auto found = std::ranges::find_if(
+      servers_, [&label](const auto& server) { return server->server().label == label; });
+  return found == servers_.end() ? nullptr : found->get();
+}
+
+const ServerKeeper* PoolKeeper::find_same(const placement::ServerOptions& server) const {
+  const auto found =
+      std::ranges::find_if(servers_, [&server](const auto& kept) { return kept->is_same(server); });
+  return found == servers_.end() ? nullptr : found->get();
+}
+
+base::WallTime PoolKeeper::ejected_at(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server == nullptr ? base::WallTime() : server->ejected_at();
+}
+
+std::uint64_t PoolKeeper::ejections(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server == nullptr ? 0 : server->ejections();
+}
+
+std::optional<Outage> PoolKeeper::outage(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server == nullptr ? std::nullopt : server->outage();
+}
+
+std::shared_ptr<backend::DeleteLog> PoolKeeper::delete_log(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server == nullptr ? nullptr : server->delete_log();
+}
+
+void PoolKeeper::on_failed(const std::string& label, const backend::Failure& failure) {
+  if (ServerKeeper* const server = find(label)) {
+    server->on_failed(failure);
+    if (layouts_ != nullptr) {
+      layouts_->on_server_failed(server->server());
+    }
+  }
+}
+
+void PoolKeeper::on_down(const std::string& label) {
+  if (ServerKeeper* const server = find(label)) {
+    server->on_down();
+  }
+}
+
+void PoolKeeper::on_layout_outdated(const std::string& label, std::string_view error) {
+  log_hint(label, hint_for_error(options_.topology, error));
+  if (layouts_ != nullptr && error.empty()) {
+    layouts_->confirm();
+  } else if (layouts_ != nullptr) {
+    layouts_->refresh();
+  }
+}
+
+void PoolKeeper::on_server_mode(const std::string& label, std::string_view mode) {
+  log_hint(label, hint_for_mode(options_.topology, mode));
+}
+
+/// Logs each hint once. An empty one is ignored.
+void PoolKeeper::log_hint(const std::string& label, std::string_view hint) {
+  if (!hint.empty() && logged_hints_.insert(hint).second) {
+    context_.log.write(base::LogLevel::Warning, "pool", hint,
+                       {{"pool", options_.name}, {"backend", label}});
+  }
+}
+
+bool PoolKeeper::take_out(const std::string& label, base::Millis grace) {
+  ServerKeeper* const server = find(label);
+  if (server != nullptr) {
+    server->take_out(grace);
+  }
+  return server != nullptr;
+}
+
+bool PoolKeeper::let_in(const std::string& label) {
+  ServerKeeper* const server = find(label);
+  if (server != nullptr) {
+    server->let_in();
+  }
+  return server != nullptr;
+}
+
+}  // namespace kvferry::runtime

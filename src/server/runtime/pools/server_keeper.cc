@@ -1,0 +1,512 @@
+#include "server/runtime/pools/server_keeper.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <fmt/format.h>
+#include <string>
+#include <system_error>
+#include <utility>
+
+#include "proxy/backend/server_credentials.h"
+#include "proxy/placement/address_pattern.h"
+#include "server/runtime/pools/delete_keeper.h"
+
+namespace kvferry::runtime {
+namespace {
+
+using WatchChange = backend::ServerWatch::Change;
+
+/// `probe` has just failed. It is null for a server that has never had an address.
+std::string_view failed_check_reason(const backend::Probe* probe) {
+  if (probe == nullptr) {
+    return "its name has no address";
+  }
+  if (!probe->refusal().empty()) {
+    return probe->refusal();
+  }
+  return probe->is_unreachable() ? "cannot connect" : "no reply to the health check";
+}
+
+std::string outage_reason(const backend::Probe& probe) {
+  const std::string_view reply = probe.refusal();
+  if (reply.empty()) {
+    return std::string(failed_check_reason(&probe));
+  }
+  return "the health check was answered with " + backend::reply_word(reply);
+}
+
+/// Unlike the error that a client receives, this text does not depend on the pool's error style.
+std::string outage_reason(const backend::PoolOptions& options, const backend::Failure& failure) {
+  using Kind = backend::FailureKind;
+  switch (failure.kind) {
+    case Kind::ConnectRefused:
+      return failure.error == EPROTO
+                 ? "the TLS handshake failed"
+                 : "cannot connect: " + std::generic_category().message(
+                                            failure.error == 0 ? ECONNREFUSED : failure.error);
+    case Kind::ConnectTimeout:
+      return fmt::format("cannot connect within {} ms", options.connect_timeout.count());
+    case Kind::Timeout:
+      return options.timeout ? fmt::format("no reply within {} ms", options.timeout->count())
+                             : "no reply in time";
+    case Kind::Closed:
+      return "the connection was lost";
+    case Kind::BadReply:
+      return "its reply is not valid in the pool's protocol";
+    case Kind::Handshake:
+      return fmt::format("the handshake failed: {}", backend::refusal_text(failure.refusal));
+    default:
+      return std::string(backend::failure_name(failure.kind));
+  }
+}
+
+/// Fails for a host name that has to be resolved.
+base::Result<net::Address> fixed_address_of(const placement::ServerOptions& server) {
+  if (server.is_unix) {
+    return net::Address::from_path(server.host);
+  }
+  if (server.discovery == placement::Discovery::Addresses) {
+    if (const auto labelled = placement::parse_host_and_port(server.label)) {
+      return net::Address::from_ip(labelled->host, server.port);
+    }
+  }
+  return net::Address::from_ip(server.host, server.port);
+}
+
+/// The target of an SRV record is an absolute name (RFC 2782), so no search list applies to it.
+std::string name_to_resolve(const placement::ServerOptions& server) {
+  return server.discovery == placement::Discovery::Services ? server.host + "." : server.host;
+}
+
+}  // namespace
+
+ServerKeeper::~ServerKeeper() = default;
+
+ServerKeeper::ServerKeeper(const Pool& pool, placement::ServerOptions server)
+    : context_(pool.context),
+      options_(pool.options),
+      tls_(pool.tls),
+      server_(std::move(server)),
+      health_(std::make_shared<backend::BackendHealth>(options_.failure_limit)),
+      watch_(rules()),
+      timer_(net::Timer::Callback::to<&ServerKeeper::probe>(this)),
+      grace_timer_(net::Timer::Callback::to<&ServerKeeper::cut>(this)) {}
+
+base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
+                                                               placement::ServerOptions server,
+                                                               const ServerKeeper* before) {
+  std::unique_ptr<ServerKeeper> keeper(new ServerKeeper(pool, std::move(server)));
+  const placement::ServerOptions& kept = keeper->server_;
+  if (before != nullptr) {
+    keeper->take_over(*before);
+  }
+  if (kept.host.empty()) {
+    keeper->outage_.reason = "the primary of its shard is unknown";
+    keeper->mark_down();
+    return keeper;
+  }
+  if (auto opened = keeper->open_delete_log(); !opened) {
+    return std::move(opened).error();
+  }
+  auto address = fixed_address_of(kept);
+  if (address) {
+    keeper->address_ = *address;
+  } else if (kept.is_unix) {
+    return std::move(address).error();
+  } else {
+    keeper->dns_ = std::make_unique<net::DnsTracker>(
+        pool.context.loop, pool.context.resolver, name_to_resolve(kept), kept.port,
+        [named = keeper.get()](const auto& answer) { named->on_resolved(answer); });
+  }
+  return keeper;
+}
+
+void ServerKeeper::take_address(const ServerKeeper& other) {
+  address_ = other.address_;
+  addresses_ = other.addresses_;
+}
+
+void ServerKeeper::take_over(const ServerKeeper& before) {
+  take_address(before);
+  health_ = before.health_;
+  watch_ = before.watch_;
+  may_be_absent_ = before.may_be_absent_;
+  ejections_ = before.ejections_;
+  ejected_at_ = before.ejected_at_;
+  taken_out_at_ = before.taken_out_at_;
+  outage_ = before.outage_;
+}
+
+void ServerKeeper::start() {
+  health_->set_failure_limit(options_.failure_limit);
+  watch_.set_rules(rules());
+  if (dns_ != nullptr) {
+    dns_->start();
+  }
+  if (deletes_ != nullptr) {
+    deletes_->start();
+  }
+  await_check();
+}
+
+bool ServerKeeper::is_same(const placement::ServerOptions& other) const {
+  return server_.host == other.host && server_.port == other.port && server_.name == other.name &&
+         server_.is_unix == other.is_unix;
+}
+
+bool ServerKeeper::is_resolving() const {
+  return dns_ != nullptr && !address_.is_set() && !health_->is_down();
+}
+
+bool ServerKeeper::has_replicas() const {
+  return options_.topology.kind != backend::TopologyKind::Fixed &&
+         options_.topology.kind != backend::TopologyKind::Dns;
+}
+
+backend::ServerWatch::Rules ServerKeeper::rules() const {
+  return {.interval = options_.check_interval,
+          .out = backend::returns_by_itself(options_) ? base::Millis(0) : options_.retry_timeout,
+          .hold = options_.return_hold,
+          .rise = options_.rise,
+          .fall = options_.fall};
+}
+
+bool ServerKeeper::has_fallen() const {
+  return watch_.state() != backend::ServerWatch::State::In && !backend::returns_by_itself(options_);
+}
+
+std::optional<Outage> ServerKeeper::outage() const {
+  if (is_taken_out()) {
+    return Outage{.reason = "an operator has ejected it", .since = taken_out_at_};
+  }
+  // A worker marks the server down shortly before its report arrives here.
+  if (!health_->is_down() || outage_.since == base::WallTime()) {
+    return std::nullopt;
+  }
+  return outage_;
+}
+
+void ServerKeeper::mark_down() {
+  if (!health_->is_down()) {
+    outage_.since = base::WallTime::clock::now();
+  }
+  health_->set_down();
+}
+
+void ServerKeeper::await_check() {
+  const base::SteadyTime now = context_.loop.now();
+  const auto next = watch_.next_check(now);
+  if (server_.host.empty()) {
+    return;
+  }
+  if (next && (options_.check_interval.count() != 0 || has_fallen())) {
+    context_.loop.timers().arm(timer_, *next);
+  } else if (has_replicas()) {
+    context_.loop.timers().arm(timer_, now + (next ? kReturnCheckInterval : kIdleCheckInterval));
+  }
+}
+
+void ServerKeeper::on_resolved(const base::Result<net::Resolution>& answer) {
+  if (!answer) {
+    context_.log.write(
+        base::LogLevel::Warning, "pool", "cannot resolve the name of a backend",
+        {{"pool", options_.name}, {"backend", server_.label}, {"error", answer.error().text()}});
+    if (!address_.is_set()) {
+      if (answer.error().code() == base::ErrorCode::NotFound &&
+          options_.topology.kind == backend::TopologyKind::Dns &&
+          !std::exchange(may_be_absent_, true)) {
+        context_.publish_soon();
+      }
+      outage_.reason = "cannot resolve its name: " + answer.error().text();
+      mark_down();
+      react_to_down();
+    }
+    return;
+  }
+  addresses_ = answer->addresses;
+  if (net::update_address(address_, *answer)) {
+    on_moved();
+  }
+}
+
+void ServerKeeper::search_addresses() {
+  if (addresses_.size() < 2) {
+    return;
+  }
+  if (search_ == nullptr) {
+    const auto on_found = [this](const net::Address& address) {
+      // The name may have lost the address during the search.
+      if (std::ranges::find(addresses_, address) == addresses_.end()) {
+        return;
+      }
+      context_.log.write(base::LogLevel::Notice, "pool", "using another address of a backend",
+                         {{"pool", options_.name},
+                          {"backend", server_.label},
+                          {"unreachable", address_.to_string()},
+                          {"address", address.to_string()}});
+      address_ = address;
+      on_moved();
+    };
+    search_ = std::make_unique<backend::AddressSearch>(
+        backend::AddressSearch::Setup{.loop = context_.loop,
+                                      .timeout = options_.check_timeout,
+                                      .question = backend::probe_question(options_, server_),
+                                      .tls = backend::tls_of(options_, server_, tls_),
+                                      .host = server_.host,
+                                      .on_found = on_found});
+  }
+  search_->start(address_, addresses_);
+}
+
+void ServerKeeper::on_moved() {
+  // Workers go on failing at the old address until they have the new snapshot. Those failures count
+  // in the old object.
+  const backend::BackendHealth::Order order = health_->order();
+  health_ = std::make_shared<backend::BackendHealth>(options_.failure_limit);
+  health_->set_order(order);
+  awaits_replay_ = false;
+  if (deletes_ != nullptr) {
+    deletes_->start_over();
+  }
+  if (watch_.state() != backend::ServerWatch::State::In) {
+    health_->set_down();
+    // A check or a flush that is under way concerns the old address.
+    prober_.reset();
+    flusher_.reset();
+    timer_.cancel();
+    watch_.on_moved(context_.loop.now());
+    probe();
+  }
+  context_.publish_soon();
+}
+
+void ServerKeeper::on_failed(const backend::Failure& failure) {
+  if (address_.is_set() && backend::speaks_against_server(options_, failure)) {
+    outage_.reason = outage_reason(options_, failure);
+  }
+  if (dns_ != nullptr) {
+    dns_->refresh();
+    search_addresses();
+  }
+}
+
+void ServerKeeper::on_down() {
+  // The server may have moved to a new address since the worker sent its report.
+  if (!health_->is_down() || server_.host.empty()) {
+    return;
+  }
+  outage_.since = base::WallTime::clock::now();
+  react_to_down();
+}
+
+void ServerKeeper::react_to_down() {
+  const bool returns_by_itself = backend::returns_by_itself(options_);
+  if ((returns_by_itself && !has_replicas()) ||
+      watch_.on_failures(context_.loop.now()) != WatchChange::Fallen) {
+    return;
+  }
+  if (returns_by_itself) {
+    await_check();
+  } else {
+    eject();
+  }
+}
+
+void ServerKeeper::take_out(base::Millis grace) {
+  context_.log.write(base::LogLevel::Notice, "pool", "backend ejected by an operator",
+                     {{"pool", options_.name},
+                      {"backend", server_.label},
+                      {"grace_ms", std::to_string(grace.count())}});
+  const std::optional<Outage> current = outage();
+  taken_out_at_ = current ? current->since : base::WallTime::clock::now();
+  health_->set_order(backend::BackendHealth::Order::Drain);
+  context_.publish();  // The change reaches the workers before the reply to the command does.
+  context_.loop.timers().arm(grace_timer_, context_.loop.now() + grace);
+}
+
+void ServerKeeper::cut() {
+  health_->set_order(backend::BackendHealth::Order::Out);
+  context_.publish();
+}
+
+void ServerKeeper::let_in() {
+  report(base::LogLevel::Notice, "backend readmitted by an operator");
+  grace_timer_.cancel();
+  awaits_replay_ = false;
+  if (deletes_ != nullptr) {
+    deletes_->wake();
+  }
+  timer_.cancel();
+  watch_.on_returned(context_.loop.now());
+  health_->set_order(backend::BackendHealth::Order::None);
+  if (!server_.host.empty()) {
+    health_->on_probed();
+  }
+  await_check();
+  context_.publish();
+}
+
+void ServerKeeper::eject() {
+  ++ejections_;
+  ejected_at_ = base::WallTime::clock::now();
+  context_.log.write(base::LogLevel::Warning, "pool", "backend ejected",
+                     {{"pool", options_.name},
+                      {"backend", server_.label},
+                      {"for_ms", std::to_string(watch_.out_time().count())}});
+  await_check();
+  context_.publish_soon();
+}
+
+void ServerKeeper::probe() {
+  if (!address_.is_set()) {
+    on_probed(false);
+    return;
+  }
+  if (prober_ != nullptr && prober_->is_asking()) {
+    return;  // Its verdict goes on from here.
+  }
+  if (prober_ == nullptr) {
+    prober_ = std::make_unique<backend::Probe>(
+        context_.loop, options_.check_timeout,
+        [this](bool is_well) {
+          if (prober_->lacked_descriptor()) {
+            context_.loop.timers().arm(timer_, context_.loop.now() + options_.check_timeout);
+          } else {
+            on_probed(is_well);
+          }
+        },
+        backend::probe_question(options_, server_));
+  }
+  prober_->start(address_, backend::tls_of(options_, server_, tls_), server_.host);
+}
+
+void ServerKeeper::on_probed(bool is_well) {
+  if (!is_well) {
+    if (prober_ != nullptr) {
+      outage_.reason = outage_reason(*prober_);
+    }
+    search_addresses();
+  }
+  switch (watch_.on_checked(is_well, context_.loop.now())) {
+    case WatchChange::None:
+      break;
+    case WatchChange::Fallen:
+      mark_down();
+      context_.log.write(base::LogLevel::Warning, "pool", "backend does not answer",
+                         {{"pool", options_.name},
+                          {"backend", server_.label},
+                          {"reason", failed_check_reason(prober_.get())}});
+      if (has_fallen()) {
+        eject();
+        return;
+      }
+      break;
+    case WatchChange::Ready:
+      if (options_.on_return == backend::OnReturn::Flush) {
+        flush();
+        return;
+      }
+      replay_deletes();
+      return;
+  }
+  await_check();
+}
+
+/// The server's items are older than what its clients have written elsewhere, or could not write.
+void ServerKeeper::flush() {
+  if (flusher_ == nullptr) {
+    flusher_ = std::make_unique<backend::Probe>(
+        context_.loop, backend::kFlushTimeout, [this](bool is_done) { on_flushed(is_done); },
+        backend::flush_question(options_, server_));
+  }
+  flusher_->start(address_, backend::tls_of(options_, server_, tls_), server_.host);
+}
+
+void ServerKeeper::on_flushed(bool is_done) {
+  if (is_done) {
+    replay_deletes();
+    return;
+  }
+  outage_.reason = "it could not be flushed, which on_return requires";
+  report(base::LogLevel::Warning, "backend could not be flushed and stays ejected");
+  await_check();
+}
+
+base::Result<void> ServerKeeper::open_delete_log() {
+  if (!options_.delete_log.is_on()) {
+    return {};
+  }
+  auto log = context_.delete_logs->open(backend::delete_log_path(options_, server_));
+  if (!log) {
+    return base::Error(log.error().code(), "delete_log: " + log.error().text());
+  }
+  deletes_ = std::make_unique<DeleteKeeper>(
+      DeleteKeeper::Setup{context_, options_, server_,
+                          DeleteKeeper::FindEndpoint::to<&ServerKeeper::replay_endpoint>(this),
+                          DeleteKeeper::OnReplayed::to<&ServerKeeper::on_replayed>(this)},
+      std::move(log).value());
+  return {};
+}
+
+std::shared_ptr<backend::DeleteLog> ServerKeeper::delete_log() const {
+  return deletes_ == nullptr ? nullptr : deletes_->log();
+}
+
+/// The workers would refuse the server's requests during the replay, so its keys stay elsewhere.
+void ServerKeeper::replay_deletes() {
+  awaits_replay_ = deletes_ != nullptr && deletes_->start_over();
+  if (!awaits_replay_) {
+    bring_back();
+  }
+}
+
+std::optional<backend::Endpoint> ServerKeeper::replay_endpoint() const {
+  if (!address_.is_set() || is_taken_out() || (has_fallen() && !awaits_replay_)) {
+    return std::nullopt;
+  }
+  backend::Endpoint endpoint{.address = address_,
+                             .tls = backend::tls_of(options_, server_, tls_),
+                             .host = server_.host,
+                             .protocol = options_.protocol};
+  if (options_.protocol == backend::Protocol::Redis) {
+    endpoint.greeting =
+        backend::redis_greeting(backend::login_of(options_, server_), resp::Version::Two, 0);
+  }
+  return endpoint;
+}
+
+void ServerKeeper::on_replayed(const base::Result<void>& outcome) {
+  const bool was_awaited = std::exchange(awaits_replay_, false);
+  if (outcome && was_awaited) {
+    bring_back();
+  } else if (outcome && !has_fallen()) {
+    backend::returns_by_itself(options_) ? health_->on_probed() : health_->on_reply();
+    context_.publish_soon();  // It ends the back-off of the workers, whose deletes would fail.
+  } else if (!outcome) {
+    outage_.reason = "its missed deletes cannot be replayed: " + outcome.error().text();
+    if (dns_ != nullptr) {
+      dns_->refresh();
+      search_addresses();
+    }
+    // The workers send the server no reads, so they may never see it fail.
+    if (was_awaited) {
+      await_check();
+    } else if (health_->on_failure()) {
+      on_down();
+    }
+  }
+}
+
+void ServerKeeper::bring_back() {
+  watch_.on_returned(context_.loop.now());
+  health_->on_probed();
+  report(base::LogLevel::Notice, "backend is back");
+  await_check();
+  context_.publish_soon();
+}
+
+void ServerKeeper::report(base::LogLevel level, std::string_view what) const {
+  context_.log.write(level, "pool", what, {{"pool", options_.name}, {"backend", server_.label}});
+}
+
+}  // namespace kvferry::runtime

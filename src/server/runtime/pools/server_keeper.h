@@ -1,0 +1,161 @@
+// ServerKeeper: the address and the health of one server of a pool.
+//
+//   worker: failure limit reached --> on_down() -----+
+//   checks every check_interval --fall bad ones------+--> out of use
+//                                                              |
+//   in use <-- (deletes replayed) <-- (flushed) <-- healthy for long enough (backend::ServerWatch)
+//
+// Under `on_down: keep` and `on_return: serve` workers find out by themselves when a server is
+// back; checks only tell them earlier. In a pool with replicas, some servers get no requests that
+// would show their failure or their return, so the keeper checks them all.
+//
+// A server whose name has no address is down. When a server gets a new address, from DNS or from an
+// AddressSearch, the failures of the old one no longer count against it.
+//
+// Threads: control.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/result.h"
+#include "core/net/dns_tracker.h"
+#include "core/net/timer.h"
+#include "proxy/backend/address_search.h"
+#include "proxy/backend/failure_text.h"
+#include "proxy/backend/health.h"
+#include "proxy/backend/options.h"
+#include "proxy/backend/probe.h"
+#include "proxy/backend/server_watch.h"
+#include "server/runtime/pools/keeper_context.h"
+
+namespace kvferry::backend {
+class DeleteLog;
+}
+
+namespace kvferry::runtime {
+
+class DeleteKeeper;
+
+/// Why and since when a server is down.
+struct Outage {
+  std::string reason{};  // The latest failure, for operators. It never contains a secret.
+  base::WallTime since{};
+};
+
+class ServerKeeper {
+ public:
+  /// The intervals between checks of a server that is up, and of one that is down, in a pool with
+  /// replicas and without `check_interval`.
+  static constexpr base::Millis kIdleCheckInterval{1000};
+  static constexpr base::Millis kReturnCheckInterval{500};
+
+  /// The references outlive the keeper.
+  struct Pool {
+    const KeeperContext& context;
+    const backend::PoolOptions& options;
+    const net::TlsContextPtr& tls;
+  };
+
+  /// `before` is the keeper of the same server before a reload, or null. A server without a host
+  /// stands for an unknown primary, and is always down. A server with Discovery::Addresses is one
+  /// address of its host: the one in its label.
+  static base::Result<std::unique_ptr<ServerKeeper>> make(const Pool& pool,
+                                                          placement::ServerOptions server,
+                                                          const ServerKeeper* before);
+  ServerKeeper(const ServerKeeper&) = delete;
+  ServerKeeper& operator=(const ServerKeeper&) = delete;
+  ~ServerKeeper();
+
+  /// Uses the address of `other`, the same server in another pool, until its own lookup ends.
+  void take_address(const ServerKeeper& other);
+  /// The server is new to a pool that already places keys.
+  void mark_as_joining() { may_be_absent_ = true; }
+  /// Starts the name lookup and the health checks.
+  void start();
+  /// Returns true if `other` has the same host, port and name.
+  bool is_same(const placement::ServerOptions& other) const;
+  /// Takes the weight and the zone of a new layout. Requires is_same(server).
+  void update(placement::ServerOptions server) { server_ = std::move(server); }
+
+  const placement::ServerOptions& server() const { return server_; }
+  /// The address is unset while the server's name has none.
+  const net::Address& address() const { return address_; }
+  const std::shared_ptr<backend::BackendHealth>& health() const { return health_; }
+  /// Returns null unless the pool has a `delete_log`.
+  std::shared_ptr<backend::DeleteLog> delete_log() const;
+  /// Returns true while the first lookup of the server's name has no outcome.
+  bool is_resolving() const;
+  /// Returns true if the server has no address, and either is new to a running pool or has a name
+  /// that does not exist. A lookup that merely fails does not make a server absent.
+  bool is_absent() const { return may_be_absent_ && !address_.is_set(); }
+  bool is_taken_out() const { return health_->order() != backend::BackendHealth::Order::None; }
+  /// Returns true from an ejection until the server is back.
+  bool has_fallen() const;
+  std::uint64_t ejections() const { return ejections_; }
+  /// Returns the epoch if the server was never ejected.
+  base::WallTime ejected_at() const { return ejected_at_; }
+  /// Returns nothing while the server is up.
+  std::optional<Outage> outage() const;
+
+  /// The server gets no new requests, and those that it has may end for `grace`.
+  void take_out(base::Millis grace);
+  void let_in();
+  /// A worker saw the failure that took the server down.
+  void on_down();
+  /// A connection failed, so the server's name may mean another address now.
+  void on_failed(const backend::Failure& failure);
+
+ private:
+  ServerKeeper(const Pool& pool, placement::ServerOptions server);
+
+  void take_over(const ServerKeeper& before);
+  bool has_replicas() const;
+  backend::ServerWatch::Rules rules() const;
+  void on_resolved(const base::Result<net::Resolution>& answer);
+  void search_addresses();
+  void on_moved();
+  void await_check();
+  void mark_down();
+  void react_to_down();
+  void eject();
+  void cut();
+  void probe();
+  void on_probed(bool is_well);
+  void flush();
+  void on_flushed(bool is_done);
+  base::Result<void> open_delete_log();
+  void replay_deletes();
+  std::optional<backend::Endpoint> replay_endpoint() const;
+  void on_replayed(const base::Result<void>& outcome);
+  void bring_back();
+  void report(base::LogLevel level, std::string_view what) const;
+
+  const KeeperContext& context_;
+  const backend::PoolOptions& options_;
+  const net::TlsContextPtr& tls_;
+  placement::ServerOptions server_;
+  net::Address address_;
+  std::vector<net::Address> addresses_;  // All addresses of its name; empty unless it has a name.
+  std::shared_ptr<backend::BackendHealth> health_;
+  backend::ServerWatch watch_;
+  net::Timer timer_;                      // Until the next check.
+  net::Timer grace_timer_;                // Until the requests that it still has are given up.
+  std::unique_ptr<net::DnsTracker> dns_;  // Null unless the host is a name.
+  std::unique_ptr<backend::AddressSearch> search_;
+  std::unique_ptr<backend::Probe> prober_;
+  std::unique_ptr<backend::Probe> flusher_;
+  std::unique_ptr<DeleteKeeper> deletes_;  // Null unless the pool has a `delete_log`.
+  bool awaits_replay_ = false;  // The server is healthy again, and returns after the replay.
+  bool may_be_absent_ = false;
+  std::uint64_t ejections_ = 0;
+  base::WallTime ejected_at_{};
+  base::WallTime taken_out_at_{};
+  Outage outage_;  // Outdated while the server is up.
+};
+
+}  // namespace kvferry::runtime

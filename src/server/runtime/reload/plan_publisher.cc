@@ -1,0 +1,144 @@
+#include "server/runtime/reload/plan_publisher.h"
+
+#include <atomic>
+#include <string>
+#include <utility>
+
+#include "server/runtime/listeners/auth_file.h"
+#include "server/runtime/pools/layout_text.h"
+
+namespace kvferry::runtime {
+namespace {
+
+/// Adapts a ring's listener to `store`, the pool that holds this node's data.
+void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& options) {
+  options.resp.pool = store.has_servers() || store.durable.is_on() ? store.name : std::string();
+  options.resp.has_servers = store.is_redis();
+  options.resp.is_ring = true;
+  options.resp.sums_keyspace = store.is_redis();
+  options.resp.password.reset();  // The password is for the store, not for clients of the ring.
+  // A value goes to several replicas, so it cannot be streamed.
+  options.resp.streams_values = false;
+  options.parser.stream_bytes_min = memcache::kValueBytesMax;
+}
+
+stats::StatsRegistry::Memberships memberships_of(const Plan& plan) {
+  stats::StatsRegistry::Memberships memberships;
+  for (const auto& pool : plan.pools) {
+    if (pool->options.topology.kind == backend::TopologyKind::Fixed) {
+      continue;
+    }
+    auto& members = memberships[pool->options.name];
+    for (const LayoutMember& member : members_of(*pool)) {
+      members[member.server->label] = {.role = std::string(member.role),
+                                       .shard = std::string(member.shard),
+                                       .zone = member.server->zone};
+    }
+  }
+  return memberships;
+}
+
+}  // namespace
+
+PlanPublisher::PlanPublisher(Setup setup)
+    : setup_(std::move(setup)), listeners_(std::make_unique<ListenSet>()) {}
+
+base::Result<void> PlanPublisher::load_credentials() {
+  const auto& memcached = setup_.model.process.memcached;
+  if (!memcached || memcached->auth_file.empty()) {
+    return {};
+  }
+  auto read = read_credentials(memcached->auth_file);
+  if (!read) {
+    return std::move(read).error();
+  }
+  credentials_ = std::move(read).value();
+  return {};
+}
+
+base::Result<ListenSet> PlanPublisher::prepare(const config::Model& model) {
+  release_first_plan();  // The workers must own the sockets that the new set keeps.
+  auto opened =
+      ListenSet::open(model, setup_.workers.count(), *listeners_, setup_.listener_sources);
+  setup_.listener_sources.preloaded_tls.clear();
+  return opened;
+}
+
+void PlanPublisher::commit(ListenSet listeners) {
+  listeners_ = std::make_unique<ListenSet>(std::move(listeners));
+  listeners_->adopt();
+  routes_ = make_route_plans(setup_.model.process.routes, routes_, setup_.workers.count(),
+                             setup_.control.loop->now(), near_spaces_);
+  setup_.registry.set_route_counters(all_route_counters(routes_));
+  ++version_;
+}
+
+void PlanPublisher::release_first_plan() {
+  if (version_ != 0 && std::exchange(may_hold_plan_, false)) {
+    publish();
+  }
+}
+
+void PlanPublisher::publish() {
+  if (version_ != 0 && may_hold_plan_) {
+    // A ring node must answer its peers from the start.
+    if (setup_.ring.config() == nullptr && setup_.pools.awaits_first_layout()) {
+      return;
+    }
+    may_hold_plan_ = false;
+  }
+  setup_.pools.query_redis_servers();
+  auto plan = std::make_shared<Plan>();
+  plan->pools = setup_.pools.snapshots();
+  plan->databases = setup_.durable.by_pool();
+  plan->routes = routes_;
+  plan->batching = setup_.model.process.batching;
+  plan->listeners = listeners_->plans();
+  for (ListenerPlan& listener : plan->listeners) {
+    listener.service.credentials = credentials_;
+    describe_backends(listener);
+  }
+  const auto& workers = setup_.workers.all();
+  auto pending = std::make_shared<std::atomic<std::size_t>>(workers.size());
+  const auto on_applied = [this, pending, version = version_] {
+    if (pending->fetch_sub(1) == 1) {
+      setup_.control.loop->post([this, version] { announce(version); });
+    }
+  };
+  for (std::size_t i = 0; i < workers.size(); ++i) {
+    workers[i]->apply(plan, listeners_->take_sockets(i), on_applied);
+  }
+  setup_.registry.set_memberships(memberships_of(*plan));
+}
+
+/// Adds to `listener` what depends on the servers behind it.
+void PlanPublisher::describe_backends(ListenerPlan& listener) const {
+  const ring::NodeConfig* const node = setup_.ring.config();
+  const bool is_ring = node != nullptr && listener.pool == node->name;
+  const std::string pool = is_ring ? node->store_name() : listener.pool;
+  setup_.pools.describe_redis_servers(pool, listener.service.resp);
+  if (const config::PoolConfig* const store = is_ring ? setup_.model.find_pool(pool) : nullptr) {
+    adjust_to_ring(*store, listener.service);
+    // Flushing the stores one by one does not empty such a ring, because they repair each other.
+    listener.service.allows_local_flush = node->convergence.is_on;
+  }
+}
+
+void PlanPublisher::announce(std::uint64_t version) {
+  if (std::exchange(announced_version_, version) == version) {
+    return;
+  }
+  base::Log& log = *setup_.control.log;
+  for (const ListenerPlan& listener : listeners_->plans()) {
+    const bool is_routed = !listener.routes.empty();
+    const std::string pool = listener.pool.empty() ? std::string("store") : listener.pool;
+    log.write(base::LogLevel::Notice, "front", "listening",
+              {{"address", listener.address.to_string()},
+               {is_routed ? "routes" : "pool", is_routed ? listener.routes : pool}});
+  }
+  log.write(base::LogLevel::Notice, "app", "configuration applied",
+            {{"version", std::to_string(version_)}});
+  log.flush();
+}
+
+}  // namespace kvferry::runtime

@@ -1,0 +1,182 @@
+#include "server/runtime/ring_service.h"
+
+#include "ring/node/backup_console.h"
+#include "ring/node/ring_console.h"
+#include "ring/node/ring_metrics.h"
+#include "server/runtime/listeners/tls_watch.h"
+
+namespace kvferry::runtime {
+
+base::Result<void> RingService::check_reloadable(
+    const std::optional<ring::NodeConfig>& node) const {
+  if (node && node_ != nullptr && ring::changes_convergence(node_->config(), *node)) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "'convergence', its keys, and the n_val and ordering_datacenter of bucket "
+                       "types cannot change while kvferry runs with or switches to 'convergence: "
+                       "on'; one of them differs: restart it to change it");
+  }
+  if (node.has_value() != (node_ != nullptr) ||
+      (node && !ring::is_reloadable(node_->config(), *node))) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "a reload can change only a ring node's consistency levels, bucket types, "
+                       "gossip_compat and store, but another setting of the node differs: restart "
+                       "it to change it");
+  }
+  return {};
+}
+
+base::Result<void> RingService::prepare(const ring::NodeConfig& node) {
+  if (node_ != nullptr) {
+    return node_->reload_certificates();
+  }
+  auto hub = open_convergence(node);
+  if (!hub) {
+    return base::Error(hub.error().code(), "pool '" + node.name + "': " + hub.error().text());
+  }
+  const auto send_gossip = [this](std::string host, std::string payload) {
+    workers_.all().front()->gossip(std::move(host), std::move(payload));
+  };
+  auto made = ring::NodeKeeper::make({.loop = *control_.loop,
+                                      .resolver = *control_.resolver,
+                                      .log = *control_.log,
+                                      .publish = [this] { publish(); },
+                                      .gossip = send_gossip,
+                                      .tls_monitor = control_.tls.get(),
+                                      .convergence = *hub,
+                                      .open_provider = open_provider_},
+                                     node, workers_.count());
+  if (!made) {
+    return base::Error(made.error().code(), "pool '" + node.name + "': " + made.error().text());
+  }
+  ring::ConvergenceControl* const convergence = *hub == nullptr ? nullptr : this;
+  auto console =
+      ring::open_ring_console(*control_.loop, *control_.log, **made, collect_metrics_, convergence);
+  if (!console) {
+    return base::Error(console.error().code(),
+                       "pool '" + node.name + "': " + console.error().text());
+  }
+  if (*hub != nullptr) {
+    ring::add_backup_routes(**console, *hub, node.protocol == ring::StoreProtocol::Redis);
+  }
+  convergence_ = std::move(hub).value();
+  node_ = std::move(made).value();
+  console_ = std::move(console).value();
+  return {};
+}
+
+base::Result<std::shared_ptr<convergence::Hub>> RingService::open_convergence(
+    const ring::NodeConfig& node) {
+  if (!node.convergence.is_on) {
+    return std::shared_ptr<convergence::Hub>();
+  }
+  auto hints = open_hints_(node.convergence);
+  if (!hints) {
+    return std::move(hints).error();
+  }
+  return std::make_shared<convergence::Hub>(*control_.log, std::move(hints).value(),
+                                            workers_.count());
+}
+
+void RingService::commit(const ring::NodeConfig& node, admin::DataAccess access) {
+  console_->set_data_access(std::move(access));
+  if (std::exchange(has_joined_, true)) {
+    node_->reconfigure(node);
+    return;
+  }
+  if (convergence_ != nullptr) {
+    convergence_->subscribe([this, mailbox = control_.loop->mailbox()](const auto& routing) {
+      mailbox->post([this, directory = routing.directory, is_excluded = routing.is_excluded] {
+        node_->follow_engine(directory, is_excluded);
+      });
+    });
+  }
+  publish();
+  node_->start();
+}
+
+void RingService::stop_listening() {
+  if (console_ != nullptr) {
+    console_->stop_listening();
+  }
+}
+
+void RingService::on_peer_arrived() {
+  for (const auto& worker : workers_.all()) {
+    worker->retry_ring_peers();
+  }
+}
+
+ring::Availability RingService::availability(
+    const ring::RingDetails& links, const std::optional<convergence::Report>& engine) const {
+  return ring::availability_of(*node_->plan(), engine ? &*engine : nullptr, links.reachable,
+                               node_->nonexistent_peers());
+}
+
+std::string_view RingService::unready_state() const {
+  return node_ == nullptr ? std::string_view()
+                          : availability(details(), convergence_report()).why_unready;
+}
+
+bool RingService::is_discovering() const {
+  if (node_ == nullptr) {
+    return false;
+  }
+  const ring::NodePlan& plan = *node_->plan();
+  const std::size_t self = plan.whole.members.at(plan.whole.self);
+  for (std::size_t i = 0; i < plan.places.size(); ++i) {
+    if (i != self && !plan.places[i].address.is_set()) {
+      return true;
+    }
+  }
+  return !plan.knows_members;
+}
+
+ring::RingDetails RingService::details() const {
+  ring::RingDetails sum;
+  for (std::size_t worker = 0; worker < workers_.count(); ++worker) {
+    node_->figures(worker)->add_details_to(sum);
+  }
+  return sum;
+}
+
+void RingService::add_metrics_to(admin::MetricsModel& model) const {
+  if (node_ == nullptr) {
+    return;
+  }
+  const std::optional<convergence::Report> engine = convergence_report();
+  ring::RingTotals totals{.details = details()};
+  totals.availability = availability(totals.details, engine);
+  for (std::size_t i = 0; i < totals.figures.size(); ++i) {
+    totals.figures.at(i) = node_->sum(static_cast<ring::RingFigure>(i));
+  }
+  ring::add_ring_metrics(totals, model);
+  ring::add_gossip_metrics(node_->gossip_counts(), model);
+  if (const ring::Provider* const provider = node_->seed_provider()) {
+    ring::add_seed_metrics(*provider, model);
+  }
+  if (engine) {
+    ring::add_convergence_metrics(*engine, model);
+  }
+}
+
+convergence::Report RingService::report() const {
+  convergence::Report report = convergence_->report();
+  const base::WallTime now = base::WallTime::clock::now();
+  for (const TlsWatch::Certificate& certificate : control_.tls->certificates()) {
+    if (certificate.validity.expires_soon(now)) {
+      report.notices.push_back({.kind = convergence::Notice::Kind::Certificate,
+                                .node = report.name,
+                                .address = node_->config().label(),
+                                .text = report.name + ": " + certificate.validity.warning(now)});
+    }
+  }
+  return report;
+}
+
+void RingService::publish() {
+  for (std::size_t i = 0; i < workers_.count(); ++i) {
+    workers_.all()[i]->join_ring(node_->plan(), node_->take_socket(i), node_->figures(i));
+  }
+}
+
+}  // namespace kvferry::runtime

@@ -1,0 +1,105 @@
+// RingService: runs the server as a node of a ring, if its configuration makes it one. It connects
+// the NodeKeeper to the workers and to the Dynomite-compatible HTTP console.
+//
+// Threads: control.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "core/admin/admin_server.h"
+#include "core/admin/metrics_model.h"
+#include "core/base/result.h"
+#include "ring/membership/node_config.h"
+#include "ring/node/availability.h"
+#include "ring/node/convergence_console.h"
+#include "ring/node/node_keeper.h"
+#include "ring/service/hub.h"
+#include "server/runtime/control_context.h"
+#include "server/runtime/worker/worker_set.h"
+
+namespace kvferry::runtime {
+
+class RingService final : private ring::ConvergenceControl {
+ public:
+  using OpenHints = std::function<base::Result<std::unique_ptr<convergence::HintQueues>>(
+      const ring::ConvergenceOptions&)>;
+
+  /// The console reports the numbers that `collect_metrics` returns.
+  /// `control` and `workers` must outlive the service. `open_hints` opens the queues of the writes
+  /// that other nodes have missed.
+  RingService(const ControlContext& control, const WorkerSet& workers,
+              std::function<admin::MetricsModel()> collect_metrics, OpenHints open_hints,
+              ring::OpenProvider open_provider)
+      : control_(control),
+        workers_(workers),
+        collect_metrics_(std::move(collect_metrics)),
+        open_hints_(std::move(open_hints)),
+        open_provider_(std::move(open_provider)) {}
+
+  /// Fails with Unsupported if changing the running server to `node` needs a restart.
+  base::Result<void> check_reloadable(const std::optional<ring::NodeConfig>& node) const;
+  /// The first call opens the peer port and the console. Later calls read the certificates again.
+  /// After an error nothing has changed; after a success the caller must call commit().
+  base::Result<void> prepare(const ring::NodeConfig& node);
+  /// The first call joins the ring, and must precede the workers' first listeners. Later calls
+  /// apply a reloaded configuration. `access` guards backups and restores.
+  void commit(const ring::NodeConfig& node, admin::DataAccess access = {});
+  /// Closes the console's listener. Its connections stay open.
+  void stop_listening();
+
+  // Workers report these, and only after commit().
+  void on_gossip(std::string_view payload) { node_->on_gossip(payload); }
+  void on_contacts(const std::vector<std::string>& hosts) { node_->on_contacts(hosts); }
+  void on_peer_failed(const ring::PeerPlace& peer) { node_->on_peer_failed(peer); }
+  void on_peer_arrived();
+
+  /// Returns null if the server is not a node of a ring.
+  const ring::NodeConfig* config() const { return node_ == nullptr ? nullptr : &node_->config(); }
+  /// Returns the current members and levels, or null if the server is not a node of a ring.
+  const ring::NodePlan* plan() const { return node_ == nullptr ? nullptr : node_->plan().get(); }
+  /// Returns nothing with `convergence: off`.
+  std::optional<convergence::Report> convergence_report() const {
+    return convergence_ == nullptr ? std::nullopt : std::optional(report());
+  }
+  /// Returns what makes the node unfit for new clients, or nothing.
+  std::string_view unready_state() const;
+  /// Returns true until the node knows the ring's members and has an address for each peer.
+  bool is_discovering() const;
+  /// Returns the sum over all workers. The server must be a ring node.
+  ring::RingDetails details() const;
+  /// Returns how many connections to the console were above its limit.
+  std::uint64_t console_rejections() const {
+    return console_ == nullptr ? 0 : console_->rejected();
+  }
+  void add_metrics_to(admin::MetricsModel& model) const;
+
+ private:
+  base::Result<std::shared_ptr<convergence::Hub>> open_convergence(const ring::NodeConfig& node);
+  void publish();
+  ring::Availability availability(const ring::RingDetails& links,
+                                  const std::optional<convergence::Report>& engine) const;
+
+  // ring::ConvergenceControl
+  convergence::Report report() const override;
+  base::Result<void> command(const convergence::OperatorCommand& command) override {
+    return convergence_->command(command);
+  }
+
+  const ControlContext& control_;
+  const WorkerSet& workers_;
+  std::function<admin::MetricsModel()> collect_metrics_;
+  OpenHints open_hints_;
+  ring::OpenProvider open_provider_;
+  std::shared_ptr<convergence::Hub> convergence_;  // Null with `convergence: off`.
+  std::unique_ptr<ring::NodeKeeper> node_;
+  std::unique_ptr<admin::AdminServer> console_;
+  bool has_joined_ = false;
+};
+
+}  // namespace kvferry::runtime

@@ -1,0 +1,213 @@
+#include "server/runtime/takeover/worker_pause.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <iterator>
+#include <memory>
+#include <thread>
+#include <utility>
+
+#include "proxy/front/session.h"
+#include "server/runtime/worker/worker_node.h"
+#include "server/runtime/worker/worker_store.h"
+
+namespace kvferry::runtime {
+namespace {
+
+constexpr base::Millis kSettlePollInterval{1};
+
+base::Error worker_is_stuck() {
+  return {base::ErrorCode::TimedOut, "a worker did not respond within takeover_timeout"};
+}
+
+void for_each_slot(const Worker::Parts& parts,
+                   const std::function<void(Worker::ServiceSlot&)>& visit) {
+  for (auto* const slots : {&parts.services, &parts.lingering_services, &parts.retired_services}) {
+    std::ranges::for_each(*slots, visit);
+  }
+}
+
+void for_each_listener(const Worker::Parts& parts,
+                       const std::function<void(net::Listener&)>& visit) {
+  for (const Worker::ServiceSlot& slot : parts.services) {
+    visit(*slot.listener);
+  }
+  if (net::Listener* const peer_port = parts.node.listener()) {
+    visit(*peer_port);
+  }
+}
+
+/// Repeats `step` until all workers return true, and returns false if `timeout` passes first.
+base::Result<bool> repeat_on_workers(const WorkerSet& workers, base::Millis timeout,
+                                     const WorkerQuestion& step) {
+  const base::SteadyTime deadline = std::chrono::steady_clock::now() + timeout;
+  for (;;) {
+    auto is_done = ask_workers(workers, timeout, step);
+    if (!is_done || *is_done || std::chrono::steady_clock::now() >= deadline) {
+      return is_done;
+    }
+    std::this_thread::sleep_for(kSettlePollInterval);
+  }
+}
+
+bool hand_over_ranges(const Worker::Parts& parts) {
+  convergence::WorkerService* const ring = parts.node.convergence_service();
+  return ring == nullptr || ring->hand_over_ranges();
+}
+
+bool stop_accepting(const Worker::Parts& parts) {
+  bool is_done = true;
+  for_each_listener(parts,
+                    [&](net::Listener& listener) { is_done = listener.quiesce() && is_done; });
+  return is_done;
+}
+
+bool settle_sessions(const Worker::Parts& parts) {
+  bool is_done = true;
+  for_each_slot(parts, [&](const Worker::ServiceSlot& slot) {
+    slot.service->for_each_session(
+        [&](front::Session& session) { is_done = session.pause_for_takeover() && is_done; });
+  });
+  return is_done;
+}
+
+void resume_worker(const Worker::Parts& parts) {
+  for_each_slot(parts, [](const Worker::ServiceSlot& slot) {
+    slot.service->for_each_session(&front::Session::resume_after_takeover);
+  });
+  for_each_listener(parts, &net::Listener::resume);
+  if (convergence::WorkerService* const ring = parts.node.convergence_service()) {
+    ring->resume();
+  }
+}
+
+/// Appends the sessions of the returned clients to `moved`.
+LeavingClients export_clients(const Worker::Parts& parts, const std::vector<std::string>& listeners,
+                              std::vector<front::Session*>& moved) {
+  LeavingClients clients;
+  for_each_slot(parts, [&](const Worker::ServiceSlot& slot) {
+    const std::string address = slot.address.to_string();
+    const bool is_wanted = std::ranges::find(listeners, address) != listeners.end();
+    slot.service->for_each_session([&](front::Session& session) {
+      LeavingClient client{.state = {.listener = address}};
+      client.fd = is_wanted ? session.export_state(client.state) : -1;
+      if (client.fd < 0) {
+        ++clients.remaining;
+        return;
+      }
+      client.state.consistency = parts.node.consistency_of(client.state.id);
+      clients.movable.push_back(std::move(client));
+      moved.push_back(&session);
+    });
+  });
+  return clients;
+}
+
+/// This runs before the worker handles any further event.
+void end_remaining(const Worker::Parts& parts, Remaining remaining) {
+  for_each_slot(parts, [remaining](const Worker::ServiceSlot& slot) {
+    // The store's listener may have been removed by a reload, and still have clients.
+    const bool is_store = slot.pool.empty() && slot.routes.empty();
+    slot.service->for_each_session(remaining != Remaining::Drain || is_store
+                                       ? &front::Session::end_without_further_requests
+                                       : &front::Session::resume_after_takeover);
+    slot.service->drain();
+  });
+  parts.store.refuse_queued_writes();
+  // Otherwise peers are heard until the worker's own drain, which follows.
+  if (remaining != Remaining::Drain) {
+    parts.node.drain();
+  }
+  if (remaining == Remaining::SealWithRing) {
+    parts.node.shut();
+  }
+}
+
+}  // namespace
+
+base::Result<bool> ask_workers(const WorkerSet& workers, base::Millis timeout,
+                               const WorkerQuestion& question) {
+  // The promises outlive the message to a worker that has ended, which then counts as stuck.
+  const auto answers = std::make_shared<std::vector<std::promise<bool>>>(workers.all().size());
+  std::vector<std::future<bool>> futures;
+  futures.reserve(answers->size());
+  for (std::size_t i = 0; i < answers->size(); ++i) {
+    futures.push_back((*answers)[i].get_future());
+    workers.all()[i]->visit([answers, i, question](const Worker::Parts& parts) {
+      (*answers)[i].set_value(question(parts));
+    });
+  }
+  bool is_unanimous = true;
+  for (std::future<bool>& answer : futures) {
+    if (answer.wait_for(timeout) != std::future_status::ready) {
+      return worker_is_stuck();
+    }
+    is_unanimous = answer.get() && is_unanimous;
+  }
+  return is_unanimous;
+}
+
+WorkerPause::~WorkerPause() {
+  if (is_decided_) {
+    return;
+  }
+  is_handed_over_.set_value(false);
+  // A message of its own runs in a new event-loop iteration, whose clock includes the pause.
+  for (const auto& worker : workers_.all()) {
+    worker->visit(resume_worker);
+  }
+}
+
+base::Result<LeavingClients> WorkerPause::suspend(const std::vector<std::string>& listeners,
+                                                  Remaining remaining) {
+  // A suspended leader would stall the clients of other nodes until they elect another one.
+  if (auto handed = repeat_on_workers(workers_, timeout_, hand_over_ranges); !handed) {
+    return std::move(handed).error();
+  }
+  // Workers pass accepted clients to each other, so all stop accepting before any settles.
+  if (const auto stopped = repeat_on_workers(workers_, timeout_, stop_accepting);
+      !stopped || !*stopped) {
+    return worker_is_stuck();
+  }
+  // A session that has not settled in time stays behind.
+  if (auto settled = repeat_on_workers(workers_, timeout_, settle_sessions); !settled) {
+    return std::move(settled).error();
+  }
+  const std::shared_future<bool> verdict = is_handed_over_.get_future();
+  std::vector<std::future<LeavingClients>> exports;
+  exports.reserve(workers_.all().size());
+  for (const auto& worker : workers_.all()) {
+    const auto exported = std::make_shared<std::promise<LeavingClients>>();
+    exports.push_back(exported->get_future());
+    worker->visit([exported, verdict, listeners, remaining](const Worker::Parts& parts) {
+      std::vector<front::Session*> moved;
+      exported->set_value(export_clients(parts, listeners, moved));
+      if (!verdict.get()) {
+        return;
+      }
+      // Closing one of a socket's descriptors does not affect the connection.
+      for (front::Session* const session : moved) {
+        session->abort("normal");
+      }
+      end_remaining(parts, remaining);
+    });
+  }
+  LeavingClients all;
+  for (std::future<LeavingClients>& exported : exports) {
+    if (exported.wait_for(timeout_) != std::future_status::ready) {
+      return worker_is_stuck();
+    }
+    LeavingClients clients = exported.get();
+    std::ranges::move(clients.movable, std::back_inserter(all.movable));
+    all.remaining += clients.remaining;
+  }
+  return all;
+}
+
+void WorkerPause::hand_over() {
+  is_decided_ = true;
+  is_handed_over_.set_value(true);
+}
+
+}  // namespace kvferry::runtime

@@ -1,0 +1,245 @@
+// Worker: one thread that serves clients, with its own event loop, listeners, sessions, pools and
+// backend connections.
+//
+// Threads: The control thread calls the public functions. Those that act on the worker's objects
+// post a message to its thread, where all private functions run.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <unordered_map>
+#include <vector>
+
+#include "core/base/log.h"
+#include "core/base/memory_budget.h"
+#include "core/base/result.h"
+#include "core/call/answerer.h"
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
+#include "core/watch/hub.h"
+#include "proxy/acl/user_registry.h"
+#include "proxy/front/redis/client_registry.h"
+#include "proxy/front/service.h"
+#include "proxy/observe/hub.h"
+#include "proxy/pool/memcache/pool.h"
+#include "proxy/route/write_generations.h"
+#include "server/runtime/reload/plan.h"
+#include "server/runtime/worker/script_worker.h"
+#include "server/stats/stats_registry.h"
+#include "store/local/store_clock.h"
+#include "store/local/store_exchange.h"
+#include "store/local/store_target.h"
+
+namespace kvferry::store {
+class Store;
+}
+
+namespace kvferry::local {
+class WriteBarrier;
+}
+
+namespace kvferry::pool {
+class RedisPool;
+}
+
+namespace kvferry::ring {
+class RingFigures;
+struct NodePlan;
+struct PeerPlace;
+}  // namespace kvferry::ring
+
+namespace kvferry::runtime {
+
+class ClientSpreader;
+class ListenerCommands;
+class RedisManagement;
+class WorkerNode;
+class WorkerStore;
+template <typename PoolType>
+class WorkerPools;
+
+/// The interface through which workers reach the rest of the process. It is called on the workers'
+/// threads.
+class WorkerHost {
+ public:
+  virtual void on_backend_down(const std::string& pool, const std::string& label) = 0;
+  virtual void on_backend_failed(const std::string& pool, const std::string& label,
+                                 const backend::Failure& failure) = 0;
+  /// The backend `label` has replied with `error`, such as MOVED.
+  virtual void on_layout_outdated(const std::string& pool, const std::string& label,
+                                  std::string error) = 0;
+  /// Appends the reply to `stats <words>`. Returns false if the subcommand is unknown.
+  virtual bool compose_stats(std::string_view words, std::string& out) = 0;
+  /// Appends the reply to an administration command. Returns false if the command is unknown.
+  virtual bool administer(const memcache::Request& request, std::string& out) = 0;
+  virtual void run_user_file_task(front::UserFileTask task,
+                                  const std::shared_ptr<front::LaterReply>& reply) = 0;
+  /// Another node has sent a gossip message.
+  virtual void on_ring_gossip(std::string payload) = 0;
+  /// The worker has established connections to the nodes at these hosts.
+  virtual void on_ring_contacts(std::vector<std::string> hosts) = 0;
+  virtual void on_ring_peer_connected(const ring::PeerPlace& peer) = 0;
+  /// A connection to `peer` has failed, or could not be made.
+  virtual void on_ring_peer_failed(const ring::PeerPlace& peer) = 0;
+  /// Another node has connected to this worker.
+  virtual void on_ring_peer_arrived() = 0;
+  /// The worker has drained and its loop has ended.
+  virtual void on_worker_ended(std::size_t index) = 0;
+
+ protected:
+  ~WorkerHost() = default;
+};
+
+class Worker final : private front::LocalCommands, private backend::PoolEvents {
+ public:
+  /// The objects that the workers share, which must outlive the worker.
+  struct Setup {
+    std::size_t index = 0;
+    net::LoopOptions loop;
+    base::MemoryBudget* budget = nullptr;
+    base::Log* log = nullptr;
+    stats::StatsRegistry* registry = nullptr;
+    WorkerHost* host = nullptr;
+    store::Store* store = nullptr;
+    route::WriteGenerations* writes = nullptr;
+    local::NearStores* near_stores = nullptr;
+    local::StoreExchange* exchange = nullptr;
+    front::ClientLimit* process_limit = nullptr;
+    front::ClientRegistry* clients = nullptr;
+    acl::UserRegistry* users = nullptr;
+    RedisManagement* redis = nullptr;
+    watch::Hub* watch = nullptr;
+    observe::Hub* observation = nullptr;
+    const local::StoreClock* clock = nullptr;
+    ScriptShared* scripts = nullptr;  // Null if there are no scripts.
+    local::StoreTargetOptions store_options{};
+    bool tries_page_cache = true;  // If false, every read from flash is asynchronous.
+  };
+
+  struct ServiceSlot {
+    net::Address address;
+    std::string pool;          // Empty for the embedded store, and for routes.
+    std::string routes;        // Its entry of `routes`, or empty.
+    bool has_scripts = false;  // Lua scripts route its requests.
+    std::string tag;           // Selects the scripts' hooks.
+    std::shared_ptr<ListenerCommands> commands;
+    std::shared_ptr<local::WriteBarrier> barrier;  // See WorkerStore::guard().
+    std::unique_ptr<front::Service> service;
+    std::shared_ptr<ClientSpreader> spreader;  // Null unless the workers share one socket.
+    std::unique_ptr<net::Listener> listener;   // Null while draining.
+  };
+
+  /// What an upgrade in place works on.
+  struct Parts {
+    net::Loop& loop;
+    std::vector<ServiceSlot>& services;
+    std::vector<ServiceSlot>& lingering_services;
+    std::vector<ServiceSlot>& retired_services;
+    WorkerNode& node;
+    WorkerStore& store;
+  };
+
+  explicit Worker(Setup setup);
+  /// Waits for the thread like join().
+  ~Worker();
+  Worker(const Worker&) = delete;
+  Worker& operator=(const Worker&) = delete;
+
+  /// Starts the thread and waits until its loop is open, or returns the reason for the failure.
+  /// The functions that post to the thread require this to have succeeded.
+  base::Result<void> start();
+  /// Makes the worker adopt `plan`, and then call `on_applied` on its thread. The worker takes
+  /// ownership of `sockets`: one per listener of the plan, or -1 for a listener that is kept.
+  void apply(std::shared_ptr<const Plan> plan, std::vector<int> sockets,
+             std::function<void()> on_applied);
+  /// Calls WorkerNode::join(). Call this before the first apply(), and whenever addresses change.
+  void join_ring(std::shared_ptr<const ring::NodePlan> plan, int socket,
+                 std::shared_ptr<ring::RingFigures> figures);
+  /// Sends a gossip message to the node at `host`.
+  void gossip(std::string host, std::string payload);
+  /// Makes the worker retry its links to other nodes that are down.
+  void retry_ring_peers();
+  /// Runs `work` on the worker's thread, unless that has ended.
+  void visit(std::function<void(const Parts&)> work);
+  /// Runs `work`, which may change the hooks, on the worker's thread. The worker must have scripts.
+  void run_with_scripts(std::function<void(ScriptWorker&)> work);
+  /// Calls `look` with the Redis pools on the worker's thread, unless that has ended.
+  void look_at_redis_pools(std::function<void(const WorkerPools<pool::RedisPool>&)> look);
+  /// Makes the worker read the store's clock again after it was moved.
+  void renew_clock();
+  /// Calls `on_answer` from the worker's event loop; never if that is stuck or has ended.
+  void ping(std::function<void()> on_answer);
+  /// Closes each session once its requests are answered, or at `deadline`, and then ends the
+  /// thread.
+  void drain(base::Millis deadline);
+  /// In a converging ring, whose workers wait for each other's clients, this starts to drain but
+  /// keeps the thread and its pools until drain(). Otherwise it does nothing.
+  void drain_ring();
+  /// Blocks until the thread has ended, so a started worker must be told to drain() first.
+  void join();
+
+  /// These are valid after start().
+  std::string_view engine_name() const { return engine_name_; }
+  const std::string& fallback_reason() const { return fallback_reason_; }
+
+ private:
+  // front::LocalCommands
+  std::string_view version() const override;
+  bool stats(std::string_view words, std::string& out) override;
+  void on_binary_client(int fd) override;
+  void set_verbosity(unsigned level) override;
+  bool administer(const memcache::Request& request, std::string& out) override;
+  void on_admin_command(std::string_view via, std::string_view client,
+                        std::string_view command) override;
+  call::Target* redis_pool(const std::string& name) override;
+  void run_user_file_task(front::UserFileTask task,
+                          const std::shared_ptr<front::LaterReply>& reply) override;
+
+  // backend::PoolEvents
+  void on_backend_down(const backend::PoolOptions& pool,
+                       const placement::ServerOptions& server) override;
+  void on_layout_outdated(const backend::PoolOptions& pool, const placement::ServerOptions& server,
+                          std::string_view error) override;
+  void on_backend_failure(const backend::PoolOptions& pool, const placement::ServerOptions& server,
+                          const backend::Failure& failure) override;
+  const call::Answerer* answerer_of(const placement::ServerOptions& server) override;
+
+  void run(const std::function<void(base::Result<void>)>& on_started);
+  void take_over(const Plan& plan, const std::vector<int>& sockets);
+  void take_over_pools(const Plan& plan);
+  void join_pools();
+  void take_over_listener(const ListenerPlan& listener, int socket);
+  void sort_lingering();
+  void retire_rest();
+  call::Target& target_of(const ServiceSlot& slot);
+  void introduce(ServiceSlot& slot);
+  void set_target(ServiceSlot& slot, const front::ServiceOptions& options);
+  front::ServiceOptions service_options(const ListenerPlan& listener);
+  template <typename Backends>
+  void announce_backends(const backend::PoolOptions& options, const Backends& backends) const;
+  base::Micros pace();
+  void keep_house();
+  void begin_drain(base::SteadyTime deadline);
+  void check_drained();
+  void shut_pools();
+  bool has_busy_scripts() const;
+
+  Setup setup_;
+  std::thread thread_;
+  std::string engine_name_;
+  std::string fallback_reason_;
+
+  // The worker's thread creates and destroys these.
+  call::Answerers answerers_;
+  struct Room;
+  std::unique_ptr<Room> room_;
+  net::Loop* loop_ = nullptr;
+
+  std::shared_ptr<net::Mailbox> mailbox_;  // The control thread posts here. It outlives the loop.
+};
+
+}  // namespace kvferry::runtime

@@ -1,0 +1,69 @@
+// WorkerRoutes: one worker's trees of native routes, built from the `routes` of a plan.
+//
+// A tree is rebuilt when its entry or one of its pools changes. The old tree lives until its last
+// request is answered.
+//
+// Threads: Only its worker may use it.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/call/call.h"
+#include "core/call/target.h"
+#include "core/net/loop.h"
+#include "server/runtime/reload/route_plan.h"
+
+namespace kvferry::runtime {
+
+class WorkerRoutes {
+ public:
+  /// Returns the target of a pool name that a plan uses.
+  using FindPool = std::function<call::Target&(std::string_view name)>;
+
+  /// The references must outlive this object.
+  struct Setup {
+    net::Loop& loop;
+    call::CallPool& calls;
+    base::MemoryBudget& budget;
+    route::WriteGenerations& writes;
+    local::NearStores& near_stores;
+    std::size_t worker = 0;
+  };
+
+  explicit WorkerRoutes(const Setup& setup) : setup_(setup) {}
+
+  /// The pools of the previous plan must still exist, and `clock` must outlive this object.
+  void apply(const RoutePlans& plans, const FindPool& find_pool, const local::StoreTarget& clock);
+  bool contains(const std::string& name) const { return slots_.contains(name); }
+  /// Returns the target for the listeners of the entry `name`.
+  /// contains(name) must be true. The target is valid until a sweep() after its replacement.
+  call::Target& target(const std::string& name) const;
+
+  /// Destroys the replaced trees that are idle. No session may still have one as its target.
+  void sweep();
+  /// Returns true if no tree has a request in flight.
+  bool is_idle() const;
+  bool has_retired() const { return !retired_.empty(); }
+
+ private:
+  struct Slot {
+    std::shared_ptr<const RoutePlan> plan;
+    std::vector<const call::Target*> pools;  // In the order of the spec.
+    std::unique_ptr<route::RouteTree> tree;
+  };
+
+  Slot make(const std::shared_ptr<const RoutePlan>& plan, const FindPool& find_pool,
+            std::vector<const call::Target*> found, const local::StoreTarget& clock);
+
+  Setup setup_;
+  std::map<std::string, Slot> slots_;
+  std::vector<Slot> retired_;  // They keep their plans, which own the counters.
+};
+
+}  // namespace kvferry::runtime

@@ -1,0 +1,101 @@
+#include "store/durable/committer.h"
+
+#include <chrono>
+#include <pthread.h>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/base/clock.h"
+
+namespace kvferry::durable {
+
+void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
+  const base::SteadyTime begin = std::chrono::steady_clock::now();
+  base::Result<void> written = directory.check_present();
+  if (written) {
+    written = commit.batch != nullptr ? commit.engine->write(*commit.batch, commit.calls_fsync)
+                                      : commit.engine->sync();
+  }
+  const auto taken =
+      std::chrono::duration_cast<base::Micros>(std::chrono::steady_clock::now() - begin);
+  if (!written) {
+    commit.error = std::move(written).error();
+    return;
+  }
+  if (commit.calls_fsync) {
+    directory.note_commit(commit.state.commit_number);
+  }
+  for (const KeyRange& range : commit.reclaimed) {
+    // If the disk is at fault, the next commit fails too and reports it.
+    [[maybe_unused]] const base::Result<void> dropped = commit.engine->drop_files(range);
+  }
+  const std::lock_guard lock(shared.mutex);
+  Figures& figures = shared.figures;
+  figures.items = commit.state.items;
+  figures.expiring_items = commit.state.expiring_items;
+  figures.item_bytes = commit.state.item_bytes;
+  if (commit.batch != nullptr) {
+    ++figures.commits;
+    figures.committed_bytes += commit.batch->changes().size();
+  }
+  if (commit.calls_fsync) {
+    ++figures.fsyncs;
+    figures.fsync_micros += static_cast<std::uint64_t>(taken.count());
+  }
+}
+
+Committer::Committer(const Directory& directory, Shared& shared)
+    : directory_(directory), shared_(shared), thread_([this] { run(); }) {}
+
+Committer::~Committer() {
+  KVF_CHECK(is_idle_);
+  {
+    const std::lock_guard lock(mutex_);
+    should_stop_ = true;
+  }
+  wakes_.notify_one();
+  thread_.join();
+}
+
+void Committer::start(Commit commit) {
+  KVF_CHECK(is_idle_);
+  is_idle_ = false;
+  commit_ = std::move(commit);
+  {
+    const std::lock_guard lock(mutex_);
+    has_commit_ = true;
+  }
+  wakes_.notify_one();
+}
+
+Commit Committer::take() {
+  KVF_CHECK(is_done());
+  is_done_.store(false, std::memory_order_relaxed);
+  is_idle_ = true;
+  return std::exchange(commit_, {});
+}
+
+void Committer::run() {
+  static_cast<void>(pthread_setname_np(pthread_self(), "kvf-commit"));
+  for (;;) {
+    {
+      std::unique_lock lock(mutex_);
+      wakes_.wait(lock, [this] { return has_commit_ || should_stop_; });
+      if (!std::exchange(has_commit_, false)) {
+        return;
+      }
+    }
+    write_commit(commit_, directory_, shared_);
+    if (!commit_.error) {
+      finish_jobs(commit_.jobs);
+      commit_.jobs.clear();
+    }
+    {
+      const std::lock_guard lock(shared_.mutex);
+      is_done_.store(true, std::memory_order_release);
+    }
+    shared_.wakes_executor.notify_one();
+  }
+}
+
+}  // namespace kvferry::durable

@@ -1,0 +1,353 @@
+#include "store/durable/directory.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <ctime>
+#include <fcntl.h>
+#include <filesystem>
+#include <fmt/format.h>
+#include <string_view>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <system_error>
+#include <unistd.h>
+#include <utility>
+
+#include "core/base/text_file.h"
+#include "store/durable/engine/engine.h"
+#include "store/durable/layout.h"
+
+namespace kvferry::durable {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kMarkerName = "KVFERRY";
+constexpr const char* kNewMarkerName = "KVFERRY.new";
+constexpr const char* kLastCommitName = "LAST_COMMIT";
+constexpr const char* kProbeName = "PROBE";
+constexpr std::string_view kDataName = "data";
+constexpr std::size_t kMarkerBytesMax = 4096;
+/// Each backup keeps files alive that compaction would delete, so their number is limited.
+constexpr std::size_t kBackupsMax = 4;
+constexpr std::size_t kCommitDigits = 20;
+constexpr std::size_t kSectorBytes = 512;
+/// The zeros at the end of a manifest are sought in this much of it.
+constexpr std::size_t kManifestTailBytes = std::size_t{1} << 20;
+/// This stands in for the free space of a file system that does not report it.
+constexpr std::uint64_t kUnknownFreeBytes = std::uint64_t{1} << 50;
+constexpr mode_t kPrivateDirectoryMode = 0700;
+constexpr mode_t kPrivateFileMode = 0600;
+
+base::Error directory_refusal(std::string reason) {
+  return {base::ErrorCode::InvalidInput, std::move(reason)};
+}
+
+base::Result<void> sync_directory(const fs::path& path) {
+  const net::Fd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory.is_set() || ::fsync(directory.get()) != 0) {
+    return base::Error::from_errno("cannot synchronise " + path.string(), errno);
+  }
+  return {};
+}
+
+/// Creates `path` if it is missing, so that it survives a power failure. A missing parent is an
+/// error, because it is more likely a typing mistake or an absent volume.
+base::Result<void> make_directory(const fs::path& path) {
+  if (::access(path.c_str(), F_OK) == 0) {
+    return {};
+  }
+  if (::mkdir(path.c_str(), kPrivateDirectoryMode) == 0 || errno == EEXIST) {
+    return sync_directory(path / "..");
+  }
+  if (errno == ENOENT) {
+    return directory_refusal(
+        "its parent directory does not exist; check the path and the mounts, or create it");
+  }
+  return base::Error::from_errno("cannot create " + path.string(), errno);
+}
+
+base::Result<void> write_marker(const fs::path& path, std::uint32_t version) {
+  const std::string text = encode_marker(version);
+  const net::Fd file(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode));
+  errno = ENOSPC;  // A short write sets none.
+  if (!file.is_set() ||
+      ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) ||
+      ::fsync(file.get()) != 0) {
+    return base::Error::from_errno("cannot write " + path.string(), errno);
+  }
+  return sync_directory(path.parent_path());
+}
+
+base::Result<void> check_marker(const fs::path& path) {
+  auto text = base::read_text_file(path.string(), kMarkerBytesMax);
+  if (!text) {
+    return std::move(text).error();
+  }
+  const std::optional<std::uint32_t> version = parse_marker(*text);
+  if (!version) {
+    return directory_refusal(
+        fmt::format("its file {} is damaged; restore the directory from a backup", kMarkerName));
+  }
+  if (*version > kLayoutVersion) {
+    return directory_refusal(fmt::format(
+        "has layout version {}, and this kvferry reads only up to version {}; use a newer kvferry",
+        *version, kLayoutVersion));
+  }
+  return {};
+}
+
+base::Result<void> check_empty(const fs::path& path) {
+  std::string foreign;
+  std::error_code error;
+  for (fs::directory_iterator entry(path, error); !error && entry != fs::directory_iterator();
+       entry.increment(error)) {
+    const fs::path name = entry->path().filename();
+    if (name.extension() == ".ndb" || name.stem() == "noxu") {
+      return directory_refusal(
+          "holds a Noxu database, whose files kvferry cannot read; choose an empty directory, and "
+          "copy the data through a client or let the ring repair this node");
+    }
+    if (name != "lost+found") {
+      foreign = name.string();
+    }
+  }
+  if (error) {
+    return base::Error::from_errno("cannot list the directory", error.value());
+  }
+  if (!foreign.empty()) {
+    return directory_refusal(fmt::format(
+        "is not a durable store, and holds other files such as '{}'; choose an empty directory",
+        foreign));
+  }
+  return {};
+}
+
+/// Returns false if a store can be created in the directory, which an interrupted creation allows.
+base::Result<bool> holds_store(const fs::path& path) {
+  const bool is_store = ::access((path / kMarkerName).c_str(), F_OK) == 0;
+  if (!is_store && ::access((path / kNewMarkerName).c_str(), F_OK) == 0) {
+    return false;
+  }
+  if (auto checked = is_store ? check_marker(path / kMarkerName) : check_empty(path); !checked) {
+    return std::move(checked).error();
+  }
+  return is_store;
+}
+
+std::string backup_name(std::int64_t now_ms) {
+  constexpr std::int64_t kMillis = 1000;
+  const std::time_t seconds = now_ms / kMillis;
+  std::tm time{};
+  static_cast<void>(gmtime_r(&seconds, &time));
+  return fmt::format("{:04}{:02}{:02}T{:02}{:02}{:02}.{:03}Z", time.tm_year + 1900, time.tm_mon + 1,
+                     time.tm_mday, time.tm_hour, time.tm_min, time.tm_sec, now_ms % kMillis);
+}
+
+}  // namespace
+
+base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path) {
+  std::error_code error;
+  const fs::path absolute = fs::absolute(path, error);
+  if (error) {
+    return base::Error::from_errno("cannot resolve the path", error.value());
+  }
+  if (auto made = make_directory(absolute); !made) {
+    return std::move(made).error();
+  }
+  net::Fd lock(::open(absolute.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!lock.is_set()) {
+    return base::Error::from_errno("cannot open the directory", errno);
+  }
+  if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
+    return errno == EWOULDBLOCK
+               ? base::Error(
+                     base::ErrorCode::Refused,
+                     "is in use by another process or pool; stop that one, or choose another path")
+               : base::Error::from_errno("cannot lock the directory", errno);
+  }
+  auto is_store = holds_store(absolute);
+  if (!is_store) {
+    return std::move(is_store).error();
+  }
+  if (auto marked = *is_store ? base::Result<void>()
+                              : write_marker(absolute / kNewMarkerName, kLayoutVersion);
+      !marked) {
+    return std::move(marked).error();
+  }
+  std::unique_ptr<Directory> directory(new Directory(absolute.string(), std::move(lock)));
+  directory->is_new_ = !*is_store;
+  directory->last_commit_ = net::Fd(::openat(directory->lock_.get(), kLastCommitName,
+                                             O_RDWR | O_CREAT | O_CLOEXEC, kPrivateFileMode));
+  if (!directory->last_commit_.is_set()) {
+    return base::Error::from_errno(std::string("cannot open ") + kLastCommitName, errno);
+  }
+  return directory;
+}
+
+base::Result<void> Directory::check(const std::string& path) {
+  std::error_code error;
+  if (!fs::exists(path, error)) {
+    return {};
+  }
+  auto is_store = holds_store(path);
+  return is_store ? base::Result<void>() : std::move(is_store).error();
+}
+
+base::Result<void> Directory::finish_creation() {
+  if (::fsync(lock_.get()) != 0 ||
+      ::renameat(lock_.get(), kNewMarkerName, lock_.get(), kMarkerName) != 0 ||
+      ::fsync(lock_.get()) != 0) {
+    return base::Error::from_errno(std::string("cannot create ") + kMarkerName, errno);
+  }
+  is_new_ = false;
+  return {};
+}
+
+/// Only one digit changes, so the write is atomic and needs no free space.
+base::Result<void> Directory::mark(std::uint32_t version) const {
+  const std::string text = encode_marker(version);
+  const net::Fd file(::openat(lock_.get(), kMarkerName, O_WRONLY | O_CLOEXEC));
+  if (!file.is_set() || ::write(file.get(), text.data(), text.size()) != std::ssize(text) ||
+      ::fdatasync(file.get()) != 0) {
+    return base::Error::from_errno(std::string("IO error: cannot write ") + kMarkerName, errno);
+  }
+  return {};
+}
+
+std::string Directory::data_path_of(const std::string& path) {
+  return (fs::path(path) / kDataName).string();
+}
+
+bool Directory::retry_with_trimmed_manifest(const std::function<bool()>& open_database) const {
+  const auto current = base::read_text_file(data_path() + "/CURRENT", kMarkerBytesMax);
+  if (!current) {
+    return false;
+  }
+  const std::string path = data_path() + "/" + current->substr(0, current->find('\n'));
+  const net::Fd file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
+  struct stat status{};
+  if (!file.is_set() || ::fstat(file.get(), &status) != 0) {
+    return false;
+  }
+  const auto size = static_cast<std::size_t>(status.st_size);
+  std::string tail(std::min(size, kManifestTailBytes), '\0');
+  const std::size_t tail_at = size - tail.size();
+  if (::pread(file.get(), tail.data(), tail.size(), static_cast<off_t>(tail_at)) !=
+      std::ssize(tail)) {
+    return false;
+  }
+  const std::size_t zeros_at = tail_at + (tail.find_last_not_of('\0') + 1);
+  const std::size_t end = (zeros_at + kSectorBytes - 1) / kSectorBytes * kSectorBytes;
+  if (end >= size || ::ftruncate(file.get(), static_cast<off_t>(end)) != 0) {
+    return false;
+  }
+  if (open_database()) {
+    return true;
+  }
+  [[maybe_unused]] const int restored = ::ftruncate(file.get(), status.st_size);
+  return false;
+}
+
+base::Result<void> Directory::check_last_commit(std::uint64_t commit_number) const {
+  std::array<char, kCommitDigits> digits{};
+  std::uint64_t known = 0;
+  if (::pread(last_commit_.get(), digits.data(), digits.size(), 0) > 0) {
+    // A power failure may leave the file without a number, which proves nothing.
+    static_cast<void>(std::from_chars(digits.data(), digits.data() + digits.size(), known));
+  }
+  if (known <= commit_number) {
+    return {};
+  }
+  return directory_refusal(
+      fmt::format("has lost acknowledged writes: its data ends at commit {}, but commit {} was on "
+                  "disk; restore a backup, or delete its file {} to accept the loss",
+                  commit_number, known, kLastCommitName));
+}
+
+base::Result<void> Directory::check_present() const {
+  if (!is_new_ && ::faccessat(lock_.get(), kMarkerName, F_OK, 0) != 0 && errno == ENOENT) {
+    return base::Error(base::ErrorCode::System, "the store's files have been deleted");
+  }
+  return {};
+}
+
+void Directory::note_commit(std::uint64_t commit_number) const noexcept {
+  std::array<char, kCommitDigits + 1> line{};
+  const fmt::format_int digits(commit_number);
+  line.fill('0');
+  line.back() = '\n';
+  std::copy_n(digits.data(), digits.size(), line.data() + kCommitDigits - digits.size());
+  [[maybe_unused]] const ssize_t written =
+      ::pwrite(last_commit_.get(), line.data(), line.size(), 0);
+}
+
+bool Directory::has_room(std::size_t bytes) const {
+  const net::Fd probe(::openat(lock_.get(), kProbeName, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC,
+                               kPrivateFileMode));
+  static_cast<void>(::unlinkat(lock_.get(), kProbeName, 0));
+  return probe.is_set() && ::posix_fallocate(probe.get(), 0, static_cast<off_t>(bytes)) == 0 &&
+         ::write(probe.get(), "\n", 1) == 1 && ::fsync(probe.get()) == 0;
+}
+
+DiskUsage Directory::usage() const {
+  DiskUsage found;
+  std::error_code error;
+  for (fs::directory_iterator entry(data_path(), error);
+       !error && entry != fs::directory_iterator(); entry.increment(error)) {
+    struct stat status{};
+    if (::stat(entry->path().c_str(), &status) == 0) {
+      const auto bytes = static_cast<std::uint64_t>(status.st_size);
+      found.directory_bytes += bytes;
+      found.log_bytes += entry->path().extension() == ".log" ? bytes : 0;
+      found.largest_file_bytes = std::max(found.largest_file_bytes, bytes);
+      found.linked_bytes += status.st_nlink > 1 ? bytes : 0;
+    }
+  }
+  struct statvfs volume{};
+  const bool is_known = ::fstatvfs(lock_.get(), &volume) == 0 && volume.f_blocks != 0;
+  found.free_bytes = is_known ? volume.f_bavail * volume.f_frsize : kUnknownFreeBytes;
+  found.free_bytes = std::min(found.free_bytes, kUnknownFreeBytes);
+  return found;
+}
+
+base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms) const {
+  const fs::path parent = fs::path(path_) / "backups";
+  std::error_code error;
+  std::size_t count = 0;
+  for (fs::directory_iterator entry(parent, error); !error && entry != fs::directory_iterator();
+       entry.increment(error)) {
+    ++count;
+  }
+  if (count >= kBackupsMax) {
+    return base::Error(
+        base::ErrorCode::Exhausted,
+        fmt::format("{} holds {} backups; move or delete some", parent.string(), count));
+  }
+  fs::path copy = parent / backup_name(now_ms);
+  while (fs::exists(copy, error)) {
+    copy = parent / backup_name(++now_ms);
+  }
+  // The marker comes last, so an incomplete copy is not taken for a store.
+  base::Result<void> step = make_directory(parent);
+  if (step) {
+    step = make_directory(copy);
+  }
+  if (step) {
+    step = engine.checkpoint((copy / kDataName).string());
+  }
+  if (step) {
+    step = write_marker(copy / kMarkerName, kLayoutWithoutJournal);
+  }
+  if (!step) {
+    fs::remove_all(copy, error);
+    return std::move(step).error();
+  }
+  return copy.string();
+}
+
+}  // namespace kvferry::durable

@@ -1,0 +1,168 @@
+#include "store/durable/engine/journal.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <fcntl.h>
+#include <filesystem>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <system_error>
+#include <unistd.h>
+
+#include "core/base/number_text.h"
+#include "store/durable/engine/batch.h"
+
+namespace kvferry::durable {
+namespace {
+
+constexpr std::string_view kJournalPrefix = "journal-";
+constexpr mode_t kJournalMode = 0600;
+
+/// The text has the form of RocksDB's errors, so that the engine's users need to know only one.
+base::Error journal_error(std::string_view action, const std::string& path, int number = errno) {
+  return base::Error::from_errno(fmt::format("IO error: cannot {} {}", action, path), number);
+}
+
+base::Result<void> sync_unless_removed(const std::string& path) {
+  const net::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file.is_set() ? ::fsync(file.get()) != 0 : errno != ENOENT) {
+    return journal_error("synchronise", path);
+  }
+  return {};
+}
+
+base::Result<std::string> read_journal_file(const std::string& path) {
+  const net::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  struct stat status{};
+  if (!file.is_set() || ::fstat(file.get(), &status) != 0) {
+    return journal_error("open", path);
+  }
+  std::string bytes(static_cast<std::size_t>(status.st_size), '\0');
+  for (std::size_t at = 0; at < bytes.size();) {
+    const ssize_t count = ::read(file.get(), bytes.data() + at, bytes.size() - at);
+    if (count <= 0) {
+      return journal_error("read", path, count == 0 ? EIO : errno);
+    }
+    at += static_cast<std::size_t>(count);
+  }
+  return bytes;
+}
+
+}  // namespace
+
+std::string Journal::path_of(std::uint64_t first_sequence) const {
+  return fmt::format("{}/{}{:016}.log", directory_, kJournalPrefix, first_sequence);
+}
+
+base::Result<std::vector<std::uint64_t>> Journal::list_files() const {
+  std::vector<std::uint64_t> files;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(directory_, error), end; !error && entry != end;
+       entry.increment(error)) {
+    const std::string stem = entry->path().stem().string();
+    std::uint64_t first = 0;
+    if (stem.starts_with(kJournalPrefix) &&
+        base::read_number(std::string_view(stem).substr(kJournalPrefix.size()), first) &&
+        entry->path() == path_of(first)) {
+      files.push_back(first);
+    }
+  }
+  if (error) {
+    return journal_error("list", directory_, error.value());
+  }
+  std::ranges::sort(files);
+  return files;
+}
+
+base::Result<bool> Journal::replay(std::uint64_t sequence,
+                                   const std::function<void(std::string_view)>& visit) const {
+  auto files = list_files();
+  if (!files) {
+    return std::move(files).error();
+  }
+  for (const std::uint64_t first : *files) {
+    if (first <= sequence) {
+      continue;  // The tables take whole files.
+    }
+    auto bytes = read_journal_file(path_of(first));
+    if (!bytes) {
+      return std::move(bytes).error();
+    }
+    std::string_view rest = *bytes;
+    while (const auto changes = take_record(rest, sequence + 1)) {
+      ++sequence;
+      visit(*changes);
+    }
+    if (!rest.empty()) {
+      return false;
+    }
+  }
+  return true;
+}
+
+base::Result<void> Journal::remove_through(std::uint64_t sequence) const {
+  auto files = list_files();
+  if (!files) {
+    return std::move(files).error();
+  }
+  for (const std::uint64_t first : *files) {
+    if (const std::string path = path_of(first); first <= sequence && ::unlink(path.c_str()) != 0) {
+      return journal_error("delete", path);
+    }
+  }
+  return files->empty() ? base::Result<void>() : sync_unless_removed(directory_);
+}
+
+base::Result<void> Journal::append(std::uint64_t sequence, std::string_view changes) {
+  if (!file_.is_set()) {
+    path_ = path_of(sequence);
+    file_ = net::Fd(::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kJournalMode));
+    if (!file_.is_set()) {
+      return journal_error("create", path_);
+    }
+    is_name_synced_ = false;
+  }
+  is_synced_ = false;
+  RecordHead head = record_head(sequence, changes);
+  const std::size_t size = head.size() + changes.size();
+  for (std::size_t at = 0; at < size;) {
+    const std::size_t head_at = std::min(at, head.size());
+    const std::string_view rest = changes.substr(at - head_at);
+    const std::array parts{iovec{head.data() + head_at, head.size() - head_at},
+                           iovec{const_cast<char*>(rest.data()), rest.size()}};
+    const ssize_t count = ::writev(file_.get(), parts.data(), parts.size());
+    if (count <= 0) {
+      return journal_error("write", path_, count == 0 ? EIO : errno);
+    }
+    at += static_cast<std::size_t>(count);
+  }
+  return {};
+}
+
+void Journal::start_sync() const noexcept {
+  // A call that does not wait leaves any error to fdatasync().
+  static_cast<void>(::sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WRITE));
+}
+
+base::Result<void> Journal::sync() {
+  if (!unsynced_path_.empty()) {
+    if (auto synced = sync_unless_removed(std::exchange(unsynced_path_, {})); !synced) {
+      return synced;
+    }
+  }
+  if (!std::exchange(is_synced_, true) && ::fdatasync(file_.get()) != 0) {
+    return journal_error("synchronise", path_);
+  }
+  return std::exchange(is_name_synced_, true) ? base::Result<void>()
+                                              : sync_unless_removed(directory_);
+}
+
+void Journal::end_file() {
+  // A descriptor would keep the file's space in use after its removal.
+  unsynced_path_ = std::exchange(is_synced_, true) ? "" : path_;
+  file_ = net::Fd();
+}
+
+}  // namespace kvferry::durable

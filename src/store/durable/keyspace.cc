@@ -1,0 +1,418 @@
+#include "store/durable/keyspace.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/base/instant.h"
+#include "store/cache/key.h"
+#include "store/cache/record.h"
+
+namespace kvferry::durable {
+namespace {
+
+/// A sweep ends when it has rewritten this much.
+constexpr std::size_t kSweepBytesMax = std::size_t{4} << 20;
+/// The log needs at most this much for a commit with its state, and for one change besides its
+/// bytes.
+constexpr std::size_t kCommitOverheadBytes = 128;
+constexpr std::size_t kChangeOverheadBytes = 16;
+constexpr std::size_t kValueBufferBytesKept = std::size_t{2} << 20;
+
+bool is_valid_key(std::string_view key) {
+  return !key.empty() && key.size() <= store::kKeyBytesMax;
+}
+
+/// Returns the lowest key above all keys that start with `prefix`, whose first byte is a Space.
+std::string end_of_prefix(std::string prefix) {
+  while (static_cast<unsigned char>(prefix.back()) == 0xff) {
+    prefix.pop_back();
+  }
+  prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
+  return prefix;
+}
+
+}  // namespace
+
+void Keyspace::reset(const State& state) {
+  state_ = state;
+  sweep_from_.clear();
+}
+
+void Keyspace::begin_job(std::int64_t now_ms) {
+  now_ms_ = now_ms;
+  has_size_limit_ = true;
+  state_before_ = state_;
+  overlay_.set_save_point();
+  growth_before_bytes_ = overlay_.growth_bytes();
+  stored_items_before_ = stored_items_;
+  effect_ = {};
+  change_hook_.reset();
+}
+
+Keyspace::JobEffect Keyspace::end_job() {
+  if (has_fault()) {
+    roll_back();
+  }
+  counted_changes_.clear();
+  if (value_.capacity() > kValueBufferBytesKept) {
+    std::string().swap(value_);
+    std::string().swap(plain_value_);
+  }
+  return effect_;
+}
+
+void Keyspace::fail(Fault fault, std::string_view detail) {
+  if (!has_fault()) {
+    effect_.fault = fault;
+    fault_detail_.assign(detail);
+  }
+}
+
+void Keyspace::roll_back() {
+  overlay_.roll_back();
+  state_ = state_before_;
+  stored_items_ = stored_items_before_;
+  effect_.has_written = false;
+  effect_.demand = {};
+  // Otherwise a transaction that runs again would be aborted by its own first run.
+  for (const std::shared_ptr<std::uint64_t>& changes : counted_changes_) {
+    --*changes;
+  }
+  counted_changes_.clear();
+}
+
+bool Keyspace::begin_write() {
+  if (!is_writable_) {
+    fail(Fault::NotWritable);
+  } else if (has_size_limit_ && overlay_.growth_bytes() - growth_before_bytes_ >
+                                    kJobBytesMax + kLargestItemsPerJob * item_bytes_max_) {
+    fail(Fault::TooLarge);
+  }
+  effect_.demand.bytes += std::exchange(effect_.has_written, true) ? 0 : kCommitOverheadBytes;
+  return !has_fault();
+}
+
+void Keyspace::change(std::string_view key, Overlay::Value value) {
+  effect_.demand.bytes += kChangeOverheadBytes + key.size() + (value ? value->size() : 0);
+  effect_.demand.adds_data =
+      state_.items > state_before_.items || state_.item_bytes > state_before_.item_bytes;
+  effect_.demand.bytes -= overlay_.set(key, value);
+}
+
+Overlay::Value Keyspace::read(std::string_view key) {
+  const auto value = overlay_.find(key);
+  if (!value) {
+    fail(Fault::Unreadable, value.error().text());
+    return std::nullopt;
+  }
+  return *value;
+}
+
+void Keyspace::scan(const KeyRange& range, const PairVisitor& visit) {
+  if (range.begin >= range.end) {
+    return;
+  }
+  if (const auto scanned = overlay_.scan(range, visit); !scanned) {
+    fail(Fault::Unreadable, scanned.error().text());
+  }
+}
+
+void Keyspace::prefetch_item(std::string_view key) {
+  encode_key(Space::Items, state_.item_epoch, {cursor_of_key(key), key}, item_key_);
+  overlay_.prefetch(item_key_);
+}
+
+/// Also returns an item that has expired.
+std::optional<StoredItem> Keyspace::load(std::string_view key) {
+  encode_key(Space::Items, state_.item_epoch, {cursor_of_key(key), key}, item_key_);
+  const Overlay::Value bytes = read(item_key_);
+  if (!bytes) {
+    return std::nullopt;
+  }
+  std::optional<StoredItem> stored = parse_item(*bytes);
+  if (!stored) {
+    fail(Fault::Unreadable, "an item is malformed");
+  }
+  return stored;
+}
+
+std::optional<Item> Keyspace::find_item(std::string_view key) {
+  if (!is_valid_key(key) || is_flush_due(now_ms_)) {
+    return std::nullopt;
+  }
+  const std::optional<StoredItem> stored = load(key);
+  if (stored && has_expired(stored->item)) {
+    effect_.has_met_expired = true;
+    return std::nullopt;
+  }
+  return stored ? std::optional(stored->item) : std::nullopt;
+}
+
+std::uint64_t Keyspace::item_count() {
+  effect_.has_counted_items = true;
+  return is_flush_due(now_ms_) ? 0 : state_.items;
+}
+
+void Keyspace::set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay::Value value) {
+  encode_key(Space::Expiries, state_.item_epoch, {static_cast<std::uint64_t>(due_ms), key},
+             other_key_);
+  change(other_key_, value);
+  if (value && other_key_ < sweep_from_) {
+    sweep_from_ = other_key_;
+  }
+}
+
+/// Stores `item`, or removes the key if that is null. The value must not lie in the overlay.
+void Keyspace::replace(std::string_view key, const Item* item) {
+  const std::optional<StoredItem> old = load(key);
+  if ((!old && item == nullptr) || !begin_write()) {
+    return;
+  }
+  const std::int64_t old_due_ms = old ? old->due_ms : 0;
+  const std::int64_t expiry_ms = item != nullptr ? item->expiry_ms : 0;
+  const bool keeps_due = old_due_ms > now_ms_ && old_due_ms <= expiry_ms;
+  const std::int64_t due_ms = keeps_due ? old_due_ms : expiry_ms;
+  if (old) {
+    --state_.items;
+    state_.item_bytes -= key.size() + old->item.value.size();
+  }
+  if (item != nullptr) {
+    effect_.demand.stores_value = true;
+    ++state_.items;
+    state_.item_bytes += key.size() + item->value.size();
+    encode_item({.item = *item, .due_ms = due_ms}, value_);
+  }
+  change(item_key_, item != nullptr ? Overlay::Value(value_) : std::nullopt);
+  if (old_due_ms != due_ms && old_due_ms != 0) {
+    --state_.expiring_items;
+    set_expiry_key(old_due_ms, key, std::nullopt);
+  }
+  if (old_due_ms != due_ms && due_ms != 0) {
+    ++state_.expiring_items;
+    set_expiry_key(due_ms, key, "");
+  }
+}
+
+bool Keyspace::put_item(std::string_view key, const Item& item) {
+  if (!is_valid_key(key) ||
+      store::Record::kHeadBytes + key.size() + item.value.size() > item_bytes_max_) {
+    return false;
+  }
+  // Either argument may be a view that the next read invalidates.
+  plain_key_.assign(key);
+  plain_value_.assign(item.value);
+  Item stored = item;
+  stored.value = plain_value_;
+  // Commands must see the same time as the layout holds.
+  stored.expiry_ms =
+      item.expiry_ms == 0 ? 0 : base::Instant::from_millis(item.expiry_ms).total_millis();
+  stored.cas = item.cas != 0 ? item.cas : ++state_.last_cas;
+  replace(plain_key_, has_expired(stored) ? nullptr : &stored);
+  note_change(plain_key_);
+  stored_items_ += has_fault() ? 0U : 1U;
+  return true;
+}
+
+void Keyspace::remove_item(std::string_view key) {
+  if (!is_valid_key(key)) {
+    return;
+  }
+  plain_key_.assign(key);
+  const std::uint64_t items_before = state_.items;
+  replace(plain_key_, nullptr);
+  if (state_.items != items_before) {
+    note_change(plain_key_);
+  }
+}
+
+void Keyspace::note_change(std::string_view key) {
+  if (has_fault()) {
+    return;
+  }
+  if (const auto found = watched_.find(key); found != watched_.end()) {
+    if (std::shared_ptr<std::uint64_t> changes = found->second.lock()) {
+      ++*changes;
+      counted_changes_.push_back(std::move(changes));
+    }
+  }
+  report_change(key);
+}
+
+void Keyspace::report_change(std::string_view key) {
+  if (change_hook_ && *change_hook_ != nullptr) {
+    (*change_hook_)(*this, key);
+  } else if (change_hook_) {
+    clear_records();
+  }
+}
+
+std::uint64_t Keyspace::scan_items(std::uint64_t cursor, std::size_t count,
+                                   const ItemVisitor& visit) {
+  if (cursor >= kCursorEnd || is_flush_due(now_ms_)) {
+    return 0;
+  }
+  KeyRange range;
+  encode_key(Space::Items, state_.item_epoch, {.position = cursor}, range.begin);
+  range.end = end_of_prefix(range.begin.substr(0, kSpacePrefixBytes));
+  std::size_t seen = 0;
+  std::uint64_t next = 0;
+  scan(range, [&](std::string_view key, std::string_view value) {
+    const std::optional<KeyParts> parts = parse_key(Space::Items, key);
+    const std::optional<StoredItem> stored = parse_item(value);
+    if (!parts || !stored) {
+      fail(Fault::Unreadable, "an item is malformed");
+      return false;
+    }
+    // Keys with close hashes stay on one page, because a cursor cannot separate them.
+    if (seen++ >= std::max<std::size_t>(count, 1) &&
+        parts->position / kCursorStep != cursor / kCursorStep) {
+      next = parts->position / kCursorStep * kCursorStep;
+      return false;
+    }
+    cursor = parts->position;
+    if (!has_expired(stored->item)) {
+      visit(parts->key, stored->item);
+    }
+    return true;
+  });
+  return next;
+}
+
+void Keyspace::clear_items() {
+  if (!begin_write()) {
+    return;
+  }
+  state_.item_epoch += state_.items != 0 ? 1U : 0U;
+  state_.items = 0;
+  state_.expiring_items = 0;
+  state_.item_bytes = 0;
+  state_.flush_at_ms = 0;
+  report_change({});
+}
+
+void Keyspace::clear_items_at(std::int64_t at_ms) {
+  if (at_ms <= now_ms_) {
+    clear_items();
+  } else if (begin_write()) {
+    state_.flush_at_ms = at_ms;
+  }
+}
+
+Keyspace::Sweep Keyspace::remove_expired(std::size_t count) {
+  KeyRange range;
+  encode_space_prefix(Space::Expiries, state_.item_epoch, range.begin);
+  range.begin = std::max(range.begin, sweep_from_);
+  encode_key(Space::Expiries, state_.item_epoch,
+             {.position = static_cast<std::uint64_t>(now_ms_) + 1}, range.end);
+  count = std::min(count, std::exchange(sound_sweep_keys_, count));
+  std::vector<std::string> due;
+  scan(range, [&](std::string_view key, std::string_view /*value*/) {
+    due.emplace_back(key);
+    return due.size() < count;
+  });
+  Sweep sweep{.has_more = due.size() == count};
+  if (!sweep.has_more) {
+    sweep_from_ = std::max(range.begin, range.end);
+  }
+  for (std::size_t i = 0; i < due.size() && !has_fault(); ++i) {
+    sweep.removed += sweep_key(due[i]) ? 1U : 0U;
+    if (has_fault() && i > 0) {
+      // The job is rolled back. The next sweep repeats the keys before this one, and the one after
+      // that skips it.
+      sound_sweep_keys_ = i;
+      sweep_from_ = due.front();
+      return {.removed = 0, .has_more = true};
+    }
+    const bool is_full = overlay_.growth_bytes() - growth_before_bytes_ > kSweepBytesMax;
+    if (has_fault() || is_full || (sweep.has_more && i + 1 == due.size())) {
+      sweep_from_ = due[i] + '\0';
+      return {.removed = sweep.removed, .has_more = true};
+    }
+  }
+  return sweep;
+}
+
+/// Returns whether the item has been removed.
+bool Keyspace::sweep_key(std::string_view index_key) {
+  const std::optional<KeyParts> parts = parse_key(Space::Expiries, index_key);
+  std::optional<StoredItem> stored = parts ? load(parts->key) : std::nullopt;
+  if (!parts || !stored) {
+    fail(Fault::Unreadable, "the expiry index names an item that does not exist");
+    return false;
+  }
+  if (has_expired(stored->item)) {
+    replace(parts->key, nullptr);
+    return true;
+  }
+  plain_value_.assign(stored->item.value);
+  stored->item.value = plain_value_;
+  replace(parts->key, &stored->item);  // Its expiry was postponed, so it gets a new index key.
+  return false;
+}
+
+WatchedKey Keyspace::watch(std::string_view key) {
+  std::weak_ptr<std::uint64_t>& shared = watched_[std::string(key)];
+  std::shared_ptr<std::uint64_t> changes = shared.lock();
+  if (changes == nullptr) {
+    changes = std::make_shared<std::uint64_t>(0);
+    shared = changes;
+  }
+  const std::optional<Item> item = find_item(key);
+  return {.key = std::string(key),
+          .changes = changes,
+          .changes_before = *changes,
+          .cas = item ? std::optional(item->cas) : std::nullopt};
+}
+
+/// The CAS value reveals what the counter misses: a flush, an expiry and a failed commit.
+bool Keyspace::has_changed(const WatchedKey& watched) {
+  const std::optional<Item> item = find_item(watched.key);
+  return *watched.changes != watched.changes_before ||
+         (item ? std::optional(item->cas) : std::nullopt) != watched.cas;
+}
+
+void Keyspace::forget_unwatched_keys() {
+  std::erase_if(watched_, [](const auto& entry) { return entry.second.expired(); });
+}
+
+const std::string& Keyspace::record_key(std::string_view key) {
+  encode_space_prefix(Space::Records, state_.record_epoch, other_key_);
+  return other_key_.append(key);
+}
+
+std::optional<std::string_view> Keyspace::find_record(std::string_view key) {
+  return read(record_key(key));
+}
+
+void Keyspace::put_record(std::string_view key, std::string_view value) {
+  if (begin_write()) {
+    change(record_key(key), value);
+    state_.has_records = true;
+  }
+}
+
+void Keyspace::remove_record(std::string_view key) {
+  if (begin_write()) {
+    change(record_key(key), std::nullopt);
+    effect_.demand.removed_record_bytes += kChangeOverheadBytes + key.size();
+  }
+}
+
+void Keyspace::scan_records(std::string_view prefix, std::string_view from,
+                            const RecordVisitor& visit) {
+  KeyRange range;
+  range.begin = record_key(std::max(prefix, from));
+  range.end = end_of_prefix(record_key(prefix));
+  scan(range, [&](std::string_view key, std::string_view value) {
+    return visit(key.substr(kSpacePrefixBytes), value);
+  });
+}
+
+void Keyspace::clear_records() {
+  if (state_.has_records && begin_write()) {
+    ++state_.record_epoch;
+    state_.has_records = false;
+  }
+}
+
+}  // namespace kvferry::durable

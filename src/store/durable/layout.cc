@@ -1,0 +1,196 @@
+#include "store/durable/layout.h"
+
+#include <array>
+#include <charconv>
+#include <system_error>
+
+// NOLINTNEXTLINE(readability-identifier-naming): the name is the library's
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+namespace kvferry::durable {
+namespace {
+
+constexpr std::string_view kMarkerHead = "kvferry durable store, layout ";
+constexpr std::size_t kHashBytes = 6;
+constexpr std::size_t kTimeBytes = 8;
+
+constexpr unsigned kHasClientFlags = 1;
+constexpr unsigned kHasExpiry = 2;
+constexpr unsigned kIsBase64Key = 4;
+constexpr unsigned kIsStale = 8;
+constexpr unsigned kWasWon = 16;
+
+void append_number(std::uint64_t number, std::size_t bytes, std::string& out) {
+  std::array<char, sizeof(number)> digits{};
+  for (std::size_t i = 0; i < digits.size(); ++i) {
+    digits[i] = static_cast<char>(number >> (8 * (digits.size() - 1 - i)));
+  }
+  out.append(digits.data() + digits.size() - bytes, bytes);
+}
+
+/// Reads numbers from the front of some bytes. Past their end it returns 0 and remembers that.
+class NumberReader {
+ public:
+  explicit NumberReader(std::string_view bytes) : rest_(bytes) {}
+
+  template <typename Number>
+  Number take(std::size_t bytes = sizeof(Number)) {
+    is_short_ = is_short_ || rest_.size() < bytes;
+    if (is_short_) {
+      return 0;
+    }
+    std::uint64_t number = 0;
+    for (std::size_t i = 0; i < bytes; ++i) {
+      number = number << 8U | static_cast<unsigned char>(rest_[i]);
+    }
+    rest_.remove_prefix(bytes);
+    return static_cast<Number>(number);
+  }
+  bool is_short() const { return is_short_; }
+  std::string_view rest() const { return rest_; }
+
+ private:
+  std::string_view rest_;
+  bool is_short_ = false;
+};
+
+std::size_t position_bytes(Space space) {
+  return space == Space::Items ? kHashBytes : kTimeBytes;
+}
+
+unsigned marks_of(const Item& item) {
+  return (item.client_flags != 0 ? kHasClientFlags : 0) | (item.expiry_ms != 0 ? kHasExpiry : 0) |
+         (item.is_base64_key ? kIsBase64Key : 0) | (item.is_stale ? kIsStale : 0) |
+         (item.was_won ? kWasWon : 0);
+}
+
+}  // namespace
+
+void encode_space_prefix(Space space, std::uint32_t epoch, std::string& out) {
+  out.clear();
+  out.push_back(static_cast<char>(space));
+  append_number(epoch, sizeof(epoch), out);
+}
+
+void encode_key(Space space, std::uint32_t epoch, const KeyParts& parts, std::string& out) {
+  encode_space_prefix(space, epoch, out);
+  append_number(parts.position, position_bytes(space), out);
+  out.append(parts.key);
+}
+
+std::uint64_t cursor_of_key(std::string_view key) noexcept {
+  return XXH3_64bits(key.data(), key.size()) >> (64 - 8 * kHashBytes);
+}
+
+void encode_item(const StoredItem& stored, std::string& out) {
+  const Item& item = stored.item;
+  out.clear();
+  out.push_back(static_cast<char>(marks_of(item)));
+  append_number(item.cas, sizeof(item.cas), out);
+  if (item.client_flags != 0) {
+    append_number(item.client_flags, sizeof(item.client_flags), out);
+  }
+  if (item.expiry_ms != 0) {
+    append_number(static_cast<std::uint64_t>(item.expiry_ms), kTimeBytes, out);
+    append_number(static_cast<std::uint64_t>(stored.due_ms), kTimeBytes, out);
+  }
+  out.append(item.value);
+}
+
+std::string encode_state(const State& state) {
+  std::string out;
+  for (const std::uint64_t number :
+       {state.commit_number, state.last_cas, state.items, state.expiring_items, state.item_bytes,
+        static_cast<std::uint64_t>(state.flush_at_ms)}) {
+    append_number(number, sizeof(number), out);
+  }
+  for (const std::uint32_t epoch :
+       {state.item_epoch, state.record_epoch, state.purged_item_epoch, state.purged_record_epoch}) {
+    append_number(epoch, sizeof(epoch), out);
+  }
+  append_number(state.has_records ? 1 : 0, 1, out);
+  append_number(state.is_closed ? 1 : 0, 1, out);
+  return out;
+}
+
+std::string encode_marker(std::uint32_t version) {
+  return std::string(kMarkerHead) + std::to_string(version) + "\n";
+}
+
+std::optional<KeyParts> parse_key(Space space, std::string_view bytes) noexcept {
+  NumberReader reader(bytes);
+  const bool is_in_space = reader.take<char>() == static_cast<char>(space);
+  static_cast<void>(reader.take<std::uint32_t>());
+  const auto position = reader.take<std::uint64_t>(position_bytes(space));
+  if (!is_in_space || reader.is_short() || reader.rest().empty()) {
+    return std::nullopt;
+  }
+  return KeyParts{.position = position, .key = reader.rest()};
+}
+
+std::optional<StoredItem> parse_item(std::string_view bytes) noexcept {
+  NumberReader reader(bytes);
+  const auto marks = reader.take<unsigned>(1);
+  StoredItem stored;
+  Item& item = stored.item;
+  item.cas = reader.take<std::uint64_t>();
+  if ((marks & kHasClientFlags) != 0) {
+    item.client_flags = reader.take<std::uint32_t>();
+  }
+  if ((marks & kHasExpiry) != 0) {
+    item.expiry_ms = reader.take<std::int64_t>();
+    stored.due_ms = reader.take<std::int64_t>();
+    if (stored.due_ms <= 0 || stored.due_ms > item.expiry_ms) {
+      return std::nullopt;
+    }
+  }
+  item.is_base64_key = (marks & kIsBase64Key) != 0;
+  item.is_stale = (marks & kIsStale) != 0;
+  item.was_won = (marks & kWasWon) != 0;
+  item.value = reader.rest();
+  if (reader.is_short() || marks_of(item) != marks) {
+    return std::nullopt;
+  }
+  return stored;
+}
+
+std::optional<State> parse_state(std::string_view bytes) noexcept {
+  NumberReader reader(bytes);
+  State state;
+  for (std::uint64_t* const number : {&state.commit_number, &state.last_cas, &state.items,
+                                      &state.expiring_items, &state.item_bytes}) {
+    *number = reader.take<std::uint64_t>();
+  }
+  state.flush_at_ms = reader.take<std::int64_t>();
+  for (std::uint32_t* const epoch : {&state.item_epoch, &state.record_epoch,
+                                     &state.purged_item_epoch, &state.purged_record_epoch}) {
+    *epoch = reader.take<std::uint32_t>();
+  }
+  const auto records = reader.take<unsigned>(1);
+  state.has_records = records == 1;
+  const auto closed = reader.take<unsigned>(1);
+  state.is_closed = closed == 1;
+  if (reader.is_short() || !reader.rest().empty() || (records | closed) > 1 ||
+      state.flush_at_ms < 0 || state.purged_item_epoch > state.item_epoch ||
+      state.purged_record_epoch > state.record_epoch) {
+    return std::nullopt;
+  }
+  return state;
+}
+
+std::optional<std::uint32_t> parse_marker(std::string_view text) noexcept {
+  if (!text.starts_with(kMarkerHead)) {
+    return std::nullopt;
+  }
+  const char* const end = text.data() + text.size();
+  std::uint32_t version = 0;
+  const auto [stop, error] = std::from_chars(text.data() + kMarkerHead.size(), end, version);
+  // A later layout may add lines.
+  if (error != std::errc{} || stop == end || *stop != '\n' || version == 0) {
+    return std::nullopt;
+  }
+  return version;
+}
+
+}  // namespace kvferry::durable

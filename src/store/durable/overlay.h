@@ -1,0 +1,100 @@
+// Overlay: the database as jobs see it, which is the engine's data below the uncommitted changes.
+//
+// One cache holds the changes together with recently read values. It has two generations: entries
+// go into the young one, and seal() drops the old one when the young one is full. A change is in
+// the young generation when it is sealed, and is committed before the next seal(), so the cache
+// never drops a change that the engine lacks.
+//
+// The engine is the ordered map on disk. To seal the changes is to close them as one commit.
+//
+// Lifetime: a view that find() returns is valid until the next call that is not const.
+// Threads:  one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/result.h"
+#include "store/durable/engine/batch.h"
+#include "store/durable/engine/entry_table.h"
+
+namespace kvferry::durable {
+
+class Overlay {
+ public:
+  using Value = std::optional<std::string_view>;  // Nothing stands for an absent key.
+
+  explicit Overlay(std::size_t cache_bytes) : generation_bytes_(cache_bytes / 2) {}
+
+  /// Without an engine, every read that misses the cache fails.
+  /// The engine must stay valid until it is replaced here.
+  void set_engine(const Source* engine) noexcept { engine_ = engine; }
+  /// Forgets everything, and frees its memory.
+  void clear();
+
+  /// While `reach` is Memory, a read that would need the disk fails.
+  void set_reach(Reach reach) noexcept { reach_ = reach; }
+  /// Announces a find(). The cache misses of the keys that are announced together overlap.
+  void prefetch(std::string_view key);
+  base::Result<Value> find(std::string_view key);
+  /// Counts the calls of find() whose result may not have been committed.
+  std::uint64_t uncommitted_finds() const noexcept { return uncommitted_finds_; }
+  /// Calls `visit` for the pairs of `range` in key order, including uncommitted changes.
+  base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
+  /// Copies the change into the cache. A `value` of nothing removes the key. Returns the size of
+  /// the value that it replaces, if that was set since the save point, and otherwise 0.
+  std::size_t set(std::string_view key, Value value);
+
+  /// roll_back() undoes the calls of set() since the last set_save_point() or seal().
+  void set_save_point();
+  void roll_back();
+
+  /// Returns the memory that the cache has gained since the last seal(), and that of the undo log.
+  std::size_t growth_bytes() const noexcept {
+    return young_.used_bytes() - sealed_bytes_ + undo_values_.size();
+  }
+  /// Adds the changes since the last seal() to `batch`.
+  void write_changes(Batch& batch);
+  /// Starts a new group of changes. The group before the one that ends must be in the engine.
+  void seal();
+
+  /// Handles the failure of the sealed group's commit, by dropping all uncommitted changes. The
+  /// failed batch may be in the engine's log, so the old values of its keys become the new changes.
+  void revert();
+
+ private:
+  struct Undo {
+    std::string_view key;  // It lies in an entry.
+    Entry::Kind kind;
+    std::size_t value_at;  // An index of `undo_values_`.
+    std::size_t value_bytes;
+  };
+
+  Entry* find_entry(std::string_view key, std::uint64_t hash) const noexcept;
+  Entry& write(std::string_view key, std::uint64_t hash, Entry::Kind kind, std::string_view value);
+  bool may_cache(std::size_t value_bytes) const noexcept;
+  std::vector<const Entry*> changes_in(const KeyRange& range) const;
+
+  const std::size_t generation_bytes_;
+  const Source* engine_ = nullptr;
+  Reach reach_ = Reach::Disk;
+  std::vector<std::uint64_t> announced_;
+  std::uint64_t uncommitted_finds_ = 0;
+  EntryTable young_;
+  EntryTable old_;
+  std::size_t sealed_bytes_ = 0;
+  std::vector<Entry*> dirty_;  // An entry that was hidden since is no longer marked as dirty.
+  std::vector<Entry*> sealed_;
+  std::vector<Undo> undo_;
+  std::vector<Entry*> saved_;  // The entries with `is_saved`.
+  std::string undo_values_;
+  // The last value that the engine returned. A command reads its key again when it writes.
+  std::string read_key_;
+  std::string read_value_;
+};
+
+}  // namespace kvferry::durable

@@ -1,0 +1,226 @@
+#include "store/durable/storage.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "store/durable/engine/tables.h"
+
+namespace kvferry::durable {
+namespace {
+
+constexpr std::size_t kBlockCacheShares = kMemoryShares - kOverlayShares - Engine::kWriteBuffers;
+/// After a crash, clients may have seen CAS values of commits that were lost, but not this many.
+constexpr std::uint64_t kCasSkippedAfterCrash = std::uint64_t{1} << 32;
+/// Opening an engine writes its logs as tables, and needs this much besides.
+constexpr std::size_t kReopenExtraBytes = std::size_t{1} << 20;
+
+base::Error damaged_database(const base::Error& error) {
+  const bool is_damaged =
+      error.text().starts_with("Corruption") || error.text().find("CURRENT") != std::string::npos;
+  return {error.code(), "cannot open the database: " + error.text() +
+                            (is_damaged ? "; restore the directory from a backup" : "")};
+}
+
+}  // namespace
+
+void note_damage(Shared& shared, std::string_view error_text) {
+  if (!shared.is_damaged.exchange(true)) {
+    shared.log.write(base::LogLevel::Error, "durable",
+                     "its data is damaged, so commands that need the damaged part fail; check the "
+                     "disk, and restore a backup",
+                     {{"path", shared.options.path}, {"error", error_text}});
+  }
+}
+
+base::Result<std::unique_ptr<Storage>> Storage::open(Shared& shared) {
+  if (auto loaded = Tables::load_library(); !loaded) {
+    return std::move(loaded).error();
+  }
+  auto directory = Directory::open(shared.options.path);
+  if (!directory) {
+    return std::move(directory).error();
+  }
+  std::unique_ptr<Storage> storage(new Storage(shared, std::move(directory).value()));
+  if (auto started = storage->start(); !started) {
+    return std::move(started).error();
+  }
+  return storage;
+}
+
+base::Result<void> Storage::open_engine(Engine::Mode mode) {
+  const std::size_t share_bytes = shared_.options.memory_bytes / kMemoryShares;
+  shared_.gate.close();
+  engine_.reset();
+  if (mode == Engine::Mode::ReadWrite) {
+    if (auto marked = directory_->mark(kLayoutVersion); !marked) {
+      return marked;
+    }
+  }
+  auto opened = Engine::open({.path = directory_->data_path(),
+                              .mode = mode,
+                              .write_buffer_bytes = share_bytes,
+                              .block_cache_bytes = kBlockCacheShares * share_bytes,
+                              .compacts_by_itself = !shared_.is_damaged});
+  // A compaction may meet damage, and stop all writes, before the journal has reached the tables.
+  if (!opened && mode == Engine::Mode::ReadWrite && is_damage(opened.error().text()) &&
+      !shared_.is_damaged) {
+    note_damage(shared_, opened.error().text());
+    return open_engine(mode);
+  }
+  if (!opened) {
+    return std::move(opened).error();
+  }
+  engine_ = std::move(opened).value();
+  return {};
+}
+
+base::Result<State> Storage::read_state() const {
+  std::string bytes;
+  auto is_found = engine_->get(kStateKey, bytes, Reach::Disk);
+  if (!is_found) {
+    return damaged_database(is_found.error());
+  }
+  const std::optional<State> state = *is_found ? parse_state(bytes) : std::nullopt;
+  if (!state && (*is_found || !directory_->is_new())) {
+    return base::Error(base::ErrorCode::InvalidInput,
+                       "its state record is missing or malformed; restore a backup");
+  }
+  return state.value_or(State{});
+}
+
+/// A power failure may have damaged what followed the last fsync, and only that may be dropped.
+/// This finds out before an engine that writes discards the end of the log for good.
+base::Result<void> Storage::inspect() {
+  const base::Result<void> whole = open_engine(Engine::Mode::Strict);
+  const auto open_for_reading = [this] { return open_engine(Engine::Mode::ReadOnly).has_value(); };
+  if (!whole &&
+      !(is_damage(whole.error().text()) &&
+        (open_for_reading() || directory_->retry_with_trimmed_manifest(open_for_reading)))) {
+    return damaged_database(whole.error());
+  }
+  auto state = read_state();
+  if (!state) {
+    return std::move(state).error();
+  }
+  base::Result<void> checked = directory_->check_last_commit(state->commit_number);
+  if (checked && !whole) {
+    shared_.log.write(base::LogLevel::Warning, "durable",
+                      "the end of its log is incomplete, as after a power failure; writes that "
+                      "were not synchronised may be lost",
+                      {{"path", shared_.options.path}, {"error", whole.error().text()}});
+  }
+  return checked;
+}
+
+base::Result<void> Storage::start() {
+  const bool is_new = directory_->is_new();
+  if (auto inspected = is_new ? base::Result<void>() : inspect(); !inspected) {
+    return inspected;
+  }
+  base::Result<void> writable =
+      open_engine(is_new ? Engine::Mode::Create : Engine::Mode::ReadWrite);
+  if (!writable && (is_new || has_room() || !open_engine(Engine::Mode::ReadOnly))) {
+    return damaged_database(writable.error());
+  }
+  auto state = read_state();
+  if (!state) {
+    return std::move(state).error();
+  }
+  committed_ = *state;
+  committed_.last_cas += committed_.is_closed ? 0 : kCasSkippedAfterCrash;
+  committed_.is_closed = false;
+  if (writable) {
+    writable = commit_now(nullptr, committed_);
+  }
+  if (is_new) {
+    writable = writable ? directory_->finish_creation() : writable;
+    if (!writable) {
+      return writable;
+    }
+    shared_.log.write(base::LogLevel::Notice, "durable", "created a new, empty store",
+                      {{"path", shared_.options.path}});
+  }
+  if (!writable) {
+    start_error_ = writable.error();
+  }
+  return {};
+}
+
+Commit Storage::prepare(Overlay* overlay, State& state) const {
+  ++state.commit_number;
+  Commit commit{.engine = engine_.get(), .state = state};
+  commit.batch = std::make_unique<Batch>();
+  if (overlay != nullptr) {
+    overlay->write_changes(*commit.batch);
+  }
+  commit.batch->put(kStateKey, encode_state(state));
+  return commit;
+}
+
+base::Result<void> Storage::commit_now(Overlay* overlay, State state) {
+  Commit commit = prepare(overlay, state);
+  commit.calls_fsync = true;
+  write_commit(commit, *directory_, shared_);
+  repeat_after_damage(commit);
+  if (commit.error) {
+    return *std::move(commit.error);
+  }
+  committed_ = state;
+  return {};
+}
+
+/// After a compaction has failed, the engine refuses every batch before it writes any of it.
+bool Storage::repeat_after_damage(Commit& commit) {
+  if (!commit.error || !is_damage(commit.error->text())) {
+    return false;
+  }
+  note_damage(shared_, commit.error->text());
+  if (base::Result<void> opened = reopen(); !opened) {
+    commit.error = std::move(opened).error();
+    return true;
+  }
+  commit.engine = engine_.get();
+  commit.error.reset();
+  write_commit(commit, *directory_, shared_);
+  return true;
+}
+
+bool Storage::has_room() const {
+  return directory_->has_room(std::min(shared_.options.memory_bytes / kMemoryShares,
+                                       directory_->usage().log_bytes + kReopenExtraBytes));
+}
+
+base::Result<void> Storage::reopen() {
+  base::Result<void> opened = open_engine(Engine::Mode::ReadWrite);
+  if (!opened) {
+    [[maybe_unused]] const base::Result<void> reads = open_engine(Engine::Mode::ReadOnly);
+    return opened;
+  }
+  auto state = read_state();
+  if (!state) {
+    return std::move(state).error();
+  }
+  // The disk may have dropped commits that were not synchronised, which the overlay still shows.
+  if (state->commit_number < committed_.commit_number) {
+    return base::Error(base::ErrorCode::System,
+                       "the disk has lost acknowledged writes; check it, and restart kvferry");
+  }
+  return {};
+}
+
+base::Result<void> Storage::finish() {
+  State state = committed_;
+  state.is_closed = true;
+  if (auto written = commit_now(nullptr, state); !written) {
+    return written;
+  }
+  // The journal holds everything, so these steps may fail. After a failed compaction the flush
+  // could wait for ever.
+  if (engine_->background_failures() == 0 && engine_->flush()) {
+    [[maybe_unused]] const base::Result<void> marked = directory_->mark(kLayoutWithoutJournal);
+  }
+  return {};
+}
+
+}  // namespace kvferry::durable

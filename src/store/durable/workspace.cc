@@ -1,0 +1,299 @@
+#include "store/durable/workspace.h"
+
+#include <array>
+#include <fmt/format.h>
+#include <limits>
+
+#include "core/protocol/memcache/base64.h"
+#include "core/protocol/memcache/request_parser.h"
+#include "core/protocol/memcache/token_walker.h"
+#include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/resp/integer.h"
+#include "store/durable/keyspace_commands.h"
+
+namespace kvferry::durable {
+namespace {
+
+using memcache::Command;
+using memcache::ReplyCode;
+
+/// The listener has applied its own limits, and the whole command is at hand.
+constexpr resp::ParserLimits kWholeRedisCommands{
+    .args_max = std::numeric_limits<std::int32_t>::max(),
+    .bulk_bytes_max = std::numeric_limits<std::uint32_t>::max(),
+    .stream_bytes_min = std::numeric_limits<std::uint64_t>::max()};
+
+/// The job's outcome gives the reason.
+constexpr std::string_view kNotRunError = "ERR kvferry: the command was not run";
+
+bool is_plain_set(const redis::Command& command, std::span<const std::string_view> args) {
+  return command.id == redis::Id::Set && args.size() == 3;
+}
+
+Scratch::Need need_of(const redis::Command& command, std::span<const std::string_view> args) {
+  return command.has(redis::Trait::NeedsOnlyAttributes) || is_plain_set(command, args)
+             ? Scratch::Need::Attributes
+             : Scratch::Need::Values;
+}
+
+Scratch::Need need_of(Command command) {
+  switch (command) {
+    case Command::Set:
+    case Command::Add:
+    case Command::Replace:
+    case Command::Cas:
+    case Command::Delete:
+      return Scratch::Need::Attributes;
+    default:
+      return memcache::is_meta(command) ? Scratch::Need::ComparedValues : Scratch::Need::Values;
+  }
+}
+
+}  // namespace
+
+Workspace::Workspace(Overlay& overlay, std::size_t item_bytes_max)
+    : Keyspace(overlay, item_bytes_max),
+      scratch_(*this, item_bytes_max),
+      memcached_(scratch_.store(), budget_, {}),
+      redis_(scratch_.store(), &memcached_.stats()),
+      redis_parser_(kWholeRedisCommands) {}
+
+void Workspace::trim() {
+  memcached_.trim();
+  forget_unwatched_keys();
+  keys_.shrink_to_fit();
+}
+
+resp::RequestRun Workspace::parse_redis(std::string_view bytes) {
+  const auto parsed = redis_parser_.parse(bytes);
+  if (parsed.is_done()) {
+    return parsed.value();
+  }
+  redis_parser_ = resp::RequestParser(kWholeRedisCommands);
+  return {.args = {}, .size_bytes = bytes.size()};
+}
+
+std::size_t Workspace::run_first(std::string_view bytes, resp::ReplyWriter& reply,
+                                 const std::string& text, bool& is_refused) {
+  const resp::RequestRun run = parse_redis(bytes);
+  is_refused = !run_command(run.args, reply, text);
+  return run.size_bytes;
+}
+
+bool Workspace::add_in_place(std::string_view key, std::int64_t delta, resp::ReplyWriter& reply) {
+  const Item old = find_item(key).value_or(Item{.value = "0"});
+  std::int64_t number = 0;
+  if (!resp::read_integer(old.value, number) || __builtin_add_overflow(number, delta, &number) ||
+      old.is_base64_key || old.is_stale || old.was_won) {
+    return false;
+  }
+  const fmt::format_int digits(number);
+  const Item item{.value = {digits.data(), digits.size()},
+                  .expiry_ms = old.expiry_ms,
+                  .client_flags = old.client_flags};
+  if (!put_item(key, item) || has_fault()) {
+    return false;
+  }
+  reply.integer(number);
+  return true;
+}
+
+bool Workspace::run_in_place(const redis::Command& command, std::span<const std::string_view> args,
+                             resp::ReplyWriter& reply) {
+  std::int64_t number = 0;
+  switch (command.id) {
+    case redis::Id::Get: {
+      const std::optional<Item> item = find_item(args[1]);
+      if (has_fault()) {
+        return false;
+      }
+      memcached_.stats().count(local::StoreCount::CmdGet);
+      memcached_.stats().count(item ? local::StoreCount::GetHits : local::StoreCount::GetMisses);
+      if (item) {
+        reply.bulk(item->value);
+      } else {
+        reply.null();
+      }
+      return true;
+    }
+    case redis::Id::Set: {
+      const bool is_simple =
+          args.size() == 3 || (args.size() == 5 && resp::is_word(args[3], "pxat") &&
+                               resp::read_integer(args[4], number) && number > now_ms());
+      if (!is_simple || !put_item(args[1], {.value = args[2], .expiry_ms = number}) ||
+          has_fault()) {
+        return false;
+      }
+      reply.simple("OK");
+      return true;
+    }
+    case redis::Id::Incr:
+      return add_in_place(args[1], 1, reply);
+    case redis::Id::Decr:
+      return add_in_place(args[1], -1, reply);
+    case redis::Id::Incrby:
+      return resp::read_integer(args[2], number) && add_in_place(args[1], number, reply);
+    default:
+      return false;
+  }
+}
+
+/// Returns false if the command was refused.
+bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyWriter& reply,
+                            const std::string& text) {
+  using Outcome = local::StoreCommands::Outcome;
+  if (args.empty()) {
+    reply.error("ERR kvferry: the command is malformed");
+    return false;
+  }
+  keys_.clear();
+  const redis::Command& command = local::StoreCommands::list_keys(args, keys_);
+  if (keys_.empty() && run_keyspace_command(*this, command, args, reply)) {
+    return true;
+  }
+  if (run_in_place(command, args, reply)) {
+    return true;
+  }
+  if (has_fault() ||
+      !scratch_.load(keys_, need_of(command, args), base::Instant::from_millis(now_ms()))) {
+    reply.error(kNotRunError);
+    return false;
+  }
+  const std::size_t reply_at = text.size();
+  const Outcome outcome = redis_.run(args, now_ms(), reply);
+  if (outcome == Outcome::Answered && text[reply_at] != '-' && command.id != redis::Id::Get &&
+      command.id != redis::Id::Mget) {
+    scratch_.save();
+  } else {
+    scratch_.discard();
+  }
+  if (outcome == Outcome::Unknown) {
+    std::string error;
+    redis::append_unknown_command(args, error);
+    reply.error(error);
+  }
+  return outcome != Outcome::Refused;
+}
+
+void Workspace::run_redis(std::string_view command, std::string& reply) {
+  run_redis_words(parse_redis(command).args, reply);
+}
+
+void Workspace::run_redis_words(std::span<const std::string_view> words, std::string& reply) {
+  resp::ReplyWriter writer(resp::Version::Two, reply);
+  writer.set_limit(reply.size() + kJobBytesMax);
+  run_command(words, writer, reply);
+  if (writer.is_cut()) {
+    fail(Fault::TooLarge);
+  }
+}
+
+std::vector<WatchedKey> Workspace::watch_keys(std::string_view command) {
+  const std::span<const std::string_view> args = parse_redis(command).args;
+  std::vector<WatchedKey> watched;
+  watched.reserve(args.size());
+  for (std::size_t i = 1; i < args.size(); ++i) {
+    watched.push_back(watch(args[i]));
+  }
+  return watched;
+}
+
+ReplyCode Workspace::run_request(std::string_view bytes, std::uint64_t& cursor,
+                                 std::size_t reply_bytes_max, std::string& reply) {
+  reply_end_ = reply.size() + reply_bytes_max;
+  memcache::RequestParser parser({.stream_bytes_min = memcache::kValueBytesMax});
+  const auto parsed = parser.parse(bytes);
+  if (!parsed.is_done()) {
+    const std::string_view line =
+        parsed.is_failed() ? memcache::error_line(parsed.error().error, memcache::ErrorWords::Store)
+                           : std::string_view();
+    reply.append(line.empty() ? "CLIENT_ERROR bad data chunk\r\n" : line);
+    return ReplyCode::ClientError;
+  }
+  const memcache::Request& request = parsed.value();
+  if (request.command == Command::LruCrawler) {
+    return run_dump(request, cursor, reply);
+  }
+  if (request.command != Command::FlushAll) {
+    return run_on_scratch(request, reply);
+  }
+  const std::string_view line = policy_.allows_flush ? run_flush_all(*this, request)
+                                                     : "CLIENT_ERROR flush_all not allowed\r\n";
+  reply.append(line);
+  if (!line.starts_with("OK")) {
+    return ReplyCode::ClientError;
+  }
+  memcached_.stats().count(local::StoreCount::CmdFlush);
+  return ReplyCode::Ok;
+}
+
+ReplyCode Workspace::run_dump(const memcache::Request& request, std::uint64_t& cursor,
+                              std::string& reply) {
+  if (cursor == 0) {
+    const std::string_view form = memcache::token_at(request.line_text(), 1);
+    const bool is_known = (form == "metadump" || form == "mgdump") &&
+                          !memcache::token_at(request.line_text(), 2).empty();
+    if (!is_known || !policy_.allows_dump) {
+      reply.append(is_known ? "ERROR metadump not allowed\r\n" : "ERROR\r\n");
+      return ReplyCode::Error;
+    }
+    reply.append("OK\r\n");
+  }
+  cursor = dump_page(*this, request, cursor, reply);
+  return ReplyCode::Other;
+}
+
+ReplyCode Workspace::run_on_scratch(const memcache::Request& request, std::string& reply) {
+  std::array<char, memcache::kDecodedKeyBytesMax> decoded{};
+  keys_.clear();
+  if (memcache::is_retrieval(request.command)) {
+    memcache::KeyWalker walker(request.keys);
+    for (std::string_view key = walker.next(); !key.empty(); key = walker.next()) {
+      keys_.push_back(key);
+    }
+  } else if (const std::string_view key =
+                 request.base64_key ? memcache::decode_base64_key(request.key, decoded).value_or("")
+                                    : request.key;
+             !key.empty() && key.size() <= store::kKeyBytesMax) {
+    keys_.push_back(key);
+  }
+  // memcached's requests see the time in whole seconds.
+  const base::Instant now(base::Instant::from_millis(now_ms()).seconds_part());
+  if (!scratch_.load(keys_, need_of(request.command), now)) {
+    reply.append("SERVER_ERROR kvferry: the command was not run\r\n");
+    return ReplyCode::ServerError;
+  }
+  reply_ = &reply;
+  call::Call call;
+  call.sink = this;
+  memcached_.set_now(now);
+  memcached_.send(call, request);
+  const bool is_read = request.command == Command::Get || request.command == Command::Gets;
+  if (is_read || memcache::is_error(reply_code_)) {
+    scratch_.discard();
+  } else {
+    scratch_.save();
+  }
+  return reply_code_;
+}
+
+call::Flow Workspace::on_reply(call::Call& /*call*/, const call::ReplyPart& part) {
+  reply_code_ = part.code;
+  if (reply_->size() > reply_end_ + scratch_.store().config().item_bytes_max) {
+    fail(Fault::TooLarge);  // A short request can name a large value any number of times.
+  } else {
+    reply_->append(part.bytes);
+  }
+  return call::Flow::Continue;
+}
+
+void Workspace::run_memcached(std::string_view request, std::string& reply) {
+  std::uint64_t cursor = 0;
+  do {
+    run_request(request, cursor, kJobBytesMax, reply);
+  } while (cursor != 0);
+}
+
+}  // namespace kvferry::durable

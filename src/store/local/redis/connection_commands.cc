@@ -1,0 +1,46 @@
+// Commands about no key, as transactions may have them.
+#include <string>
+
+#include "store/local/redis/store_commands.h"
+
+namespace kvferry::local {
+
+void StoreCommands::echo(Request& request) {
+  request.reply.bulk(request.args[1]);
+}
+
+void StoreCommands::lolwut(Request& request) {
+  request.reply.verbatim("txt", "kvferry: keys and values, carried across.\n");
+}
+
+void StoreCommands::ping(Request& request) {
+  if (request.args.size() > 2) {
+    request.reply.error("ERR wrong number of arguments for 'ping' command");
+  } else if (request.args.size() == 2) {
+    request.reply.bulk(request.args[1]);
+  } else {
+    request.reply.simple("PONG");
+  }
+}
+
+/// There is one database.
+void StoreCommands::select(Request& request) {
+  if (request.args[1] == "0") {
+    request.reply.simple("OK");
+  } else {
+    request.reply.error("ERR DB index is out of range");
+  }
+}
+
+void StoreCommands::time(Request& request) {
+  constexpr std::int64_t kMillis = 1000;
+  request.reply.array(2);
+  request.reply.bulk(std::to_string(request.now_ms / kMillis));
+  request.reply.bulk(std::to_string(request.now_ms % kMillis * kMillis));
+}
+
+void StoreCommands::unwatch(Request& request) {
+  request.reply.simple("OK");
+}
+
+}  // namespace kvferry::local

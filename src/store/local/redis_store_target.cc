@@ -1,0 +1,214 @@
+#include "store/local/redis_store_target.h"
+
+#include <algorithm>
+
+#include "core/protocol/redis_commands/block_requests.h"
+#include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/request.h"
+#include "core/request/redis_answers.h"
+
+namespace kvferry::local {
+
+namespace {
+
+/// Routes and scripts let clients select others, for pools.
+constexpr std::string_view kOneDatabaseError =
+    "ERR kvferry: the embedded store has only database 0";
+
+const StoreClock& default_store_clock() {
+  static const StoreClock kClock;
+  return kClock;
+}
+
+/// The keys that a client watches.
+class StorePin final : public call::RedisPin {
+ public:
+  explicit StorePin(RedisStoreTarget& target) : target_(target) {}
+
+  bool is_lost() const override { return false; }
+  void send(call::Call& call, const redis::Request& request) override {
+    if (request.command.id == redis::Id::Watch) {
+      target_.watch(request, watches_);
+      call::answer(call, "+OK\r\n", memcache::ReplyCode::Ok);
+    } else {
+      target_.send(call, request);
+    }
+  }
+  void execute(call::Call& call, const redis::Block& block) override {
+    target_.execute_if_same(call, block, watches_);  // The client may let go of this within it.
+  }
+  void unblock(call::Call& asker, call::Unblocking /*how*/) override {
+    call::answer(asker, ":0\r\n", memcache::ReplyCode::Number);
+  }
+  void release() override {
+    target_.unwatch(watches_);
+    delete this;  // NOLINT(cppcoreguidelines-owning-memory): RedisPinPtr has owned it
+  }
+
+ private:
+  ~StorePin() = default;
+
+  RedisStoreTarget& target_;
+  RedisStoreTarget::Watches watches_;
+};
+
+}  // namespace
+
+RedisStoreTarget::RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget,
+                                   StoreHub* hub, const StoreClock* clock, StoreCommandStats* stats)
+    : store_(store),
+      budget_(budget),
+      clock_(clock == nullptr ? default_store_clock() : *clock),
+      commands_(store, stats),
+      hub_(hub) {}
+
+call::Failure RedisStoreTarget::run(const redis::Command& command,
+                                    std::span<const std::string_view> args, std::int64_t now_ms,
+                                    resp::ReplyWriter& reply) {
+  if (hub_ != nullptr && (command.flags & redis::kPubSub) != 0) [[unlikely]] {
+    return hub_->run(command, args, reply);
+  }
+  const StoreCommands::Outcome outcome = commands_.run(args, now_ms, reply);
+  if (outcome == StoreCommands::Outcome::Refused) {
+    return call::not_sent(call::FailureKind::Rejected);
+  }
+  if (outcome == StoreCommands::Outcome::Unknown) {
+    std::string error;
+    redis::append_unknown_command(args, error);
+    reply.error(error);
+  }
+  return {};
+}
+
+void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
+  resp::ReplyWriter reply = begin_reply(request.version);
+  call::Failure failure = call::not_sent(call::FailureKind::Rejected);
+  if (request.database != 0 && (request.command.flags & redis::kPubSub) == 0) [[unlikely]] {
+    reply.error(kOneDatabaseError);
+  } else if (request.is_complete()) {
+    failure = run(request.command, request.args, clock_.now_ms(), reply);
+  } else {
+    reply.error("ERR kvferry: the value is larger than the store takes");
+  }
+  answer(call, reply, failure);
+}
+
+std::string_view RedisStoreTarget::run_now(std::span<const std::string_view> args,
+                                           std::int64_t now_ms, std::string& text) {
+  text.clear();
+  resp::ReplyWriter reply(resp::Version::Two, text);
+  reply.set_limit(reply_bytes_max());
+  run(redis::unknown_command(), args, now_ms, reply);  // No command is for the hub.
+  if (reply.is_cut()) [[unlikely]] {
+    text.clear();
+    reply.error(cut_reply_error());
+  }
+  return text;
+}
+
+void RedisStoreTarget::execute(call::Call& call, const redis::Block& block) {
+  if (block.database != 0) [[unlikely]] {
+    request::refuse_redis(call, kOneDatabaseError);
+    return;
+  }
+  execute_if_same(call, block, {});
+}
+
+void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& block,
+                                       const Watches& watches) {
+  resp::ReplyWriter reply = begin_reply(block.version);
+  store::ShardSet shards;
+  for (const store::KeyWatch& watch : watches) {
+    shards.add(watch.key());
+  }
+  redis::for_each_request(block, [&shards](const redis::Request& request) {
+    StoreCommands::add_shards(request.args, shards);
+    return true;
+  });
+  {
+    const store::StoreHold hold(store_, shards);
+    const std::int64_t now = clock_.now_ms();
+    const bool has_changed = std::ranges::any_of(watches, [&](const store::KeyWatch& watch) {
+      return store_.has_changed(watch, base::Instant::from_millis(now));
+    });
+    if (has_changed) {
+      reply.null_array();
+    } else {
+      reply.array(block.commands.size());
+      redis::for_each_request(block, [&](const redis::Request& request) {
+        run(request.command, request.args, now, reply);
+        return true;
+      });
+    }
+  }
+  answer(call, reply);
+}
+
+call::RedisPinPtr RedisStoreTarget::pin(call::Call& call, const redis::Request& request,
+                                        call::PinUse use) {
+  if (use == call::PinUse::Waiting) {
+    send(call, request);
+    return nullptr;
+  }
+  return call::RedisPinPtr(new StorePin(*this));  // NOLINT(cppcoreguidelines-owning-memory)
+}
+
+void RedisStoreTarget::watch(const redis::Request& request, Watches& watches) {
+  const base::Instant now = base::Instant::from_millis(clock_.now_ms());
+  for (const std::string_view key : request.args.subspan(1)) {
+    // The store has no other keys, so nothing becomes of them.
+    if (!key.empty() && key.size() <= store::kKeyBytesMax) {
+      store_.watch(watches.emplace_back(key), now);
+    }
+  }
+}
+
+void RedisStoreTarget::unwatch(Watches& watches) {
+  for (store::KeyWatch& watch : watches) {
+    store_.unwatch(watch);
+  }
+  watches.clear();
+}
+
+call::Explanation RedisStoreTarget::explain(const redis::Request& /*request*/) {
+  return {.keys = {},
+          .server = "the embedded store",
+          .reason = "this listener has no backend servers",
+          .error = {}};
+}
+
+std::size_t RedisStoreTarget::reply_bytes_max() const {
+  const std::size_t limit = budget_.limit_bytes();
+  return limit == 0 ? kStoreReplyBytesMax : std::min(kStoreReplyBytesMax, limit / 4);
+}
+
+std::string RedisStoreTarget::cut_reply_error() const {
+  return "OVERLOAD kvferry: the command has run, but its reply is larger than " +
+         std::to_string(reply_bytes_max()) + " bytes; ask for fewer values at once";
+}
+
+resp::ReplyWriter RedisStoreTarget::begin_reply(resp::Version version) {
+  reply_.clear();
+  resp::ReplyWriter reply(version, reply_);
+  reply.set_limit(reply_bytes_max());
+  return reply;
+}
+
+void RedisStoreTarget::answer(call::Call& call, const resp::ReplyWriter& reply,
+                              call::Failure failure) {
+  if (reply.is_cut()) [[unlikely]] {
+    failure = call::outcome_unknown(call::FailureKind::Overload);
+    begin_reply(reply.version()).error(cut_reply_error());
+  }
+  if (failure) [[unlikely]] {
+    call::fail(call, reply_, failure);
+  } else {
+    call::answer(call, reply_, call::redis_reply_code(reply_[0], reply_[1]));
+  }
+  if (reply_.capacity() > kRedisReplyBytesKept) [[unlikely]] {
+    std::string().swap(reply_);
+  }
+}
+
+}  // namespace kvferry::local

@@ -1,0 +1,269 @@
+#include "store/local/snapshot_file.h"
+
+#include <cerrno>
+#include <csignal>
+#include <cstdio>
+#include <fcntl.h>
+#include <string_view>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <utility>
+#include <vector>
+
+#include "core/base/fd.h"
+#include "core/base/file_sync.h"
+#include "store/cache/snapshot_reader.h"
+#include "store/cache/snapshot_saver.h"
+#include "store/flash/log.h"
+
+namespace kvferry::local {
+namespace {
+
+/// Read from the file at a time.
+constexpr std::size_t kSnapshotReadBytes = std::size_t{256} * 1024;
+/// Only the owner reads and writes: values are nobody else's.
+constexpr mode_t kFileMode = 0600;
+/// After so many buckets of the store, or so many bytes, a writer asks whether it has to stop.
+constexpr std::size_t kStepsPerQuestion = 256;
+constexpr std::uint64_t kBytesPerQuestion = std::uint64_t{1} << 20;
+
+constexpr const char* kReadSuffix = ".read";
+constexpr const char* kUnreadSuffix = ".unread";
+
+base::Error error_of(const std::string& path, std::string_view what, int error_number) {
+  return base::Error::from_errno("snapshot " + path + ": " + std::string(what), error_number);
+}
+
+base::Error stopped(const std::string& path, SnapshotStop stop, std::string_view doing) {
+  const std::string subject = "snapshot " + path + ": ";
+  return stop == SnapshotStop::TimeIsOver
+             ? base::Error(base::ErrorCode::TimedOut,
+                           subject + std::string(doing) + " took longer than snapshot_timeout")
+             : base::Error(base::ErrorCode::Refused,
+                           subject + "interrupted by a signal while " + std::string(doing));
+}
+
+/// Deletes one retired snapshot of `path` if `error_number` says that the disk is full. Returns
+/// true if that has made room.
+bool make_room(const std::string& path, int error_number) {
+  return (error_number == ENOSPC || error_number == EDQUOT) &&
+         (unlink((path + kReadSuffix).c_str()) == 0 || unlink((path + kUnreadSuffix).c_str()) == 0);
+}
+
+/// Takes the bytes of the snapshot `path` into a file.
+class FileSink final : public store::SnapshotSink {
+ public:
+  FileSink(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
+
+  bool write(std::string_view bytes) override {
+    while (!bytes.empty() && error_number_ == 0) {
+      const ssize_t written = ::write(descriptor_, bytes.data(), bytes.size());
+      if (written < 0) {
+        const int cause = errno;
+        error_number_ = cause == EINTR || make_room(path_, cause) ? 0 : cause;
+        continue;
+      }
+      bytes.remove_prefix(static_cast<std::size_t>(written));
+      bytes_ += static_cast<std::uint64_t>(written);
+    }
+    return error_number_ == 0;
+  }
+
+  int error_number() const { return error_number_; }
+  std::uint64_t bytes() const { return bytes_; }
+
+ private:
+  std::string path_;
+  int descriptor_;
+  int error_number_ = 0;
+  std::uint64_t bytes_ = 0;
+};
+
+/// While this exists, a write beyond the file size limit fails instead of ending the process. It
+/// masks SIGXFSZ in this thread only, because the process's signal handlers are not ours to change.
+class WithoutSizeSignal {
+ public:
+  WithoutSizeSignal() {
+    sigemptyset(&masked_);
+    sigaddset(&masked_, SIGXFSZ);
+    static_cast<void>(pthread_sigmask(SIG_BLOCK, &masked_, &before_));
+  }
+  WithoutSizeSignal(const WithoutSizeSignal&) = delete;
+  WithoutSizeSignal& operator=(const WithoutSizeSignal&) = delete;
+  ~WithoutSizeSignal() {
+    // A failed write leaves the signal pending, and restoring the mask would deliver it.
+    const timespec no_wait{};
+    static_cast<void>(sigtimedwait(&masked_, nullptr, &no_wait));
+    static_cast<void>(pthread_sigmask(SIG_SETMASK, &before_, nullptr));
+  }
+
+ private:
+  sigset_t masked_{};
+  sigset_t before_{};
+};
+
+int open_new(const std::string& path) {
+  static_cast<void>(unlink(path.c_str()));  // Of a writer that was killed.
+  return open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kFileMode);
+}
+
+base::Result<SnapshotWritten> fill(const std::string& snapshot, base::Fd& file, store::Store& store,
+                                   base::Instant now, const AskSnapshotStop& ask) {
+  const std::string path = snapshot + ".new";
+  FileSink sink(snapshot, file.get());
+  store::SnapshotSaver saver(store, sink, now);
+  std::uint64_t asked_at = 0;
+  for (std::size_t steps = 1; saver.step(); ++steps) {
+    if (steps % kStepsPerQuestion != 0 && sink.bytes() - asked_at < kBytesPerQuestion) {
+      continue;
+    }
+    asked_at = sink.bytes();
+    if (const SnapshotStop stop = ask(); stop != SnapshotStop::GoOn) {
+      return stopped(path, stop, "writing");
+    }
+  }
+  if (saver.has_failed()) {
+    return error_of(path, "cannot be written after byte " + std::to_string(sink.bytes()),
+                    sink.error_number());
+  }
+  if (fsync(file.get()) != 0) {
+    return error_of(path, "cannot be written", errno);
+  }
+  if (close(file.release()) != 0) {
+    return error_of(path, "cannot be written", errno);
+  }
+  return SnapshotWritten{.items = saver.items(), .bytes = sink.bytes()};
+}
+
+/// Nothing: the time is over.
+base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, const base::Fd& file,
+                                                    store::SnapshotLoader& loader,
+                                                    const AskSnapshotStop& ask) {
+  store::SnapshotReader reader(loader);
+  const auto refuse = [&] {
+    return base::Error(base::ErrorCode::InvalidInput, "snapshot " + path + ": byte " +
+                                                          std::to_string(reader.error()->at) +
+                                                          ": " + reader.error()->text);
+  };
+  std::vector<char> buffer(kSnapshotReadBytes);
+  for (;;) {
+    const ssize_t count = ::read(file.get(), buffer.data(), buffer.size());
+    if (count < 0 && errno == EINTR) {
+      continue;
+    }
+    if (count < 0) {
+      return error_of(path, "cannot be read", errno);
+    }
+    if (count == 0) {
+      break;
+    }
+    if (!reader.take({buffer.data(), static_cast<std::size_t>(count)})) {
+      return refuse();
+    }
+    const SnapshotStop stop = ask();
+    if (stop == SnapshotStop::IsUnwanted) {
+      return stopped(path, stop, "reading");
+    }
+    if (stop == SnapshotStop::TimeIsOver) {
+      return std::optional<std::uint64_t>();
+    }
+  }
+  if (!reader.finish()) {
+    return refuse();
+  }
+  return std::optional(reader.bytes());
+}
+
+}  // namespace
+
+base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
+                                                        store::Store& store, base::Instant now,
+                                                        const AskSnapshotStop& ask) {
+  // Without O_NONBLOCK a pipe of this name would be waited for.
+  const base::Fd file(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!file.is_set()) {
+    if (errno == ENOENT) {
+      return std::optional<SnapshotRead>();
+    }
+    return error_of(path, "cannot be opened", errno);
+  }
+  struct stat status{};
+  if (fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) {
+    return base::Error(base::ErrorCode::InvalidInput,
+                       "snapshot " + path + ": is not a regular file");
+  }
+  store::SnapshotLoader loader(store, now);
+  auto bytes = read_all(path, file, loader, ask);
+  if (!bytes) {
+    return std::move(bytes).error();
+  }
+  return std::optional(SnapshotRead{.counts = loader.counts(),
+                                    .written_at = loader.written_at(),
+                                    .bytes = bytes->value_or(0),
+                                    .is_whole = bytes->has_value()});
+}
+
+base::Result<void> retire_snapshot(const std::string& path, bool was_read) {
+  struct stat status{};
+  if (stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode)) {
+    return {};
+  }
+  const std::string retired = path + (was_read ? kReadSuffix : kUnreadSuffix);
+  if (std::rename(path.c_str(), retired.c_str()) != 0) {
+    return error_of(path, "cannot be renamed to " + retired, errno);
+  }
+  // A power failure must not bring back a snapshot that lacks later changes. An error must not fail
+  // the start, because the next one would not find the file.
+  static_cast<void>(base::sync_parent_directory(path));
+  return {};
+}
+
+bool has_snapshot(const std::string& path) {
+  return access(path.c_str(), F_OK) == 0;
+}
+
+bool is_snapshot_being_written(const std::string& path) {
+  return has_snapshot(path + ".new");
+}
+
+base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Store& store,
+                                             base::Instant now, const AskSnapshotStop& ask) {
+  const std::string fresh = path + ".new";
+  const WithoutSizeSignal guard;
+  base::Fd file(open_new(fresh));
+  if (!file.is_set()) {
+    return error_of(fresh, "cannot be created", errno);
+  }
+  auto written = fill(path, file, store, now, ask);
+  if (written && std::rename(fresh.c_str(), path.c_str()) != 0) {
+    written = error_of(fresh, "cannot be renamed to " + path, errno);
+  }
+  if (!written) {
+    static_cast<void>(unlink(fresh.c_str()));
+    return written;
+  }
+  if (const int error_number = base::sync_parent_directory(path); error_number != 0) {
+    return error_of(path, "its directory cannot be synchronised", error_number);
+  }
+  // This may take long, so it comes last: a kill must not cost the snapshot.
+  if (flash::Log* const log = store.config().flash; log != nullptr) {
+    log->sync();
+  }
+  return written;
+}
+
+base::Result<void> check_snapshot_place(const std::string& path) {
+  struct stat status{};
+  if (path.ends_with('/') || (stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode))) {
+    return base::Error(base::ErrorCode::InvalidInput, "snapshot " + path + ": is a directory");
+  }
+  const std::string fresh = path + ".new";
+  const base::Fd file(open_new(fresh));
+  if (!file.is_set()) {
+    return error_of(fresh, "cannot be created", errno);
+  }
+  static_cast<void>(unlink(fresh.c_str()));
+  return {};
+}
+
+}  // namespace kvferry::local

@@ -1,0 +1,62 @@
+#include "core/net/wait_trial.h"
+
+#include <gtest/gtest.h>
+
+namespace kvferry::net::wait_trial_test {
+namespace {
+
+/// A load, as the work of one window without and with waiting.
+struct Load {
+  std::uint64_t plain = 0;
+  std::uint64_t waiting = 0;
+  base::Millis cpu_time{9};
+};
+
+class WaitTrialTest : public testing::Test {
+ protected:
+  /// Returns in how many of `windows` the loop has waited.
+  int run(Load load, int windows) {
+    int waited = 0;
+    for (int window = 0; window < windows; ++window) {
+      waited += trial_.is_running() ? 1 : 0;
+      totals_.work += trial_.is_running() ? load.waiting : load.plain;
+      totals_.cpu_time += load.cpu_time;
+      totals_.time += kTrialWindow;
+      EXPECT_TRUE(trial_.needs_sample(totals_.time));
+      trial_.note(totals_);
+    }
+    return waited;
+  }
+
+  WaitTrial trial_;
+  WaitTrial::Sample totals_;
+};
+
+TEST_F(WaitTrialTest, ALoopWaitsWhileThatRaisesThroughput) {
+  EXPECT_GT(run({.plain = 500, .waiting = 700}, 1000), 950);
+}
+
+TEST_F(WaitTrialTest, ALoopWithTimeToSpareNeverWaits) {
+  EXPECT_EQ(run({.plain = 500, .waiting = 700, .cpu_time = base::Millis(5)}, 1000), 0);
+}
+
+TEST_F(WaitTrialTest, TrialsBecomeRareAtAFixedRateAndWhenTheyHurt) {
+  run({.plain = 500, .waiting = 500}, 1000);
+  EXPECT_LT(run({.plain = 500, .waiting = 500}, 10000), 110);
+  EXPECT_LT(run({.plain = 500, .waiting = 100}, 10000), 25);
+}
+
+TEST_F(WaitTrialTest, WaitingEndsWhenTheLoadFalls) {
+  run({.plain = 500, .waiting = 700}, 50);
+  ASSERT_TRUE(trial_.is_running());
+  EXPECT_LE(run({.plain = 50, .waiting = 40, .cpu_time = base::Millis(1)}, 50), 3);
+}
+
+TEST_F(WaitTrialTest, ACounterThatStartsAgainBeginsNoTrial) {
+  run({.plain = 500, .waiting = 700}, 2);
+  totals_.work = 0;
+  EXPECT_EQ(run({.plain = 500, .waiting = 700}, 3), 0);
+}
+
+}  // namespace
+}  // namespace kvferry::net::wait_trial_test

@@ -1,0 +1,202 @@
+#include "ring/service/request_order.h"
+
+#include <algorithm>
+#include <deque>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "tests/support/loop_rig.h"
+#include "tests/unit/ring/dynomite/ring_request.h"
+#include "tests/unit/ring/service/fake_batch_target.h"
+
+namespace kvferry::convergence::request_order_test {
+namespace {
+
+using Texts = std::vector<std::string>;
+
+class RequestOrderTest : public testing::Test, public OrderedTarget, public call::ReplySink {
+ protected:
+  void TearDown() override {
+    order_.open();
+    while (!running_.empty()) {
+      finish(running_.front().first);
+    }
+    EXPECT_TRUE(order_.is_idle());
+    EXPECT_EQ(calls_.live(), 0U);
+  }
+
+  void send(const std::string& text, std::uint64_t client = 1) {
+    call::Call& call = calls_.acquire_child(call::Origin{.client = client}, *this);
+    order_.send(call, ring::RingRequest(ring::read_words(text)).request(), {});
+  }
+  /// Answers the earliest running request with this text.
+  void finish(std::string_view text) {
+    const auto found =
+        std::ranges::find_if(running_, [&](const auto& one) { return one.first == text; });
+    ASSERT_NE(found, running_.end()) << text;
+    call::Call& call = *found->second;
+    running_.erase(found);
+    call::answer(call, "+OK\r\n", memcache::ReplyCode::Ok);
+  }
+  Texts running() const {
+    Texts texts;
+    for (const auto& [text, call] : running_) {
+      texts.push_back(text);
+    }
+    return texts;
+  }
+
+  void send_in_turn(call::Call& call, const redis::Request& request,
+                    const ring::LevelOverride& /*wanted*/) override {
+    std::string text;
+    for (const std::string_view word : request.args) {
+      text.append(text.empty() ? "" : " ").append(word);
+    }
+    started_.push_back(text);
+    if (answers_at_once_) {
+      call::answer(call, "+OK\r\n", memcache::ReplyCode::Ok);
+    } else {
+      running_.emplace_back(std::move(text), &call);
+    }
+  }
+  void send_in_turn(call::Call& /*call*/, const memcache::Request& /*request*/,
+                    const ring::LevelOverride& /*wanted*/) override {
+    FAIL();
+  }
+  ring::LogUse log_use(const redis::Request& /*request*/,
+                       const ring::LevelOverride& /*wanted*/) override {
+    return ring::LogUse::Never;
+  }
+  ring::LogUse log_use(const memcache::Request& /*request*/,
+                       const ring::LevelOverride& /*wanted*/) override {
+    return ring::LogUse::Never;
+  }
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& /*part*/) override {
+    calls_.release(call);
+    return call::Flow::Continue;
+  }
+
+  kvferry::test::LoopRig rig_{kvferry::test::kEpoll};
+  call::CallPool calls_{rig_.budget};
+  FakeBatchTarget batches_;
+  RequestBatcher batcher_{*rig_.loop, calls_, batches_, true};
+  RequestOrder order_{calls_, *this, batcher_};
+  std::deque<std::pair<std::string, call::Call*>> running_;
+  Texts started_;
+  bool answers_at_once_ = false;
+};
+
+TEST_F(RequestOrderTest, HoldsEverythingUntilItIsOpened) {
+  send("GET a");
+  send("SET b 1", 2);
+  EXPECT_EQ(running(), Texts{});
+  order_.open();
+  EXPECT_EQ(running(), (Texts{"GET a", "SET b 1"}));
+}
+
+TEST_F(RequestOrderTest, RunsDifferentKeysAndDifferentClientsTogether) {
+  order_.open();
+  send("SET a 1");
+  send("SET b 1");
+  send("GET c");
+  send("SET a 2", 2);
+  EXPECT_EQ(running(), (Texts{"SET a 1", "SET b 1", "GET c", "SET a 2"}));
+}
+
+TEST_F(RequestOrderTest, RunsOnlyReadsOrUpdatesOfOneKeyTogether) {
+  order_.open();
+  for (const char* const text : {"SET a 1", "SET a 2", "INCR a", "DECR a", "GET a", "TTL a"}) {
+    send(text);
+  }
+  EXPECT_EQ(running(), Texts{"SET a 1"});
+  finish("SET a 1");
+  EXPECT_EQ(running(), Texts{"SET a 2"});
+  finish("SET a 2");
+  EXPECT_EQ(running(), (Texts{"INCR a", "DECR a"}));
+  finish("DECR a");
+  finish("INCR a");
+  EXPECT_EQ(running(), (Texts{"GET a", "TTL a"}));
+}
+
+TEST_F(RequestOrderTest, LetsNoWriteOvertakeAPlainRead) {
+  order_.open();
+  send("GET a");
+  send("DEL a");
+  EXPECT_EQ(running(), Texts{"GET a"});
+  finish("GET a");
+  EXPECT_EQ(running(), Texts{"DEL a"});
+}
+
+TEST_F(RequestOrderTest, LetsNoReadOvertakeARequestThatWaits) {
+  order_.open();
+  for (const char* const text : {"SET a 1", "GET a", "GET big", "SET c 1"}) {
+    send(text);
+  }
+  EXPECT_EQ(running(), (Texts{"SET a 1", "SET c 1"}));
+  finish("SET a 1");
+  EXPECT_EQ(running(), (Texts{"SET c 1", "GET a", "GET big"}));
+}
+
+TEST_F(RequestOrderTest, LetsNoSlowReaderHoldUpAnotherClient) {
+  order_.open();
+  send("GET slow", 1);
+  for (std::uint64_t client = 2; client < 5'000; ++client) {
+    send("DEL a", client);
+    finish("DEL a");
+  }
+  send("DEL slow", 1);
+  EXPECT_EQ(running(), Texts{"GET slow"});
+}
+
+TEST_F(RequestOrderTest, RunsARequestWithoutKeysAlone) {
+  order_.open();
+  for (const char* const text : {"SET a 1", "FLUSHALL", "SET b 1", "KEYS *"}) {
+    send(text);
+  }
+  for (const char* const text : {"SET a 1", "FLUSHALL", "SET b 1", "KEYS *"}) {
+    EXPECT_EQ(running(), Texts{text});
+    finish(text);
+  }
+}
+
+TEST_F(RequestOrderTest, SurvivesALongQueueThatIsAnsweredAtOnce) {
+  constexpr std::size_t kCount = 50'000;
+  order_.open();
+  for (std::size_t i = 0; i < kCount; ++i) {
+    send("DEL a");
+  }
+  answers_at_once_ = true;
+  finish("DEL a");
+  EXPECT_EQ(started_.size(), kCount);
+}
+
+// The last word of each request is its position in the pipeline.
+TEST_F(RequestOrderTest, StartsTheWritesOfAKeyInOrderWhateverOrderRepliesComeIn) {
+  constexpr std::uint32_t kSeed = 7;
+  std::mt19937 random(kSeed);
+  const Texts forms = {"SET a ", "INCRBY a ", "APPEND a ", "HGET a ", "SET b ", "SMOVE b a "};
+  order_.open();
+  for (int position = 0; position < 2'000; ++position) {
+    send(forms[random() % forms.size()] + std::to_string(position));
+    while (!running_.empty() && random() % 2 == 0) {
+      finish(std::string(running_[random() % running_.size()].first));
+    }
+  }
+  TearDown();
+  int last = -1;
+  for (const std::string& text : started_) {
+    const int position = std::stoi(text.substr(text.rfind(' ')));
+    if (text.find(" a ") != std::string::npos) {
+      ASSERT_GT(position, last) << "seed " << kSeed << ": " << text;
+      last = text.starts_with("HGET") ? last : position;
+    }
+  }
+  EXPECT_EQ(started_.size(), 2'000U);
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::request_order_test

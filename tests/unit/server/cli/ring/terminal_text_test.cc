@@ -1,0 +1,64 @@
+#include "server/cli/ring/terminal_text.h"
+
+#include <cstdio>
+#include <memory>
+#include <string>
+
+#include <gtest/gtest.h>
+
+namespace kvferry::cli::terminal_text_test {
+namespace {
+
+template <typename Script>
+std::string output_of(std::optional<std::size_t> columns, Script script) {
+  std::string bytes(1024, '\0');
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(
+      fmemopen(bytes.data(), bytes.size(), "w"), &std::fclose);
+  ProgressLine line(file.get(), columns);
+  script(line);
+  return bytes.substr(0, bytes.find('\0'));
+}
+
+constexpr base::SteadyTime kStart{};
+
+TEST(TerminalText, EscapesWhatCouldCommandATerminal) {
+  EXPECT_EQ(printable("z\xc3\xbcrich/a/0"), "z\xc3\xbcrich/a/0");
+  EXPECT_EQ(printable("\x1b[2J\n\x7f\xc2\x9b\xff"), R"(\x1b[2J\x0a\x7f\xc2\x9b\xff)");
+}
+
+TEST(TerminalText, ChoosesAUnit) {
+  EXPECT_EQ(duration_text(0.44), "0.4 s");
+  EXPECT_EQ(duration_text(119), "119 s");
+  EXPECT_EQ(duration_text(120), "2 min");
+  EXPECT_EQ(duration_text(7200), "2 h");
+  EXPECT_EQ(duration_text(172'800), "2 d");
+  EXPECT_EQ(size_text(1023), "1023 B");
+  EXPECT_EQ(size_text(1536), "1.5 KiB");
+  EXPECT_EQ(size_text(std::uint64_t{1} << 41), "2048.0 GiB");
+}
+
+TEST(ProgressLine, RewritesOneLineWithinTheWidthOfATerminal) {
+  EXPECT_EQ(output_of(6,
+                      [](ProgressLine& line) {
+                        line.update("one", kStart);
+                        line.update("one", kStart);
+                        line.update("too long", kStart);
+                        line.print("finished");
+                      }),
+            "\r\x1b[Kone\r\x1b[Ktoo l\r\x1b[Kfinished\n");
+}
+
+TEST(ProgressLine, PrintsFewPlainLinesElsewhere) {
+  EXPECT_EQ(output_of(std::nullopt,
+                      [](ProgressLine& line) {
+                        line.update("one", kStart);
+                        line.update("too soon", kStart + base::Millis(1));
+                        line.update("two", kStart + ProgressLine::kPlainLineInterval);
+                        line.update("two", kStart + 5 * ProgressLine::kPlainLineInterval);
+                        line.print("finished");
+                      }),
+            "one\ntwo\nfinished\n");
+}
+
+}  // namespace
+}  // namespace kvferry::cli::terminal_text_test
