@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "fuzz/fuzz_support.h"
-#include "ring/engine/ranges/courier.h"
 #include "ring/engine/ranges/founding_plan.h"
+#include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/replay_plan.h"
 #include "ring/engine/ranges/tenures.h"
 #include "ring/engine/ranges/waitlist.h"
@@ -121,11 +121,12 @@ void check_frame(std::string_view bytes) {
   }
 }
 
-void check_marks(std::string_view bytes) {
-  log::Marks marks = parse_marks(bytes);
-  require(marks.is_well_formed() && encode(parse_marks(encode(marks))) == encode(marks));
-  marks.advance({.position = {marks.term, marks.position.sequence + 1}});
-  require(marks.lineage.contains(marks.position));
+void check_hard_state(std::string_view bytes) {
+  log::HardState hard_state = parse_hard_state(bytes);
+  require(hard_state.is_well_formed() &&
+          encode(parse_hard_state(encode(hard_state))) == encode(hard_state));
+  hard_state.advance({.position = {hard_state.term, hard_state.position.sequence + 1}});
+  require(hard_state.lineage.contains(hard_state.position));
 }
 
 /// The replies are those of the nodes 1, 2 and so on.
@@ -158,7 +159,8 @@ void check_state(std::string_view bytes) {
 }
 
 // The corpus depends on this order, so new formats go to the end.
-constexpr std::array kChecks = {check_frame, check_marks, check_survey, check_state, check_batch};
+constexpr std::array kChecks = {check_frame, check_hard_state, check_survey, check_state,
+                                check_batch};
 
 }  // namespace
 }  // namespace kvferry::convergence

@@ -17,8 +17,8 @@ namespace {
 class FuzzedReplica final : private Storage, private Outbox {
  public:
   explicit FuzzedReplica(Standing standing)
-      : replica_({.group = group_, .tuning = {{.tail_bytes_max = 300}}, .marks = {standing}}, *this,
-                 *this, counters_, now_) {}
+      : replica_({.group = group_, .tuning = {{.tail_bytes_max = 300}}, .hard_state = {standing}},
+                 *this, *this, counters_, now_) {}
 
   /// The bits of `event` choose the sender, the passing time, and what the store completes.
   void step(unsigned event, std::string_view bytes) {
@@ -50,9 +50,10 @@ class FuzzedReplica final : private Storage, private Outbox {
   }
   void begin(Work& work) override {
     fuzz::require(std::exchange(work_, &work) == nullptr);
-    Marks marks = work.marks;
-    work.advance(marks);
-    fuzz::require(marks.lineage.is_well_formed() && marks.lineage.ends_with(marks.position));
+    HardState hard_state = work.hard_state;
+    work.advance(hard_state);
+    fuzz::require(hard_state.lineage.is_well_formed() &&
+                  hard_state.lineage.ends_with(hard_state.position));
   }
   void copy(NodeId /*leader*/, std::uint64_t /*time*/) override {
     fuzz::require(!std::exchange(is_copying_, true));
@@ -64,7 +65,7 @@ class FuzzedReplica final : private Storage, private Outbox {
     const bool is_possible =
         outcome == Work::Outcome::Rejected ||
         (!work.entries.empty() && outcome <= Work::Outcome::Diverged &&
-         (outcome != Work::Outcome::Ahead || work.marks.standing == Standing::Current));
+         (outcome != Work::Outcome::Ahead || work.hard_state.standing == Standing::Current));
     work.outcome = is_possible ? outcome : Work::Outcome::Done;
     replica_.on_stored(now_);
   }

@@ -101,7 +101,7 @@ void Engine::end_wait(std::uint64_t ticket) {
 }
 
 void Engine::on_post(std::string_view payload) {
-  node_->courier.on_post(payload);
+  node_->transport.on_post(payload);
 }
 
 base::Result<void> Engine::command(const OperatorCommand& command) {

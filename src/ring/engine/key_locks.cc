@@ -38,10 +38,10 @@ void KeyLocks::acquire(std::span<const std::string> keys, base::Callback<void()>
 }
 
 void KeyLocks::grant(base::Callback<void()> run) {
-  if (turnstile_ == nullptr) {
+  if (side_lock_ == nullptr) {
     run();
   } else {
-    turnstile_->enter(Turnstile::Side::Keys, std::move(run));
+    side_lock_->enter(SideLock::Side::Keys, std::move(run));
   }
 }
 
@@ -58,8 +58,8 @@ void KeyLocks::release(std::span<const std::string> keys) {
     }
     queue->second.pop_front();
   }
-  if (turnstile_ != nullptr) {
-    turnstile_->leave();
+  if (side_lock_ != nullptr) {
+    side_lock_->leave();
   }
   if (std::exchange(is_running_ready_, true)) {
     return;

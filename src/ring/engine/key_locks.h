@@ -18,14 +18,14 @@
 #include <vector>
 
 #include "core/base/callback.h"
-#include "ring/engine/turnstile.h"
+#include "ring/engine/side_lock.h"
 
 namespace kvferry::convergence {
 
 class KeyLocks {
  public:
   /// If there is a turnstile, the holders of keys are inside it.
-  explicit KeyLocks(Turnstile* turnstile = nullptr) noexcept : turnstile_(turnstile) {}
+  explicit KeyLocks(SideLock* side_lock = nullptr) noexcept : side_lock_(side_lock) {}
 
   /// Runs `run` when the caller holds all `keys`, possibly before this returns.
   /// `keys` need to live only during the call. The caller must release() the same keys exactly
@@ -45,7 +45,7 @@ class KeyLocks {
 
   void grant(base::Callback<void()> run);
 
-  Turnstile* turnstile_;
+  SideLock* side_lock_;
   std::pmr::unsynchronized_pool_resource memory_;
   /// A key is held while it has an entry, which lists the operations behind the holder.
   std::pmr::unordered_map<std::uint64_t, std::list<std::shared_ptr<Waiter>>> queues_{&memory_};

@@ -55,7 +55,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
   }
   state_.syncs_writes = opening_.syncs_writes;
   node_.failover.on_store_opened();
-  node_.logs.on_store_opened(opening_.marks);
+  node_.logs.on_store_opened(opening_.hard_states);
   if (state_.epoch == epoch_) {
     become_ready();
   } else {

@@ -6,7 +6,7 @@
 #include "ring/engine/backup/ring_profile.h"
 #include "ring/engine/keyspace/browse_service.h"
 #include "ring/engine/node.h"
-#include "ring/engine/ranges/batch_errand.h"
+#include "ring/engine/ranges/pending_batch.h"
 #include "ring/engine/repair/fetch_service.h"
 #include "ring/engine/repair/round.h"
 #include "ring/engine/requests/flush_path.h"

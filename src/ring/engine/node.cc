@@ -103,7 +103,7 @@ void Node::step() {
   logs.step();
   if (is_full) {
     dispatcher.step();
-    courier.step();
+    transport.step();
   }
   recovery.step();
   anti_entropy.step();

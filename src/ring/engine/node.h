@@ -20,9 +20,9 @@
 #include "ring/engine/messenger.h"
 #include "ring/engine/node_clock.h"
 #include "ring/engine/peers.h"
-#include "ring/engine/ranges/courier.h"
 #include "ring/engine/ranges/dispatcher.h"
 #include "ring/engine/ranges/failover.h"
+#include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/ordering_fence.h"
 #include "ring/engine/ranges/protocol_switch.h"
 #include "ring/engine/ranges/range_logs.h"
@@ -98,14 +98,14 @@ struct Node {
   members::Members members{members_host, environment, settings, roster.own().entry};
   Membership membership{*this};
   StatusSchedule status_schedule{*this};
-  Turnstile turnstile;
-  Replica replica{*this, turnstile};
+  SideLock side_lock;
+  Replica replica{*this, side_lock};
   ProtocolSwitch protocol{*this};
   Failover failover;
   OrderingFence fence{*this};
   RangeLogs logs{*this};
   Dispatcher dispatcher{*this};
-  Courier courier{*this};
+  LogTransport transport{*this};
   Submitter submitter{*this};
   Leader leader{*this};
 

@@ -43,7 +43,7 @@ enum class Admission : std::uint8_t {
 
 class Replica {
  public:
-  Replica(Node& node, Turnstile& turnstile) : node_(node), locks_(&turnstile) {}
+  Replica(Node& node, SideLock& side_lock) : node_(node), locks_(&side_lock) {}
 
   KeyLocks& locks() noexcept { return locks_; }
 

@@ -12,7 +12,7 @@ namespace kvferry::convergence::log {
 
 struct Context {
   const Group group;
-  const Seat self;
+  const MemberIndex self;
   const Tuning tuning;
   Outbox& outbox;
   Counters& counters;
@@ -24,11 +24,11 @@ struct Context {
   /// An unordered update on some voter may have discarded the effects of entries up to this one.
   Sequence discarded = 0;
 
-  const Marks& marks() const noexcept { return journal.marks(); }
+  const HardState& hard_state() const noexcept { return journal.hard_state(); }
   NodeId id() const noexcept { return group.members[self].id; }
-  void send(Seat to, const Message& message) { outbox.send(group.members[to].id, message); }
+  void send(MemberIndex to, const Message& message) { outbox.send(group.members[to].id, message); }
   void send_to_other_voters(const Message& message) {
-    for (Seat seat = 0; seat < group.members.size(); ++seat) {
+    for (MemberIndex seat = 0; seat < group.members.size(); ++seat) {
       if (seat != self && group.is_voter(seat)) {
         send(seat, message);
       }

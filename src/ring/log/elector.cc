@@ -24,7 +24,7 @@ Elector::Elector(Context& context) : context_(context), votes_(context) {
 void Elector::restart_timer(base::Millis least) {
   const base::Millis stagger = context_.tuning.election_stagger;
   campaign_at_ = context_.now + least + base::Millis(context_.draw() % stagger.count()) / 2;
-  for (Seat seat = 0; seat < context_.self; ++seat) {
+  for (MemberIndex seat = 0; seat < context_.self; ++seat) {
     campaign_at_ += context_.group.is_voter(seat) ? stagger : base::Millis(0);
   }
 }
@@ -42,12 +42,13 @@ void Elector::on_leader_lost() {
 }
 
 bool Elector::is_witness() const {
-  return context_.marks().standing < Standing::Emptied ||
+  return context_.hard_state().standing < Standing::Emptied ||
          !context_.tuning.has(Safeguard::Witnesses);
 }
 
 bool Elector::can_lead() const {
-  return context_.marks().standing == Standing::Current && context_.group.is_voter(context_.self);
+  return context_.hard_state().standing == Standing::Current &&
+         context_.group.is_voter(context_.self);
 }
 
 void Elector::campaign_now() {
@@ -58,7 +59,7 @@ void Elector::campaign_now() {
 
 void Elector::begin(Stage stage) {
   stage_ = stage;
-  term_ = context_.marks().term + 1;
+  term_ = context_.hard_state().term + 1;
   own_vote_ = 0;
   if (stage == Stage::Election) {
     context_.journal.edit().term = term_;
@@ -67,37 +68,39 @@ void Elector::begin(Stage stage) {
     elections_ = std::min(elections_ + 1, kElectionTimeoutsMax);
   }
   votes_.clear();
-  votes_.add(context_.self, context_.marks().incarnations[context_.self], true);
+  votes_.add(context_.self, context_.hard_state().incarnations[context_.self], true);
   repeat_at_ = {};
   restart_timer(context_.tuning.election_timeout * (stage == Stage::Election ? elections_ : 1));
 }
 
-void Elector::promise(Seat to, Message message) {
+void Elector::promise(MemberIndex to, Message message) {
   promises_.push_back({context_.journal.save(), to, std::move(message)});
 }
 
-void Elector::on_message(Seat from, const VoteRequest& request) {
-  const Marks& marks = context_.marks();
+void Elector::on_message(MemberIndex from, const VoteRequest& request) {
+  const HardState& hard_state = context_.hard_state();
   const Tuning& tuning = context_.tuning;
   const NodeId candidate = context_.group.members[from].id;
-  Vote vote{.term = std::max(request.term, marks.term),
-            .is_trial = request.is_trial,
+  Vote vote{.term = std::max(request.term, hard_state.term),
+            .is_pre_vote = request.is_pre_vote,
             .is_witness = is_witness(),
-            .incarnations = marks.incarnations};
-  if (request.term + (request.is_trial ? 0 : 1) <= marks.term) {
+            .incarnations = hard_state.incarnations};
+  if (request.term + (request.is_pre_vote ? 0 : 1) <= hard_state.term) {
     context_.send(from, vote);
     return;
   }
   const bool has_leader =
       leader_heard_at_ &&
       context_.now - *leader_heard_at_ < tuning.election_timeout - tuning.heartbeat_interval;
-  const bool is_free = request.is_trial ? !has_leader
-                                        : marks.voted_for == 0 || marks.voted_for == candidate ||
-                                              !tuning.has(Safeguard::OneVotePerTerm);
-  if (!is_free || (request.position < marks.position && tuning.has(Safeguard::PositionCheck))) {
+  const bool is_free = request.is_pre_vote
+                           ? !has_leader
+                           : hard_state.voted_for == 0 || hard_state.voted_for == candidate ||
+                                 !tuning.has(Safeguard::OneVotePerTerm);
+  if (!is_free ||
+      (request.position < hard_state.position && tuning.has(Safeguard::PositionCheck))) {
     return;
   }
-  if (!request.is_trial) {
+  if (!request.is_pre_vote) {
     context_.journal.edit().voted_for = candidate;
     restart_timer(tuning.election_timeout);
   }
@@ -105,17 +108,17 @@ void Elector::on_message(Seat from, const VoteRequest& request) {
   promise(from, std::move(vote));
 }
 
-void Elector::on_message(Seat from, const Vote& vote) {
+void Elector::on_message(MemberIndex from, const Vote& vote) {
   const bool is_for_this_campaign =
-      vote.term == term_ && stage_ == (vote.is_trial ? Stage::Trial : Stage::Election);
+      vote.term == term_ && stage_ == (vote.is_pre_vote ? Stage::PreVote : Stage::Election);
   if (vote.is_granted && is_for_this_campaign) {
     votes_.add(from, vote.incarnations[from], vote.is_witness);
   }
 }
 
-void Elector::on_message(Seat from, const TermRequest& /*request*/) {
-  promise(from,
-          TermReply{.term = context_.marks().term, .incarnations = context_.marks().incarnations});
+void Elector::on_message(MemberIndex from, const TermRequest& /*request*/) {
+  promise(from, TermReply{.term = context_.hard_state().term,
+                          .incarnations = context_.hard_state().incarnations});
 }
 
 /// With an even number of voters, the witnesses are fewer than a majority. So two replicas can
@@ -130,16 +133,16 @@ bool Elector::step() {
        promises_.pop_front()) {
     context_.send(promises_.front().to, promises_.front().message);
   }
-  const Marks& marks = context_.marks();
-  if (!can_lead() || term_ != marks.term + (stage_ == Stage::Trial ? 1 : 0)) {
+  const HardState& hard_state = context_.hard_state();
+  if (!can_lead() || term_ != hard_state.term + (stage_ == Stage::PreVote ? 1 : 0)) {
     stage_ = Stage::Idle;
   }
   // A replica that should not lead still does if no other one can.
   const base::Millis reluctance = context_.tuning.election_timeout * (context_.may_lead ? 0 : 2);
   if (can_lead() && context_.journal.is_saved() && context_.now >= campaign_at_ + reluctance) {
-    begin(Stage::Trial);
+    begin(Stage::PreVote);
   }
-  if (stage_ == Stage::Trial && has_majority()) {
+  if (stage_ == Stage::PreVote && has_majority()) {
     begin(Stage::Election);
   }
   if (stage_ == Stage::Idle || !context_.journal.is_stored(own_vote_)) {
@@ -152,9 +155,9 @@ bool Elector::step() {
   if (context_.now >= repeat_at_) {
     repeat_at_ = context_.now + context_.tuning.repeat_interval;
     context_.send_to_other_voters(VoteRequest{.term = term_,
-                                              .is_trial = stage_ == Stage::Trial,
-                                              .position = marks.position,
-                                              .incarnations = marks.incarnations});
+                                              .is_pre_vote = stage_ == Stage::PreVote,
+                                              .position = hard_state.position,
+                                              .incarnations = hard_state.incarnations});
   }
   return false;
 }

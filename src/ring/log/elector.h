@@ -17,9 +17,9 @@ class Elector {
   explicit Elector(Context& context);
 
   /// The Replica has already taken in the incarnations of each message, and any later term.
-  void on_message(Seat from, const VoteRequest& request);
-  void on_message(Seat from, const Vote& vote);
-  void on_message(Seat from, const TermRequest& request);
+  void on_message(MemberIndex from, const VoteRequest& request);
+  void on_message(MemberIndex from, const Vote& vote);
+  void on_message(MemberIndex from, const TermRequest& request);
 
   /// The term has a leader, which may be this replica. That ends a campaign.
   void on_leader_heard();
@@ -32,10 +32,10 @@ class Elector {
   bool step();
 
  private:
-  enum class Stage : std::uint8_t { Idle, Trial, Election };
+  enum class Stage : std::uint8_t { Idle, PreVote, Election };
   struct Promise {
     Ticket ticket = 0;
-    Seat to = 0;
+    MemberIndex to = 0;
     Message message;
   };
 
@@ -45,7 +45,7 @@ class Elector {
   void restart_timer(base::Millis least);
   bool has_majority() const;
   /// Sends `message` once the marks are stored.
-  void promise(Seat to, Message message);
+  void promise(MemberIndex to, Message message);
 
   Context& context_;
   Stage stage_ = Stage::Idle;

@@ -1,4 +1,4 @@
-// Entry: one element of a range's log. Marks: what a replica stores about its copy of the log.
+// Entry: one element of a range's log. HardState: what a replica stores about its copy of the log.
 //
 // Threads: plain values.
 #pragma once
@@ -58,7 +58,7 @@ enum class Standing : std::uint8_t {
 };
 
 /// A store writes these together with the data. A new range starts with the standing Current.
-struct Marks {
+struct HardState {
   Standing standing = Standing::Lost;
   Term term = 0;
   NodeId voted_for = 0;  // In `term`; 0 if the replica has not voted.

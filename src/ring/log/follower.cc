@@ -18,10 +18,10 @@ constexpr int kHandoverDelaysMax = 2;
 
 LeaderNews Follower::news() const {
   // Before it joins, a follower can vouch only for entries that this leader has made.
-  const Position& own = context_.marks().position;
-  const Sequence known = own.term == context_.marks().term ? own.sequence : 0;
+  const Position& own = context_.hard_state().position;
+  const Sequence known = own.term == context_.hard_state().term ? own.sequence : 0;
   return {.leader = hears_leader() ? context_.group.members[leader_].id : 0,
-          .position = {context_.marks().term, stage_ == Stage::Joining ? known : applied()}};
+          .position = {context_.hard_state().term, stage_ == Stage::Joining ? known : applied()}};
 }
 
 bool Follower::is_up_to_date() const {
@@ -77,7 +77,7 @@ void Follower::on_message(const PositionReply& reply) {
 
 void Follower::on_copied(std::uint64_t unordered_time) {
   if (stage_ == Stage::Copying) {
-    if (unordered_time > context_.marks().time) {
+    if (unordered_time > context_.hard_state().time) {
       context_.discarded = std::max(context_.discarded, skipped_);
     }
     stage_ = Stage::Locating;
@@ -96,19 +96,19 @@ void Follower::leave_log() {
 
 void Follower::join(const Heartbeat& heartbeat) {
   Journal& journal = context_.journal;
-  const Marks& marks = journal.marks();
+  const HardState& hard_state = journal.hard_state();
   const bool is_contained =
-      heartbeat.lineage.contains(marks.position) || !context_.tuning.has(Safeguard::Rollback);
-  if (marks.standing == Standing::Current && is_contained &&
-      marks.position.sequence >= heartbeat.oldest) {
+      heartbeat.lineage.contains(hard_state.position) || !context_.tuning.has(Safeguard::Rollback);
+  if (hard_state.standing == Standing::Current && is_contained &&
+      hard_state.position.sequence >= heartbeat.oldest) {
     stage_ = Stage::InStep;
-    time_ = marks.time;
+    time_ = hard_state.time;
   } else {
     journal.mark_copying();
     // A position that stays too high is safe. It only refuses more candidates.
     const std::optional<Position> common =
-        marks.lineage.last_common(marks.position, heartbeat.lineage);
-    if (common && *common != marks.position) {
+        hard_state.lineage.last_common(hard_state.position, heartbeat.lineage);
+    if (common && *common != hard_state.position) {
       ++context_.counters.rollbacks;
       journal.edit().position = *common;
       journal.edit().lineage.cut(*common);
@@ -136,12 +136,12 @@ void Follower::step_copy(const Heartbeat& heartbeat) {
     context_.send(leader_, PositionRequest{.term = heartbeat.term, .id = request_id_});
   } else if (stage_ == Stage::Replaying && has_replayed && journal.is_idle() &&
              heartbeat.lineage.contains(journal.tail().last())) {
-    Marks& marks = journal.edit();
-    marks.standing = Standing::Current;
-    marks.position = journal.tail().last();
-    marks.time = time_;
-    marks.lineage = heartbeat.lineage;
-    marks.lineage.cut(marks.position);
+    HardState& hard_state = journal.edit();
+    hard_state.standing = Standing::Current;
+    hard_state.position = journal.tail().last();
+    hard_state.time = time_;
+    hard_state.lineage = heartbeat.lineage;
+    hard_state.lineage.cut(hard_state.position);
     stage_ = Stage::InStep;
     skipped_ = 0;
     joined_ = journal.save();
@@ -180,7 +180,7 @@ void Follower::answer_own_clients(const Work& work) {
   }
   for (const Entry& done : work.entries) {
     const Entry& entry = context_.journal.tail().at(done.position.sequence);
-    if (entry.position.term == context_.marks().term &&
+    if (entry.position.term == context_.hard_state().term &&
         entry.position.sequence > context_.discarded &&
         entry.submission.coordinator == context_.id() && !entry.needs_other_datacenters) {
       context_.outbox.send(
@@ -222,7 +222,7 @@ void Follower::report() {
       is_in_step() ||
       group.size_of(group.members[context_.self].datacenter) <= kConfirmWhileCopyingRacksMax ||
       !context_.tuning.has(Safeguard::NoConfirmingWhileCopying);
-  const Progress progress{.term = context_.marks().term,
+  const Progress progress{.term = context_.hard_state().term,
                           .round = round_,
                           .received = has_joined ? received_.sequence : 0,
                           .stored = has_joined ? applied() : 0,

@@ -22,7 +22,7 @@ namespace kvferry::convergence::log {
 
 class Follower {
  public:
-  Follower(Context& context, Seat leader) noexcept
+  Follower(Context& context, MemberIndex leader) noexcept
       : context_(context), leader_(leader), heard_at_(context.now) {}
 
   /// All messages come from the leader, and belong to its term.
@@ -35,7 +35,7 @@ class Follower {
   void on_fetched() noexcept { apply_at_ = {}; }
   void step();
 
-  Seat leader() const noexcept { return leader_; }
+  MemberIndex leader() const noexcept { return leader_; }
   LeaderNews news() const;
   /// Whether the replica is current, and its position is in the leader's log.
   bool is_in_step() const noexcept { return stage_ == Stage::InStep; }
@@ -55,7 +55,7 @@ class Follower {
   void report();
 
   Context& context_;
-  Seat leader_;
+  MemberIndex leader_;
   Stage stage_ = Stage::Joining;
   std::optional<Heartbeat> heartbeat_;  // The latest that has an entry of this term.
   base::SteadyTime heard_at_;

@@ -16,7 +16,7 @@
 namespace kvferry::convergence::log {
 
 /// An index of Group::members.
-using Seat = std::size_t;
+using MemberIndex = std::size_t;
 /// One bit for each Member::datacenter.
 using Datacenters = std::uint64_t;
 
@@ -31,11 +31,12 @@ struct Group {
   std::vector<Member> members{};  // An earlier voter is the preferred leader.
   std::uint32_t ordering_datacenter = 0;
 
-  std::optional<Seat> find(NodeId id) const noexcept {
+  std::optional<MemberIndex> find(NodeId id) const noexcept {
     const auto found = std::ranges::find(members, id, &Member::id);
-    return found == members.end() ? std::nullopt : std::optional<Seat>(found - members.begin());
+    return found == members.end() ? std::nullopt
+                                  : std::optional<MemberIndex>(found - members.begin());
   }
-  bool is_voter(Seat seat) const noexcept {
+  bool is_voter(MemberIndex seat) const noexcept {
     return members[seat].datacenter == ordering_datacenter;
   }
   std::size_t size_of(std::uint32_t datacenter) const noexcept {

@@ -7,11 +7,11 @@
 
 namespace kvferry::convergence::log {
 
-Journal::Journal(Storage& storage, Marks marks)
-    : storage_(storage), marks_(std::move(marks)), tail_(marks_.position) {}
+Journal::Journal(Storage& storage, HardState hard_state)
+    : storage_(storage), hard_state_(std::move(hard_state)), tail_(hard_state_.position) {}
 
 void Journal::mark_copying() {
-  if (marks_.standing == Standing::Current) {
+  if (hard_state_.standing == Standing::Current) {
     edit().standing = Standing::Copying;
     copying_since_ = edits_;
   }
@@ -22,12 +22,13 @@ bool Journal::is_ready(base::SteadyTime now, const Tuning& tuning) const noexcep
 }
 
 void Journal::begin(base::SteadyTime now) {
-  KVF_CHECK(is_idle() && (marks_.standing != Standing::Current || tail_.last() == marks_.position));
+  KVF_CHECK(is_idle() &&
+            (hard_state_.standing != Standing::Current || tail_.last() == hard_state_.position));
   is_working_ = true;
   began_at_ = now;
   working_edits_ = edits_;
-  work_.marks = marks_;
-  work_.saves_marks =
+  work_.hard_state = hard_state_;
+  work_.saves_hard_state =
       !is_stored(edits_) || !work_.entries.empty() ||
       std::ranges::any_of(work_.jobs, [](const Job& job) { return !job.submission.is_read; });
   work_.outcome = Work::Outcome::Done;
@@ -48,7 +49,7 @@ Work& Journal::end(base::SteadyTime now) {
     return work_;
   }
   stored_edits_ = working_edits_;
-  work_.advance(marks_);
+  work_.advance(hard_state_);
   for (Job& job : work_.jobs) {
     if (!job.submission.is_read) {
       std::string replies = job.entry.replies;

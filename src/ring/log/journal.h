@@ -20,18 +20,18 @@ using Ticket = std::uint64_t;
 
 class Journal {
  public:
-  Journal(Storage& storage, Marks marks);
+  Journal(Storage& storage, HardState hard_state);
 
   Storage& storage() const noexcept { return storage_; }
-  const Marks& marks() const noexcept { return marks_; }
+  const HardState& hard_state() const noexcept { return hard_state_; }
   /// The store's next operation saves the change.
-  Marks& edit() noexcept {
+  HardState& edit() noexcept {
     ++edits_;
-    return marks_;
+    return hard_state_;
   }
   void mark_copying();
   bool is_marked_copying() const noexcept {
-    return marks_.standing != Standing::Current && is_stored(copying_since_);
+    return hard_state_.standing != Standing::Current && is_stored(copying_since_);
   }
   /// Returns a ticket that covers all changes so far.
   Ticket save() const noexcept { return edits_; }
@@ -41,7 +41,7 @@ class Journal {
   Tail& tail() noexcept { return tail_; }
 
   bool is_idle() const noexcept { return !is_working_; }
-  bool is_reading() const noexcept { return is_working_ && !work_.saves_marks; }
+  bool is_reading() const noexcept { return is_working_ && !work_.saves_hard_state; }
   bool is_saved() const noexcept { return is_idle() && is_stored(edits_); }
   /// Whether the store is idle, and has not just rejected an operation.
   bool is_ready(base::SteadyTime now, const Tuning& tuning) const noexcept;
@@ -58,7 +58,7 @@ class Journal {
 
  private:
   Storage& storage_;
-  Marks marks_;
+  HardState hard_state_;
   Tail tail_;
   Work work_;
   base::SteadyTime began_at_{};

@@ -18,14 +18,14 @@ constexpr int kStallsBeforeFirstEntryMax = 4;
 
 Leader::Leader(Context& context)
     : context_(context),
-      feeds_(context),
+      tracker_(context),
       elected_at_(context.now),
-      first_(context.marks().position.sequence + 1),
+      first_(context.hard_state().position.sequence + 1),
       queued_(1) {}
 
 LeaderNews Leader::news() const {
   return {.leader = context_.id(),
-          .position = {context_.marks().term, context_.marks().position.sequence}};
+          .position = {context_.hard_state().term, context_.hard_state().position.sequence}};
 }
 
 void Leader::answer(const SubmissionId& id, Answer::Kind kind, std::string replies) {
@@ -78,20 +78,20 @@ void Leader::execute_queued() {
       journal.tail().bytes_after(std::max(committed(), first_)) > tuning.window_bytes_max) {
     return;
   }
-  assigned_ = context_.marks().position.sequence;
+  assigned_ = context_.hard_state().position.sequence;
   for (std::size_t bytes = 0; !queued_.empty() && bytes < tuning.work_bytes_max;
        queued_.pop_front()) {
     Submission& submission = queued_.front();
-    if (submission.has_watched_keys && assigned_ != context_.marks().position.sequence) {
+    if (submission.has_watched_keys && assigned_ != context_.hard_state().position.sequence) {
       break;
     }
     bytes += submission.requests.size();
     if (!submission.is_read) {
       ++assigned_;
     } else if (needs_round(submission)) {
-      work_round_ = feeds_.request_round();
+      work_round_ = tracker_.request_round();
     }
-    Entry entry{.position = {context_.marks().term, assigned_},
+    Entry entry{.position = {context_.hard_state().term, assigned_},
                 .submission = submission.id,
                 .needs_other_datacenters = (submission.datacenters & ~own_datacenter()) != 0};
     journal.work().jobs.push_back({std::move(submission), std::move(entry)});
@@ -109,8 +109,8 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
     waiter.datacenters = submission.datacenters | own_datacenter();
     waiter.home =
         submission.home == context_.id() ? std::nullopt : context_.group.find(submission.home);
-    feeds_.await(assigned_, waiter.home,
-                 submission.is_bulk && waiter.datacenters == own_datacenter());
+    tracker_.await(assigned_, waiter.home,
+                   submission.is_bulk && waiter.datacenters == own_datacenter());
   } else {
     waiter.round = needs_round(submission) ? work_round_ : 0;
     waiter.sequence = context_.tuning.has(Safeguard::ReadAfterCommit) ? sequence : 0;
@@ -119,7 +119,7 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
 }
 
 void Leader::on_stored(Work& work) {
-  assigned_ = context_.marks().position.sequence;
+  assigned_ = context_.hard_state().position.sequence;
   const bool is_done = work.outcome == Work::Outcome::Done;
   if (!is_done && !work.jobs.empty() && work.jobs.front().entry.replies.empty()) {
     for (Job& job : std::views::reverse(work.jobs)) {
@@ -131,7 +131,7 @@ void Leader::on_stored(Work& work) {
     if (!is_done) {
       // The store has refused each write, which makes the submission a read.
       submission.is_read = true;
-      work_round_ = feeds_.request_round();
+      work_round_ = tracker_.request_round();
       await(submission, assigned_, std::move(entry.replies));
     } else if (submission.id != SubmissionId{}) {
       context_.counters.prepares += submission.is_read ? 0U : 1U;
@@ -143,20 +143,21 @@ void Leader::on_stored(Work& work) {
   }
 }
 
-void Leader::on_position_request(Seat from, const PositionRequest& request) {
+void Leader::on_position_request(MemberIndex from, const PositionRequest& request) {
   context_.send(from, PositionReply{.term = request.term, .id = request.id, .assigned = assigned_});
 }
 
 /// An entry of an earlier term can still be replaced although a majority has it, until an entry of
 /// this term follows it there.
 Sequence Leader::committed() const {
-  const Sequence stored = feeds_.confirmed();
+  const Sequence stored = tracker_.confirmed();
   return stored >= first_ || !context_.tuning.has(Safeguard::CommitInOwnTerm) ? stored : 0;
 }
 
 bool Leader::is_stored(const Waiter& waiter) const {
   for (Datacenters rest = waiter.datacenters; rest != 0; rest &= rest - 1) {
-    if (!feeds_.is_stored_in(static_cast<std::uint32_t>(std::countr_zero(rest)), waiter.sequence)) {
+    if (!tracker_.is_stored_in(static_cast<std::uint32_t>(std::countr_zero(rest)),
+                               waiter.sequence)) {
       return false;
     }
   }
@@ -168,11 +169,11 @@ void Leader::answer_safe() {
     return;
   }
   const Sequence last = committed();
-  const Round round = feeds_.confirmed_round();
+  const Round round = tracker_.confirmed_round();
   std::erase_if(waiters_, [&](Waiter& waiter) {
     const auto age = context_.now - waiter.began;
-    const bool is_at_home = waiter.home && feeds_.of(*waiter.home).confirmed >= waiter.sequence;
-    const bool awaits_home = waiter.home && !is_at_home && feeds_.keeps_up(*waiter.home) &&
+    const bool is_at_home = waiter.home && tracker_.of(*waiter.home).confirmed >= waiter.sequence;
+    const bool awaits_home = waiter.home && !is_at_home && tracker_.keeps_up(*waiter.home) &&
                              age < context_.tuning.home_grace;
     const bool is_safe =
         waiter.sequence <= last && waiter.round <= round && !awaits_home && is_stored(waiter);
@@ -187,18 +188,20 @@ void Leader::answer_safe() {
 }
 
 bool Leader::is_busy() const {
-  for (Seat seat = 0; seat < context_.group.members.size(); ++seat) {
-    if (seat != context_.self && feeds_.keeps_up(seat) && feeds_.of(seat).confirmed < assigned_) {
+  for (MemberIndex seat = 0; seat < context_.group.members.size(); ++seat) {
+    if (seat != context_.self && tracker_.keeps_up(seat) &&
+        tracker_.of(seat).confirmed < assigned_) {
       return true;
     }
   }
   return !open_.empty();
 }
 
-std::optional<Seat> Leader::find_successor(bool is_leaving) const {
+std::optional<MemberIndex> Leader::find_successor(bool is_leaving) const {
   const base::Millis delay = is_leaving ? base::Millis(0) : context_.tuning.handover_delay;
-  for (Seat seat = 0; seat < (is_leaving ? context_.group.members.size() : context_.self); ++seat) {
-    const auto& fit_since = feeds_.of(seat).fit_since;
+  for (MemberIndex seat = 0; seat < (is_leaving ? context_.group.members.size() : context_.self);
+       ++seat) {
+    const auto& fit_since = tracker_.of(seat).fit_since;
     if (context_.group.is_voter(seat) && fit_since && context_.now - *fit_since >= delay) {
       return seat;
     }
@@ -209,7 +212,7 @@ std::optional<Seat> Leader::find_successor(bool is_leaving) const {
 void Leader::step_pause() {
   const base::SteadyTime now = context_.now;
   if (!pause_ && now >= next_pause_at_ && !context_.is_closed) {
-    if (const std::optional<Seat> successor = find_successor(!context_.may_lead)) {
+    if (const std::optional<MemberIndex> successor = find_successor(!context_.may_lead)) {
       pause_ = Pause{.successor = *successor, .end = now + context_.tuning.pause_max};
     }
   }
@@ -219,11 +222,11 @@ void Leader::step_pause() {
     return;
   }
   // An answer from this leader does not depend on how far the successor's tail reaches back.
-  if (pause_ && feeds_.of(pause_->successor).confirmed == assigned_ &&
+  if (pause_ && tracker_.of(pause_->successor).confirmed == assigned_ &&
       (waiters_.empty() || pause_->end - now <= context_.tuning.pause_max / 2) &&
       !std::exchange(pause_->has_handed_over, true)) {
     ++context_.counters.leader_handovers;
-    context_.send(pause_->successor, Handover{.term = context_.marks().term});
+    context_.send(pause_->successor, Handover{.term = context_.hard_state().term});
   }
 }
 
@@ -234,13 +237,13 @@ bool Leader::yields_to_stall() {
     return false;
   }
   std::size_t fit = 0;
-  for (Seat seat = 0; seat < context_.group.members.size(); ++seat) {
-    const auto& fit_since = feeds_.of(seat).fit_since;
+  for (MemberIndex seat = 0; seat < context_.group.members.size(); ++seat) {
+    const auto& fit_since = tracker_.of(seat).fit_since;
     fit += context_.group.is_voter(seat) && fit_since && *fit_since < journal.began_at() ? 1U : 0U;
   }
-  const std::optional<Seat> successor = find_successor(true);
+  const std::optional<MemberIndex> successor = find_successor(true);
   if (successor && fit >= context_.group.majority()) {
-    context_.send(*successor, Handover{.term = context_.marks().term});
+    context_.send(*successor, Handover{.term = context_.hard_state().term});
     return true;
   }
   return false;
@@ -250,23 +253,23 @@ bool Leader::step() {
   step_pause();
   execute_queued();
   const Sequence last = committed();
-  const bool has_begun = context_.marks().position.sequence >= first_;
+  const bool has_begun = context_.hard_state().position.sequence >= first_;
   if (!has_begun &&
       context_.now - elected_at_ > context_.tuning.stall_timeout * kStallsBeforeFirstEntryMax) {
     return false;
   }
   // Followers can join only with a heartbeat that names an entry of this term.
   if (has_begun || context_.now - elected_at_ >= context_.tuning.heartbeat_interval) {
-    feeds_.step(last);
+    tracker_.step(last);
   }
   answer_safe();
   if (pause_) {
     step_pause();
   }
   Tail& tail = context_.journal.tail();
-  tail.release(feeds_.stable(), context_.now - context_.tuning.submission_timeout);
+  tail.release(tracker_.stable(), context_.now - context_.tuning.submission_timeout);
   tail.trim(context_.tuning.tail_bytes_max, last);
-  return feeds_.has_majority() && !yields_to_stall();
+  return tracker_.has_majority() && !yields_to_stall();
 }
 
 }  // namespace kvferry::convergence::log

@@ -13,7 +13,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "ring/log/feeds.h"
+#include "ring/log/progress_tracker.h"
 
 namespace kvferry::convergence::log {
 
@@ -24,15 +24,17 @@ class Leader {
 
   /// All messages belong to the leader's term.
   void on_submission(Submission submission);
-  void on_progress(Seat from, const Progress& progress) { feeds_.on_progress(from, progress); }
-  void on_position_request(Seat from, const PositionRequest& request);
+  void on_progress(MemberIndex from, const Progress& progress) {
+    tracker_.on_progress(from, progress);
+  }
+  void on_position_request(MemberIndex from, const PositionRequest& request);
   void on_stored(Work& work);
   /// Returns false if the replica must step down, because it no longer hears a majority or its
   /// store hangs.
   bool step();
 
   LeaderNews news() const;
-  const Feeds& feeds() const noexcept { return feeds_; }
+  const ProgressTracker& feeds() const noexcept { return tracker_; }
   bool is_busy() const;
   /// Returns the submissions that wait for the store, and so have had no effect.
   std::vector<SubmissionId> unbegun() const;
@@ -44,7 +46,7 @@ class Leader {
     Sequence sequence = 0;        // This entry must be committed,
     Datacenters datacenters = 0;  // stored in these datacenters,
     Round round = 0;              // and this round confirmed.
-    std::optional<Seat> home{};
+    std::optional<MemberIndex> home{};
     bool home_answers = false;  // It is the coordinator, and takes the replies from the entry.
     std::string replies{};
     base::SteadyTime began{};
@@ -52,7 +54,7 @@ class Leader {
 
   /// Requests wait, so that the successor can reach the end of the log.
   struct Pause {
-    Seat successor = 0;
+    MemberIndex successor = 0;
     base::SteadyTime end{};
     bool has_handed_over = false;
   };
@@ -67,12 +69,12 @@ class Leader {
   Sequence committed() const;
   bool is_stored(const Waiter& waiter) const;
   void answer_safe();
-  std::optional<Seat> find_successor(bool is_leaving) const;
+  std::optional<MemberIndex> find_successor(bool is_leaving) const;
   void step_pause();
   bool yields_to_stall();
 
   Context& context_;
-  Feeds feeds_;
+  ProgressTracker tracker_;
   base::SteadyTime elected_at_;
   Sequence first_;         // The empty entry.
   Sequence assigned_ = 0;  // The last entry that the store has been given.

@@ -93,24 +93,25 @@ struct PositionReply {
 
 struct VoteRequest {
   Term term = 0;
-  bool is_trial = false;  // A pre-vote: it asks what the vote would be, and changes nothing.
+  bool is_pre_vote = false;  // A pre-vote: it asks what the vote would be, and changes nothing.
   Position position{};
   Incarnations incarnations{};
 
   static auto fields(auto& self) {
-    return std::tie(self.term, self.is_trial, self.position, self.incarnations);
+    return std::tie(self.term, self.is_pre_vote, self.position, self.incarnations);
   }
 };
 
 struct Vote {
   Term term = 0;  // That of the request, or the voter's own if it is refused for being too low.
-  bool is_trial = false;
+  bool is_pre_vote = false;
   bool is_granted = false;
   bool is_witness = false;  // The voter's position covers all that it has confirmed.
   Incarnations incarnations{};
 
   static auto fields(auto& self) {
-    return std::tie(self.term, self.is_trial, self.is_granted, self.is_witness, self.incarnations);
+    return std::tie(self.term, self.is_pre_vote, self.is_granted, self.is_witness,
+                    self.incarnations);
   }
 };
 

@@ -40,8 +40,8 @@ struct Work {
     Diverged,  // The entries have had another result than on the leader.
   };
 
-  Marks marks{};             // From before the work.
-  bool saves_marks = false;  // It is false only for reads.
+  HardState hard_state{};         // From before the work.
+  bool saves_hard_state = false;  // It is false only for reads.
   std::vector<Job> jobs{};
   std::vector<Entry> entries{};  // The store skips the effects that its keys already contain.
   NodeId leader = 0;             // It has sent the entries.
@@ -51,7 +51,7 @@ struct Work {
   Sequence discarded = 0;  // The last entry with an effect that an unordered update has replaced.
 
   /// Moves `to` past the work's entries. A copying replica keeps its old position.
-  void advance(Marks& to) const {
+  void advance(HardState& to) const {
     if (to.standing != Standing::Current) {
       return;
     }

@@ -5,7 +5,7 @@
 namespace kvferry::convergence::log {
 
 Registrar::Registrar(Context& context) : context_(context), replies_(context) {
-  if (context_.marks().standing == Standing::Lost) {
+  if (context_.hard_state().standing == Standing::Lost) {
     begin(0);
   }
 }
@@ -19,8 +19,8 @@ void Registrar::begin(std::uint64_t above) {
 }
 
 void Registrar::learn(const Incarnations& incarnations) {
-  for (Seat seat = 0; seat < incarnations.size(); ++seat) {
-    const std::uint64_t known = context_.marks().incarnations[seat];
+  for (MemberIndex seat = 0; seat < incarnations.size(); ++seat) {
+    const std::uint64_t known = context_.hard_state().incarnations[seat];
     if (seat == context_.self && incarnations[seat] > wanted_.value_or(known)) {
       begin(incarnations[seat]);
     } else if (seat != context_.self && incarnations[seat] > known) {
@@ -29,7 +29,7 @@ void Registrar::learn(const Incarnations& incarnations) {
   }
 }
 
-void Registrar::on_reply(Seat from, const TermReply& reply) {
+void Registrar::on_reply(MemberIndex from, const TermReply& reply) {
   if (reply.incarnations[context_.self] == wanted_) {
     term_ = std::max(term_, reply.term);
     replies_.add(from, reply.incarnations[from], true);
@@ -41,17 +41,17 @@ void Registrar::step() {
     return;
   }
   if (replies_.witnesses() >= context_.group.witnesses()) {
-    Marks& marks = context_.journal.edit();
-    marks.incarnations[context_.self] = *wanted_;
+    HardState& hard_state = context_.journal.edit();
+    hard_state.incarnations[context_.self] = *wanted_;
     wanted_.reset();
-    if (marks.standing == Standing::Lost) {
-      marks.standing = Standing::Emptied;
-      marks.term = context_.tuning.has(Safeguard::LearnTermAfterLoss) ? term_ : 0;
-      marks.voted_for = context_.id();  // It may have voted in this term.
+    if (hard_state.standing == Standing::Lost) {
+      hard_state.standing = Standing::Emptied;
+      hard_state.term = context_.tuning.has(Safeguard::LearnTermAfterLoss) ? term_ : 0;
+      hard_state.voted_for = context_.id();  // It may have voted in this term.
     }
   } else if (context_.now >= repeat_at_) {
     repeat_at_ = context_.now + context_.tuning.repeat_interval;
-    TermRequest request{.incarnations = context_.marks().incarnations};
+    TermRequest request{.incarnations = context_.hard_state().incarnations};
     request.incarnations[context_.self] = *wanted_;
     context_.send_to_other_voters(request);
   }

@@ -24,7 +24,7 @@ class Registrar {
 
   /// Takes in the incarnations that another member knows.
   void learn(const Incarnations& incarnations);
-  void on_reply(Seat from, const TermReply& reply);
+  void on_reply(MemberIndex from, const TermReply& reply);
   void step();
 
  private:

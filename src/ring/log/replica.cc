@@ -8,9 +8,9 @@
 namespace kvferry::convergence::log {
 namespace {
 
-Marks with_seats(Marks marks, const Group& group) {
-  marks.incarnations.resize(group.members.size());
-  return marks;
+HardState with_seats(HardState hard_state, const Group& group) {
+  hard_state.incarnations.resize(group.members.size());
+  return hard_state;
 }
 
 }  // namespace
@@ -22,7 +22,7 @@ Replica::Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, Counters&
                .tuning = setup.tuning,
                .outbox = outbox,
                .counters = counters,
-               .journal = Journal(storage, with_seats(std::move(setup.marks), setup.group)),
+               .journal = Journal(storage, with_seats(std::move(setup.hard_state), setup.group)),
                .random = setup.seed,
                .now = now},
       registrar_(context_),
@@ -32,31 +32,31 @@ LeaderNews Replica::news() const {
   if (leader_) {
     return leader_->news();
   }
-  return follower_ ? follower_->news() : LeaderNews{.position = {marks().term, 0}};
+  return follower_ ? follower_->news() : LeaderNews{.position = {hard_state().term, 0}};
 }
 
 Term Replica::confirmed_term() const {
   const bool confirms =
       follower_ && follower_->is_in_step() && context_.group.is_voter(context_.self);
-  return confirms ? marks().term : 0;
+  return confirms ? hard_state().term : 0;
 }
 
 std::vector<Sequence> Replica::lags() const {
   std::vector<Sequence> lags;
-  for (Seat seat = 0; leader_ && seat < context_.group.members.size(); ++seat) {
-    const Sequence last = marks().position.sequence;
+  for (MemberIndex seat = 0; leader_ && seat < context_.group.members.size(); ++seat) {
+    const Sequence last = hard_state().position.sequence;
     lags.push_back(seat == context_.self ? 0 : last - leader_->feeds().of(seat).confirmed);
   }
   return lags;
 }
 
 bool Replica::observe(Term term) {
-  if (term > marks().term) {
+  if (term > hard_state().term) {
     context_.journal.edit().term = term;
     context_.journal.edit().voted_for = 0;
     drop_roles();
   }
-  return term == marks().term;
+  return term == hard_state().term;
 }
 
 void Replica::drop_roles() {
@@ -83,9 +83,9 @@ void Replica::refuse(const SubmissionId& id) {
 
 void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
   context_.now = now;
-  const std::optional<Seat> seat = context_.group.find(from);
-  const bool is_lost = marks().standing == Standing::Lost;
-  const auto take = [this](Seat member, auto& body) {
+  const std::optional<MemberIndex> seat = context_.group.find(from);
+  const bool is_lost = hard_state().standing == Standing::Lost;
+  const auto take = [this](MemberIndex member, auto& body) {
     if constexpr (requires { body.incarnations; }) {
       if (body.incarnations.size() != context_.group.members.size()) {
         return;
@@ -95,7 +95,7 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
     this->handle(member, body);
   };
   if (auto* const submission = std::get_if<Submission>(&message)) {
-    if (leader_ && submission->term == marks().term) {
+    if (leader_ && submission->term == hard_state().term) {
       leader_->on_submission(std::move(*submission));
     } else {
       refuse(submission->id);
@@ -109,10 +109,10 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
 }
 
 template <typename Body>
-void Replica::handle(Seat from, Body& body) {
+void Replica::handle(MemberIndex from, Body& body) {
   if constexpr (requires { follower_->on_message(std::move(body)); }) {
     if (!observe(body.term)) {
-      context_.send(from, Progress{.term = marks().term});
+      context_.send(from, Progress{.term = hard_state().term});
     } else if (!leader_ && context_.group.is_voter(from)) {
       if (!follower_) {
         follower_.emplace(context_, from);
@@ -125,19 +125,19 @@ void Replica::handle(Seat from, Body& body) {
   }
 }
 
-void Replica::handle(Seat from, Progress progress) {
+void Replica::handle(MemberIndex from, Progress progress) {
   if (observe(progress.term) && leader_) {
     leader_->on_progress(from, progress);
   }
 }
 
-void Replica::handle(Seat from, PositionRequest request) {
+void Replica::handle(MemberIndex from, PositionRequest request) {
   if (observe(request.term) && leader_) {
     leader_->on_position_request(from, request);
   }
 }
 
-void Replica::handle(Seat /*from*/, Handover handover) {
+void Replica::handle(MemberIndex /*from*/, Handover handover) {
   if (observe(handover.term) && follower_ && follower_->is_in_step() && context_.may_lead) {
     context_.journal.edit();
     handover_probe_ = context_.journal.save();
@@ -145,14 +145,14 @@ void Replica::handle(Seat /*from*/, Handover handover) {
   }
 }
 
-void Replica::handle(Seat from, VoteRequest& request) {
-  if (!request.is_trial) {
+void Replica::handle(MemberIndex from, VoteRequest& request) {
+  if (!request.is_pre_vote) {
     observe(request.term);
   }
   elector_.on_message(from, request);
 }
 
-void Replica::handle(Seat from, Vote& vote) {
+void Replica::handle(MemberIndex from, Vote& vote) {
   if (!vote.is_granted) {
     observe(vote.term);
   }
@@ -198,13 +198,13 @@ void Replica::step(base::SteadyTime now) {
     elector_.campaign_now();
   }
   registrar_.step();
-  const Term term = marks().term;
+  const Term term = hard_state().term;
   const bool has_won = elector_.step();
-  if (marks().term != term) {
+  if (hard_state().term != term) {
     drop_roles();
   }
   if (has_won) {
-    KVF_CHECK(marks().standing == Standing::Current && !follower_);
+    KVF_CHECK(hard_state().standing == Standing::Current && !follower_);
     ++context_.counters.elections_won;
     leader_.emplace(context_);
     context_.outbox.send(context_.id(), news());

@@ -20,9 +20,9 @@ namespace kvferry::convergence::log {
 
 struct ReplicaSetup {
   Group group{};
-  Seat self = 0;
+  MemberIndex self = 0;
   Tuning tuning{};
-  Marks marks{};           // As stored. The default is for a store that has lost data.
+  HardState hard_state{};  // As stored. The default is for a store that has lost data.
   std::uint64_t seed = 0;  // Random.
 };
 
@@ -51,7 +51,7 @@ class Replica {
   /// With false, the replica hands the range over, and leads again only if no other one can.
   void set_may_lead(bool may_lead) noexcept { context_.may_lead = may_lead; }
 
-  const Marks& marks() const noexcept { return context_.marks(); }
+  const HardState& hard_state() const noexcept { return context_.hard_state(); }
   /// Starts an election without waiting, as the founder of a log does.
   void campaign_now() { elector_.campaign_now(); }
   /// With true, the replica refuses new requests, and still answers those that it has begun.
@@ -83,13 +83,13 @@ class Replica {
  private:
   /// Passes a message of another member to the role that it is for.
   template <typename Body>
-  void handle(Seat from, Body& body);
-  void handle(Seat from, Progress progress);
-  void handle(Seat from, PositionRequest request);
-  void handle(Seat from, Handover handover);
-  void handle(Seat from, VoteRequest& request);
-  void handle(Seat from, TermReply& reply) { registrar_.on_reply(from, reply); }
-  void handle(Seat from, Vote& vote);
+  void handle(MemberIndex from, Body& body);
+  void handle(MemberIndex from, Progress progress);
+  void handle(MemberIndex from, PositionRequest request);
+  void handle(MemberIndex from, Handover handover);
+  void handle(MemberIndex from, VoteRequest& request);
+  void handle(MemberIndex from, TermReply& reply) { registrar_.on_reply(from, reply); }
+  void handle(MemberIndex from, Vote& vote);
 
   /// Enters `term` if it is later than the own one. Returns whether it is the own one now.
   bool observe(Term term);

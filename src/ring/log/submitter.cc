@@ -8,7 +8,7 @@ namespace kvferry::convergence::log {
 Submitter::Submitter(Group group, const Tuning& tuning, Outbox& outbox, const SubmissionId& first)
     : group_(std::move(group)), tuning_(tuning), outbox_(outbox), next_(first) {}
 
-void Submitter::submit(Submission submission, std::shared_ptr<Errand> errand,
+void Submitter::submit(Submission submission, std::shared_ptr<PendingSubmission> pending,
                        base::SteadyTime now) {
   // A retry needs a tail that reaches back to the last known position, so that must be recent.
   if (!submission.is_read && open_.empty() && now - news_at_ > tuning_.handover_delay) {
@@ -17,7 +17,7 @@ void Submitter::submit(Submission submission, std::shared_ptr<Errand> errand,
   submission.id = next_;
   open_.try_emplace(
       open_.end(), next_.number,
-      Open{.message = std::move(submission), .errand = std::move(errand), .began = now});
+      Open{.message = std::move(submission), .pending = std::move(pending), .began = now});
   ++next_.number;
 }
 
@@ -57,7 +57,7 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
 void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
   auto node = open_.extract(open);
   outcome.requests = std::move(std::get<Submission>(node.mapped().message).requests);
-  node.mapped().errand->finish(std::move(outcome));
+  node.mapped().pending->finish(std::move(outcome));
 }
 
 void Submitter::send(Open& open, base::SteadyTime now, Term confirmed_term) {
@@ -81,7 +81,7 @@ void Submitter::review() {
     const auto current = next++;
     const Open& open = current->second;
     const bool may_have_run = open.attempts != 0 && !std::get<Submission>(open.message).is_read;
-    if (open.errand->gives_up(open.attempts != 0)) {
+    if (open.pending->gives_up(open.attempts != 0)) {
       finish(current, {.kind = may_have_run ? Outcome::Kind::Unknown : Outcome::Kind::NotExecuted});
     }
   }
@@ -104,7 +104,7 @@ void Submitter::step(base::SteadyTime now, Term confirmed_term) {
   const bool needs_leader = is_leaderless_ || (news_.leader == 0 && !open_.empty());
   if ((needs_leader || is_late(now)) && now >= ask_at_) {
     ask_at_ = now + tuning_.repeat_interval;
-    for (Seat seat = 0; seat < group_.members.size(); ++seat) {
+    for (MemberIndex seat = 0; seat < group_.members.size(); ++seat) {
       if (group_.is_voter(seat)) {
         outbox_.send(group_.members[seat].id, LeaderRequest{});
       }

@@ -29,9 +29,9 @@ struct Outcome {
 };
 
 /// The owner of one submission.
-class Errand {
+class PendingSubmission {
  public:
-  virtual ~Errand() = default;
+  virtual ~PendingSubmission() = default;
   /// Asked at intervals. `is_sent` says whether a leader may have received the submission.
   virtual bool gives_up(bool is_sent) = 0;
   /// Runs once. It may submit again.
@@ -44,7 +44,8 @@ class Submitter {
   Submitter(Group group, const Tuning& tuning, Outbox& outbox, const SubmissionId& first);
 
   /// The next step() fills in the id, the term and the position, and sends the submission.
-  void submit(Submission submission, std::shared_ptr<Errand> errand, base::SteadyTime now);
+  void submit(Submission submission, std::shared_ptr<PendingSubmission> pending,
+              base::SteadyTime now);
   /// It takes the replies if the answer is for one of its submissions.
   void on_answer(Answer& answer, base::SteadyTime now);
   void on_news(const LeaderNews& news, base::SteadyTime now);
@@ -72,7 +73,7 @@ class Submitter {
  private:
   struct Open {
     Message message;  // The Submission.
-    std::shared_ptr<Errand> errand;
+    std::shared_ptr<PendingSubmission> pending;
     base::SteadyTime began{};
     base::SteadyTime resend_at{};
     unsigned attempts = 0;  // Those that have not been refused, and so may have an effect.

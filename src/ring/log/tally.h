@@ -19,7 +19,7 @@ class Tally {
 
   void clear() { replies_.assign(context_.group.members.size(), std::nullopt); }
   /// `incarnation` is the sender's own at the time of its reply.
-  void add(Seat from, std::uint64_t incarnation, bool is_witness) {
+  void add(MemberIndex from, std::uint64_t incarnation, bool is_witness) {
     replies_[from] = Reply{.incarnation = incarnation, .is_witness = is_witness};
   }
   std::size_t voters() const { return count(false); }
@@ -33,10 +33,10 @@ class Tally {
 
   std::size_t count(bool only_witnesses) const {
     std::size_t found = 0;
-    for (Seat seat = 0; seat < replies_.size(); ++seat) {
+    for (MemberIndex seat = 0; seat < replies_.size(); ++seat) {
       const std::optional<Reply>& reply = replies_[seat];
       if (reply && context_.group.is_voter(seat) && (reply->is_witness || !only_witnesses) &&
-          (reply->incarnation >= context_.marks().incarnations[seat] ||
+          (reply->incarnation >= context_.hard_state().incarnations[seat] ||
            !context_.tuning.has(Safeguard::CurrentVoters))) {
         ++found;
       }

@@ -42,11 +42,11 @@ struct Tenure {
   Charter charter{};
   PlaceSet places{};
   std::uint64_t slot =
-      0;                // Of the marks in the store. It is 0 once the replica has ended for good.
-  std::string marks{};  // Encoded log::Marks, which hold unless the slot has others.
+      0;  // Of the marks in the store. It is 0 once the replica has ended for good.
+  std::string hard_state{};  // Encoded log::HardState, which hold unless the slot has others.
 
   static auto fields(auto& self) {
-    return std::tie(self.charter, self.places, self.slot, self.marks);
+    return std::tie(self.charter, self.places, self.slot, self.hard_state);
   }
   friend bool operator==(const Tenure&, const Tenure&) = default;
 };

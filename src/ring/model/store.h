@@ -175,8 +175,8 @@ struct LogStep {
 struct LogWork {
   std::uint64_t slot = 0;  // Names the marks.
   /// The log's position and votes. If it is empty, execute() only reads, and apply() has no steps
-  /// and removes the slot. Marks alone can be stored in a full store too.
-  std::string_view marks{};
+  /// and removes the slot. HardState alone can be stored in a full store too.
+  std::string_view hard_state{};
   std::span<const LogStep> steps{};
   /// Without this, a full store rejects the work as a whole. With it, execute() refuses only the
   /// requests that need memory, and apply() exceeds the store's limit if it can.
@@ -208,7 +208,7 @@ struct LogApplied {
   std::vector<std::size_t> missed{};
 };
 
-struct StoredMarks {
+struct StoredHardState {
   std::uint64_t slot = 0;
   std::string bytes{};
 };
@@ -229,7 +229,7 @@ struct StoreOpening {
   std::string format{};
   /// The last marks of each slot. If the servers of a pool disagree, a slot appears once for each
   /// different value, which is empty for a server that lacks it. wipe() removes all slots.
-  std::vector<StoredMarks> marks{};
+  std::vector<StoredHardState> hard_states{};
   DatabaseLimits databases{};
   bool syncs_writes = false;  // It is a server that confirms a write only after an fsync.
   /// The store would be intact, except that a server has restarted with its files.

@@ -52,9 +52,9 @@ std::optional<TimedSet> timed_set_of(const redis::Request& request) {
 }
 
 /// Removes leading blanks and one of `marks` from `text`, and returns whether that mark was there.
-bool take_mark(std::string_view& text, std::string_view marks) {
+bool take_mark(std::string_view& text, std::string_view hard_state) {
   text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n")));
-  const bool is_found = !text.empty() && marks.find(text.front()) != std::string_view::npos;
+  const bool is_found = !text.empty() && hard_state.find(text.front()) != std::string_view::npos;
   text.remove_prefix(is_found ? 1 : 0);
   return is_found;
 }

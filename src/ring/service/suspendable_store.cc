@@ -24,7 +24,7 @@ void SuspendableStore::suspend(std::string_view reason) {
 }
 
 void SuspendableStore::resume_if_due() {
-  if (marks_outstanding_ == 0 && std::exchange(is_resuming_, false) && opening_) {
+  if (hard_states_outstanding_ == 0 && std::exchange(is_resuming_, false) && opening_) {
     opening_->has_records = true;
     opening_->has_data = true;
     listener_->on_store_opened(*opening_);
@@ -39,7 +39,7 @@ Store::Done<StoreOutcome> SuspendableStore::noting(std::string_view state, bool 
       opening_->state = std::move(saved);
       opening_->is_intact = true;
       if (wipes) {
-        opening_->marks.clear();
+        opening_->hard_states.clear();
       }
     }
     done(StoreOutcome{outcome});
@@ -48,30 +48,30 @@ Store::Done<StoreOutcome> SuspendableStore::noting(std::string_view state, bool 
 
 template <typename Result>
 Store::Done<Result> SuspendableStore::noting(const LogWork& work, Done<Result> done) {
-  ++marks_outstanding_;
-  return [this, slot = work.slot, marks = work.marks,
+  ++hard_states_outstanding_;
+  return [this, slot = work.slot, hard_state = work.hard_state,
           done = std::move(done)](Result&& result) mutable {
     if (result.outcome == StoreOutcome::Done) {
-      note_marks(slot, marks);
+      note_hard_state(slot, hard_state);
     }
-    --marks_outstanding_;
+    --hard_states_outstanding_;
     done(std::move(result));
     resume_if_due();
   };
 }
 
-void SuspendableStore::note_marks(std::uint64_t slot, std::string_view marks) {
+void SuspendableStore::note_hard_state(std::uint64_t slot, std::string_view hard_state) {
   if (!opening_) {
     return;
   }
-  std::vector<StoredMarks>& all = opening_->marks;
-  if (!marks.empty() && std::ranges::count(all, slot, &StoredMarks::slot) == 1) {
-    std::ranges::find(all, slot, &StoredMarks::slot)->bytes = marks;
+  std::vector<StoredHardState>& all = opening_->hard_states;
+  if (!hard_state.empty() && std::ranges::count(all, slot, &StoredHardState::slot) == 1) {
+    std::ranges::find(all, slot, &StoredHardState::slot)->bytes = hard_state;
     return;
   }
-  std::erase_if(all, [slot](const StoredMarks& stored) { return stored.slot == slot; });
-  if (!marks.empty()) {
-    all.push_back({slot, std::string(marks)});
+  std::erase_if(all, [slot](const StoredHardState& stored) { return stored.slot == slot; });
+  if (!hard_state.empty()) {
+    all.push_back({slot, std::string(hard_state)});
   }
 }
 
@@ -79,7 +79,7 @@ void SuspendableStore::execute(const LogWork& work, Done<LogExecuted> done) {
   if (is_suspended()) {
     fail(std::move(done));
   } else {
-    store_.execute(work, work.marks.empty() ? std::move(done) : noting(work, std::move(done)));
+    store_.execute(work, work.hard_state.empty() ? std::move(done) : noting(work, std::move(done)));
   }
 }
 

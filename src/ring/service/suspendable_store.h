@@ -87,7 +87,7 @@ class SuspendableStore final : public Store, private StoreListener {
   Done<StoreOutcome> noting(std::string_view state, bool wipes, Done<StoreOutcome> done);
   template <typename Result>
   Done<Result> noting(const LogWork& work, Done<Result> done);
-  void note_marks(std::uint64_t slot, std::string_view marks);
+  void note_hard_state(std::uint64_t slot, std::string_view hard_state);
   /// A suspension ends only when no marks are on their way, so that the opening has the last ones.
   void resume_if_due();
 
@@ -102,7 +102,7 @@ class SuspendableStore final : public Store, private StoreListener {
   StoreListener* listener_ = nullptr;
   std::optional<StoreOpening> opening_;  // Set while the store is open.
   std::string reason_;
-  std::size_t marks_outstanding_ = 0;
+  std::size_t hard_states_outstanding_ = 0;
   bool is_resuming_ = false;
 };
 

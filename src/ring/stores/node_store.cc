@@ -295,14 +295,14 @@ class PoolStore final : public NodeStore {
     listener_->on_store_opened(std::move(opening));
   }
 
-  std::vector<StoredMarks> merge_marks() const {
+  std::vector<StoredHardState> merge_hard_states() const {
     std::map<std::uint64_t, std::vector<std::string_view>> by_slot;
     for (const std::unique_ptr<Member>& member : members_) {
-      for (const StoredMarks& marks : member->opening.marks) {
-        by_slot[marks.slot].push_back(marks.bytes);
+      for (const StoredHardState& hard_state : member->opening.hard_states) {
+        by_slot[hard_state.slot].push_back(hard_state.bytes);
       }
     }
-    std::vector<StoredMarks> merged;
+    std::vector<StoredHardState> merged;
     for (auto& [slot, values] : by_slot) {
       values.resize(std::max(values.size(), members_.size()));
       std::ranges::sort(values);
@@ -319,7 +319,7 @@ class PoolStore final : public NodeStore {
                         .has_records = false,
                         .has_data = false,
                         .format = members_.front()->opening.format,
-                        .marks = merge_marks(),
+                        .hard_states = merge_hard_states(),
                         .syncs_writes = true};
     std::vector<PoolState> states;
     for (const std::unique_ptr<Member>& member : members_) {

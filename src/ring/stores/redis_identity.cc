@@ -114,7 +114,7 @@ void RedisIdentity::on_greeted(Replies replies) {
   append_command(commands, {"EVAL", kPermissionScript, "0", kNeededCommands});
   append_identity_reads(commands);
   append_command(commands, {"GET", kUnsettledKey});
-  append_command(commands, {"HGETALL", kMarksKey});
+  append_command(commands, {"HGETALL", kHardStatesKey});
   append_command(commands, {"HGETALL", kPendingKey});
   append_command(commands, {"EVAL", kDatabaseCountScript, "0", link_.data_db_text,
                             Decimal(databases_to_try(link_, replies)).text()});
@@ -197,7 +197,7 @@ void RedisIdentity::on_identified(Replies replies) {
   // Records whose data was flushed would pass for tombstones.
   const bool drops_records = (has_records || !link_.slots.empty()) && is_flushed;
   if (drops_records) {
-    opening_.marks.clear();
+    opening_.hard_states.clear();
     link_.slots.clear();
     pending_.clear();
   }
@@ -206,7 +206,7 @@ void RedisIdentity::on_identified(Replies replies) {
               .has_records = has_records && !is_flushed,
               .has_data = keys_ != 0,
               .format = format_in(info),
-              .marks = std::move(opening_.marks),
+              .hard_states = std::move(opening_.hard_states),
               .databases = database_limits_of(link_),
               .syncs_writes = syncs_writes_,
               // A restart erases a flush from the statistics, and only the missing keys show it.
@@ -222,16 +222,16 @@ void RedisIdentity::on_identified(Replies replies) {
 }
 
 bool RedisIdentity::read_log_keys(Replies& replies) {
-  opening_.marks.clear();
+  opening_.hard_states.clear();
   link_.slots.clear();
   pending_.clear();
   std::vector<std::string_view> words;
   bool is_sound = resp::split_words(replies.next(), words);
   for (std::size_t i = 0; is_sound && i + 1 < words.size(); i += 2) {
-    StoredMarks& marks = opening_.marks.emplace_back();
-    is_sound = base::read_number(words[i], marks.slot);
-    marks.bytes = words[i + 1];
-    link_.slots.insert(marks.slot);
+    StoredHardState& hard_state = opening_.hard_states.emplace_back();
+    is_sound = base::read_number(words[i], hard_state.slot);
+    hard_state.bytes = words[i + 1];
+    link_.slots.insert(hard_state.slot);
   }
   is_sound = is_sound && resp::split_words(replies.next(), words);
   for (std::size_t i = 1; is_sound && i < words.size(); i += 2) {

@@ -52,7 +52,7 @@ end
 return replies)";
 
 /// A hash from each slot, in decimal, to the marks of its log.
-inline constexpr std::string_view kMarksKey = "kvf:marks";
+inline constexpr std::string_view kHardStatesKey = "kvf:marks";
 /// A hash of the keys that scripts have written, and whose records are not yet up to date.
 inline constexpr std::string_view kPendingKey = "kvf:pending";
 

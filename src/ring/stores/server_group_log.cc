@@ -55,7 +55,7 @@ struct DividedWork {
       share.steps.push_back({share.batches[i], work.steps[i].version});
     }
     return {.slot = work.slot,
-            .marks = work.marks,
+            .hard_state = work.hard_state,
             .steps = share.steps,
             .is_forced = true,
             .has_other_ranges = work.has_other_ranges};
@@ -90,7 +90,7 @@ class DividedRequests : public DividedWork<LogExecuted> {
   }
 
   bool needs(std::size_t server) const noexcept {
-    return !work.marks.empty() || !shares[server].is_empty;
+    return !work.hard_state.empty() || !shares[server].is_empty;
   }
   static constexpr auto kRun = execute_in_ring_time;
 
@@ -322,9 +322,9 @@ void ServerGroup::execute(const LogWork& work, Done<LogExecuted> done) {
     return;
   }
   const auto divided = std::make_shared<DividedRequests>(layout_, work, write_ban());
-  if (!work.marks.empty() && !write_ban().empty()) {
+  if (!work.hard_state.empty() && !write_ban().empty()) {
     divided->outcome = StoreOutcome::Rejected;
-    divided->work.marks = {};
+    divided->work.hard_state = {};
   }
   run_divided(divided, std::move(done));
 }

@@ -206,8 +206,8 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
     } else if (has_unsent_) {
       send();
       return;
-    } else if (!work_.marks.empty()) {
-      store_.set_marks(work_);
+    } else if (!work_.hard_state.empty()) {
+      store_.set_hard_state(work_);
     }
     done_(pipeline_.is_lost() ? LogExecuted{} : execution_.take_result());
     if (holds_gate_) {
@@ -235,11 +235,11 @@ std::uint64_t TableStore::table_room_bytes() const noexcept {
   return table_bytes_max_ - std::min(table_bytes_max_, table_.bytes() + reserved_bytes_);
 }
 
-void TableStore::set_marks(const LogWork& work) {
-  if (work.marks.empty()) {
-    marks_.erase(work.slot);
+void TableStore::set_hard_state(const LogWork& work) {
+  if (work.hard_state.empty()) {
+    hard_states_.erase(work.slot);
   } else {
-    marks_[work.slot] = work.marks;
+    hard_states_[work.slot] = work.hard_state;
   }
 }
 
@@ -257,8 +257,8 @@ void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
   StringExecution execution(work, context_.options.is_redis, unix_ms(), room.admit(work, dialect_));
   execution.run_all(*items, [](const StringExecution::Cursor& /*at*/) { return true; });
   items->set_isolated(false);
-  if (!work.marks.empty()) {
-    set_marks(work);
+  if (!work.hard_state.empty()) {
+    set_hard_state(work);
   }
   answer_later(execution.take_result(), std::move(done));
 }
@@ -273,7 +273,7 @@ void TableStore::apply(const LogWork& work, Done<LogApplied> done) {
     LogApplied applied = application.run(*items);
     application.discard_missed(*items);
     items->set_isolated(false);
-    set_marks(work);
+    set_hard_state(work);
     answer_later(std::move(applied), std::move(done));
     return;
   }
@@ -302,7 +302,7 @@ LogApplied TableStore::on_applied(const LogWork& work, Replies replies) {
     pipeline.undo<Effect>(work);
     return {};
   }
-  set_marks(work);
+  set_hard_state(work);
   if (const auto& missed = application.missed_keys(); !missed.empty()) {
     pipeline.collect();
     application.discard_missed(pipeline);

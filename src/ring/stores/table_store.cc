@@ -424,10 +424,10 @@ std::size_t TableStore::append_unsettled_deletes(std::string& out) const {
 
 StoreOpening TableStore::finish_opening(bool has_data, std::string_view format, bool has_flash) {
   unsettled_keys_.clear();
-  std::vector<StoredMarks> marks;
-  marks.reserve(marks_.size());
-  for (const auto& [slot, bytes] : marks_) {
-    marks.push_back({slot, bytes});
+  std::vector<StoredHardState> hard_states;
+  hard_states.reserve(hard_states_.size());
+  for (const auto& [slot, bytes] : hard_states_) {
+    hard_states.push_back({slot, bytes});
   }
   return {.state = state_,
           .is_intact = is_intact_,
@@ -437,12 +437,12 @@ StoreOpening TableStore::finish_opening(bool has_data, std::string_view format, 
           .has_flash = has_flash,
           .is_volatile = true,
           .format = std::string(format),
-          .marks = std::move(marks)};
+          .hard_states = std::move(hard_states)};
 }
 
 void TableStore::on_emptied() noexcept {
   table_.clear();
-  marks_.clear();
+  hard_states_.clear();
   is_intact_ = false;
 }
 

@@ -134,7 +134,7 @@ class TableStore : public ServerStore {
   }
   /// The log's operations reserve nothing, so those of several ranges can together exceed the cap.
   std::uint64_t table_room_bytes() const noexcept;
-  void set_marks(const LogWork& work);
+  void set_hard_state(const LogWork& work);
   LogApplied on_applied(const LogWork& work, Replies replies);
 
   const StoreContext& context_;
@@ -145,7 +145,7 @@ class TableStore : public ServerStore {
   std::string state_;
   bool is_intact_ = false;
   std::vector<std::string> unsettled_keys_;
-  std::map<std::uint64_t, std::string> marks_;
+  std::map<std::uint64_t, std::string> hard_states_;
   ChannelGate gate_;
   std::size_t finished_groups_ = 0;  // The outstanding groups of answer_later().
   std::string commands_;

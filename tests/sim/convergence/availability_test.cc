@@ -21,8 +21,8 @@ using Barrier = Fabric::Barrier;
 /// fails the run.
 class Load {
  public:
-  Load(LogStage& stage, std::initializer_list<Seat> seats) : stage_(stage) {
-    for (const Seat seat : seats) {
+  Load(LogStage& stage, std::initializer_list<MemberIndex> seats) : stage_(stage) {
+    for (const MemberIndex seat : seats) {
       clients_[seat] = {};
     }
     run_for(Millis(100));
@@ -67,13 +67,13 @@ class Load {
   }
 
   LogStage& stage_;
-  std::map<Seat, Client> clients_;
+  std::map<MemberIndex, Client> clients_;
   base::Nanos longest_{0};
 };
 
 constexpr Millis kFaultTime{3'000};
 
-void block(LogStage& stage, Seat from, Seat to) {
+void block(LogStage& stage, MemberIndex from, MemberIndex to) {
   Fabric& fabric = stage.cluster.fabric();
   const std::size_t source = stage.node(from).address.machine;
   const std::size_t target = stage.node(to).address.machine;
@@ -82,12 +82,12 @@ void block(LogStage& stage, Seat from, Seat to) {
                           [=, &fabric] { fabric.unblock(Barrier::Packets, source, target); });
 }
 
-void inject(LogStage& stage, Fault fault, Seat seat) {
+void inject(LogStage& stage, Fault fault, MemberIndex seat) {
   stage.simulation.faults().inject(fault, stage.node(seat), kFaultTime);
 }
 
 /// Restarts a node as its service manager would, while the two others have clients.
-std::int64_t longest_wait_in_restart(LogStage& stage, Seat seat) {
+std::int64_t longest_wait_in_restart(LogStage& stage, MemberIndex seat) {
   Load load(stage, {(seat + 1) % 3, (seat + 2) % 3});
   Machine& machine = stage.node(seat);
   machine.engine()->drain();
@@ -130,7 +130,7 @@ TEST_P(LogAvailability, ClientsOfOtherNodesWaitAtMostASecondForAFailedLeader) {
 
 TEST_P(LogAvailability, ARollingRestartFailsNothingAndThePreferredReplicaLeadsAgain) {
   LogStage stage(GetParam(), real_layout());
-  for (Seat seat = 0; seat < 3; ++seat) {
+  for (MemberIndex seat = 0; seat < 3; ++seat) {
     EXPECT_LT(longest_wait_in_restart(stage, seat), LogTuning().election_timeout.count() / 2);
   }
   EXPECT_EQ(stage.finish(), "");
@@ -141,7 +141,7 @@ TEST_P(LogAvailability, ARollingUpgradeFailsNothingAndSwitchesToTheLog) {
   Layout layout = real_layout();
   layout.settings.protocol = 1;
   LogStage stage(GetParam(), layout);
-  for (Seat seat = 0; seat < 3; ++seat) {
+  for (MemberIndex seat = 0; seat < 3; ++seat) {
     EXPECT_EQ(stage.report(0).protocol, 1U);
     EXPECT_LE(longest_wait_in_restart(stage, seat), 1'000);
   }
@@ -153,7 +153,7 @@ TEST_P(LogAvailability, ARollingUpgradeFailsNothingAndGivesTheRingItsId) {
   Layout layout = real_layout();
   layout.settings.protocol = kLogProtocol;
   LogStage stage(GetParam(), layout);
-  for (Seat seat = 0; seat < 3; ++seat) {
+  for (MemberIndex seat = 0; seat < 3; ++seat) {
     EXPECT_EQ(stage.report(0).ring_id, "");
     EXPECT_LT(longest_wait_in_restart(stage, seat), LogTuning().election_timeout.count() / 2);
   }
@@ -175,7 +175,7 @@ TEST_P(LogAvailability, AnOperatorCanForceALogThatLacksWitnesses) {
 
 TEST_P(LogAvailability, AChangeOfMembersFailsNoRequest) {
   for (const Fault change : {Fault::Join, Fault::NewRack, Fault::Leave}) {
-    for (const Seat seat : {Seat{0}, Seat{1}}) {
+    for (const MemberIndex seat : {MemberIndex{0}, MemberIndex{1}}) {
       LogStage stage(GetParam(), real_layout());
       const std::string name =
           "change " + std::to_string(static_cast<int>(change)) + " at seat " + std::to_string(seat);
@@ -191,7 +191,7 @@ TEST_P(LogAvailability, AChangeOfMembersFailsNoRequest) {
 }
 
 TEST_P(LogAvailability, TwoRacksServeAfterTheLossOfEitherStore) {
-  for (const Seat seat : {Seat{0}, Seat{1}}) {
+  for (const MemberIndex seat : {MemberIndex{0}, MemberIndex{1}}) {
     LogStage stage(GetParam(), real_layout(2));
     stage.cluster.restart_store(stage.node(seat), {});
     stage.run_for(Millis(200));
@@ -203,7 +203,7 @@ TEST_P(LogAvailability, TwoRacksServeAfterTheLossOfEitherStore) {
 }
 
 TEST_P(LogAvailability, ANodeInAMinorityServesOverwritesAtDcOne) {
-  for (const Seat seat : {Seat{0}, Seat{1}}) {
+  for (const MemberIndex seat : {MemberIndex{0}, MemberIndex{1}}) {
     LogStage stage(GetParam(), real_layout());
     inject(stage, Fault::Isolation, seat);
     const base::SteadyTime end = stage.run.now() + kFaultTime;
@@ -218,7 +218,7 @@ TEST_P(LogAvailability, ANodeInAMinorityServesOverwritesAtDcOne) {
 }
 
 TEST_P(LogAvailability, OneOfTwoRacksServesUpdatesAtDcOne) {
-  for (const Seat seat : {Seat{0}, Seat{1}}) {
+  for (const MemberIndex seat : {MemberIndex{0}, MemberIndex{1}}) {
     LogStage stage(GetParam(), real_layout(2));
     stage.cluster.kill(stage.node(1 - seat));
     stage.run_for(Millis(50));

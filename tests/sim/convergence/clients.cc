@@ -5,7 +5,7 @@
 #include <ranges>
 #include <utility>
 
-#include "ring/engine/ranges/batch_errand.h"
+#include "ring/engine/ranges/pending_batch.h"
 #include "ring/model/codec.h"
 #include "tests/sim/convergence/describe.h"
 

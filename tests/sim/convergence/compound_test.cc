@@ -41,7 +41,7 @@ class CompoundRequests : public ::testing::TestWithParam<std::uint64_t> {
     EXPECT_EQ(transaction.outcome, OperationResult::Outcome::Done);
     return transaction.has_succeeded();
   }
-  const Request* block(Seat seat, Kind kind = Kind::Pop) {
+  const Request* block(MemberIndex seat, Kind kind = Kind::Pop) {
     const Request* const waiter =
         clients_.block(stage_.node(seat), {.kind = kind, .keys = {LogStage::key('a')}}, kLevel);
     stage_.run_for(Millis(50));

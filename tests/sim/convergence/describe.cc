@@ -4,7 +4,7 @@
 #include <array>
 #include <fmt/format.h>
 
-#include "ring/engine/ranges/courier.h"
+#include "ring/engine/ranges/log_transport.h"
 #include "ring/members/messages.h"
 #include "ring/model/codec.h"
 #include "ring/model/messages.h"
@@ -30,14 +30,14 @@ class Printer {
   }
   void put(const std::string& bytes) {
     Command command;
-    log::Marks marks;
+    log::HardState hard_state;
     if (std::ranges::all_of(bytes, [](char byte) { return byte >= ' ' && byte <= '~'; })) {
       text_ += "'" + bytes + "'";
     } else if (decode(bytes, command) && !command.keys.empty() &&
                command.keys.front().starts_with('{')) {
       text_ += "<" + describe(command) + ">";
-    } else if (decode(bytes, marks)) {
-      put(marks);
+    } else if (decode(bytes, hard_state)) {
+      put(hard_state);
     } else {
       text_ += "<bytes>";
     }

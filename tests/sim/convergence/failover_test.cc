@@ -21,23 +21,24 @@ class TwoDatacenters : public LogStage {
     cluster.ordering_datacenter.reset();
   }
 
-  bool fail_over(Seat seat, OperatorCommand::Kind kind = OperatorCommand::Kind::ForcedFailover) {
+  bool fail_over(MemberIndex seat,
+                 OperatorCommand::Kind kind = OperatorCommand::Kind::ForcedFailover) {
     return node(seat).engine()->command({kind, seat < 3 ? "dc0" : "dc1"}) &&
            await("the failover", [&] { return !report(seat).ordering.is_moving; });
   }
-  bool acknowledges(Seat seat) {
+  bool acknowledges(MemberIndex seat) {
     const Clients::Request& request = send(seat, Kind::Append);
     await("an answer", [&] { return request.outcome.has_value(); });
     return request.has_succeeded();
   }
   void split() {
-    for (Seat pair = 0; pair < 9; ++pair) {
+    for (MemberIndex pair = 0; pair < 9; ++pair) {
       simulation.faults().cut(node(pair / 3), node(3 + (pair % 3)), kOutage);
     }
     run_for(Millis(100));
   }
   void restart_first_datacenter() {
-    for (Seat seat = 0; seat < 3; ++seat) {
+    for (MemberIndex seat = 0; seat < 3; ++seat) {
       cluster.kill(node(seat));
     }
     simulation.start_all();
@@ -64,7 +65,7 @@ TEST_P(Failovers, APlannedOneFailsNoRequest) {
     stage.cluster.ordering_datacenter.reset();
     for (const std::string target : {"dc1", "dc0"}) {
       ASSERT_TRUE(stage.node(0).engine()->command({OperatorCommand::Kind::Failover, target}));
-      for (Seat turn = 0; turn < 60; ++turn) {
+      for (MemberIndex turn = 0; turn < 60; ++turn) {
         stage.ask(turn % (2 * racks), Kind::Append);
       }
       stage.simulation.await_serving();
@@ -90,11 +91,11 @@ TEST_P(Failovers, ARestartedDatacenterIsFenced) {
 TEST_P(Failovers, AFrozenDatacenterIsFenced) {
   TwoDatacenters stage(GetParam());
   stage.split();
-  for (Seat seat = 0; seat < 3; ++seat) {
+  for (MemberIndex seat = 0; seat < 3; ++seat) {
     stage.node(seat).process->loop().freeze();
   }
   ASSERT_TRUE(stage.fail_over(3));
-  for (Seat seat = 0; seat < 3; ++seat) {
+  for (MemberIndex seat = 0; seat < 3; ++seat) {
     stage.node(seat).process->loop().thaw();
   }
   EXPECT_FALSE(stage.acknowledges(0));
@@ -119,7 +120,7 @@ TEST_P(Failovers, ALeaseEndsBeforeTheOtherSideBegins) {
 TEST_P(Failovers, WithoutALeaseOnlyAWholeRestartNeedsTheOperator) {
   TwoDatacenters stage(GetParam());
   stage.split();
-  for (Seat seat = 0; seat < 3; ++seat) {
+  for (MemberIndex seat = 0; seat < 3; ++seat) {
     stage.cluster.kill(stage.node(seat));
     stage.cluster.start(stage.node(seat));
     stage.run_for(Millis(4'000));
@@ -133,7 +134,7 @@ TEST_P(Failovers, WithoutALeaseOnlyAWholeRestartNeedsTheOperator) {
 }
 
 TEST_P(Failovers, AForcedOneContinuesFromTheLatestReplica) {
-  for (Seat behind = 3; behind < 6; ++behind) {
+  for (MemberIndex behind = 3; behind < 6; ++behind) {
     TwoDatacenters stage(GetParam());
     stage.isolate(behind);
     stage.ask(0, Kind::Append, "ab", ring::Consistency::DcEachSafeQuorum);
@@ -155,7 +156,7 @@ TEST_P(Failovers, TheLaterWritesOfAnAbandonedDatacenterAreUndone) {
   stage.ask(0, Kind::Set, "b");
   stage.run_for(kOutage);
   ASSERT_TRUE(stage.simulation.await_serving());
-  for (Seat seat = 0; seat < 6; ++seat) {
+  for (MemberIndex seat = 0; seat < 6; ++seat) {
     EXPECT_TRUE(stage.stored(seat) == kept) << seat;
     EXPECT_FALSE(stage.stored(seat, 'b').is_present()) << seat;
   }

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "ring/engine/engine.h"
-#include "ring/engine/ranges/courier.h"
+#include "ring/engine/ranges/log_transport.h"
 #include "ring/model/environment.h"
 #include "tests/sim/convergence/event_loop.h"
 #include "tests/sim/convergence/run.h"

@@ -31,7 +31,7 @@ std::vector<std::string> copy_of(std::span<const std::string> texts) {
 }
 
 std::uint64_t hash_of(const LogWork& work) {
-  std::uint64_t hash = hash_bytes(work.marks);
+  std::uint64_t hash = hash_bytes(work.hard_state);
   for (const LogStep& step : work.steps) {
     hash = hash_bytes(step.bytes, hash + step.version.stamp.time);
   }
@@ -213,8 +213,8 @@ void FakeStore::try_to_open() {
       image.entries, [](const auto& entry) { return !entry.second.version.is_zero(); });
   opening.has_data = std::ranges::any_of(
       image.entries, [](const auto& entry) { return entry.second.is_present(); });
-  for (const auto& [slot, bytes] : image.marks) {
-    opening.marks.push_back({slot, bytes});
+  for (const auto& [slot, bytes] : image.hard_state) {
+    opening.hard_states.push_back({slot, bytes});
   }
   run_.trace(server_.name + (image.is_intact ? " opens its store" : " opens a changed store"));
   listener_->on_store_opened(std::move(opening));

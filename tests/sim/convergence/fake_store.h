@@ -22,7 +22,7 @@ namespace kvferry::convergence::sim {
 /// Everything that a snapshot contains.
 struct StoreImage {
   std::map<std::string, Entry> entries{};
-  std::map<std::uint64_t, std::string> marks{};  // By slot.
+  std::map<std::uint64_t, std::string> hard_state{};  // By slot.
   std::string state{};
   bool is_intact = false;
 };

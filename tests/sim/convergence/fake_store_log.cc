@@ -71,14 +71,14 @@ LogExecuted FakeStore::execute_now(const LogWork& work) {
       const bool is_refused = server_.is_full && std::ranges::any_of(parts, needs_memory);
       for (const LogRequest& request : parts) {
         KVF_CHECK(request.kind == LogRequest::Kind::Read ||
-                  (!step.version.is_zero() && !work.marks.empty()));
+                  (!step.version.is_zero() && !work.hard_state.empty()));
         execute_request(request, step.version, is_refused, executed);
       }
     }
     store_staged();
   }
-  if (!work.marks.empty()) {
-    server_.image.marks[work.slot] = work.marks;
+  if (!work.hard_state.empty()) {
+    server_.image.hard_state[work.slot] = work.hard_state;
   }
   return executed;
 }
@@ -109,9 +109,9 @@ void FakeStore::execute_request(const LogRequest& request, const Version& versio
 }
 
 LogApplied FakeStore::apply_now(const LogWork& work) {
-  if (work.marks.empty()) {
+  if (work.hard_state.empty()) {
     KVF_CHECK(work.steps.empty());
-    server_.image.marks.erase(work.slot);
+    server_.image.hard_state.erase(work.slot);
     return {.outcome = StoreOutcome::Done};
   }
   if (server_.is_full && changes_keys(work) && !(work.is_forced && server_.can_exceed_limit)) {
@@ -136,7 +136,7 @@ LogApplied FakeStore::apply_now(const LogWork& work) {
     }));
     store_staged();
   }
-  server_.image.marks[work.slot] = work.marks;
+  server_.image.hard_state[work.slot] = work.hard_state;
   return applied;
 }
 

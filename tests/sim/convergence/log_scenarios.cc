@@ -125,9 +125,9 @@ std::string run_forgotten_term(std::uint64_t seed, Safeguard removed) {
 }
 
 std::string run_forgotten_vote(std::uint64_t seed, Safeguard removed) {
-  constexpr Seat kCandidate = 1;
-  constexpr Seat kForgetful = 2;
-  constexpr Seat kLate = 4;
+  constexpr MemberIndex kCandidate = 1;
+  constexpr MemberIndex kForgetful = 2;
+  constexpr MemberIndex kLate = 4;
   LogStage stage(seed, patient_layout(removed, 5));
   stage.only_candidate = kCandidate;
   bool is_late = true;
@@ -182,7 +182,7 @@ std::string run_missed_effect(std::uint64_t seed, Safeguard removed) {
 }
 
 std::string run_unordered_overwrite(std::uint64_t seed, Safeguard removed) {
-  constexpr Seat kRemote = 3;
+  constexpr MemberIndex kRemote = 3;
   Layout layout = real_layout(3, 1);
   layout.settings.removed_for_test = removed;
   LogStage stage(seed, layout);

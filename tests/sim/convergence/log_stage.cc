@@ -31,14 +31,14 @@ LogStage::LogStage(std::uint64_t seed, const Layout& layout)
     std::rotate(seats_.begin(), std::ranges::find(seats_, leader),
                 seats_.begin() + std::ssize(layout.datacenters.front()));
   }
-  for (Seat seat = 0; seat < seats_.size(); ++seat) {
+  for (MemberIndex seat = 0; seat < seats_.size(); ++seat) {
     ask(seat, Command::Kind::Append, "d");
   }
   run_for(base::Millis(20));
 }
 
-Seat LogStage::seat_of(NodeId id) const {
-  return static_cast<Seat>(std::ranges::find(seats_, id, &Machine::id) - seats_.begin());
+MemberIndex LogStage::seat_of(NodeId id) const {
+  return static_cast<MemberIndex>(std::ranges::find(seats_, id, &Machine::id) - seats_.begin());
 }
 
 void LogStage::on_message(Transmission& message) {
@@ -61,33 +61,33 @@ bool LogStage::await(const std::string& what, const std::function<bool()>& is_re
   return simulation.await(what, is_reached, base::Millis(1));
 }
 
-void LogStage::isolate(Seat seat) {
-  for (Seat other = 0; other < seats_.size(); ++other) {
+void LogStage::isolate(MemberIndex seat) {
+  for (MemberIndex other = 0; other < seats_.size(); ++other) {
     cut(seat, other);
   }
 }
 
-void LogStage::rejoin(Seat seat) {
-  for (Seat other = 0; other < seats_.size(); ++other) {
+void LogStage::rejoin(MemberIndex seat) {
+  for (MemberIndex other = 0; other < seats_.size(); ++other) {
     heal(seat, other);
   }
 }
 
-void LogStage::forge(Seat from, Seat to, const log::Message& message) {
+void LogStage::forge(MemberIndex from, MemberIndex to, const log::Message& message) {
   std::string payload =
       encode(LogHeader{.sender = node(from).id, .receiver = node(to).id, .ballot = ballot_});
   log::append_message(payload, message);
   node(to).engine()->on_post(payload);
 }
 
-void LogStage::elect(Seat seat) {
+void LogStage::elect(MemberIndex seat) {
   only_candidate = seat;
   const std::uint64_t won = report(seat).counters.elections_won;
   await("the election of " + node(seat).node.name,
         [&] { return report(seat).counters.elections_won > won; });
 }
 
-const Clients::Request& LogStage::send(Seat seat, Command::Kind kind, std::string_view keys,
+const Clients::Request& LogStage::send(MemberIndex seat, Command::Kind kind, std::string_view keys,
                                        ring::Consistency level) {
   Command command{.kind = kind};
   for (const char name : keys) {
@@ -96,7 +96,7 @@ const Clients::Request& LogStage::send(Seat seat, Command::Kind kind, std::strin
   return *simulation.clients().send_batch(node(seat), {command}, level).at(0);
 }
 
-const Clients::Request& LogStage::ask(Seat seat, Command::Kind kind, std::string_view keys,
+const Clients::Request& LogStage::ask(MemberIndex seat, Command::Kind kind, std::string_view keys,
                                       ring::Consistency level) {
   const Clients::Request& request = send(seat, kind, keys, level);
   await("an answer", [&] { return request.outcome.has_value(); });

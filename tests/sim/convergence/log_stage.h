@@ -15,12 +15,12 @@
 
 namespace kvferry::convergence::sim {
 
-using log::Seat;
+using log::MemberIndex;
 
 /// A log message with its first sender and its final receiver.
 struct Sent {
-  Seat from = 0;
-  Seat to = 0;
+  MemberIndex from = 0;
+  MemberIndex to = 0;
   const log::Message& message;
 
   template <typename Body>
@@ -42,29 +42,29 @@ class LogStage {
   LogStage(std::uint64_t seed, const Layout& layout);
 
   static std::string key(char name) { return std::string("{0}") + name; }
-  Machine& node(Seat seat) { return *seats_.at(seat); }
-  Report report(Seat seat) { return node(seat).engine()->report(); }
-  Entry stored(Seat seat, char name = 'a') {
+  Machine& node(MemberIndex seat) { return *seats_.at(seat); }
+  Report report(MemberIndex seat) { return node(seat).engine()->report(); }
+  Entry stored(MemberIndex seat, char name = 'a') {
     return node(seat).server.find(key(name), run.unix_ms());
   }
   void run_for(base::Millis time) { run.world().run_for(time); }
   bool await(const std::string& what, const std::function<bool()>& is_reached);
 
   /// These concern only log messages, on any route.
-  void cut(Seat one, Seat other) { cuts_.emplace(std::minmax(one, other)); }
-  void heal(Seat one, Seat other) { cuts_.erase(std::minmax(one, other)); }
-  void isolate(Seat seat);
-  void rejoin(Seat seat);
+  void cut(MemberIndex one, MemberIndex other) { cuts_.emplace(std::minmax(one, other)); }
+  void heal(MemberIndex one, MemberIndex other) { cuts_.erase(std::minmax(one, other)); }
+  void isolate(MemberIndex seat);
+  void rejoin(MemberIndex seat);
   /// Delivers a message that `from` has not sent.
-  void forge(Seat from, Seat to, const log::Message& message);
+  void forge(MemberIndex from, MemberIndex to, const log::Message& message);
   /// From now on only this seat can ask for votes. The function returns when it leads.
-  void elect(Seat seat);
+  void elect(MemberIndex seat);
 
   /// Each character of `keys` names one.
-  const Clients::Request& send(Seat seat, Command::Kind kind, std::string_view keys = "a",
+  const Clients::Request& send(MemberIndex seat, Command::Kind kind, std::string_view keys = "a",
                                ring::Consistency level = ring::Consistency::DcQuorum);
   /// Returns when the request has succeeded, and otherwise fails the run.
-  const Clients::Request& ask(Seat seat, Command::Kind kind, std::string_view keys = "a",
+  const Clients::Request& ask(MemberIndex seat, Command::Kind kind, std::string_view keys = "a",
                               ring::Consistency level = ring::Consistency::DcQuorum);
   /// Ends the faults, lets the ring settle, and returns the first violation of an invariant.
   std::string finish();
@@ -75,14 +75,14 @@ class LogStage {
   Cluster& cluster;
   std::function<bool(const Sent&)> drops;
   std::function<void(Transmission&)> hook;  // Sees every message, unless it is empty.
-  std::optional<Seat> only_candidate;
+  std::optional<MemberIndex> only_candidate;
 
  private:
-  Seat seat_of(NodeId id) const;
+  MemberIndex seat_of(NodeId id) const;
   void on_message(Transmission& message);
 
   std::vector<Machine*> seats_;
-  std::set<std::pair<Seat, Seat>> cuts_;
+  std::set<std::pair<MemberIndex, MemberIndex>> cuts_;
   Stamp ballot_;  // That of the latest log.
 };
 

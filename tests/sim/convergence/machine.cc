@@ -26,17 +26,17 @@ bool Machine::is_whole() const {
   if (!state || state->complete.empty() || !state->complete.contains(state->owned)) {
     return false;
   }
-  std::vector<StoredMarks> marks;
-  for (const auto& [slot, bytes] : server.image.marks) {
-    marks.push_back({slot, bytes});
+  std::vector<StoredHardState> hard_states;
+  for (const auto& [slot, bytes] : server.image.hard_state) {
+    hard_states.push_back({slot, bytes});
   }
-  load_marks(state->log, marks);
+  load_hard_states(state->log, hard_states);
   PlaceSet witnessed;
   for (const Tenure& tenure : state->log.tenures) {
     // One of two voters confirms reads while it copies, so it may lack what they have shown.
     const auto worst =
         tenure.charter.voters.size() > 2 ? log::Standing::Copying : log::Standing::Current;
-    if (parse_marks(tenure.marks).standing <= worst) {
+    if (parse_hard_state(tenure.hard_state).standing <= worst) {
       witnessed.add(tenure.places);
     }
   }

@@ -26,7 +26,8 @@ void give_foreign_store(MemberStage& stage, Machine& machine, ForeignRing foreig
   stage.cluster.start(machine);
 }
 
-/// Seat 0 decides on a new member with the vote of seat 1, and is cut off before it can say so.
+/// MemberIndex 0 decides on a new member with the vote of seat 1, and is cut off before it can say
+/// so.
 void decide_in_silence(MemberStage& stage, const Machine& newcomer) {
   stage.set_cut(stage.node(0), stage.node(2), true);
   stage.run_for(Millis(100));
@@ -64,13 +65,13 @@ void MemberStage::count_as_member(Machine& newcomer, Machine* predecessor) {
   }
 }
 
-base::Result<void> MemberStage::add(Seat seat, const Machine& newcomer, bool is_forced) {
+base::Result<void> MemberStage::add(MemberIndex seat, const Machine& newcomer, bool is_forced) {
   return node(seat).engine()->command(
       {.kind = is_forced ? OperatorCommand::Kind::ForcedAdd : OperatorCommand::Kind::Add,
        .seed = newcomer.node});
 }
 
-base::Result<void> MemberStage::remove(Seat seat, const Machine& member, bool is_forced) {
+base::Result<void> MemberStage::remove(MemberIndex seat, const Machine& member, bool is_forced) {
   return node(seat).engine()->command(
       {.kind = is_forced ? OperatorCommand::Kind::ForcedRemove : OperatorCommand::Kind::Remove,
        .node = name_of(entry_of(member.node))});
@@ -126,7 +127,7 @@ std::string run_request_on_foreign_store(std::uint64_t seed, Safeguard removed) 
 std::string run_empty_node_between_rings(std::uint64_t seed, Safeguard removed) {
   MemberStage stage(seed, 5, removed);
   const std::string id = stage.report(0).ring_id;
-  for (Seat seat = 0; seat < 3; ++seat) {
+  for (MemberIndex seat = 0; seat < 3; ++seat) {
     stage.set_cut(stage.node(3), stage.node(seat), true);
   }
   give_foreign_store(stage, stage.node(3), {.had_same_hosts = true});

@@ -21,8 +21,8 @@ class MemberStage : public LogStage {
   Machine& start_newcomer(const Machine* like = nullptr);
   /// Makes the checks count `newcomer`, and no longer `predecessor`.
   void count_as_member(Machine& newcomer, Machine* predecessor = nullptr);
-  base::Result<void> add(Seat seat, const Machine& newcomer, bool is_forced = false);
-  base::Result<void> remove(Seat seat, const Machine& member, bool is_forced = false);
+  base::Result<void> add(MemberIndex seat, const Machine& newcomer, bool is_forced = false);
+  base::Result<void> remove(MemberIndex seat, const Machine& member, bool is_forced = false);
   /// Makes the two machines refuse each other's connections, or accept them again.
   void set_cut(const Machine& one, const Machine& other, bool is_cut);
   bool acknowledges(Machine& machine, ring::Consistency level = ring::Consistency::DcQuorum);

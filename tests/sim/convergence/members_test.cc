@@ -31,7 +31,7 @@ std::string refusal_of(const base::Result<void>& result) {
   return result ? "" : result.error().text();
 }
 
-void kill_and_wait(MemberStage& stage, Seat seat) {
+void kill_and_wait(MemberStage& stage, MemberIndex seat) {
   stage.cluster.kill(stage.node(seat));
   stage.node(seat).may_start = false;
   stage.run_for(Seconds(1));
@@ -73,7 +73,7 @@ TEST_P(ListOfMembers, ALostMajorityIsReplacedOnlyByForceOrByNewSeeds) {
     MemberStage stage(GetParam());
     kill_and_wait(stage, 1);
     kill_and_wait(stage, 2);
-    for (const Seat seat : {1U, 2U}) {
+    for (const MemberIndex seat : {1U, 2U}) {
       Machine& successor = stage.start_newcomer(&stage.node(seat));
       stage.count_as_member(successor, &stage.node(seat));
       stage.node(seat).is_listed = false;
@@ -181,7 +181,7 @@ TEST_P(ListOfMembers, EveryMemberNamesAForeignStoreAndAdvisesNoForce) {
   stage.cluster.restart_store(stage.node(1), {});
   stage.run_for(Seconds(3));
   EXPECT_EQ(stage.report(2).condition, Condition::Foreign);
-  for (Seat seat = 0; seat < 3; ++seat) {
+  for (MemberIndex seat = 0; seat < 3; ++seat) {
     EXPECT_THAT(stage.report(seat).blocked_by,
                 HasSubstr(stage.node(2).node.name + " has the store of another ring"));
     EXPECT_THAT(stage.report(seat).blocked_by, Not(HasSubstr("force")));

@@ -312,7 +312,7 @@ TEST_P(ConvergenceScript, OnlyOverwritesThatCrossEachOtherCountAsConflicts) {
 TEST_P(ConvergenceScript, ALoggedWriteThatAnUnorderedOneOvertakesCountsAsAConflict) {
   LogStage stage(GetParam(), real_layout(1, 1));
   const auto write_in_both_datacenters = [&] {
-    for (const Seat seat : {0U, 1U}) {
+    for (const MemberIndex seat : {0U, 1U}) {
       stage.ask(seat, Kind::Set);
       stage.run_for(Millis(300));
     }

@@ -43,18 +43,19 @@ void RangeExport::fail(std::string reason) {
   backlog_bytes_ = 0;
 }
 
-const log::Marks* RangeExport::check_replica() {
+const log::HardState* RangeExport::check_replica() {
   const RangeReplica* const replica = node_.logs.find(ballot_);
   if (!node_.state.is_current(generation_) || replica == nullptr || !replica->is_running()) {
     fail("its store has failed, or the range has begun a new log");
     return nullptr;
   }
-  const log::Marks& marks = replica->log().marks();
-  if (marks.standing != log::Standing::Current ||
-      (has_position_ && (marks.position < position_ || !marks.lineage.contains(position_)))) {
+  const log::HardState& hard_state = replica->log().hard_state();
+  if (hard_state.standing != log::Standing::Current ||
+      (has_position_ &&
+       (hard_state.position < position_ || !hard_state.lineage.contains(position_)))) {
     fail("it has had to copy keys from the leader");
   }
-  return error_.empty() ? &marks : nullptr;
+  return error_.empty() ? &hard_state : nullptr;
 }
 
 void RangeExport::serve(std::uint64_t page, Respond<ExportReply> respond) {
@@ -76,13 +77,13 @@ void RangeExport::start() {
       fail("it cannot catch up with a leader of the range");
     }
     // Inside the turnstile no work of the log is under way, so the data matches the marks.
-    node_.turnstile.enter(Turnstile::Side::Keys, [this, self] {
-      if (const log::Marks* const marks = check_replica()) {
-        position_ = marks->position;
-        time_ = marks->time;
+    node_.side_lock.enter(SideLock::Side::Keys, [this, self] {
+      if (const log::HardState* const hard_state = check_replica()) {
+        position_ = hard_state->position;
+        time_ = hard_state->time;
         has_position_ = true;
       }
-      node_.turnstile.leave();
+      node_.side_lock.leave();
       walk();
     });
   });

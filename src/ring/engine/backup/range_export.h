@@ -49,7 +49,7 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
 
   bool is_walking() const noexcept { return has_position_ && error_.empty(); }
   /// Returns the replica's marks if its data still continues the position, and otherwise fails.
-  const log::Marks* check_replica();
+  const log::HardState* check_replica();
   void start();
   void walk();
   void list_segments();

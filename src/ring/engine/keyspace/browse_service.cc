@@ -15,7 +15,7 @@ namespace {
 constexpr base::Millis kCatchUpPollInterval{1};
 
 /// Waits until this node has applied all that a log had committed when the wait began.
-class LogWait final : public log::Errand, public std::enable_shared_from_this<LogWait> {
+class LogWait final : public log::PendingSubmission, public std::enable_shared_from_this<LogWait> {
  public:
   LogWait(Node& node, const LogRange& range, StepDone done)
       : node_(node),
@@ -45,10 +45,10 @@ class LogWait final : public log::Errand, public std::enable_shared_from_this<Lo
 
   void await(const log::Position& wanted) {
     const RangeReplica* const replica = node_.logs.find(ballot_);
-    if (replica == nullptr || replica->log().marks().standing != log::Standing::Current ||
+    if (replica == nullptr || replica->log().hard_state().standing != log::Standing::Current ||
         is_late()) {
       done_(false);
-    } else if (replica->log().marks().position >= wanted) {
+    } else if (replica->log().hard_state().position >= wanted) {
       done_(true);
     } else {
       node_.environment.after(kCatchUpPollInterval,

@@ -11,7 +11,7 @@
 #include "ring/engine/join.h"
 #include "ring/engine/keyspace/walk_plan.h"
 #include "ring/engine/node.h"
-#include "ring/engine/ranges/batch_errand.h"
+#include "ring/engine/ranges/pending_batch.h"
 #include "ring/engine/requests/client_request.h"
 
 namespace kvferry::convergence {

@@ -26,7 +26,7 @@ void Applier::forget_fetched() {
 
 ReplayRules Applier::rules() const {
   return {.ballot = ballot_,
-          .term = work_->marks.term,
+          .term = work_->hard_state.term,
           .soon = node_.clock.unix_ms() + kExpiryMargin.count()};
 }
 
@@ -88,7 +88,7 @@ void Applier::on_inspected(const Inspection& found) {
     finish(Outcome::Rejected);
     return;
   }
-  const LogCopy order{.is_exact = true, .origin = origin_of(ballot_, work_->marks.term)};
+  const LogCopy order{.is_exact = true, .origin = origin_of(ballot_, work_->hard_state.term)};
   FactsByKey facts;
   std::vector<Record> replaced;
   for (std::size_t i = 0; i < doubtful_.size(); ++i) {
@@ -128,7 +128,7 @@ void Applier::put_off(bool is_patient) {
 
 void Applier::fetch(const std::set<std::string>& keys) {
   Fetch request{.format = node_.state.opening().format,
-                .leader = LeaderTerm{ballot_, work_->marks.term}};
+                .leader = LeaderTerm{ballot_, work_->hard_state.term}};
   for (auto key = keys.begin(); key != keys.end() && request.wanted.size() < kRepairBatchMax;
        ++key) {
     request.wanted.push_back({.key = *key});
@@ -191,23 +191,26 @@ void Applier::apply_effects() {
 }
 
 void Applier::store(bool is_exact, Next next) {
-  marks_ = work_->marks;
-  marks_.standing = is_exact ? marks_.standing : std::max(marks_.standing, log::Standing::Copying);
-  work_->advance(marks_);
-  marks_bytes_.clear();
-  Encoder(marks_bytes_).put(marks_);
-  node_.store.apply(
-      {.slot = slot_, .marks = marks_bytes_, .steps = steps_, .is_forced = is_forced_ || !is_exact},
-      [this, self = share(), next](LogApplied&& applied) {
-        if (applied.outcome == StoreOutcome::Done) {
-          note_versions(applied);
-        } else if (applied.outcome == StoreOutcome::Rejected) {
-          node_.replica.note_full();
-        }
-        const bool is_done =
-            applied.outcome == StoreOutcome::Done && node_.state.is_current(generation_);
-        is_done ? (this->*next)(applied) : on_rejected();
-      });
+  hard_state_ = work_->hard_state;
+  hard_state_.standing =
+      is_exact ? hard_state_.standing : std::max(hard_state_.standing, log::Standing::Copying);
+  work_->advance(hard_state_);
+  hard_state_bytes_.clear();
+  Encoder(hard_state_bytes_).put(hard_state_);
+  node_.store.apply({.slot = slot_,
+                     .hard_state = hard_state_bytes_,
+                     .steps = steps_,
+                     .is_forced = is_forced_ || !is_exact},
+                    [this, self = share(), next](LogApplied&& applied) {
+                      if (applied.outcome == StoreOutcome::Done) {
+                        note_versions(applied);
+                      } else if (applied.outcome == StoreOutcome::Rejected) {
+                        node_.replica.note_full();
+                      }
+                      const bool is_done = applied.outcome == StoreOutcome::Done &&
+                                           node_.state.is_current(generation_);
+                      is_done ? (this->*next)(applied) : on_rejected();
+                    });
 }
 
 /// Replicas purge a tombstone at different times, so only the store knows whether it had one. A

@@ -49,7 +49,7 @@ class Applier {
   };
 
   std::shared_ptr<Applier> share() { return {owner_.lock(), this}; }
-  bool is_current() const { return work_->marks.standing == log::Standing::Current; }
+  bool is_current() const { return work_->hard_state.standing == log::Standing::Current; }
   ReplayRules rules() const;
   void find_doubtful_keys();
   void on_inspected(const Inspection& found);
@@ -83,8 +83,8 @@ class Applier {
   std::vector<std::pair<Record, Item>> installs_;  // With the local version.
   ReplayPlan plan_;
   std::vector<LogStep> steps_;
-  log::Marks marks_;
-  std::string marks_bytes_;
+  log::HardState hard_state_;
+  std::string hard_state_bytes_;
   Effect effect_;
 
   std::map<std::string, FetchedKey> fetched_;

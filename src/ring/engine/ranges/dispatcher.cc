@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "ring/engine/node.h"
-#include "ring/engine/ranges/batch_errand.h"
+#include "ring/engine/ranges/pending_batch.h"
 #include "ring/engine/requests/overwrite_path.h"
 #include "ring/engine/requests/read_path.h"
 #include "ring/model/compound.h"
@@ -41,7 +41,7 @@ Route::Route(Node& node, const LogRange& range, const Stamp& ballot_in)
 
 void Route::send(NodeId to, const log::Message& message) {
   if (!ballot.is_zero()) {
-    node_.courier.send(ballot, to, message);
+    node_.transport.send(ballot, to, message);
   }
 }
 
@@ -83,7 +83,7 @@ void Dispatcher::submit(RequestBatch batch, BatchHandler done) {
   if (batch.is_compound && decode_attempt(batch.requests, request, attempt)) {
     waits_.start(attempt.ticket, std::move(batch), std::move(done));
   } else {
-    start_errand(node_, std::move(batch), std::move(done));
+    start_batch(node_, std::move(batch), std::move(done));
   }
 }
 
@@ -136,7 +136,7 @@ Route& Dispatcher::route_of(const LogRange& range) {
 void Dispatcher::touch(Route& route) {
   if (!std::exchange(route.is_touched, true)) {
     touched_.push_back(&route);
-    node_.courier.wake();
+    node_.transport.wake();
   }
 }
 

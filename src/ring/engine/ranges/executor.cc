@@ -131,7 +131,7 @@ std::string Executor::fold(std::string_view requests, std::string_view replies) 
 void Executor::execute(base::Callback<void()> done) {
   log::Work& work = *work_;
   node_.clock.observe({.time = node_.records.latest_unordered()});
-  std::uint64_t time = work.marks.time;
+  std::uint64_t time = work.hard_state.time;
   steps_.clear();
   for (auto& [submission, entry] : work.jobs) {
     const std::string& requests = submission.is_compound
@@ -141,14 +141,14 @@ void Executor::execute(base::Callback<void()> done) {
     steps_.push_back({requests, submission.is_read ? Version{} : version_of(ballot_, entry)});
   }
   node_.clock.observe({.time = time});
-  marks_bytes_.clear();
-  if (work.saves_marks) {
-    marks_ = work.marks;
-    work.advance(marks_);
-    Encoder(marks_bytes_).put(marks_);
+  hard_state_bytes_.clear();
+  if (work.saves_hard_state) {
+    hard_state_ = work.hard_state;
+    work.advance(hard_state_);
+    Encoder(hard_state_bytes_).put(hard_state_);
   }
   node_.store.execute({.slot = slot_,
-                       .marks = marks_bytes_,
+                       .hard_state = hard_state_bytes_,
                        .steps = steps_,
                        .is_forced = is_forced_,
                        .has_other_ranges = node_.layout().ranges().size() > 1},

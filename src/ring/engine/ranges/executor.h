@@ -55,8 +55,8 @@ class Executor {
   std::vector<KeyState> states_;      // Of `watched_`.
   std::deque<std::string> flattened_;
   std::vector<LogStep> steps_;
-  log::Marks marks_;
-  std::string marks_bytes_;
+  log::HardState hard_state_;
+  std::string hard_state_bytes_;
   Effect effect_;
 };
 

@@ -45,8 +45,8 @@ class PiecePlanner {
     for (const auto& [node, reply] : census.replies) {
       for (const Tenure& tenure : reply.tenures) {
         if (tenure.places.overlaps(piece)) {
-          const log::Marks marks = parse_marks(tenure.marks);
-          claims_[node] = {{tenure.charter.ballot, marks.position}, marks.standing};
+          const log::HardState hard_state = parse_hard_state(tenure.hard_state);
+          claims_[node] = {{tenure.charter.ballot, hard_state.position}, hard_state.standing};
           charters_[tenure.charter.ballot] = &tenure.charter;
         }
       }

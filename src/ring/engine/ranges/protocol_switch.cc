@@ -40,7 +40,7 @@ void ProtocolSwitch::extend(NodeId receiver, Status& status) const {
   if (const Peer* const peer = node_.peers.find(receiver); peer != nullptr && peer->offers_logs) {
     status.log = {.can_switch = could_switch_,
                   .latest_unordered = node_.records.latest_unordered(),
-                  .unreached = node_.courier.unreached(),
+                  .unreached = node_.transport.unreached(),
                   .ranges = node_.logs.statuses(),
                   .databases = node_.state.opening().databases,
                   .incarnations_hash = node_.peers.incarnations_hash(),

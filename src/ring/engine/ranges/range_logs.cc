@@ -13,12 +13,12 @@ namespace {
 
 /// Passing the other side first lets the last write of an abandoned replica end.
 void remove_slot(Node& node, std::uint64_t slot) {
-  node.turnstile.enter(Turnstile::Side::Keys, [&node, slot] {
-    node.turnstile.enter(Turnstile::Side::Logs, [&node, slot] {
+  node.side_lock.enter(SideLock::Side::Keys, [&node, slot] {
+    node.side_lock.enter(SideLock::Side::Logs, [&node, slot] {
       node.store.apply({.slot = slot},
-                       [&node](LogApplied&& /*applied*/) { node.turnstile.leave(); });
+                       [&node](LogApplied&& /*applied*/) { node.side_lock.leave(); });
     });
-    node.turnstile.leave();
+    node.side_lock.leave();
   });
 }
 
@@ -62,13 +62,13 @@ RangeReplica* RangeLogs::find(const Stamp& ballot) const {
   return found != replicas_.end() && found->second->is_running() ? found->second.get() : nullptr;
 }
 
-void RangeLogs::on_store_opened(std::span<const StoredMarks> marks) {
-  load_marks(node_.state.edit().log, marks);
-  for (const StoredMarks& stored : marks) {
+void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states) {
+  load_hard_states(node_.state.edit().log, hard_states);
+  for (const StoredHardState& stored : hard_states) {
     slots_.insert(stored.slot);
   }
   for (const Tenure& tenure : state().tenures) {
-    node_.clock.observe({.time = parse_marks(tenure.marks).time});
+    node_.clock.observe({.time = parse_hard_state(tenure.hard_state).time});
   }
   node_.clock.observe(fence_at(state(), node_.state.get().owned));
 }
@@ -186,7 +186,7 @@ bool RangeLogs::end_replicas(const PlaceSet& places, const Stamp& ballot) {
         have_ended = false;
         continue;
       }
-      edit().tenures[i].marks = encode(replica->second->log().marks());
+      edit().tenures[i].hard_state = encode(replica->second->log().hard_state());
       replicas_.erase(replica);
     }
     edit().tenures[i].slot = 0;
@@ -305,10 +305,10 @@ void RangeLogs::answer_surveys() {
   }
 }
 
-log::Marks RangeLogs::marks_of(const Tenure& tenure) const {
+log::HardState RangeLogs::hard_state_of(const Tenure& tenure) const {
   const auto replica = replicas_.find(tenure.charter.ballot);
   const bool is_live = replica != replicas_.end() && generation_ == node_.state.generation();
-  return is_live ? replica->second->log().marks() : parse_marks(tenure.marks);
+  return is_live ? replica->second->log().hard_state() : parse_hard_state(tenure.hard_state);
 }
 
 SurveyReply RangeLogs::describe(const Survey& request) const {
@@ -318,7 +318,7 @@ SurveyReply RangeLogs::describe(const Survey& request) const {
                     .is_busy = request.ring_hash != layout()->hash};
   for (const Tenure& tenure : state().tenures) {
     if (tenure.places.overlaps(request.places)) {
-      reply.tenures.emplace_back(tenure).marks = encode(marks_of(tenure));
+      reply.tenures.emplace_back(tenure).hard_state = encode(hard_state_of(tenure));
       const RangeReplica* const replica = find(tenure.charter.ballot);
       reply.is_leader = reply.is_leader || (replica != nullptr && replica->log().is_leader());
       reply.is_busy = reply.is_busy || (replica != nullptr && replica->log().is_busy());
@@ -361,7 +361,7 @@ bool RangeLogs::admits(std::string_view key, RepairCause cause, bool is_recovery
   }
   RangeReplica* const replica = find(tenure->charter.ballot);
   if (replica == nullptr) {
-    return marks_of(*tenure).standing != log::Standing::Current;
+    return hard_state_of(*tenure).standing != log::Standing::Current;
   }
   // Without a leader, a request that needs no log cannot wait for the entry. Its next attempt gets
   // it.
@@ -383,7 +383,7 @@ RangeStatus RangeLogs::compose_status(const LogRange& range) const {
     if (!tenure.places.overlaps(range.range->places)) {
       continue;
     }
-    if (marks_of(tenure).standing == log::Standing::Current) {
+    if (hard_state_of(tenure).standing == log::Standing::Current) {
       current.add(tenure.places);
     }
     const RangeReplica* const replica = find(tenure.charter.ballot);
@@ -392,7 +392,7 @@ RangeStatus RangeLogs::compose_status(const LogRange& range) const {
     if (replica != nullptr && tenure.charter.shape == range.shape) {
       status.charter = tenure.charter;
       status.leader = replica->log().news().leader;
-      status.term = replica->log().marks().term;
+      status.term = replica->log().hard_state().term;
     }
   }
   status.is_current = current.contains(range.range->places);

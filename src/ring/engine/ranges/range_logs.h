@@ -33,7 +33,7 @@ class RangeLogs {
   void tick();
   /// Steps the replicas to which something has happened.
   void pump();
-  void on_store_opened(std::span<const StoredMarks> marks);
+  void on_store_opened(std::span<const StoredHardState> hard_states);
   void on_node_down(NodeId id);
   /// Lets the requests that are blocked on `key` try again, because it has changed outside a log.
   void on_unordered_write(std::string_view key);
@@ -78,7 +78,7 @@ class RangeLogs {
   void start_replicas();
   void answer_surveys();
   SurveyReply describe(const Survey& request) const;
-  log::Marks marks_of(const Tenure& tenure) const;
+  log::HardState hard_state_of(const Tenure& tenure) const;
   RangeStatus compose_status(const LogRange& range) const;
 
   Node& node_;

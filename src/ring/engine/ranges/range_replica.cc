@@ -33,7 +33,7 @@ RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& ran
       log_({.group = range.group,
             .self = range.group.find(node.self()).value_or(0),
             .tuning = tuning,
-            .marks = parse_marks(tenure.marks),
+            .hard_state = parse_hard_state(tenure.hard_state),
             .seed = node.environment.random()},
            *this, *this, node.counters, node.environment.now()),
       applier_(node, charter_.ballot, slot_,
@@ -66,13 +66,13 @@ void RangeReplica::stop() {
 
 void RangeReplica::send(NodeId to, const log::Message& message) {
   if (is_running()) {
-    node_.courier.send(charter_.ballot, to, message);
+    node_.transport.send(charter_.ballot, to, message);
   }
 }
 
 void RangeReplica::touch() {
   is_touched_ = true;
-  node_.courier.wake();
+  node_.transport.wake();
 }
 
 void RangeReplica::on_message(NodeId from, log::Message message) {
@@ -116,10 +116,10 @@ void RangeReplica::step() {
       self->touch();
     });
   }
-  const std::pair state(log_.news().leader, log_.marks().standing);
+  const std::pair state(log_.news().leader, log_.hard_state().standing);
   if (state.first == node_.self() && announced_.first != state.first) {
     node_.log(base::LogLevel::Info, "this node now leads a range",
-              {{"range", name_of(places_)}, {"term", std::to_string(log_.marks().term)}});
+              {{"range", name_of(places_)}, {"term", std::to_string(log_.hard_state().term)}});
   }
   if (std::exchange(announced_, state) != state) {
     node_.wake();
@@ -155,11 +155,11 @@ void RangeReplica::review() {
 }
 
 void RangeReplica::begin(log::Work& work) {
-  if (!work.saves_marks) {
+  if (!work.saves_hard_state) {
     execute(work);
     return;
   }
-  node_.turnstile.enter(Turnstile::Side::Logs, [this, self = shared_from_this(), &work] {
+  node_.side_lock.enter(SideLock::Side::Logs, [this, self = shared_from_this(), &work] {
     if (node_.exports.empty()) {
       store(work);
     } else {
@@ -170,7 +170,7 @@ void RangeReplica::begin(log::Work& work) {
 
 void RangeReplica::store(log::Work& work) {
   if (!node_.state.is_current(generation_)) {
-    node_.turnstile.leave();
+    node_.side_lock.leave();
   } else if (work.jobs.empty()) {
     applier_.run(weak_from_this(), work, is_forced_, [this, &work] { on_applied(work); });
   } else {
@@ -197,7 +197,7 @@ void RangeReplica::on_applied(log::Work& work) {
     applied_time_ = work.entries.back().time;
   }
   // The work may have asked its leader for keys after the term had ended.
-  if (work.marks.term != log_.marks().term) {
+  if (work.hard_state.term != log_.hard_state().term) {
     applier_.forget_fetched();
   }
   is_checked_ = is_checked_ || work.outcome == Outcome::Ahead;
@@ -205,7 +205,7 @@ void RangeReplica::on_applied(log::Work& work) {
 }
 
 void RangeReplica::end(const log::Work& work) {
-  const bool is_inside = work.saves_marks;
+  const bool is_inside = work.saves_hard_state;
   if (is_inside) {
     node_.exports.after_work(charter_.ballot, work);
   }
@@ -214,14 +214,15 @@ void RangeReplica::end(const log::Work& work) {
     is_stopped_ ? node_.wake() : touch();
   }
   if (is_inside) {
-    node_.turnstile.leave();
+    node_.side_lock.leave();
   }
 }
 
 void RangeReplica::copy(NodeId leader, std::uint64_t time) {
   copy_source_ = leader;
   applied_time_ = time;
-  if (log_.marks().position != log::Position{} && copy_throttle_.allows(node_.environment.now())) {
+  if (log_.hard_state().position != log::Position{} &&
+      copy_throttle_.allows(node_.environment.now())) {
     node_.log(
         base::LogLevel::Notice,
         "the leader's log cannot continue this replica's data, so it copies the keys that differ",
@@ -240,8 +241,8 @@ void RangeReplica::continue_copy() {
   copy_ = std::make_shared<LogCopy>(
       LogCopy{.ballot = charter_.ballot,
               .is_exact = node_.settings.has(Safeguard::ReplaceHigherVersions),
-              .origin = origin_of(charter_.ballot, log_.marks().term),
-              .term = log_.marks().term});
+              .origin = origin_of(charter_.ballot, log_.hard_state().term),
+              .term = log_.hard_state().term});
   const auto on_round = [this, self = shared_from_this(), round = copy_](bool is_done) {
     if (round->is_cancelled) {
       return;
@@ -258,10 +259,10 @@ void RangeReplica::continue_copy() {
     }
   };
   // Once this has passed the turnstile, no install from before the copy is in flight.
-  node_.turnstile.enter(Turnstile::Side::Logs,
+  node_.side_lock.enter(SideLock::Side::Logs,
                         [this, on_round, round = copy_, source = copy_source_] {
                           round->time_max = applied_time_;
-                          node_.turnstile.leave();
+                          node_.side_lock.leave();
                           run_log_copy(node_, source, places_, round, on_round);
                         });
 }

@@ -89,12 +89,12 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
     if (reply != nullptr && reply->tenures.size() == 1 &&
         reply->tenures.front().charter.shape == logged.shape) {
       const Tenure& tenure = reply->tenures.front();
-      const log::Marks marks = parse_marks(tenure.marks);
-      seen.point = {tenure.charter.ballot, marks.position};
-      seen.term = marks.term;
+      const log::HardState hard_state = parse_hard_state(tenure.hard_state);
+      seen.point = {tenure.charter.ballot, hard_state.position};
+      seen.term = hard_state.term;
       seen.is_known =
-          marks.standing != log::Standing::Lost && reply->fence <= tenure.charter.ballot;
-      seen.is_current = marks.standing == log::Standing::Current;
+          hard_state.standing != log::Standing::Lost && reply->fence <= tenure.charter.ballot;
+      seen.is_current = hard_state.standing == log::Standing::Current;
       seen.is_leader = reply->is_leader;
     }
     if (!range.end) {

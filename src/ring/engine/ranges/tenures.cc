@@ -10,7 +10,7 @@ namespace kvferry::convergence {
 
 namespace {
 
-bool are_earlier_marks(const log::Marks& left, const log::Marks& right) {
+bool is_earlier_hard_state(const log::HardState& left, const log::HardState& right) {
   return std::tie(left.position, left.term) < std::tie(right.position, right.term);
 }
 
@@ -24,32 +24,32 @@ void take_places(std::vector<Holder>& holders, const PlaceSet& places) {
 
 }  // namespace
 
-log::Marks parse_marks(std::string_view bytes) {
-  log::Marks marks;
-  return decode(bytes, marks) && marks.is_well_formed() ? marks : log::Marks{};
+log::HardState parse_hard_state(std::string_view bytes) {
+  log::HardState hard_state;
+  return decode(bytes, hard_state) && hard_state.is_well_formed() ? hard_state : log::HardState{};
 }
 
 /// If the servers of a pool disagree, the last operation has reached only some of them. The replica
 /// has confirmed nothing of it, and its data is a mixture.
-void load_marks(LogState& state, std::span<const StoredMarks> stored) {
+void load_hard_states(LogState& state, std::span<const StoredHardState> stored) {
   for (Tenure& tenure : state.tenures) {
-    std::optional<log::Marks> found;
+    std::optional<log::HardState> found;
     for (const auto& [slot, bytes] : stored) {
       if (slot != tenure.slot) {
         continue;
       }
-      log::Marks marks = parse_marks(bytes.empty() ? tenure.marks : bytes);
+      log::HardState hard_state = parse_hard_state(bytes.empty() ? tenure.hard_state : bytes);
       if (found) {
-        const log::Standing least =
-            marks.position == found->position ? log::Standing::Current : log::Standing::Copying;
-        const log::Standing standing = std::max({least, marks.standing, found->standing});
-        marks = std::min(marks, *found, are_earlier_marks);
-        marks.standing = standing;
+        const log::Standing least = hard_state.position == found->position ? log::Standing::Current
+                                                                           : log::Standing::Copying;
+        const log::Standing standing = std::max({least, hard_state.standing, found->standing});
+        hard_state = std::min(hard_state, *found, is_earlier_hard_state);
+        hard_state.standing = standing;
       }
-      found = std::move(marks);
+      found = std::move(hard_state);
     }
     if (found) {
-      tenure.marks = encode(*found);
+      tenure.hard_state = encode(*found);
     }
   }
 }
@@ -80,17 +80,17 @@ void join_log(LogState& state, NodeId self, Tenure tenure) {
   const bool has_promised = fence_at(state, tenure.places) == charter.ballot;
   const bool is_intact = std::ranges::any_of(state.tenures, [&](const Tenure& earlier) {
     return earlier.places.overlaps(tenure.places) &&
-           parse_marks(earlier.marks).standing < log::Standing::Emptied;
+           parse_hard_state(earlier.hard_state).standing < log::Standing::Emptied;
   });
-  log::Marks marks{.time = charter.ballot.time};
+  log::HardState hard_state{.time = charter.ballot.time};
   if (has_promised && std::ranges::count(charter.heirs, self) != 0) {
-    marks.standing = log::Standing::Current;
+    hard_state.standing = log::Standing::Current;
   } else if (has_promised || is_intact) {
-    marks.standing = log::Standing::Copying;
+    hard_state.standing = log::Standing::Copying;
   } else if (std::ranges::count(charter.voters, self) == 0) {
-    marks.standing = log::Standing::Emptied;
+    hard_state.standing = log::Standing::Emptied;
   }
-  tenure.marks = encode(marks);
+  tenure.hard_state = encode(hard_state);
   raise_fence(state, tenure.places, charter.ballot);
   take_places(state.tenures, tenure.places);
   state.tenures.push_back(std::move(tenure));
@@ -100,11 +100,11 @@ void mark_inexact(LogState& state, const PlaceSet& places) {
   std::vector<Tenure> parts;
   for (const Tenure& tenure : state.tenures) {
     if (tenure.places.overlaps(places)) {
-      log::Marks marks = parse_marks(tenure.marks);
-      marks.standing = std::max(marks.standing, log::Standing::Copying);
+      log::HardState hard_state = parse_hard_state(tenure.hard_state);
+      hard_state.standing = std::max(hard_state.standing, log::Standing::Copying);
       parts.push_back({.charter = tenure.charter,
                        .places = tenure.places.intersection(places),
-                       .marks = encode(marks)});
+                       .hard_state = encode(hard_state)});
     }
   }
   take_places(state.tenures, places);

@@ -13,10 +13,10 @@
 namespace kvferry::convergence {
 
 /// Damaged marks are those of a replica that has lost its data.
-log::Marks parse_marks(std::string_view bytes);
+log::HardState parse_hard_state(std::string_view bytes);
 
 /// Takes in the marks that a store has found when it opened.
-void load_marks(LogState& state, std::span<const StoredMarks> stored);
+void load_hard_states(LogState& state, std::span<const StoredHardState> stored);
 
 /// Returns the highest ballot of a fence at any of `places`.
 Stamp fence_at(const LogState& state, const PlaceSet& places);

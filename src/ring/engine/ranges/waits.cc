@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "ring/engine/node.h"
-#include "ring/engine/ranges/batch_errand.h"
+#include "ring/engine/ranges/pending_batch.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
@@ -45,8 +45,8 @@ void Waits::submit_attempt(std::uint64_t ticket, Wait& wait) {
   const std::string command = encode(attempt);
   request.command = command;
   wait.batch.requests = encode(request);
-  start_errand(node_, wait.batch,
-               [this, ticket](BatchResult&& result) { on_result(ticket, std::move(result)); });
+  start_batch(node_, wait.batch,
+              [this, ticket](BatchResult&& result) { on_result(ticket, std::move(result)); });
 }
 
 void Waits::on_result(std::uint64_t ticket, BatchResult result) {
@@ -86,7 +86,7 @@ void Waits::end(std::uint64_t ticket) {
   Wait wait = std::move(waits_.extract(found).mapped());
   const auto known = leaders_.find(wait.shape);
   if (known != leaders_.end() && known->second.leader != 0) {
-    node_.courier.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
+    node_.transport.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
   }
   wait.done({.replies = std::move(wait.miss)});
 }

@@ -61,7 +61,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     }
     const RangeReplica* const replica = node_.logs.find(wanted.ballot);
     return replica != nullptr && replica->log().is_leader() &&
-           replica->log().marks().term == wanted.term;
+           replica->log().hard_state().term == wanted.term;
   }
 
   void take(std::size_t index, Loaded loaded) {

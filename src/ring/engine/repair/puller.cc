@@ -49,10 +49,10 @@ class Pull : public std::enable_shared_from_this<Pull> {
       return;
     }
     // The logs must not wait for another node. The keys are inspected again afterwards.
-    node_.turnstile.leave();
+    node_.side_lock.leave();
     node_.messenger.call(source_, request, [this, self = shared_from_this()](FetchReply* reply) {
-      node_.turnstile.enter(
-          Turnstile::Side::Keys,
+      node_.side_lock.enter(
+          SideLock::Side::Keys,
           [self, kept = reply == nullptr ? FetchReply() : std::move(*reply)]() mutable {
             self->on_reply(&kept);
           });

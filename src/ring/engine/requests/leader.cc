@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "ring/engine/node.h"
-#include "ring/engine/ranges/batch_errand.h"
+#include "ring/engine/ranges/pending_batch.h"
 #include "ring/engine/requests/batch.h"
 
 namespace kvferry::convergence {

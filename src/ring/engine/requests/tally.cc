@@ -19,13 +19,13 @@ Demand demand_of(const Layout& layout, ring::Consistency level, std::uint32_t le
 Tally::Tally(const Range& range, const Demand& demand, bool compares_views)
     : range_(&range),
       demand_(demand),
-      seats_(range.owners.size()),
-      pending_(seats_.size()),
+      voters_(range.owners.size()),
+      pending_(voters_.size()),
       compares_views_(compares_views) {}
 
 void Tally::record(std::size_t owner, const Vote& vote) {
-  KVF_CHECK(seats_[owner].is_pending);
-  seats_[owner] = {.vote = vote, .is_pending = false};
+  KVF_CHECK(voters_[owner].is_pending);
+  voters_[owner] = {.vote = vote, .is_pending = false};
   --pending_;
 }
 
@@ -43,12 +43,12 @@ bool Tally::is_reached(bool counts_pending) const {
 }
 
 bool Tally::has_majority(std::size_t first, std::size_t end, bool counts_pending) const {
-  const std::span<const Seat> seats = std::span(seats_).subspan(first, end - first);
+  const std::span<const Voter> seats = std::span(voters_).subspan(first, end - first);
   const auto rack_count = static_cast<std::uint32_t>(seats.size());
-  const auto pending = counts_pending ? std::ranges::count_if(seats, &Seat::is_pending) : 0;
-  const auto is_majority = [&](const Seat& voter) {
-    const auto agreeing = std::ranges::count_if(seats, [&](const Seat& seat) {
-      return seat.vote.is_granted() && (seat.vote.view == voter.vote.view || !compares_views_);
+  const auto pending = counts_pending ? std::ranges::count_if(seats, &Voter::is_pending) : 0;
+  const auto is_majority = [&](const Voter& voter) {
+    const auto agreeing = std::ranges::count_if(seats, [&](const Voter& voter) {
+      return voter.vote.is_granted() && (voter.vote.view == voter.vote.view || !compares_views_);
     });
     // The voters may know of more racks than this node does.
     const auto their_racks = static_cast<std::uint32_t>(voter.vote.view & kViewOwnersMask);
@@ -59,11 +59,11 @@ bool Tally::has_majority(std::size_t first, std::size_t end, bool counts_pending
 
 bool Tally::has_refusal() const {
   return std::ranges::any_of(
-      seats_, [](const Seat& seat) { return seat.vote.kind == Vote::Kind::Refuses; });
+      voters_, [](const Voter& voter) { return voter.vote.kind == Vote::Kind::Refuses; });
 }
 
 bool Tally::has_view_mismatch() const {
-  for (std::size_t i = 0; i < seats_.size(); ++i) {
+  for (std::size_t i = 0; i < voters_.size(); ++i) {
     for (std::size_t j = 0; j < i; ++j) {
       if (vote(i).is_granted() && vote(j).is_granted() && vote(i).view != vote(j).view &&
           range_->owners[i].datacenter == range_->owners[j].datacenter) {

@@ -49,15 +49,15 @@ class Tally {
   bool has_quorum() const { return is_reached(false); }
   /// Whether the outstanding replies could still complete a quorum.
   bool is_possible() const { return is_reached(true); }
-  bool is_pending(std::size_t owner) const { return seats_[owner].is_pending; }
+  bool is_pending(std::size_t owner) const { return voters_[owner].is_pending; }
   bool is_complete() const noexcept { return pending_ == 0; }
-  const Vote& vote(std::size_t owner) const { return seats_[owner].vote; }
+  const Vote& vote(std::size_t owner) const { return voters_[owner].vote; }
   bool has_refusal() const;
   /// Whether two voters of one datacenter have different views.
   bool has_view_mismatch() const;
 
  private:
-  struct Seat {
+  struct Voter {
     Vote vote{};
     bool is_pending = true;
   };
@@ -68,7 +68,7 @@ class Tally {
 
   const Range* range_;
   Demand demand_;
-  std::vector<Seat> seats_;
+  std::vector<Voter> voters_;
   std::size_t pending_;
   bool compares_views_;
 };

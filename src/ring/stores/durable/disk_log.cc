@@ -65,7 +65,7 @@ class DiskItems final : public Items {
 
 DiskLogWork::DiskLogWork(const LogWork& work, bool is_redis)
     : is_redis_(is_redis), steps_(work.steps.begin(), work.steps.end()), work_(work) {
-  std::size_t size = work.marks.size();
+  std::size_t size = work.hard_state.size();
   for (const LogStep& step : steps_) {
     size += step.bytes.size();
   }
@@ -77,7 +77,7 @@ DiskLogWork::DiskLogWork(const LogWork& work, bool is_redis)
   for (LogStep& step : steps_) {
     keep(step.bytes);
   }
-  keep(work_.marks);
+  keep(work_.hard_state);
   work_.steps = steps_;
 }
 
@@ -118,7 +118,7 @@ LogExecuted DiskLogWork::execute(durable::Transaction& transaction) {
   LogExecuted executed = execution.take_result();
   executed.is_full = allowed_ != Allowed::All;
   if (writes) {
-    transaction.put_record(marks_record_key(work_.slot), work_.marks);
+    transaction.put_record(hard_state_record_key(work_.slot), work_.hard_state);
   } else if (!is_read_only()) {
     executed.outcome = StoreOutcome::Rejected;
   }
@@ -130,10 +130,10 @@ LogApplied DiskLogWork::apply(durable::Transaction& transaction) const {
   StringApplication application(work_, is_redis_, transaction.now_ms());
   LogApplied applied = application.run(items);
   application.discard_missed(items);
-  if (work_.marks.empty()) {
-    transaction.remove_record(marks_record_key(work_.slot));
+  if (work_.hard_state.empty()) {
+    transaction.remove_record(hard_state_record_key(work_.slot));
   } else {
-    transaction.put_record(marks_record_key(work_.slot), work_.marks);
+    transaction.put_record(hard_state_record_key(work_.slot), work_.hard_state);
   }
   return applied;
 }

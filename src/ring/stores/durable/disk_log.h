@@ -30,7 +30,7 @@ class DiskLogWork {
   DiskLogWork& operator=(const DiskLogWork&) = delete;
   ~DiskLogWork() = default;
 
-  bool is_read_only() const noexcept { return work_.marks.empty(); }
+  bool is_read_only() const noexcept { return work_.hard_state.empty(); }
   LogExecuted execute(durable::Transaction& transaction);
   LogApplied apply(durable::Transaction& transaction) const;
 

@@ -62,16 +62,16 @@ bool has_version_records(durable::Transaction& transaction) {
   return is_found;
 }
 
-std::vector<StoredMarks> read_disk_marks(durable::Transaction& transaction) {
-  std::vector<StoredMarks> marks;
+std::vector<StoredHardState> read_disk_hard_states(durable::Transaction& transaction) {
+  std::vector<StoredHardState> hard_states;
   transaction.scan_records(
-      kMarksRecordPrefix, {}, [&](std::string_view key, std::string_view bytes) {
-        if (std::uint64_t slot = 0; decode(key.substr(kMarksRecordPrefix.size()), slot)) {
-          marks.push_back({slot, std::string(bytes)});
+      kHardStateRecordPrefix, {}, [&](std::string_view key, std::string_view bytes) {
+        if (std::uint64_t slot = 0; decode(key.substr(kHardStateRecordPrefix.size()), slot)) {
+          hard_states.push_back({slot, std::string(bytes)});
         }
         return true;
       });
-  return marks;
+  return hard_states;
 }
 
 }  // namespace
@@ -94,7 +94,7 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
                       .has_records = has_version_records(transaction),
                       .has_data = transaction.item_count() != 0,
                       .format = "durable",
-                      .marks = read_disk_marks(transaction)};
+                      .hard_states = read_disk_hard_states(transaction)};
 }
 
 void save_disk_state(durable::Transaction& transaction, const std::string& path, std::string state,

@@ -79,7 +79,7 @@ class DurableStore final : public ServerStore {
   }
 
   void execute(const LogWork& work, Done<LogExecuted> done) override {
-    if (!work.marks.empty()) {
+    if (!work.hard_state.empty()) {
       refresh_state();
     }
     submit_execution(std::make_shared<DiskLogWork>(work, context_.options.is_redis),

@@ -26,8 +26,8 @@ std::string version_record_key(std::string_view item_key) {
   return key;
 }
 
-std::string marks_record_key(std::uint64_t slot) {
-  return std::string(kMarksRecordPrefix) + encode(slot);
+std::string hard_state_record_key(std::uint64_t slot) {
+  return std::string(kHardStateRecordPrefix) + encode(slot);
 }
 
 void write_version_record(const TableEntry& entry, std::string& out) {

@@ -24,7 +24,7 @@
 
 namespace kvferry::convergence {
 
-inline constexpr std::string_view kMarksRecordPrefix = "M";
+inline constexpr std::string_view kHardStateRecordPrefix = "M";
 inline constexpr std::string_view kHeaderRecordKey = "S";
 inline constexpr std::string_view kTrustRecordKey = "T";
 inline constexpr std::string_view kVersionRecordPrefix = "V";
@@ -46,7 +46,7 @@ struct DiskHeader {
 /// Returns the prefix that the keys of a segment's version records share.
 std::string segment_prefix(std::uint32_t segment);
 std::string version_record_key(std::string_view item_key);
-std::string marks_record_key(std::uint64_t slot);
+std::string hard_state_record_key(std::uint64_t slot);
 
 /// The expiry of `entry` is not stored, because the item has its exact one.
 std::string pack_version_record(const TableEntry& entry);

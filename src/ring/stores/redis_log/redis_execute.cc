@@ -103,7 +103,7 @@ void RedisExecute::on_scripts_found(ReplyList replies) {
 }
 
 void RedisExecute::run() {
-  if (work_.marks.empty()) {
+  if (work_.hard_state.empty()) {
     run_reads(kWriteAmongReadsError);
   } else if (!link_.write_ban.empty()) {
     reject();

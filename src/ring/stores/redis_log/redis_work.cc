@@ -92,10 +92,11 @@ void RedisWork::add_records(bool reads_old) {
       append_record_change(records_.add(), key.name, key.stored);
     }
   }
-  if (work_.marks.empty()) {
-    append_command(records_.add(), {"HDEL", kMarksKey, Decimal(work_.slot).text()});
+  if (work_.hard_state.empty()) {
+    append_command(records_.add(), {"HDEL", kHardStatesKey, Decimal(work_.slot).text()});
   } else {
-    append_command(records_.add(), {"HSET", kMarksKey, Decimal(work_.slot).text(), work_.marks});
+    append_command(records_.add(),
+                   {"HSET", kHardStatesKey, Decimal(work_.slot).text(), work_.hard_state});
   }
 }
 
@@ -103,7 +104,7 @@ bool RedisWork::accept_records(ReplyList replies) {
   if (const auto error = std::ranges::find_if(replies, is_redis_error); error != replies.end()) {
     spoil_keys();
     link_.close_for(*error);
-  } else if (work_.marks.empty()) {
+  } else if (work_.hard_state.empty()) {
     link_.slots.erase(work_.slot);
   } else if (replies.back() == ":1\r\n" && !link_.slots.insert(work_.slot).second) {
     // The commands may have run on empty keys, whose new versions would then hide the loss.

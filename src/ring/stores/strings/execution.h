@@ -29,7 +29,7 @@ class StringExecution {
     Cursor ahead(work_.steps);
     for (Cursor at(work_.steps); at.next();) {
       if (at.number() % kLookaheadKeys == 0) {
-        ahead.prefetch(items, !work_.marks.empty() || !planner_.is_redis());
+        ahead.prefetch(items, !work_.hard_state.empty() || !planner_.is_redis());
       }
       const CommandPlan planned = plan(at, items);
       if (!admit(at)) {

@@ -11,22 +11,22 @@
 namespace kvferry::convergence::log::entry_test {
 namespace {
 
-TEST(Marks, ReadsAndWritesTheFixtureOfFormatTwo) {
+TEST(HardState, ReadsAndWritesTheFixtureOfFormatTwo) {
   const std::ifstream file(test::tests_folder() + "/data/convergence/log_marks_format_2.bin",
                            std::ios::binary);
   std::ostringstream bytes;
   bytes << file.rdbuf();
-  Marks expected{.standing = Standing::Copying,
-                 .term = 7,
-                 .voted_for = 11,
-                 .position = {5, 40},
-                 .time = 99,
-                 .incarnations = {12, 13}};
+  HardState expected{.standing = Standing::Copying,
+                     .term = 7,
+                     .voted_for = 11,
+                     .position = {5, 40},
+                     .time = 99,
+                     .incarnations = {12, 13}};
   expected.lineage.extend({5, 1});
   EXPECT_EQ(encode(expected), bytes.str());
-  Marks read;
+  HardState read;
   ASSERT_TRUE(decode(bytes.str(), read) && read.is_well_formed());
-  EXPECT_TRUE(Marks::fields(read) == Marks::fields(expected));
+  EXPECT_TRUE(HardState::fields(read) == HardState::fields(expected));
 }
 
 }  // namespace

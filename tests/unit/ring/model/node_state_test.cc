@@ -86,10 +86,12 @@ TEST(NodeState, ReadsAndWritesTheFixtureOfFormatTwo) {
   NodeState state = fixture_state();
   const Charter charter{
       .ballot = {25, 26}, .shape = 27, .voters = {28, 29}, .heirs = {29}, .is_merged = true};
-  state.log = {
-      .phase = LogPhase::On,
-      .tenures = {{.charter = charter, .places = places({{0, 99}}), .slot = 30, .marks = "marks"}},
-      .fences = {{.ballot = {31, 32}, .places = places({{0, 199}})}}};
+  state.log = {.phase = LogPhase::On,
+               .tenures = {{.charter = charter,
+                            .places = places({{0, 99}}),
+                            .slot = 30,
+                            .hard_state = "marks"}},
+               .fences = {{.ballot = {31, 32}, .places = places({{0, 199}})}}};
   state.ordering = {.generation = 33,
                     .stamp = {34, 35},
                     .stage = Ordering::Stage::Moved,

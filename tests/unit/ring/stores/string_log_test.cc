@@ -75,7 +75,7 @@ struct Node : rig::StoreRig {
     embedded.memcache_server().set_now(base::Instant::from_millis(rig::seconds_ahead(0)));
     step_bytes = std::move(bytes);
     step = {step_bytes, rig::version(step.version.stamp.time + 1, kLoggedCount)};
-    return {.slot = kSlot, .marks = marks, .steps = {&step, 1}, .is_forced = is_forced};
+    return {.slot = kSlot, .hard_state = hard_state, .steps = {&step, 1}, .is_forced = is_forced};
   }
   Lines lead(const Lines& lines) { return lead_bytes(requests_of(lines)); }
   Lines lead_bytes(const std::string& bytes) {
@@ -100,7 +100,7 @@ struct Node : rig::StoreRig {
                        kind.is_redis ? 0 : item.value.cas);
   }
 
-  std::string marks = "marks";
+  std::string hard_state = "marks";
   bool is_forced = false;
   std::string step_bytes;
   LogStep step;
@@ -372,7 +372,7 @@ TEST(TableLog, LostWorkLeavesTheOldMarksAndVersionsAndAFlushLeavesNone) {
   node.servers[0]->freeze();
   node.pool.timeout = base::Millis(50);
   node.store->relocate(node.place());
-  node.marks = "lost";
+  node.hard_state = "lost";
   Awaited<LogExecuted> executed;
   node.store->execute(node.work_of(requests_of({cas, cas})), executed.callback());
   EXPECT_EQ(node.load("k").outcome, StoreOutcome::Failed);
@@ -381,12 +381,12 @@ TEST(TableLog, LostWorkLeavesTheOldMarksAndVersionsAndAFlushLeavesNone) {
   node.store->relocate(node.place());
   node.servers[0]->thaw();
   node.await_reopening();
-  EXPECT_THAT(node.opening.marks, ElementsAre(testing::FieldsAre(kSlot, "marks")));
+  EXPECT_THAT(node.opening.hard_states, ElementsAre(testing::FieldsAre(kSlot, "marks")));
   EXPECT_EQ(node.state_of("k").version, first);
   EXPECT_FALSE(node.state_of("k").is_present());
   node.servers[0]->ask("flush_all\r\n");
   node.await_reopening();
-  EXPECT_THAT(node.opening.marks, IsEmpty());
+  EXPECT_THAT(node.opening.hard_states, IsEmpty());
 }
 
 TEST(TableLog, AFullTableRejectsWorkUnlessItIsForced) {
@@ -437,7 +437,7 @@ TEST(DiskLog, MarksOutlastARestartUntilTheyAreRemovedOrWiped) {
   const auto reopen = [&node] {
     node.open_database();
     node.start();
-    return node.opening.marks;
+    return node.opening.hard_states;
   };
   node.lead({"SET k 1"});
   EXPECT_THAT(reopen(), ElementsAre(testing::FieldsAre(kSlot, "marks")));
@@ -445,7 +445,7 @@ TEST(DiskLog, MarksOutlastARestartUntilTheyAreRemovedOrWiped) {
   EXPECT_THAT(reopen(), IsEmpty());
   node.follow("");
   EXPECT_THAT(reopen(), ElementsAre(testing::FieldsAre(kSlot, "marks")));
-  node.marks.clear();
+  node.hard_state.clear();
   node.follow("");
   EXPECT_THAT(reopen(), IsEmpty());
 }
@@ -454,7 +454,7 @@ TEST(DiskLog, ABatchTakesOneFsyncAndReadsTakeNone) {
   Node node(rig::kDurableRedis);
   const std::uint64_t before = node.database->figures().fsyncs;
   node.lead({"SET k1 1", "INCR k1", "SET k2 1"});
-  node.marks.clear();
+  node.hard_state.clear();
   EXPECT_THAT(node.lead({"GET k1"}), ElementsAre("$1\r\n2\r\n"));
   EXPECT_EQ(node.database->figures().fsyncs, before + 1);
   node.open_database();

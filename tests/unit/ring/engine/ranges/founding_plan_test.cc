@@ -15,13 +15,13 @@ class LogFounding : public ::testing::Test {
   LogFounding() { census_.places.append({0, 99}); }
 
   void reply(NodeId node, log::Sequence entries, log::Standing standing = log::Standing::Current) {
-    log::Marks marks{.standing = standing, .term = 1};
-    while (marks.position.sequence < entries) {
-      marks.advance({.position = {1, marks.position.sequence + 1}});
+    log::HardState hard_state{.standing = standing, .term = 1};
+    while (hard_state.position.sequence < entries) {
+      hard_state.advance({.position = {1, hard_state.position.sequence + 1}});
     }
     const Tenure tenure{.charter = {.ballot = {.time = 1}, .voters = census_.voters},
                         .places = census_.places,
-                        .marks = encode(marks)};
+                        .hard_state = encode(hard_state)};
     census_.replies[node] = {.is_complete = true, .tenures = {tenure}};
     census_.absent.erase(node);
   }

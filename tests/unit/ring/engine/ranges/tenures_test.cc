@@ -22,7 +22,7 @@ Charter charter(std::uint64_t time) {
 
 log::Standing join(LogState& state, std::uint64_t time) {
   join_log(state, kSelf, {.charter = charter(time), .places = places(), .slot = kSlot});
-  return parse_marks(state.tenures.back().marks).standing;
+  return parse_hard_state(state.tenures.back().hard_state).standing;
 }
 
 TEST(Tenures, AnHeirIsCurrentOnlyIfItStillHasTheFoundersFence) {
@@ -49,24 +49,24 @@ TEST(Tenures, ANodeJoinsNoLogTwiceAndNoneBelowAFence) {
 TEST(Tenures, ServersThatDisagreeLeaveACopyAtTheLowerPosition) {
   LogState state;
   join(state, 1);
-  log::Marks marks{.standing = log::Standing::Current, .term = 1};
-  std::vector<StoredMarks> stored;
+  log::HardState hard_state{.standing = log::Standing::Current, .term = 1};
+  std::vector<StoredHardState> stored;
   for (const log::Sequence sequence : {1U, 2U}) {
-    marks.advance({.position = {1, sequence}});
-    stored.push_back({kSlot, encode(marks)});
+    hard_state.advance({.position = {1, sequence}});
+    stored.push_back({kSlot, encode(hard_state)});
   }
-  load_marks(state, stored);
-  marks = parse_marks(state.tenures.front().marks);
-  EXPECT_EQ(marks.standing, log::Standing::Copying);
-  EXPECT_EQ(marks.position, (log::Position{1, 1}));
+  load_hard_states(state, stored);
+  hard_state = parse_hard_state(state.tenures.front().hard_state);
+  EXPECT_EQ(hard_state.standing, log::Standing::Copying);
+  EXPECT_EQ(hard_state.position, (log::Position{1, 1}));
 }
 
 TEST(Tenures, DamagedMarksCountAsALoss) {
-  log::Marks marks{.standing = log::Standing::Current};
-  EXPECT_EQ(parse_marks(encode(marks)).standing, log::Standing::Current);
-  EXPECT_EQ(parse_marks(encode(marks) + "x").standing, log::Standing::Lost);
-  marks.position.sequence = log::kCounterMax + 1;
-  EXPECT_EQ(parse_marks(encode(marks)).standing, log::Standing::Lost);
+  log::HardState hard_state{.standing = log::Standing::Current};
+  EXPECT_EQ(parse_hard_state(encode(hard_state)).standing, log::Standing::Current);
+  EXPECT_EQ(parse_hard_state(encode(hard_state) + "x").standing, log::Standing::Lost);
+  hard_state.position.sequence = log::kCounterMax + 1;
+  EXPECT_EQ(parse_hard_state(encode(hard_state)).standing, log::Standing::Lost);
 }
 
 }  // namespace

@@ -274,7 +274,7 @@ TEST(DurableStore, ReadsAndWritesTheFixtureOfFormatOne) {
                           .mount_id = 5,
                           .state = wrap_state(PoolState{.saves = 1, .state = "state"})};
   EXPECT_EQ(fixture, (Records{{std::string(kHeaderRecordKey), wrap_state(header)},
-                              {marks_record_key(0x0807'0605'0403'0201), "marks"},
+                              {hard_state_record_key(0x0807'0605'0403'0201), "marks"},
                               {std::string(kTrustRecordKey), ""},
                               {version_record_key("a"), pack_version_record({version(1, 2)})},
                               {version_record_key("b"), pack_version_record({version(3), 99})}}));
@@ -288,7 +288,8 @@ TEST(DurableStore, ReadsAndWritesTheFixtureOfFormatOne) {
   });
   node.start();
   EXPECT_EQ(node.opening.state, "state");
-  EXPECT_THAT(node.opening.marks, ElementsAre(testing::FieldsAre(0x0807'0605'0403'0201U, "marks")));
+  EXPECT_THAT(node.opening.hard_states,
+              ElementsAre(testing::FieldsAre(0x0807'0605'0403'0201U, "marks")));
   EXPECT_THAT(node.records_beside("a"), ElementsAre(Record{"a", version(1, 2)}));
   EXPECT_EQ(node.read({"b"}, "gets b\r\n").reply, "VALUE b 0 1 99\r\ny\r\nEND\r\n");
 }

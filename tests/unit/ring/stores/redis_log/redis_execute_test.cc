@@ -19,17 +19,17 @@ TEST_P(RedisLog, MarksLastUntilTheyAreRemovedOrWiped) {
   for (const rig::Kind& kind : {rig::kRedis, rig::kRedisPool}) {
     LogNode node(kind);
     node.lead({});
-    EXPECT_THAT(node.marks_after_restart(), ElementsAre("1"));
+    EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("1"));
     EXPECT_TRUE(node.opening.is_intact);
     EXPECT_FALSE(node.opening.has_records);
     node.run<LogApplied>(
         [&](auto done) { node.store->apply({.slot = LogNode::kSlot}, std::move(done)); });
-    EXPECT_THAT(node.marks_after_restart(), IsEmpty());
+    EXPECT_THAT(node.hard_state_after_restart(), IsEmpty());
     node.lead({});
     node.wipe("state");
     EXPECT_EQ(node.lead_one("INCR k"), ":1\r\n");
     node.wipe("state");
-    EXPECT_THAT(node.marks_after_restart(), IsEmpty());
+    EXPECT_THAT(node.hard_state_after_restart(), IsEmpty());
   }
 }
 
@@ -39,7 +39,7 @@ TEST_P(RedisLog, AnOpeningSettlesPendingKeysOfFormat1) {
                               "*3\r\n$4\r\nCOPY\r\n$1\r\na\r\n$1\r\nb\r\n";
   node.servers[0]->ask("SELECT 15\r\nHSET kvf:marks 7 m\r\n" +
                        rig::words({"HSET", "kvf:pending", "field", pending}));
-  EXPECT_THAT(node.marks_after_restart(), ElementsAre("m"));
+  EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("m"));
   EXPECT_EQ(node.state_of("b").version, rig::version(5, kLoggedCount));
   EXPECT_EQ(node.step_of("a"), 0U);
   node.servers[0]->ask("SELECT 15\r\nHSET kvf:pending field 2\r\n");
@@ -59,7 +59,7 @@ TEST_P(RedisLog, ANodeThatDiesAfterAScriptFindsItsUndeclaredKeysVersioned) {
   const Line script{"EVAL", "redis.call('INCR', 'u')", "1", "k"};
   node.lead({script, "SELECT 2", script});
   EXPECT_EQ(node.executed.outcome, StoreOutcome::Failed);
-  EXPECT_THAT(node.marks_after_restart(), ElementsAre("1"));
+  EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("1"));
   EXPECT_TRUE(node.opening.is_intact);
   EXPECT_EQ(node.step_of("u"), 1U);
   EXPECT_EQ(node.step_of(key_name(2, "u")), 1U);
@@ -165,7 +165,7 @@ TEST_P(RedisLog, AFullServerTakesOnlyMarksAndForcedWork) {
   follower.ask("CONFIG SET maxmemory 1");
   leader.lead_one("SET k 1");
   EXPECT_EQ(follower.follow(leader).outcome, StoreOutcome::Rejected);
-  EXPECT_THAT(follower.marks_after_restart(), ElementsAre("1"));
+  EXPECT_THAT(follower.hard_state_after_restart(), ElementsAre("1"));
   follower.is_forced = true;
   expect_to_follow(leader, follower);
 
@@ -174,7 +174,7 @@ TEST_P(RedisLog, AFullServerTakesOnlyMarksAndForcedWork) {
   leader.lead_one("LPOP q");
   EXPECT_EQ(leader.executed.outcome, StoreOutcome::Rejected);
   EXPECT_TRUE(leader.executed.is_full);
-  EXPECT_THAT(leader.marks_after_restart(), ElementsAre("3"));
+  EXPECT_THAT(leader.hard_state_after_restart(), ElementsAre("3"));
   leader.is_forced = true;
   EXPECT_THAT(leader.lead({"LPOP q",
                            "SET k 2",
@@ -240,7 +240,7 @@ TEST_P(RedisLog, AReadOnlyServerStaysOpenAndServesReads) {
       EXPECT_EQ(node.follow(node).outcome, StoreOutcome::Rejected);
     }
     EXPECT_EQ(node.openings, 1);
-    EXPECT_THAT(node.marks_after_restart(), ElementsAre("1"));
+    EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("1"));
   }
 }
 
@@ -281,7 +281,7 @@ TEST_P(RedisLog, ALeaderServesNothingFromAFlushedServer) {
       EXPECT_EQ(node.executed.outcome, StoreOutcome::Failed);
       node.await_reopening();
       EXPECT_FALSE(node.opening.is_intact);
-      EXPECT_TRUE(node.opening.marks.empty());
+      EXPECT_TRUE(node.opening.hard_states.empty());
       EXPECT_EQ(node.step_of("k"), 0U);
       EXPECT_FALSE(node.state_of("k").is_present());
     }
@@ -310,7 +310,7 @@ TEST_P(RedisLog, APoolClosesIfOnlySomeServersTakeTheWork) {
   pool.lead({});
   EXPECT_EQ(pool.executed.outcome, StoreOutcome::Failed);
   EXPECT_THAT(pool.reason, HasSubstr("only some servers"));
-  EXPECT_THAT(pool.marks_after_restart(), ElementsAre("1", "2"));
+  EXPECT_THAT(pool.hard_state_after_restart(), ElementsAre("1", "2"));
   pool.lead({});
   EXPECT_EQ(pool.executed.outcome, StoreOutcome::Rejected);
 }

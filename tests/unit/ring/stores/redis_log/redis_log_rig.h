@@ -85,8 +85,8 @@ class LogNode : public rig::StoreRig {
   void begin_leading(const std::vector<Line>& lines, Store::Done<LogExecuted> done) {
     batch_ = batch_of(lines);
     step_ = {batch_, rig::version(++step_count, kLoggedCount)};
-    marks_ = only_reads ? "" : std::to_string(step_count);
-    store->execute({kSlot, marks_, {&step_, 1}, is_forced, has_other_ranges}, std::move(done));
+    hard_state_ = only_reads ? "" : std::to_string(step_count);
+    store->execute({kSlot, hard_state_, {&step_, 1}, is_forced, has_other_ranges}, std::move(done));
   }
   /// Returns the replies, and sets `executed` and `effects`.
   std::vector<std::string> lead(const std::vector<Line>& lines) {
@@ -103,17 +103,17 @@ class LogNode : public rig::StoreRig {
   LogApplied follow(const LogNode& leader) {
     const LogStep step{leader.executed.steps[0].effects, leader.step_.version};
     return run<LogApplied>([&](auto done) {
-      store->apply({kSlot, leader.marks_, {&step, 1}, is_forced}, std::move(done));
+      store->apply({kSlot, leader.hard_state_, {&step, 1}, is_forced}, std::move(done));
     });
   }
 
   std::string ask(const Line& line) const { return servers.back()->ask(rig::words(line)); }
   /// Returns the step that has given `key` its version.
   std::uint64_t step_of(const std::string& key) { return state_of(key).version.stamp.time; }
-  std::vector<std::string> marks_after_restart() {
+  std::vector<std::string> hard_state_after_restart() {
     start();
     std::vector<std::string> all;
-    for (const StoredMarks& stored : opening.marks) {
+    for (const StoredHardState& stored : opening.hard_states) {
       EXPECT_EQ(stored.slot, kSlot);
       all.push_back(stored.bytes);
     }
@@ -129,7 +129,7 @@ class LogNode : public rig::StoreRig {
 
  private:
   std::string batch_;
-  std::string marks_;
+  std::string hard_state_;
   LogStep step_;
 };
 

@@ -1,19 +1,20 @@
-#include "ring/log/feeds.h"
+#include "ring/log/progress_tracker.h"
 
 #include <algorithm>
 #include <utility>
 
 namespace kvferry::convergence::log {
 
-Feeds::Feeds(Context& context)
-    : context_(context), feeds_(context.group.members.size(), Feed{.heard_at = context.now}) {}
+ProgressTracker::ProgressTracker(Context& context)
+    : context_(context),
+      tracker_(context.group.members.size(), Progress{.heard_at = context.now}) {}
 
-void Feeds::on_progress(Seat from, const Progress& progress) {
+void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
   if (progress.received > context_.journal.tail().last().sequence ||
       progress.stored > progress.received || progress.round > round_) {
     return;
   }
-  Feed& feed = feeds_[from];
+  Progress& feed = tracker_[from];
   const base::SteadyTime now = context_.now;
   if (!progress.may_lead || feed.is_lagging) {
     feed.fit_since.reset();
@@ -37,24 +38,24 @@ void Feeds::on_progress(Seat from, const Progress& progress) {
   feed.stored = starts_again ? progress.stored : std::max(feed.stored, progress.stored);
 }
 
-void Feeds::await(Sequence sequence, std::optional<Seat> home, bool is_bulk) {
+void ProgressTracker::await(Sequence sequence, std::optional<MemberIndex> home, bool is_bulk) {
   // Voters that are further ahead go first, so one that stalls is soon passed over.
-  const auto rank = [&](Seat seat) {
-    return std::tuple(keeps_up(seat), seat == home, feeds_[seat].confirmed, seat);
+  const auto rank = [&](MemberIndex seat) {
+    return std::tuple(keeps_up(seat), seat == home, tracker_[seat].confirmed, seat);
   };
-  for (Seat seat = 0; seat < feeds_.size(); ++seat) {
+  for (MemberIndex seat = 0; seat < tracker_.size(); ++seat) {
     std::size_t before = 0;
-    for (Seat other = 0; is_bulk && other < feeds_.size(); ++other) {
+    for (MemberIndex other = 0; is_bulk && other < tracker_.size(); ++other) {
       before +=
           context_.group.is_voter(other) && (other == context_.self || rank(other) > rank(seat))
               ? 1U
               : 0U;
     }
-    feeds_[seat].awaited = before < context_.group.majority() ? sequence : feeds_[seat].awaited;
+    tracker_[seat].awaited = before < context_.group.majority() ? sequence : tracker_[seat].awaited;
   }
 }
 
-void Feeds::step(Sequence committed) {
+void ProgressTracker::step(Sequence committed) {
   is_holding_back_ = false;
   // Reads that arrive during a round share the next one.
   if (wants_round_ && confirmed_round() == round_) {
@@ -62,26 +63,26 @@ void Feeds::step(Sequence committed) {
     ++round_;
   }
   const Sequence last = context_.journal.tail().last().sequence;
-  for (Seat seat = 0; seat < feeds_.size(); ++seat) {
+  for (MemberIndex seat = 0; seat < tracker_.size(); ++seat) {
     if (seat != context_.self) {
-      feed(seat, feeds_[seat], context_.group.is_voter(seat) ? last : committed);
+      feed(seat, tracker_[seat], context_.group.is_voter(seat) ? last : committed);
     }
   }
 }
 
-bool Feeds::keeps_up(Seat seat) const {
-  const Feed& feed = feeds_[seat];
+bool ProgressTracker::keeps_up(MemberIndex seat) const {
+  const Progress& feed = tracker_[seat];
   return !feed.is_lagging && context_.now - feed.heard_at <= context_.tuning.election_timeout;
 }
 
-void Feeds::feed(Seat seat, Feed& feed, Sequence last) {
+void ProgressTracker::feed(MemberIndex seat, Progress& feed, Sequence last) {
   const Tail& tail = context_.journal.tail();
   const Tuning& tuning = context_.tuning;
   const base::SteadyTime now = context_.now;
   if (!keeps_up(seat)) {
     feed.fit_since.reset();
   }
-  Append append{.term = context_.marks().term, .round = round_, .stable = stable()};
+  Append append{.term = context_.hard_state().term, .round = round_, .stable = stable()};
   const bool is_held =
       feed.awaited <= feed.sent && feed.sent < last && now - feed.sent_at < tuning.spare_interval;
   is_holding_back_ = is_holding_back_ || is_held;
@@ -98,28 +99,28 @@ void Feeds::feed(Seat seat, Feed& feed, Sequence last) {
   if (now >= feed.heartbeat_at) {
     feed.heartbeat_at = now + tuning.heartbeat_interval;
     feed.is_lagging = feed.confirmed < std::exchange(feed.due, last);
-    context_.send(seat, Heartbeat{.term = context_.marks().term,
+    context_.send(seat, Heartbeat{.term = context_.hard_state().term,
                                   .round = round_,
-                                  .lineage = context_.marks().lineage,
+                                  .lineage = context_.hard_state().lineage,
                                   .oldest = tail.oldest(),
                                   .sent = feed.sent,
                                   .last = tail.last(),
-                                  .time = context_.marks().time,
+                                  .time = context_.hard_state().time,
                                   .stable = stable()});
   }
 }
 
 template <typename Value>
-Value Feeds::majority_of(Value Feed::* member, Value own) const {
+Value ProgressTracker::majority_of(Value Progress::* member, Value own) const {
   const std::vector<Member>& members = context_.group.members;
-  const auto value_of = [&](Seat seat) {
-    return seat == context_.self ? own : feeds_[seat].*member;
+  const auto value_of = [&](MemberIndex seat) {
+    return seat == context_.self ? own : tracker_[seat].*member;
   };
   const std::size_t needed = context_.group.majority();
   Value highest{};
-  for (Seat seat = 0; seat < members.size(); ++seat) {
+  for (MemberIndex seat = 0; seat < members.size(); ++seat) {
     std::size_t reached = 0;
-    for (Seat other = 0; other < members.size(); ++other) {
+    for (MemberIndex other = 0; other < members.size(); ++other) {
       reached += context_.group.is_voter(other) && value_of(other) >= value_of(seat) ? 1U : 0U;
     }
     highest = reached >= needed ? std::max(highest, value_of(seat)) : highest;
@@ -127,22 +128,22 @@ Value Feeds::majority_of(Value Feed::* member, Value own) const {
   return highest;
 }
 
-Sequence Feeds::confirmed() const {
-  return majority_of(&Feed::confirmed, context_.journal.tail().last().sequence);
+Sequence ProgressTracker::confirmed() const {
+  return majority_of(&Progress::confirmed, context_.journal.tail().last().sequence);
 }
 
-Sequence Feeds::stable() const {
+Sequence ProgressTracker::stable() const {
   Sequence lowest = context_.journal.tail().last().sequence;
-  for (Seat seat = 0; seat < feeds_.size(); ++seat) {
-    lowest = seat == context_.self ? lowest : std::min(lowest, feeds_[seat].stored);
+  for (MemberIndex seat = 0; seat < tracker_.size(); ++seat) {
+    lowest = seat == context_.self ? lowest : std::min(lowest, tracker_[seat].stored);
   }
   return lowest;
 }
 
-bool Feeds::is_stored_in(std::uint32_t datacenter, Sequence sequence) const {
+bool ProgressTracker::is_stored_in(std::uint32_t datacenter, Sequence sequence) const {
   std::size_t count = 0;
-  for (Seat seat = 0; seat < feeds_.size(); ++seat) {
-    const Feed& feed = feeds_[seat];
+  for (MemberIndex seat = 0; seat < tracker_.size(); ++seat) {
+    const Progress& feed = tracker_[seat];
     const bool has_it =
         seat == context_.self || (feed.skipped < sequence && sequence <= feed.confirmed);
     count += has_it && context_.group.members[seat].datacenter == datacenter ? 1U : 0U;
@@ -150,13 +151,13 @@ bool Feeds::is_stored_in(std::uint32_t datacenter, Sequence sequence) const {
   return count > context_.group.size_of(datacenter) / 2;
 }
 
-Round Feeds::confirmed_round() const {
-  return majority_of(&Feed::confirmed_round, round_);
+Round ProgressTracker::confirmed_round() const {
+  return majority_of(&Progress::confirmed_round, round_);
 }
 
-bool Feeds::has_majority() const {
+bool ProgressTracker::has_majority() const {
   const base::SteadyTime now = context_.now;
-  return now - majority_of(&Feed::heard_at, now) <= context_.tuning.election_timeout;
+  return now - majority_of(&Progress::heard_at, now) <= context_.tuning.election_timeout;
 }
 
 }  // namespace kvferry::convergence::log

@@ -1,4 +1,4 @@
-// Turnstile: keeps the logs from changing the store while an operation works on locked keys.
+// SideLock: keeps the logs from changing the store while an operation works on locked keys.
 // The logs take no locks on keys. Any number of operations of one side may be inside together, and
 // the sides take turns in the order in which they asked.
 //
@@ -15,7 +15,7 @@
 
 namespace kvferry::convergence {
 
-class Turnstile {
+class SideLock {
  public:
   enum class Side : std::uint8_t { Keys, Logs };
 

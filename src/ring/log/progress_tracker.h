@@ -1,4 +1,5 @@
-// Feeds: what the leader of one term sends to each follower, and what these have confirmed.
+// ProgressTracker: what the leader of one term sends to each follower, and what these have
+// confirmed.
 //
 // Lifetime: The Leader owns it.
 // Threads:  one.
@@ -12,9 +13,9 @@
 
 namespace kvferry::convergence::log {
 
-class Feeds {
+class ProgressTracker {
  public:
-  struct Feed {
+  struct Progress {
     Sequence sent = 0;
     Sequence stored = 0;     // Also by a follower that is copying.
     Sequence confirmed = 0;  // It counts for majorities.
@@ -32,13 +33,13 @@ class Feeds {
     std::optional<base::SteadyTime> fit_since{};
   };
 
-  explicit Feeds(Context& context);
+  explicit ProgressTracker(Context& context);
 
-  const Feed& of(Seat seat) const { return feeds_[seat]; }
-  void on_progress(Seat from, const Progress& progress);
+  const Progress& of(MemberIndex seat) const { return tracker_[seat]; }
+  void on_progress(MemberIndex from, const Progress& progress);
   /// Sends the entry at once to all followers, or with `is_bulk` to a majority that includes
   /// `home`.
-  void await(Sequence sequence, std::optional<Seat> home, bool is_bulk);
+  void await(Sequence sequence, std::optional<MemberIndex> home, bool is_bulk);
   /// Whether the last step() has held entries back, for at most Tuning::spare_interval.
   bool is_holding_back() const noexcept { return is_holding_back_; }
   /// Returns a round that begins after this call.
@@ -57,19 +58,19 @@ class Feeds {
   /// Whether a majority of the datacenter has the effects of this entry.
   bool is_stored_in(std::uint32_t datacenter, Sequence sequence) const;
   /// Whether the follower has answered lately, and is not behind by a heartbeat or more.
-  bool keeps_up(Seat seat) const;
+  bool keeps_up(MemberIndex seat) const;
   Round confirmed_round() const;
   /// Whether a majority has been heard from within the election timeout.
   bool has_majority() const;
 
  private:
-  void feed(Seat seat, Feed& feed, Sequence last);
+  void feed(MemberIndex seat, Progress& feed, Sequence last);
   /// Returns the highest value that a majority of the voters has reached.
   template <typename Value>
-  Value majority_of(Value Feed::* member, Value own) const;
+  Value majority_of(Value Progress::* member, Value own) const;
 
   Context& context_;
-  std::vector<Feed> feeds_;  // By seat. The leader's own is unused.
+  std::vector<Progress> tracker_;  // By seat. The leader's own is unused.
   Round round_ = 0;
   bool wants_round_ = false;
   bool is_holding_back_ = false;

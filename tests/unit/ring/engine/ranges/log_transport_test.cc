@@ -1,10 +1,10 @@
-#include "ring/engine/ranges/courier.h"
+#include "ring/engine/ranges/log_transport.h"
 
 #include <gtest/gtest.h>
 
 #include "ring/model/batch.h"
 
-namespace kvferry::convergence::courier_test {
+namespace kvferry::convergence::log_transport_test {
 namespace {
 
 /// Also requires that no prefix of the frame parses.
@@ -41,4 +41,4 @@ TEST(LogFrames, EffectsMustFitTheirKind) {
 }
 
 }  // namespace
-}  // namespace kvferry::convergence::courier_test
+}  // namespace kvferry::convergence::log_transport_test

@@ -1,4 +1,4 @@
-#include "ring/engine/ranges/batch_errand.h"
+#include "ring/engine/ranges/pending_batch.h"
 
 #include <algorithm>
 #include <map>
@@ -33,9 +33,10 @@ To convert(From outcome) {
   return outcome == From::Done ? To::Done : failure;
 }
 
-class BatchErrand final : public log::Errand, public std::enable_shared_from_this<BatchErrand> {
+class PendingBatch final : public log::PendingSubmission,
+                           public std::enable_shared_from_this<PendingBatch> {
  public:
-  BatchErrand(Node& node, RequestBatch batch, BatchHandler done)
+  PendingBatch(Node& node, RequestBatch batch, BatchHandler done)
       : node_(node),
         batch_(std::move(batch)),
         done_(std::move(done)),
@@ -193,7 +194,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
 
   /// Returns the member that should coordinate the batch instead of this node, or 0.
   NodeId find_proxy() const {
-    if (node_.courier.is_reachable()) {
+    if (node_.transport.is_reachable()) {
       return 0;
     }
     for (const Owner& owner : range_->range->owners) {
@@ -371,7 +372,7 @@ class BatchErrand final : public log::Errand, public std::enable_shared_from_thi
     });
     const auto join = start_parts();
     for (auto& [range, part] : parts) {
-      start_errand(
+      start_batch(
           node_, std::move(part.first),
           [this, indexes = std::move(part.second), step = join->branch()](BatchResult&& result) {
             std::vector<OperationResult> results = unpack_results(result);
@@ -420,27 +421,26 @@ std::vector<OperationResult> unpack_results(const BatchResult& result) {
   return results;
 }
 
-void start_errand(Node& node, RequestBatch batch, BatchHandler done) {
-  std::make_shared<BatchErrand>(node, std::move(batch), std::move(done))->run();
+void start_batch(Node& node, RequestBatch batch, BatchHandler done) {
+  std::make_shared<PendingBatch>(node, std::move(batch), std::move(done))->run();
 }
 
 void serve_forward(Node& node, const Forward& request, Respond<ForwardReply> respond) {
-  if (!node.courier.is_reachable() && !node.roster.others().empty()) {
+  if (!node.transport.is_reachable() && !node.roster.others().empty()) {
     respond(nullptr);  // The batch must not travel in a circle.
     return;
   }
   RequestBatch batch{.level = request.level};
   LogRequest one;
   for_each_in(request.requests, one, [&] { add_request(batch, one); });
-  start_errand(node, std::move(batch),
-               [respond = std::move(respond)](BatchResult&& result) mutable {
-                 ForwardReply reply;
-                 for (OperationResult& each : unpack_results(result)) {
-                   reply.results.push_back(
-                       {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
-                 }
-                 respond(&reply);
-               });
+  start_batch(node, std::move(batch), [respond = std::move(respond)](BatchResult&& result) mutable {
+    ForwardReply reply;
+    for (OperationResult& each : unpack_results(result)) {
+      reply.results.push_back(
+          {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
+    }
+    respond(&reply);
+  });
 }
 
 }  // namespace kvferry::convergence

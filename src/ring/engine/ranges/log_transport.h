@@ -1,5 +1,5 @@
-// Courier: carries the messages of all logs between their replicas and the coordinators, and runs
-// both once per event-loop iteration in which something has happened.
+// LogTransport: carries the messages of all logs between their replicas and the coordinators, and
+// runs both once per event-loop iteration in which something has happened.
 //
 // If a node does not answer, its messages go through a third one, so a range keeps serving every
 // node that reaches a majority.
@@ -29,9 +29,9 @@ struct LogFrame {
 /// Also checks the requests and effects. Returns nothing for a malformed payload.
 std::optional<LogFrame> parse_log_frame(std::string_view payload);
 
-class Courier {
+class LogTransport {
  public:
-  explicit Courier(Node& node) : node_(node) {}
+  explicit LogTransport(Node& node) : node_(node) {}
 
   /// `to` may be this node, which receives the message later.
   void send(const Stamp& ballot, NodeId to, const log::Message& message);

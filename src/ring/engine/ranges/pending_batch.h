@@ -17,7 +17,7 @@ void add_request(RequestBatch& batch, const LogRequest& request);
 std::vector<OperationResult> unpack_results(const BatchResult& result);
 
 /// `batch` must not be empty. `done` runs once, possibly before this returns.
-void start_errand(Node& node, RequestBatch batch, BatchHandler done);
+void start_batch(Node& node, RequestBatch batch, BatchHandler done);
 void serve_forward(Node& node, const Forward& request, Respond<ForwardReply> respond);
 
 }  // namespace kvferry::convergence

@@ -1,4 +1,4 @@
-#include "ring/engine/ranges/courier.h"
+#include "ring/engine/ranges/log_transport.h"
 
 #include <algorithm>
 #include <utility>
@@ -49,7 +49,7 @@ std::optional<LogFrame> parse_log_frame(std::string_view payload) {
   return LogFrame{header, std::move(*message)};
 }
 
-bool Courier::is_prompt(NodeId id) const {
+bool LogTransport::is_prompt(NodeId id) const {
   const Peer* const peer = node_.peers.find(id);
   if (peer == nullptr || !peer->is_greeted || !peer->offers_logs) {
     return false;
@@ -59,18 +59,18 @@ bool Courier::is_prompt(NodeId id) const {
   return !peer->asked_at || node_.environment.now() - *peer->asked_at <= patience;
 }
 
-std::vector<NodeId> Courier::unreached() const {
+std::vector<NodeId> LogTransport::unreached() const {
   return node_.status_schedule.is_sparse() ? unreached_ : find_unreached();
 }
 
-std::vector<NodeId> Courier::find_unreached() const {
+std::vector<NodeId> LogTransport::find_unreached() const {
   std::vector<NodeId> ids;
   std::ranges::copy_if(node_.roster.others(), std::back_inserter(ids),
                        [this](NodeId id) { return !is_prompt(id); });
   return ids;
 }
 
-bool Courier::is_reachable() const {
+bool LogTransport::is_reachable() const {
   return node_.roster.own().entry.standing == Standing::Member &&
          std::ranges::any_of(node_.roster.others(), [this](NodeId id) {
            const Peer* const peer = node_.peers.find(id);
@@ -79,7 +79,7 @@ bool Courier::is_reachable() const {
 }
 
 /// Returns 0 if there is no way.
-NodeId Courier::next_hop(NodeId to) const {
+NodeId LogTransport::next_hop(NodeId to) const {
   if (is_prompt(to) && !suspected_until_.contains(to)) {
     return to;
   }
@@ -97,7 +97,7 @@ NodeId Courier::next_hop(NodeId to) const {
   return hop;
 }
 
-void Courier::send(const Stamp& ballot, NodeId to, const log::Message& message) {
+void LogTransport::send(const Stamp& ballot, NodeId to, const log::Message& message) {
   LogHeader header{.sender = node_.self(), .receiver = to, .ballot = ballot};
   if (to == node_.self()) {
     local_.push_back({header, message});
@@ -120,7 +120,7 @@ void Courier::send(const Stamp& ballot, NodeId to, const log::Message& message) 
   }
 }
 
-void Courier::on_post(std::string_view payload) {
+void LogTransport::on_post(std::string_view payload) {
   std::optional<LogFrame> frame = parse_log_frame(payload);
   if (!frame) {
     node_.messenger.report_malformed(MessageType::Log);
@@ -142,7 +142,7 @@ void Courier::on_post(std::string_view payload) {
 }
 
 /// A log belongs to one epoch, so its ballot is enough to keep epochs apart.
-void Courier::deliver(LogFrame frame) {
+void LogTransport::deliver(LogFrame frame) {
   const Stamp& ballot = frame.header.ballot;
   if (std::holds_alternative<log::Answer>(frame.message) ||
       std::holds_alternative<log::LeaderNews>(frame.message)) {
@@ -159,13 +159,13 @@ void Courier::deliver(LogFrame frame) {
   }
 }
 
-void Courier::wake() {
+void LogTransport::wake() {
   if (!std::exchange(is_awake_, true)) {
     node_.environment.after(base::Millis(0), [this] { pump(); });
   }
 }
 
-void Courier::pump() {
+void LogTransport::pump() {
   do {
     node_.dispatcher.pump();
     delivering_.swap(local_);
@@ -179,12 +179,12 @@ void Courier::pump() {
   is_awake_ = false;
 }
 
-void Courier::step() {
+void LogTransport::step() {
   review_links();
   keep_ticking();
 }
 
-void Courier::review_links() {
+void LogTransport::review_links() {
   if (std::vector<NodeId> ids = find_unreached(); ids != unreached_) {
     unreached_ = std::move(ids);
     node_.dispatcher.resend();
@@ -192,7 +192,7 @@ void Courier::review_links() {
   }
 }
 
-void Courier::keep_ticking() {
+void LogTransport::keep_ticking() {
   if (!is_ticking_ &&
       (node_.logs.is_on() || node_.status_schedule.is_sparse() || !node_.dispatcher.is_idle())) {
     is_ticking_ = true;
@@ -200,7 +200,7 @@ void Courier::keep_ticking() {
   }
 }
 
-void Courier::tick() {
+void LogTransport::tick() {
   is_ticking_ = false;
   std::erase_if(suspected_until_,
                 [this](const auto& one) { return one.second <= node_.environment.now(); });
