@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "ring/engine/backup/ring_profile.h"
+#include "ring/engine/keyspace/flush_path.h"
 #include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/member_commands.h"
 #include "ring/engine/node.h"
 #include "ring/engine/reporting.h"
-#include "ring/engine/requests/flush_path.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -214,7 +214,7 @@ std::uint64_t Engine::peer_changes() const {
 }
 
 bool Engine::is_drained() const {
-  return node_->membership.has_announced_drain() && node_->leader.is_idle() &&
+  return node_->membership.has_announced_drain() && node_->proposer.is_idle() &&
          !node_->logs.has_range_to_hand_over();
 }
 

@@ -15,7 +15,7 @@
 
 #include "core/base/callback.h"
 #include "core/base/result.h"
-#include "ring/engine/operation.h"
+#include "ring/engine/state/operation.h"
 #include "ring/hints/hint_queues.h"
 #include "ring/model/directory.h"
 #include "ring/model/environment.h"

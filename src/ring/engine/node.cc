@@ -131,8 +131,8 @@ void Node::tick() {
   status_schedule.tick();
   replica.tick();
   silence.tick();
-  submitter.tick();
-  leader.tick();
+  update_sender.tick();
+  proposer.tick();
   hint_sender.tick();
   exports.tick();
   wake_for_routine();

@@ -14,12 +14,10 @@
 #include "core/base/check.h"
 #include "ring/engine/backup/exports.h"
 #include "ring/engine/engine.h"
-#include "ring/engine/local_state.h"
 #include "ring/engine/members_host.h"
-#include "ring/engine/membership.h"
-#include "ring/engine/messenger.h"
-#include "ring/engine/node_clock.h"
-#include "ring/engine/peers.h"
+#include "ring/engine/paxos/proposer.h"
+#include "ring/engine/paxos/scrubber.h"
+#include "ring/engine/paxos/update_sender.h"
 #include "ring/engine/ranges/dispatcher.h"
 #include "ring/engine/ranges/failover.h"
 #include "ring/engine/ranges/log_transport.h"
@@ -29,17 +27,19 @@
 #include "ring/engine/repair/anti_entropy.h"
 #include "ring/engine/repair/handover.h"
 #include "ring/engine/repair/hint_sender.h"
+#include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/puller.h"
-#include "ring/engine/repair/record_index.h"
 #include "ring/engine/repair/recovery.h"
-#include "ring/engine/repair/scrubber.h"
 #include "ring/engine/repair/sweeper.h"
-#include "ring/engine/replica.h"
-#include "ring/engine/requests/leader.h"
-#include "ring/engine/requests/submitter.h"
-#include "ring/engine/roster.h"
-#include "ring/engine/silence_watch.h"
-#include "ring/engine/status_schedule.h"
+#include "ring/engine/state/local_state.h"
+#include "ring/engine/state/membership.h"
+#include "ring/engine/state/messenger.h"
+#include "ring/engine/state/node_clock.h"
+#include "ring/engine/state/peers.h"
+#include "ring/engine/state/record_index.h"
+#include "ring/engine/state/roster.h"
+#include "ring/engine/state/silence_watch.h"
+#include "ring/engine/state/status_schedule.h"
 #include "ring/members/members.h"
 
 namespace kvferry::convergence {
@@ -99,15 +99,15 @@ struct Node {
   Membership membership{*this};
   StatusSchedule status_schedule{*this};
   SideLock side_lock;
-  Replica replica{*this, side_lock};
+  LocalReplica replica{*this, side_lock};
   ProtocolSwitch protocol{*this};
   Failover failover;
   OrderingFence fence{*this};
   RangeLogs logs{*this};
   Dispatcher dispatcher{*this};
   LogTransport transport{*this};
-  Submitter submitter{*this};
-  Leader leader{*this};
+  UpdateSender update_sender{*this};
+  Proposer proposer{*this};
 
   RecordIndex records{*this};
   Puller puller{*this};

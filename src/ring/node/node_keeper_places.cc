@@ -9,7 +9,7 @@
 
 #include "core/base/number_text.h"
 #include "ring/engine/engine.h"
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 #include "ring/node/node_keeper.h"
 
 namespace kvferry::ring {

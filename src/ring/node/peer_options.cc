@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 #include "ring/model/codec.h"
 
 namespace kvferry::ring {

@@ -9,7 +9,7 @@
 
 #include "core/base/memory_budget.h"
 #include "core/call/call.h"
-#include "ring/engine/operation.h"
+#include "ring/engine/state/operation.h"
 
 namespace kvferry::convergence {
 

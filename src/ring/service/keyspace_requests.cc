@@ -5,7 +5,7 @@
 
 #include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
-#include "ring/engine/operation.h"
+#include "ring/engine/state/operation.h"
 #include "ring/service/redis_operation.h"
 
 namespace kvferry::convergence {

@@ -13,7 +13,7 @@
 
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/redis_commands/request.h"
-#include "ring/engine/operation.h"
+#include "ring/engine/state/operation.h"
 #include "ring/stores/scripts/script_catalog.h"
 
 namespace kvferry::convergence {

@@ -35,7 +35,7 @@
 #include "core/call/call.h"
 #include "core/net/loop.h"
 #include "core/net/timer.h"
-#include "ring/engine/operation.h"
+#include "ring/engine/state/operation.h"
 #include "ring/model/compound.h"
 #include "ring/service/client_table.h"
 #include "ring/service/engine_call.h"

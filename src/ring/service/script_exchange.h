@@ -16,7 +16,7 @@
 #include <tuple>
 
 #include "ring/engine/engine.h"
-#include "ring/engine/join.h"
+#include "ring/engine/state/join.h"
 #include "ring/stores/scripts/script_catalog.h"
 
 namespace kvferry::convergence {

@@ -4,7 +4,7 @@
 #include <set>
 #include <utility>
 
-#include "ring/engine/node_clock.h"
+#include "ring/engine/state/node_clock.h"
 #include "tests/sim/convergence/describe.h"
 
 namespace kvferry::convergence::sim {

@@ -2,8 +2,8 @@
 
 #include <array>
 
-#include "ring/engine/layout.h"
 #include "ring/engine/ranges/tenures.h"
+#include "ring/engine/state/layout.h"
 #include "ring/hints/open_hints.h"
 #include "tests/sim/convergence/describe.h"
 

@@ -4,7 +4,7 @@
 #include <tuple>
 #include <vector>
 
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 #include "tests/sim/convergence/mistakes.h"
 
 namespace kvferry::convergence::sim {

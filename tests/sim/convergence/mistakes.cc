@@ -7,7 +7,7 @@
 #include <tuple>
 #include <utility>
 
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 
 namespace kvferry::convergence::sim {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 #include <tuple>
 
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 
 namespace kvferry::convergence::sim {
 namespace {

@@ -9,8 +9,8 @@
 #include <map>
 #include <memory>
 
-#include "ring/engine/join.h"
-#include "ring/engine/messenger.h"
+#include "ring/engine/state/join.h"
+#include "ring/engine/state/messenger.h"
 #include "ring/log/ports.h"
 
 namespace kvferry::convergence {

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "ring/engine/join.h"
-#include "ring/engine/messenger.h"
+#include "ring/engine/state/join.h"
+#include "ring/engine/state/messenger.h"
 #include "ring/log/ports.h"
 #include "ring/model/backup.h"
 

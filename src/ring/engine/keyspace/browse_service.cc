@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "core/protocol/resp/request_writer.h"
-#include "ring/engine/join.h"
 #include "ring/engine/node.h"
+#include "ring/engine/state/join.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {

@@ -3,8 +3,8 @@
 // Threads: one.
 #pragma once
 
-#include "ring/engine/join.h"
-#include "ring/engine/messenger.h"
+#include "ring/engine/state/join.h"
+#include "ring/engine/state/messenger.h"
 
 namespace kvferry::convergence {
 

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "core/protocol/resp/request_writer.h"
-#include "ring/engine/join.h"
 #include "ring/engine/keyspace/walk_plan.h"
 #include "ring/engine/node.h"
+#include "ring/engine/paxos/client_request.h"
 #include "ring/engine/ranges/pending_batch.h"
-#include "ring/engine/requests/client_request.h"
+#include "ring/engine/state/join.h"
 
 namespace kvferry::convergence {
 namespace {

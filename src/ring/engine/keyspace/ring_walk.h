@@ -6,7 +6,7 @@
 
 #include <cstddef>
 
-#include "ring/engine/operation.h"
+#include "ring/engine/state/operation.h"
 #include "ring/model/key_query.h"
 
 namespace kvferry::convergence {

@@ -19,7 +19,7 @@
 #include <span>
 #include <vector>
 
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 
 namespace kvferry::convergence {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "ring/engine/node.h"
-#include "ring/engine/requests/follower.h"
+#include "ring/engine/paxos/follower.h"
 
 namespace kvferry::convergence {
 

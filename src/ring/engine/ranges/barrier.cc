@@ -31,7 +31,7 @@ struct Barrier {
   }
 
   std::shared_ptr<const Layout> layout;
-  Tally tally;
+  QuorumTally tally;
   Stamp horizon;
   bool is_dc_one;
   base::Callback<void(std::optional<std::vector<Record>>&&)> done;
@@ -47,7 +47,7 @@ void find_unordered_writes(Node& node, std::vector<std::string> keys, ring::Cons
   const Demand demand{.datacenters = datacenters};
   const auto barrier =
       std::make_shared<Barrier>(Barrier{.layout = node.roster.layout(),
-                                        .tally = Tally(range, demand),
+                                        .tally = QuorumTally(range, demand),
                                         .horizon = node.state.get().horizon,
                                         .is_dc_one = level == ring::Consistency::DcOne,
                                         .done = std::move(done)});

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "ring/engine/layout.h"
-#include "ring/engine/operation.h"
+#include "ring/engine/state/layout.h"
+#include "ring/engine/state/operation.h"
 
 namespace kvferry::convergence {
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "ring/engine/node.h"
+#include "ring/engine/paxos/overwrite_path.h"
+#include "ring/engine/paxos/read_path.h"
 #include "ring/engine/ranges/pending_batch.h"
-#include "ring/engine/requests/overwrite_path.h"
-#include "ring/engine/requests/read_path.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
@@ -104,7 +104,7 @@ void Dispatcher::run_protocol_1(Operation operation, OperationHandler done) {
   } else if (operation.kind == Operation::Kind::Overwrite) {
     coordinate_overwrite(node_, std::move(operation), std::move(done));
   } else {
-    node_.submitter.submit(std::move(operation), {}, std::move(done));
+    node_.update_sender.submit(std::move(operation), {}, std::move(done));
   }
 }
 

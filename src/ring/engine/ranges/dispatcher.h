@@ -11,10 +11,10 @@
 #include <span>
 #include <vector>
 
-#include "ring/engine/key_locks.h"
-#include "ring/engine/operation.h"
 #include "ring/engine/ranges/log_layout.h"
 #include "ring/engine/ranges/waits.h"
+#include "ring/engine/state/key_locks.h"
+#include "ring/engine/state/operation.h"
 #include "ring/log/submitter.h"
 #include "ring/topology/bucket_types.h"
 

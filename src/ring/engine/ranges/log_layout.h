@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 #include "ring/log/group.h"
 
 namespace kvferry::convergence {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "ring/engine/node.h"
-#include "ring/engine/validation.h"
+#include "ring/engine/state/validation.h"
 
 namespace kvferry::convergence {
 

@@ -16,7 +16,7 @@
 #include <string>
 
 #include "core/base/clock.h"
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 
 namespace kvferry::convergence {
 

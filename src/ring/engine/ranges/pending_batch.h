@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "ring/engine/messenger.h"
+#include "ring/engine/state/messenger.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {

@@ -10,7 +10,7 @@
 
 #include <cstddef>
 
-#include "ring/engine/operation.h"
+#include "ring/engine/state/operation.h"
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {

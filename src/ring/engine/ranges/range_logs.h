@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "ring/engine/messenger.h"
 #include "ring/engine/ranges/founder.h"
 #include "ring/engine/ranges/range_replica.h"
+#include "ring/engine/state/messenger.h"
 
 namespace kvferry::convergence {
 

@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <map>
 
-#include "ring/engine/operation.h"
 #include "ring/engine/ranges/log_layout.h"
+#include "ring/engine/state/operation.h"
 
 namespace kvferry::convergence {
 

@@ -4,8 +4,8 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/join.h"
 #include "ring/engine/node.h"
+#include "ring/engine/state/join.h"
 
 namespace kvferry::convergence {
 namespace {

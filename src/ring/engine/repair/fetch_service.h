@@ -8,7 +8,7 @@
 
 #include <cstddef>
 
-#include "ring/engine/messenger.h"
+#include "ring/engine/state/messenger.h"
 
 namespace kvferry::convergence {
 

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "ring/engine/join.h"
-#include "ring/engine/layout.h"
 #include "ring/engine/repair/retry_timer.h"
+#include "ring/engine/state/join.h"
+#include "ring/engine/state/layout.h"
 #include "ring/model/report.h"
 
 namespace kvferry::convergence {

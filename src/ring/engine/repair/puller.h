@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "core/base/log.h"
-#include "ring/engine/join.h"
+#include "ring/engine/state/join.h"
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {

@@ -17,10 +17,10 @@
 #include <string>
 #include <vector>
 
-#include "ring/engine/join.h"
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/repair/recovery_plan.h"
 #include "ring/engine/repair/retry_timer.h"
+#include "ring/engine/state/join.h"
 
 namespace kvferry::convergence {
 

@@ -12,9 +12,9 @@
 
 #include <memory>
 
-#include "ring/engine/join.h"
-#include "ring/engine/messenger.h"
 #include "ring/engine/repair/puller.h"
+#include "ring/engine/state/join.h"
+#include "ring/engine/state/messenger.h"
 
 namespace kvferry::convergence {
 

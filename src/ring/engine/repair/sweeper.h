@@ -16,9 +16,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "ring/engine/join.h"
-#include "ring/engine/layout.h"
-#include "ring/engine/messenger.h"
+#include "ring/engine/state/join.h"
+#include "ring/engine/state/layout.h"
+#include "ring/engine/state/messenger.h"
 
 namespace kvferry::convergence {
 

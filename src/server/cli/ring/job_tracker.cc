@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "ring/engine/layout.h"
+#include "ring/engine/state/layout.h"
 #include "server/cli/ring/ring_status.h"
 
 namespace kvferry::cli {

@@ -1,0 +1,288 @@
+#include "ring/engine/paxos/batch.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/paxos/client_request.h"
+#include "ring/engine/paxos/follower.h"
+
+namespace kvferry::convergence {
+
+static_assert(kBallotAgeMax < kPromiseAgeMax);
+
+Batch::Batch(Node& node, RecentKeys<HeldBallot>& ballots, const Submit& first, const Demand& demand)
+    : node_(node),
+      ballots_(ballots),
+      layout_(node.roster.layout()),
+      range_(&layout_->range_of(first.keys.front())),
+      demand_(demand),
+      keys_(first.keys),
+      created_at_(node.environment.now()),
+      runs_alone_(first.runs_alone || first.commands.empty() || first.keys.size() > 1),
+      wants_digests_(first.commands.empty()) {}
+
+bool Batch::can_take(const Submit& request, const Demand& demand) const {
+  return !runs_alone_ && !request.runs_alone && !request.commands.empty() &&
+         request.keys.size() == 1 && demand == demand_ && layout_ == node_.roster.layout() &&
+         commands_.size() < kBatchCommandsMax && bytes_ < kBatchBytesMax;
+}
+
+void Batch::take(Submit request, Respond<SubmitReply> respond) {
+  clients_.push_back({std::move(respond), request.commands.size(), request.home});
+  for (std::string& command : request.commands) {
+    bytes_ += command.size();
+    slots_.push_back(commands_.size());
+    commands_.push_back(std::move(command));
+  }
+  are_overwrites_ = are_overwrites_ && request.is_overwrite;
+  if (node_.settings.has(Safeguard::BallotAboveAbandoned)) {
+    abandoned_ = std::max(abandoned_, request.abandoned);
+  }
+}
+
+void Batch::start(base::Callback<void()> on_end) {
+  is_started_ = true;
+  on_end_ = std::move(on_end);
+  replies_.resize(commands_.size());
+  ballot_.generation = node_.state.generation();
+  if (node_.environment.now() - created_at_ > node_.settings.local_timeout) {
+    finish(SubmitReply::Outcome::NotExecuted);
+  } else if (take_held_ballot()) {
+    execute(true);
+  } else {
+    prepare_anew();
+  }
+}
+
+bool Batch::take_held_ballot() {
+  const HeldBallot* const held = ballots_.find(keys_.front());
+  if (held == nullptr || wants_digests_ || layout_ != node_.roster.layout() ||
+      held->generation != ballot_.generation || held->view != node_.peers.view(*range_) ||
+      !held->demand.covers(demand_) || held->version.stamp <= abandoned_ ||
+      node_.environment.now() - held->prepared_at > kBallotAgeMax) {
+    return false;
+  }
+  HeldBallot ballot = *held;
+  for (const std::string& key : keys_) {
+    const HeldBallot* const other = ballots_.find(key);
+    if (other == nullptr || other->version.stamp != held->version.stamp) {
+      return false;
+    }
+    base_.push_back({.version = other->version});
+    ballot.version = std::max(ballot.version, other->version);
+  }
+  ballot_ = ballot;
+  ++ballot_.version.count;
+  return true;
+}
+
+std::vector<Poll::Patience> Batch::patience(Poll::Patience for_homes) const {
+  std::vector<Poll::Patience> patience(range_->owners.size(), Poll::Patience::None);
+  for (const Client& client : clients_) {
+    if (const Owner* const home = range_->find(client.home)) {
+      // At DC_ONE the client's rack may be the only one that has its last overwrite.
+      patience[static_cast<std::size_t>(home - range_->owners.data())] =
+          demand_.takes_half ? Poll::Patience::Required : for_homes;
+    }
+  }
+  return patience;
+}
+
+void Batch::prepare_anew() {
+  ++prepares_;
+  // The abandoned stamp may sit on a replica outside the quorum, and must not win later.
+  node_.clock.observe(abandoned_);
+  ballot_ = {.version = {.stamp = node_.clock.next(), .count = 1},
+             .demand = demand_,
+             .view = layout_ == node_.roster.layout() ? node_.peers.view(*range_) : 0,
+             .generation = ballot_.generation,
+             .prepared_at = node_.environment.now()};
+  prepare(
+      node_, *range_, demand_, patience(Poll::Patience::None),
+      {.ballot = ballot_.version.stamp, .keys = keys_, .wants_digests = wants_digests_},
+      [self = shared_from_this()](Prepared&& prepared) { self->on_prepared(std::move(prepared)); });
+}
+
+void Batch::on_prepared(Prepared prepared) {
+  if (prepared.base.empty() || !node_.state.is_current(ballot_.generation)) {
+    try_again();
+    return;
+  }
+  const auto is_unversioned = [](const KeyState& state) {
+    return state.version.is_zero() && state.is_present();
+  };
+  // Which content to adopt is decided among all replicas, not only those of the quorum.
+  if (!wants_digests_ && std::ranges::any_of(prepared.base, is_unversioned)) {
+    wants_digests_ = true;
+    prepare_anew();
+    return;
+  }
+  base_ = std::move(prepared.base);
+  if (!executed_as_) {
+    if (!replies_.empty() || prepared.needs_version) {
+      execute(true);
+    } else if (std::ranges::count(prepared.promisers, clients_.front().home) == 0) {
+      try_again();  // The replica that asks for the adoption may be the only one with the key.
+    } else {
+      finish(SubmitReply::Outcome::Done);
+    }
+    return;
+  }
+  const Version own = *executed_as_;
+  const Version& highest = base_.front().version;
+  const bool may_have_successor =
+      prepared.rival > own.stamp && node_.settings.has(Safeguard::RivalCheck);
+  const bool was_discarded =
+      keys_.size() == 1 && highest.count == 0 && highest > own && !may_have_successor;
+  if (std::ranges::all_of(base_, [&](const KeyState& state) { return state.version == own; })) {
+    execute(false);
+  } else if (was_discarded || are_overwrites_ || replies_.empty() ||
+             !node_.settings.has(Safeguard::ReexecutionLimit)) {
+    execute(true);
+  } else {
+    finish(SubmitReply::Outcome::Unknown);
+  }
+}
+
+void Batch::execute(bool runs_commands) {
+  const bool is_overwrite = runs_commands && are_overwrites_ && commands_.size() == 1;
+  // Count 0 lets a rival leader see that nothing of its own batch is left in this version.
+  if (is_overwrite && prepares_ != 0) {
+    ballot_.version.count = 0;
+  }
+  execute_locally(node_,
+                  {.keys = keys_,
+                   .expected = base_,
+                   .version = ballot_.version,
+                   .commands = runs_commands ? commands_ : std::span<const std::string>(),
+                   .is_overwrite = is_overwrite},
+                  [self = shared_from_this(), runs_commands](Executed&& executed) {
+                    self->on_executed(std::move(executed), runs_commands);
+                  });
+}
+
+void Batch::on_executed(Executed executed, bool runs_commands) {
+  node_.clock.observe(executed.vote.bound);
+  switch (executed.outcome) {
+    case Executed::Outcome::NotRun:
+      try_again();
+      return;
+    case Executed::Outcome::Rejected:
+      drop_rejected(std::move(executed.written));
+      return;
+    case Executed::Outcome::Unknown:
+      finish(SubmitReply::Outcome::Unknown);
+      return;
+    case Executed::Outcome::Done:
+      executed_as_ = ballot_.version;
+      replicate(compose_accept(executed, runs_commands), executed.vote);
+      return;
+  }
+}
+
+/// The client of a command that the store refuses gets that error, and the others run without it.
+void Batch::drop_rejected(Written written) {
+  const std::size_t at = written.rejected_command;
+  const auto has_room = [this](const Owner& owner) {
+    const Status* const status = node_.peers.in_step(owner.id);
+    return owner.datacenter == range_->local_datacenter() && status != nullptr && !status->is_full;
+  };
+  // A full store's error is the answer only if no other leader could do better.
+  const bool should_yield = written.is_full && std::ranges::any_of(range_->owners, has_room);
+  if (executed_as_ || at >= commands_.size() || written.replies.empty() || should_yield) {
+    finish(executed_as_ ? SubmitReply::Outcome::Unknown : SubmitReply::Outcome::NotExecuted);
+    return;
+  }
+  replies_[slots_[at]] = std::move(written.replies.front());
+  commands_.erase(commands_.begin() + static_cast<std::ptrdiff_t>(at));
+  slots_.erase(slots_.begin() + static_cast<std::ptrdiff_t>(at));
+  if (commands_.empty()) {
+    finish(SubmitReply::Outcome::Done);
+  } else {
+    execute(true);
+  }
+}
+
+Accept Batch::compose_accept(Executed& executed, bool runs_commands) {
+  Accept request{.version = ballot_.version,
+                 .keys = keys_,
+                 .before = std::move(executed.before),
+                 .expiry = std::move(executed.written.expiry),
+                 .is_overwrite = runs_commands && are_overwrites_ && commands_.size() == 1};
+  for (std::size_t i = 0; i < keys_.size(); ++i) {
+    request.before[i].digest = request.before[i].is_present() ? base_[i].digest : 0;
+  }
+  for (std::size_t i = 0; runs_commands && i < commands_.size(); ++i) {
+    std::string& reply = executed.written.replies[i];
+    std::optional<std::string> replay = node_.store.replay_form(commands_[i], reply);
+    if (replay == kUnrepeatable) {
+      // No follower can replay from this state, so each pulls the keys.
+      request.before.front().version = request.version;
+    } else if (!replay || !replay->empty()) {
+      request.reply_hashes.push_back(replay ? 0 : reply_hash(reply));
+      request.commands.push_back(replay ? std::move(*replay) : commands_[i]);
+    }
+    replies_[slots_[i]] = std::move(reply);
+  }
+  return request;
+}
+
+void Batch::replicate(const Accept& request, const Vote& own) {
+  const auto poll =
+      std::make_shared<Poll>(node_, *range_, demand_, patience(Poll::Patience::Grace),
+                             [this, self = shared_from_this()](bool has_quorum) {
+                               has_quorum ? finish(SubmitReply::Outcome::Done) : try_again();
+                             });
+  const Version version = request.version;
+  poll->record(0, own);
+  for (std::size_t i = 1; i < range_->owners.size(); ++i) {
+    node_.messenger.call(
+        range_->owners[i].id, request,
+        [this, self = shared_from_this(), poll, i, version](const AcceptReply* reply) {
+          if (reply == nullptr || !reply->is_stored) {
+            node_.hint_sender.add(range_->owners[i].id, keys_, version);
+          }
+          poll->record(i, reply == nullptr ? Vote{} : reply->vote);
+        });
+  }
+}
+
+void Batch::try_again() {
+  const bool is_hopeless = prepares_ >= kPreparesPerBatchMax ||
+                           !node_.state.is_current(ballot_.generation) ||
+                           node_.environment.now() - created_at_ > node_.settings.remote_timeout ||
+                           !node_.peers.can_reach(*range_, demand_) ||
+                           (!executed_as_ && layout_ != node_.roster.layout());
+  if (is_hopeless) {
+    finish(executed_as_ ? SubmitReply::Outcome::Unknown : SubmitReply::Outcome::NotExecuted);
+    return;
+  }
+  const base::Millis delay = prepares_ <= 1 ? base::Millis(0) : retry_delay(node_, prepares_);
+  node_.environment.after(delay, [self = shared_from_this()] { self->prepare_anew(); });
+}
+
+void Batch::finish(SubmitReply::Outcome outcome) {
+  const bool is_done = outcome == SubmitReply::Outcome::Done;
+  for (const std::string& key : keys_) {
+    if (is_done && executed_as_) {
+      ballots_.put(key, ballot_);
+    } else {
+      ballots_.erase(key);
+    }
+  }
+  auto next = std::make_move_iterator(replies_.begin());
+  for (Client& client : clients_) {
+    const auto end = next + static_cast<std::ptrdiff_t>(is_done ? client.command_count : 0);
+    SubmitReply reply{.outcome = outcome, .replies = {next, end}};
+    next = end;
+    client.respond(&reply);
+  }
+  // An accept to a silent follower keeps the batch alive until it times out.
+  commands_.clear();
+  replies_.clear();
+  std::exchange(on_end_, {})();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,49 @@
+#include "ring/engine/paxos/client_request.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+
+base::Millis retry_delay(Node& node, unsigned attempt) {
+  constexpr unsigned kDoublingsMax = 6;  // At most 64 ms.
+  const std::uint64_t limit_ms = std::uint64_t{1} << std::min(attempt, kDoublingsMax);
+  return base::Millis((limit_ms / 2) + (node.environment.random() % ((limit_ms / 2) + 1)));
+}
+
+ClientRequest::ClientRequest(Node& node, ring::Consistency level, OperationHandler done)
+    : node_(node), level_(level), done_(std::move(done)), began_(node.environment.now()) {}
+
+void ClientRequest::run() {
+  layout_ = node_.roster.layout();
+  attempt();
+}
+
+bool ClientRequest::retry() {
+  if (node_.environment.now() - began_ >= node_.settings.retry_window) {
+    return false;
+  }
+  node_.environment.after(retry_delay(node_, retries_++),
+                          [self = shared_from_this()] { self->run(); });
+  return true;
+}
+
+void ClientRequest::give_up_unreachable() {
+  if (!node_.peers.is_settling() || !retry()) {
+    answer(OperationResult::Outcome::NotExecuted);
+  }
+}
+
+void ClientRequest::answer(OperationResult::Outcome outcome, std::string reply) {
+  std::exchange(done_, {})({.outcome = outcome, .reply = std::move(reply)});
+}
+
+Demand ClientRequest::demand(const Range& range) const {
+  return {.datacenters = level_ == ring::Consistency::DcEachSafeQuorum
+                             ? layout_->all_datacenters()
+                             : only_datacenter(range.local_datacenter())};
+}
+
+}  // namespace kvferry::convergence

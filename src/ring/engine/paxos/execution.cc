@@ -1,0 +1,78 @@
+#include "ring/engine/paxos/execution.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/paxos/locked_operation.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A pull may replace the content of a key without changing its version, above all version 0.
+bool is_as_expected(const KeyState& found, const KeyState& expected) {
+  const bool needs_digest = found.is_present() && (expected.digest != 0 || found.version.is_zero());
+  return found.version == expected.version &&
+         (!needs_digest || (expected.digest != 0 && found.digest == expected.digest));
+}
+
+class ExecuteOperation final : public LockedOperation {
+ public:
+  ExecuteOperation(Node& node, const Execution& execution, base::Callback<void(Executed&&)> done)
+      : LockedOperation(node), execution_(execution), done_(std::move(done)) {}
+
+  void run() {
+    const bool has_digest = std::ranges::any_of(
+        execution_.expected, [](const KeyState& state) { return state.digest != 0; });
+    start(execution_.keys, has_digest ? Detail::WithDigest : Detail::WithExpiry, Admission::Pulled);
+  }
+
+ private:
+  void proceed() override {
+    const Vote own = vote(node_.replica.permits_ballot(execution_.version.stamp, bound()));
+    if (!own.is_granted() || !std::ranges::equal(states_, execution_.expected, is_as_expected)) {
+      unlock();
+      done_({.vote = own});
+      return;
+    }
+    node_.replica.write(
+        {.keys = keys_,
+         .version = execution_.version,
+         .commands = execution_.commands,
+         .is_overwrite = execution_.is_overwrite,
+         .before = states_},
+        [this, self = shared_from_this()](Written&& written) { finish(std::move(written)); });
+  }
+
+  void finish(Written written) {
+    Executed result{.outcome = Executed::Outcome::Unknown, .vote = vote(true)};
+    if (written.outcome == StoreOutcome::Done && is_current()) {
+      result.outcome = Executed::Outcome::Done;
+    } else if (written.outcome == StoreOutcome::Rejected) {
+      result.outcome = Executed::Outcome::Rejected;
+    }
+    // A key may have expired between the inspection and the commands.
+    for (std::size_t i = 0; i < written.was_present.size(); ++i) {
+      states_[i].expiry = written.was_present[i] ? kPersistent : kAbsent;
+    }
+    result.before = std::move(states_);
+    result.written = std::move(written);
+    unlock();
+    done_(std::move(result));
+  }
+
+  void abstain() override { done_({}); }
+
+  Execution execution_;
+  base::Callback<void(Executed&&)> done_;
+};
+
+}  // namespace
+
+void execute_locally(Node& node, const Execution& execution,
+                     base::Callback<void(Executed&&)> done) {
+  std::make_shared<ExecuteOperation>(node, execution, std::move(done))->run();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,339 @@
+#include "ring/engine/paxos/follower.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/paxos/locked_operation.h"
+
+namespace kvferry::convergence {
+namespace {
+
+class PutOperation final : public LockedOperation {
+ public:
+  PutOperation(Node& node, Put request, Respond<PutReply> respond)
+      : LockedOperation(node), request_(std::move(request)), respond_(std::move(respond)) {}
+
+  void run() {
+    node_.clock.observe(request_.stamp);
+    start({&request_.key, 1}, Detail::VersionOnly, Admission::Recovering);
+  }
+
+ private:
+  /// A stamp that is known to be the key's highest saves a round trip to the store.
+  void on_locked(Detail detail) override {
+    if (is_current() && node_.records.is_below(request_.key, request_.stamp) &&
+        node_.replica.is_above_horizon(request_.stamp)) {
+      write();
+    } else {
+      inspect(detail);
+    }
+  }
+
+  void proceed() override {
+    const Version version{.stamp = request_.stamp};
+    reply_.previous = states_.front().version;
+    if (version <= reply_.previous || !node_.replica.is_above_horizon(request_.stamp)) {
+      reply_.is_stored = version <= reply_.previous;
+      node_.counters.conflicts += version < reply_.previous ? 1U : 0U;
+      finish(vote(!node_.settings.has(Safeguard::VoteBound)));
+      return;
+    }
+    write();
+  }
+
+  Stamp key_bound() const { return node_.replica.bound(request_.key, reply_.previous); }
+
+  void write() {
+    const bool is_granted =
+        request_.stamp > key_bound() || !node_.settings.has(Safeguard::VoteBound);
+    node_.replica.write({.keys = keys_,
+                         .version = {.stamp = request_.stamp},
+                         .commands = {&request_.command, 1},
+                         .is_overwrite = true,
+                         .before = states_},
+                        [this, self = shared_from_this(), is_granted](Written&& written) {
+                          reply_.is_stored = written.outcome == StoreOutcome::Done;
+                          if (!written.replies.empty()) {
+                            reply_.reply = std::move(written.replies.front());
+                          }
+                          reply_.previous = reply_.is_stored ? written.previous : reply_.previous;
+                          finish(reply_.is_stored ? vote(is_granted, key_bound()) : Vote{});
+                        });
+  }
+
+  void finish(const Vote& vote) {
+    reply_.vote = vote;
+    respond_(&reply_);
+    unlock();
+  }
+
+  void abstain() override { respond_(&reply_); }
+
+  Put request_;
+  PutReply reply_;
+  Respond<PutReply> respond_;
+};
+
+/// A read takes no lock, because the store reads record and value atomically.
+class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
+ public:
+  ReadOperation(Node& node, Read request, Respond<ReadReply> respond)
+      : node_(node),
+        request_(std::move(request)),
+        respond_(std::move(respond)),
+        generation_(node.state.generation()) {}
+
+  void run() {
+    if (request_.at_least.empty()) {
+      admit();
+      return;
+    }
+    std::vector<Record> wanted;
+    wanted.reserve(request_.keys.size());
+    for (std::size_t i = 0; i < request_.keys.size(); ++i) {
+      wanted.push_back({request_.keys[i], request_.at_least[i]});
+    }
+    node_.puller.catch_up(std::move(wanted), node_.self(), RepairCause::Read,
+                          [self = shared_from_this()](bool /*has_all*/) { self->admit(); });
+  }
+
+ private:
+  void admit() {
+    node_.replica.admit(request_.keys, [this, self = shared_from_this()](Admission admission) {
+      if (admission == Admission::None) {
+        respond_(nullptr);
+        return;
+      }
+      auto done = [this, self, admission](Inspection&& found) {
+        finish(admission, std::move(found));
+      };
+      if (request_.command.empty()) {
+        node_.store.inspect(request_.keys, Detail::VersionOnly, std::move(done));
+      } else {
+        node_.store.read(request_.keys, request_.command, std::move(done));
+      }
+    });
+  }
+
+  void finish(Admission admission, Inspection found) {
+    ReadReply reply{.reply = std::move(found.reply)};
+    if (found.outcome == StoreOutcome::Done && node_.state.is_current(generation_)) {
+      reply.vote = node_.replica.vote(request_.keys, admission, generation_, true, {});
+      reply.keys = std::move(found.keys);
+    } else if (found.outcome != StoreOutcome::Rejected) {
+      reply.reply.clear();
+    }
+    respond_(&reply);
+  }
+
+  Node& node_;
+  Read request_;
+  Respond<ReadReply> respond_;
+  std::uint64_t generation_;
+};
+
+class PrepareOperation final : public LockedOperation {
+ public:
+  PrepareOperation(Node& node, Prepare request, Respond<PrepareReply> respond)
+      : LockedOperation(node), request_(std::move(request)), respond_(std::move(respond)) {}
+
+  void run() {
+    node_.clock.observe(request_.ballot);
+    start(request_.keys, request_.wants_digests ? Detail::WithDigest : Detail::WithExpiry,
+          request_.wants_digests ? Admission::Recovering : Admission::Pulled);
+  }
+
+ private:
+  void proceed() override {
+    const auto is_unversioned = [](const KeyState& state) {
+      return state.version.is_zero() && state.is_present();
+    };
+    // A recovering replica promises nothing, but its content counts when the leader has to choose.
+    const bool is_witness = request_.wants_digests && !vote(true).is_granted();
+    if (is_witness || !node_.replica.permits_ballot(request_.ballot, bound())) {
+      finish(vote(false));
+    } else if (detail_ != Detail::WithDigest && std::ranges::any_of(states_, is_unversioned)) {
+      inspect(Detail::WithDigest);
+    } else {
+      const Stamp rival = node_.replica.promise(keys_, states_, request_.ballot);
+      node_.state.secure_promise(request_.ballot,
+                                 [this, self = shared_from_this(), rival](bool is_safe) {
+                                   finish(is_safe ? vote(true, rival) : Vote{});
+                                 });
+    }
+  }
+
+  void finish(const Vote& vote) {
+    PrepareReply reply{.vote = vote, .keys = std::move(states_)};
+    respond_(&reply);
+    unlock();
+  }
+
+  void abstain() override { respond_(nullptr); }
+
+  Prepare request_;
+  Respond<PrepareReply> respond_;
+};
+
+class AcceptOperation final : public LockedOperation {
+ public:
+  AcceptOperation(Node& node, NodeId leader, Accept request, Respond<AcceptReply> respond)
+      : LockedOperation(node),
+        leader_(leader),
+        request_(std::move(request)),
+        respond_(std::move(respond)) {}
+
+  void run() {
+    node_.clock.observe(request_.version.stamp);
+    const bool has_digest = std::ranges::any_of(
+        request_.before, [](const KeyState& state) { return state.digest != 0; });
+    start(request_.keys, has_digest ? Detail::WithDigest : Detail::WithExpiry,
+          Admission::Recovering);
+  }
+
+ private:
+  void proceed() override {
+    const Stamp& ballot = request_.version.stamp;
+    const bool is_wanted = !is_stored() && node_.replica.is_above_horizon(ballot);
+    const auto is_from_rival = [&](const KeyState& state) { return state.version.stamp > ballot; };
+    node_.counters.conflicts += std::ranges::any_of(states_, is_from_rival) ? 1U : 0U;
+    if (is_wanted && can_replay()) {
+      replay();
+    } else if (is_wanted && node_.replica.permits_ballot(ballot, bound())) {
+      pull();
+    } else {
+      finish();
+    }
+  }
+
+  bool is_stored() const {
+    for (std::size_t i = 0; i < keys_.size(); ++i) {
+      if (states_[i].version < request_.version || node_.replica.is_suspect(keys_[i])) {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  bool can_replay() const {
+    if (request_.is_overwrite) {
+      return states_.front().version < request_.version;
+    }
+    const Expiry soon = node_.environment.unix_ms() + kExpiryMargin.count();
+    for (std::size_t i = 0; i < keys_.size(); ++i) {
+      const KeyState& own = states_[i];
+      const KeyState& theirs = request_.before[i];
+      const bool is_same = own.version == theirs.version && own.version < request_.version &&
+                           own.is_present() == theirs.is_present() &&
+                           (theirs.digest == 0 || own.digest == theirs.digest);
+      if (!is_same || (own.expiry >= 0 && own.expiry < soon) ||
+          node_.replica.is_suspect(keys_[i])) {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  void replay() {
+    // A key that has no expiry time on either side needs no command to say so.
+    std::vector<Expiry> expiry = request_.is_overwrite ? std::vector<Expiry>() : request_.expiry;
+    for (std::size_t i = 0; i < expiry.size(); ++i) {
+      expiry[i] = expiry[i] == kPersistent && states_[i].expiry < 0 ? kAbsent : expiry[i];
+    }
+    node_.replica.write(
+        {.keys = keys_,
+         .version = request_.version,
+         .commands = request_.commands,
+         .is_overwrite = request_.is_overwrite,
+         .before = states_,
+         .set_expiry = expiry},
+        [this, self = shared_from_this()](Written&& written) { on_replayed(written); });
+  }
+
+  void on_replayed(const Written& written) {
+    if (written.outcome == StoreOutcome::Failed) {
+      unlock();
+      abstain();
+      return;
+    }
+    if (written.outcome == StoreOutcome::Done) {
+      for (KeyState& state : states_) {
+        state.version = request_.version;
+      }
+      if (request_.is_overwrite || has_same_effect(written)) {
+        finish();
+        return;
+      }
+      node_.replica.mark_suspect(keys_);
+    }
+    pull();
+  }
+
+  bool has_same_effect(const Written& written) const {
+    for (std::size_t i = 0; i < written.replies.size(); ++i) {
+      const std::uint64_t expected = request_.reply_hashes[i];
+      if (expected != 0 && expected != reply_hash(written.replies[i])) {
+        return false;
+      }
+    }
+    return std::ranges::equal(written.was_present, request_.before, {}, {}, &KeyState::is_present);
+  }
+
+  /// Later batches for these keys wait for the locks meanwhile.
+  void pull() {
+    std::vector<Record> wanted;
+    wanted.reserve(keys_.size());
+    for (const std::string& key : keys_) {
+      wanted.push_back({key, request_.version});
+    }
+    if (!is_current()) {
+      finish();
+      return;
+    }
+    node_.puller.pull(leader_, std::move(wanted), {.cause = RepairCause::Write, .has_locks = true},
+                      [this, self = shared_from_this()](PullResult&& result) {
+                        for (std::size_t i = 0; i < states_.size(); ++i) {
+                          states_[i].version = std::max(states_[i].version, result.versions[i]);
+                        }
+                        finish();
+                      });
+  }
+
+  void finish() {
+    const bool is_permitted = node_.replica.permits_ballot(request_.version.stamp, bound());
+    AcceptReply reply{.is_stored = is_stored()};
+    if (reply.is_stored || !is_permitted) {
+      reply.vote = vote(is_permitted);
+    }
+    respond_(&reply);
+    unlock();
+  }
+
+  void abstain() override { respond_(nullptr); }
+
+  NodeId leader_;
+  Accept request_;
+  Respond<AcceptReply> respond_;
+};
+
+}  // namespace
+
+void serve_put(Node& node, Put request, Respond<PutReply> respond) {
+  std::make_shared<PutOperation>(node, std::move(request), std::move(respond))->run();
+}
+
+void serve_read(Node& node, Read request, Respond<ReadReply> respond) {
+  std::make_shared<ReadOperation>(node, std::move(request), std::move(respond))->run();
+}
+
+void serve_prepare(Node& node, Prepare request, Respond<PrepareReply> respond) {
+  std::make_shared<PrepareOperation>(node, std::move(request), std::move(respond))->run();
+}
+
+void serve_accept(Node& node, NodeId leader, Accept request, Respond<AcceptReply> respond) {
+  std::make_shared<AcceptOperation>(node, leader, std::move(request), std::move(respond))->run();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,35 @@
+// What a replica does with the requests of coordinators and leaders.
+// A coordinator is the node that received a client's request, and a leader orders a key's updates
+// under a ballot, which is a logical timestamp. A key's bound is the timestamp below which the
+// replica refuses to vote.
+//
+// Each function calls `respond` exactly once, possibly before it returns.
+//
+// Threads: one.
+// Lifetime: Destroying `node` drops outstanding callbacks without calling them.
+#pragma once
+
+#include "ring/engine/state/messenger.h"
+#include "ring/model/messages.h"
+
+namespace kvferry::convergence {
+
+/// A follower copies a key that expires this soon instead of running commands on it, because the
+/// key could expire between its inspection and the commands.
+inline constexpr base::Millis kExpiryMargin{100};
+
+/// Applies an overwrite that is newer than the key, and votes if it is also above the bound.
+void serve_put(Node& node, Put request, Respond<PutReply> respond);
+void serve_read(Node& node, Read request, Respond<ReadReply> respond);
+/// Promises to vote for nothing below the ballot, and reports the keys' versions. The bound of a
+/// granted vote is the result of Replica::promise().
+void serve_prepare(Node& node, Prepare request, Respond<PrepareReply> respond);
+/// Runs the leader's commands if the keys are in the leader's state, and pulls them otherwise.
+void serve_accept(Node& node, NodeId leader, Accept request, Respond<AcceptReply> respond);
+
+/// The non-zero hash by which a follower compares its reply with the leader's.
+inline std::uint64_t reply_hash(std::string_view reply) noexcept {
+  return hash_bytes(reply) | 1U;
+}
+
+}  // namespace kvferry::convergence

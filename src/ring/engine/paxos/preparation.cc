@@ -1,0 +1,179 @@
+#include "ring/engine/paxos/preparation.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <tuple>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+class Preparation : public std::enable_shared_from_this<Preparation> {
+ public:
+  Preparation(Node& node, const Range& range, Prepare request,
+              base::Callback<void(Prepared&&)> done)
+      : node_(node),
+        range_(range),
+        request_(std::move(request)),
+        done_(std::move(done)),
+        states_(range.owners.size()) {
+    if (request_.wants_digests) {
+      for (const Owner& owner : range.owners) {
+        incarnations_[owner.id] = node.peers.incarnation(owner.id);
+      }
+    }
+  }
+
+  void start(const Demand& demand, std::vector<Poll::Patience> patience) {
+    std::vector<bool> is_asked(patience.size());
+    for (std::size_t i = 0; i < patience.size(); ++i) {
+      // Comparing content needs every replica that can answer, not only a quorum.
+      if (request_.wants_digests) {
+        patience[i] = std::max(patience[i], Poll::Patience::Reply);
+      }
+      is_asked[i] =
+          demand.includes(range_.owners[i].datacenter) || patience[i] > Poll::Patience::None;
+    }
+    const auto poll = std::make_shared<Poll>(
+        node_, range_, demand, std::move(patience),
+        [self = shared_from_this()](bool has_quorum) { self->on_polled(has_quorum); });
+    for (std::size_t i = 0; i < is_asked.size() && !poll->is_over(); ++i) {
+      if (!is_asked[i]) {
+        poll->record(i, {});
+        continue;
+      }
+      // The poll owns this object until it is over.
+      node_.messenger.call(range_.owners[i].id, request_, [this, poll, i](PrepareReply* reply) {
+        const bool is_sound =
+            reply != nullptr && !poll->is_over() && reply->keys.size() == request_.keys.size();
+        if (is_sound && reply->vote.is_granted()) {
+          states_[i] = std::move(reply->keys);
+          note_rival(range_.owners[i], reply->vote.bound);
+        } else if (is_sound) {
+          witnessed_.push_back(std::move(reply->keys));
+        }
+        poll->record(i, is_sound ? reply->vote : Vote{});
+      });
+    }
+  }
+
+ private:
+  /// A replica that does not keep track of rivals reports the new ballot instead.
+  void note_rival(const Owner& owner, const Stamp& rival) {
+    if (owner.datacenter == range_.local_datacenter() && rival != request_.ballot) {
+      result_.rival = std::max(result_.rival, rival);
+    }
+  }
+
+  /// Returns the promising owner with the best state: the highest version, then present, then the
+  /// most common content, then the first rack.
+  std::size_t best_owner(std::size_t key) const {
+    const auto rank = [&](std::size_t owner) {
+      const KeyState& state = states_[owner][key];
+      const auto is_equal = [&](const std::vector<KeyState>& other) {
+        return !other.empty() && is_same(other[key], state);
+      };
+      const auto equals =
+          std::ranges::count_if(states_, is_equal) + std::ranges::count_if(witnessed_, is_equal);
+      return std::tuple(state.version, state.is_present(), equals, ~range_.owners[owner].rack);
+    };
+    std::size_t best = 0;
+    for (std::size_t owner = 1; owner < states_.size(); ++owner) {
+      best = !states_[owner].empty() && rank(owner) > rank(best) ? owner : best;
+    }
+    return best;
+  }
+
+  static bool is_same(const KeyState& left, const KeyState& right) {
+    return left.version == right.version && left.is_present() == right.is_present() &&
+           left.digest == right.digest;
+  }
+
+  void on_polled(bool has_quorum) {
+    if (!has_quorum) {
+      done_({});
+      return;
+    }
+    for (std::size_t owner = 0; request_.wants_digests && owner < states_.size(); ++owner) {
+      if (!states_[owner].empty()) {
+        result_.promisers.push_back(range_.owners[owner].id);
+      }
+    }
+    std::map<NodeId, std::vector<std::size_t>> by_source;
+    for (std::size_t key = 0; key < request_.keys.size(); ++key) {
+      const bool may_pull = node_.settings.has(Safeguard::PullAfterPrepare);
+      const std::size_t owner = may_pull ? best_owner(key) : 0;
+      const KeyState& best = result_.base.emplace_back(states_[owner][key]);
+      // A version that only a minority has may still be lost, so it does not adopt the others.
+      const auto needs_version = [&](const std::vector<KeyState>& other) {
+        return !other.empty() &&
+               ((other[key].version == best.version && !is_same(other[key], best)) ||
+                (other[key].version.is_zero() && other[key].is_present()));
+      };
+      result_.needs_version = result_.needs_version || std::ranges::any_of(states_, needs_version);
+      if (!is_same(best, states_.front()[key])) {
+        by_source[range_.owners[owner].id].push_back(key);
+      }
+    }
+    const auto join = Join::start([this, self = shared_from_this()](bool has_all) {
+      done_(has_all ? std::move(result_) : Prepared());
+    });
+    for (const auto& [source, keys] : by_source) {
+      pull(source, keys, join->branch());
+    }
+    join->close();
+  }
+
+  void pull(NodeId source, const std::vector<std::size_t>& keys, StepDone done) {
+    // The content that was chosen may have been lost with the source's store since its promise.
+    if (request_.wants_digests && incarnations_[source] != node_.peers.incarnation(source)) {
+      done(false);
+      return;
+    }
+    std::vector<Record> wanted;
+    wanted.reserve(keys.size());
+    for (const std::size_t key : keys) {
+      wanted.push_back({request_.keys[key], result_.base[key].version});
+    }
+    const PullOptions options{
+        .cause = RepairCause::Write, .trusts_wanted = true, .replaces_equal = true};
+    node_.puller.pull(source, std::move(wanted), options,
+                      [this, keys, done = std::move(done)](PullResult&& pulled) mutable {
+                        // The source may have lost the version since it promised.
+                        bool has_all = pulled.is_settled;
+                        for (std::size_t i = 0; i < keys.size(); ++i) {
+                          KeyState& base = result_.base[keys[i]];
+                          has_all = has_all && pulled.versions[i] >= base.version;
+                          base = pulled.versions[i] == base.version
+                                     ? base
+                                     : KeyState{.version = pulled.versions[i]};
+                        }
+                        done(has_all || !node_.settings.has(Safeguard::VersionCheckAfterPull));
+                      });
+  }
+
+  Node& node_;
+  const Range& range_;
+  Prepare request_;
+  base::Callback<void(Prepared&&)> done_;
+  std::vector<std::vector<KeyState>> states_;  // By owner; empty for those without a promise.
+  /// What owners without a promise hold. It only breaks ties between the others.
+  std::vector<std::vector<KeyState>> witnessed_;
+  std::map<NodeId, Stamp> incarnations_;  // At the start, if content is compared.
+  Prepared result_;
+};
+
+}  // namespace
+
+void prepare(Node& node, const Range& range, const Demand& demand,
+             std::vector<Poll::Patience> patience, const Prepare& request,
+             base::Callback<void(Prepared&&)> done) {
+  ++node.counters.prepares;
+  std::make_shared<Preparation>(node, range, request, std::move(done))
+      ->start(demand, std::move(patience));
+}
+
+}  // namespace kvferry::convergence

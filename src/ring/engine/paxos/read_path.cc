@@ -1,0 +1,272 @@
+#include "ring/engine/paxos/read_path.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/paxos/client_request.h"
+#include "ring/engine/ranges/log_report.h"
+
+namespace kvferry::convergence {
+namespace {
+
+using Outcome = OperationResult::Outcome;
+
+/// At equal versions, a key that is present beats one that was evicted.
+std::pair<Version, bool> rank_of(const KeyState& state) {
+  return {state.version, state.is_present()};
+}
+
+class NearestRead final : public ClientRequest {
+ public:
+  NearestRead(Node& node, Operation operation, OperationHandler done)
+      : ClientRequest(node, operation.level, std::move(done)),
+        request_{.keys = std::move(operation.keys), .command = std::move(operation.command)} {}
+
+ private:
+  void attempt() override {
+    owners_.clear();
+    for (const Owner& owner : layout_->range_of(request_.keys.front()).owners) {
+      owners_.push_back(owner.id);
+    }
+    // A replica that refuses writes or is copying may be far behind, so it is asked last.
+    std::ranges::stable_partition(owners_, [this](NodeId id) {
+      return !node_.peers.refuses_writes(id) && !is_copying(node_, id);
+    });
+    next_ = 0;
+    is_anyone_down_ = false;
+    ask_next();
+  }
+
+  void ask_next() {
+    for (; next_ < owners_.size(); ++next_) {
+      const NodeId owner = owners_[next_];
+      if (node_.peers.is_responsive(owner)) {
+        ++next_;
+        node_.messenger.call(owner, request_, [this, self = shared_from_this()](ReadReply* reply) {
+          on_reply(reply);
+        });
+        return;
+      }
+      is_anyone_down_ = true;
+    }
+    // A recovering replica's miss may be false, so it is returned only if waiting cannot help.
+    const bool may_improve = !has_hit_ && (!is_anyone_down_ || node_.peers.is_settling());
+    if (!may_improve && !last_resort_.empty()) {
+      answer(Outcome::Done, std::move(last_resort_));
+    } else if (!may_improve || !retry()) {
+      answer(Outcome::NotExecuted);
+    }
+  }
+
+  void on_reply(ReadReply* reply) {
+    if (reply != nullptr && !reply->reply.empty()) {
+      if (reply->vote.is_granted() || reply->keys.empty()) {
+        answer(Outcome::Done, std::move(reply->reply));
+        return;
+      }
+      if (!has_hit_) {
+        has_hit_ = std::ranges::all_of(reply->keys, &KeyState::is_present);
+        last_resort_ = std::move(reply->reply);
+      }
+    }
+    ask_next();
+  }
+
+  Read request_;
+  std::vector<NodeId> owners_;
+  std::size_t next_ = 0;
+  std::string last_resort_;
+  bool has_hit_ = false;
+  bool is_anyone_down_ = false;
+};
+
+class QuorumRead final : public ClientRequest {
+ public:
+  QuorumRead(Node& node, Operation operation, OperationHandler done)
+      : ClientRequest(node, operation.level, std::move(done)),
+        request_{.keys = std::move(operation.keys), .command = std::move(operation.command)} {}
+
+ private:
+  void attempt() override {
+    range_ = &layout_->range_of(request_.keys.front());
+    const Demand needed = demand(*range_);
+    if (!node_.peers.can_reach(*range_, needed)) {
+      give_up_unreachable();
+      return;
+    }
+    tally_.emplace(*range_, needed, node_.settings.has(Safeguard::EqualViews));
+    replies_.assign(range_->owners.size(), {});
+    request_.at_least.clear();
+    is_decided_ = false;
+    ++round_;
+    for (std::size_t i = 0; i < range_->owners.size(); ++i) {
+      if (!needed.includes(range_->owners[i].datacenter)) {
+        on_reply(i, nullptr);
+        continue;
+      }
+      node_.messenger.call(range_->owners[i].id, request_,
+                           [this, self = shared_from_this(), i, round = round_](ReadReply* reply) {
+                             if (round == round_) {
+                               on_reply(i, reply);
+                             }
+                           });
+    }
+  }
+
+  void on_reply(std::size_t owner, ReadReply* reply) {
+    QuorumTally& tally =
+        *tally_;  // NOLINT(bugprone-unchecked-optional-access): attempt() has set it
+    const bool is_vote = is_sound_vote(reply);
+    tally.record(owner, is_vote ? reply->vote : Vote{});
+    if (is_vote) {
+      replies_[owner] = std::move(*reply);
+    } else if (reply != nullptr && reply->keys.empty() && !reply->reply.empty()) {
+      store_error_ = std::move(reply->reply);
+    }
+    if (!is_decided_ && tally.has_quorum()) {
+      is_decided_ = true;
+      node_.silence.on_quorum(*range_, demand(*range_), tally);
+      decide();
+    } else if (!is_decided_ && !tally.is_possible()) {
+      is_decided_ = true;
+      if (tally.has_view_mismatch()) {
+        node_.announce();
+      }
+      fail();
+    }
+    if (tally.is_complete() && node_.hint_sender.repairs_reads()) {
+      repair();
+    }
+    // A Read to a silent replica keeps this object alive until it times out.
+    for (std::size_t i = 0; is_answered() && i < replies_.size(); ++i) {
+      std::string().swap(replies_[i].reply);
+    }
+  }
+
+  bool is_sound_vote(const ReadReply* reply) const {
+    return reply != nullptr && reply->vote.is_granted() && !reply->reply.empty() &&
+           reply->keys.size() == request_.keys.size();
+  }
+
+  void fail() {
+    if (!store_error_.empty()) {
+      answer(Outcome::Done, std::move(store_error_));
+    } else if (!retry()) {
+      answer(Outcome::NotExecuted);
+    }
+  }
+
+  const KeyState& best_state(std::size_t key) const {
+    const KeyState* best = nullptr;
+    for (const ReadReply& reply : replies_) {
+      if (!reply.keys.empty() && (best == nullptr || rank_of(reply.keys[key]) > rank_of(*best))) {
+        best = &reply.keys[key];
+      }
+    }
+    KVF_CHECK(best != nullptr);
+    return *best;
+  }
+
+  void decide() {
+    const auto is_best = [this](const ReadReply& reply) {
+      for (std::size_t key = 0; key < reply.keys.size(); ++key) {
+        if (rank_of(reply.keys[key]) != rank_of(best_state(key))) {
+          return false;
+        }
+      }
+      return !reply.keys.empty();
+    };
+    const auto best = std::ranges::find_if(replies_, is_best);
+    if (!has_tried_adoption_ && needs_adoption()) {
+      adopt();
+    } else if (best != replies_.end()) {
+      answer(Outcome::Done, std::move(best->reply));
+    } else if (has_unversioned_key()) {
+      fail();  // A replica can catch up only with a version.
+    } else {
+      read_after_catching_up();
+    }
+  }
+
+  bool has_unversioned_key() const {
+    for (std::size_t key = 0; key < request_.keys.size(); ++key) {
+      if (best_state(key).version.is_zero() && best_state(key).is_present()) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  /// Replicas of a key without a version may differ, and nothing tells which one is newer.
+  bool needs_adoption() const {
+    const auto is_voter = [](const ReadReply& reply) { return !reply.keys.empty(); };
+    const ReadReply& first = *std::ranges::find_if(replies_, is_voter);
+    return has_unversioned_key() && std::ranges::any_of(replies_, [&](const ReadReply& reply) {
+             return is_voter(reply) && reply.reply != first.reply;
+           });
+  }
+
+  void adopt() {
+    has_tried_adoption_ = true;
+    node_.update_sender.submit(
+        {.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = request_.keys}, {},
+        [this, self = shared_from_this()](OperationResult&& /*result*/) {
+          node_.environment.after(base::Millis(0), [self] { self->run(); });
+        });
+  }
+
+  /// No replica has the highest version of every key, so one of them must pull what it lacks.
+  void read_after_catching_up() {
+    Read request = request_;
+    for (std::size_t key = 0; key < request.keys.size(); ++key) {
+      request.at_least.push_back(best_state(key).version);
+    }
+    const auto voter =
+        std::ranges::find_if(replies_, [](const ReadReply& reply) { return !reply.keys.empty(); });
+    const NodeId owner = range_->owners[static_cast<std::size_t>(voter - replies_.begin())].id;
+    node_.messenger.call(
+        owner, request,
+        [this, self = shared_from_this(), wanted = request.at_least](ReadReply* reply) {
+          if (is_sound_vote(reply) &&
+              std::ranges::equal(reply->keys, wanted, std::greater_equal(), &KeyState::version)) {
+            answer(Outcome::Done, std::move(reply->reply));
+          } else {
+            fail();
+          }
+        });
+  }
+
+  void repair() {
+    for (std::size_t owner = 0; owner < replies_.size(); ++owner) {
+      for (std::size_t key = 0; key < replies_[owner].keys.size(); ++key) {
+        const Version& best = best_state(key).version;
+        if (replies_[owner].keys[key].version < best && !best.is_logged()) {
+          node_.hint_sender.add_read_repair(range_->owners[owner].id, {request_.keys[key], best});
+        }
+      }
+    }
+  }
+
+  Read request_;
+  const Range* range_ = nullptr;
+  std::optional<QuorumTally> tally_;
+  std::vector<ReadReply> replies_;  // By owner. Only those of voters have keys.
+  std::string store_error_;
+  unsigned round_ = 0;
+  bool is_decided_ = false;
+  bool has_tried_adoption_ = false;
+};
+
+}  // namespace
+
+void coordinate_read(Node& node, Operation operation, OperationHandler done) {
+  if (operation.level == ring::Consistency::DcOne) {
+    std::make_shared<NearestRead>(node, std::move(operation), std::move(done))->run();
+  } else {
+    std::make_shared<QuorumRead>(node, std::move(operation), std::move(done))->run();
+  }
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,19 @@
+// The coordinator's side of a read: asks the replicas, and returns the reply with the highest
+// version among a quorum. At DC_ONE it returns that of the nearest replica that votes.
+// The coordinator is the node that received the request. A replica that is recovering does not
+// vote.
+//
+// Threads: one.
+#pragma once
+
+#include "ring/engine/state/operation.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// `operation` must be a Read. `done` runs once, possibly before this returns, or never if `node`
+/// is destroyed first.
+void coordinate_read(Node& node, Operation operation, OperationHandler done);
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,243 @@
+#include "ring/engine/paxos/scrubber.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/paxos/locked_operation.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Gives a key that the node no longer owns a version below every write, so that the handover finds
+/// it. No leader can adopt the key, because its owners may not have it.
+class OutgoingAdoption final : public LockedOperation {
+ public:
+  OutgoingAdoption(Node& node, std::string key, StepDone done)
+      : LockedOperation(node), key_(std::move(key)), done_(std::move(done)) {}
+
+  void run() { start({&key_, 1}, Detail::WithExpiry, Admission::None); }
+
+ private:
+  void proceed() override {
+    const auto finish = [this, self = shared_from_this()](StoreOutcome outcome) {
+      unlock();
+      done_(outcome == StoreOutcome::Done);
+    };
+    if (!states_.front().version.is_zero() || !states_.front().is_present()) {
+      finish(StoreOutcome::Done);
+    } else if (!node_.state.get().horizon.is_zero()) {
+      // Every live key had a version before the horizon moved, so this one is stale.
+      node_.replica.erase(key_, {}, finish);
+    } else {
+      const Version lowest{.stamp = {.origin = node_.clock.next().origin}};
+      node_.replica.write({.keys = keys_, .version = lowest, .before = states_},
+                          [finish](Written&& written) { finish(written.outcome); });
+    }
+  }
+
+  void abstain() override { done_(false); }
+
+  std::string key_;
+  StepDone done_;
+};
+
+}  // namespace
+
+Scrubber::Scrubber(Node& node)
+    : node_(node), due_(node.environment.now() + node.settings.options.scrub_interval) {}
+
+void Scrubber::request() {
+  is_requested_ = true;
+  retry_.reset();
+  node_.wake();
+}
+
+void Scrubber::step() {
+  const base::SteadyTime now = node_.environment.now();
+  const bool is_due = is_requested_ || now >= due_ || !node_.state.get().has_adopted;
+  if (progress_.is_running || !is_due || !retry_.is_due(now) || !node_.state.is_whole() ||
+      node_.state.get().phase < Phase::Enforced) {
+    return;
+  }
+  progress_.is_running = true;
+  progress_.done = 0;
+  generation_ = node_.state.generation();
+  ring_hash_ = node_.layout().hash();
+  cursor_.clear();
+  page_.clear();
+  has_missed_key_ = false;
+  scan_next();
+}
+
+bool Scrubber::is_valid() const {
+  return node_.state.is_current(generation_) && node_.state.is_whole() &&
+         node_.layout().hash() == ring_hash_;
+}
+
+void Scrubber::scan_next() {
+  node_.store.scan(cursor_, [this](ScanPage&& page) {
+    if (page.outcome != StoreOutcome::Done) {
+      // A store that forbids the walk needs none to be adopted, if all its keys have a version.
+      end(is_valid() && !node_.state.figures().scan_refusal.empty() &&
+          !node_.state.get().has_adopted && !node_.recovery.may_have_unversioned_keys());
+      return;
+    }
+    page_ = std::move(page.keys);
+    std::erase_if(page_, [this](const std::string& key) {
+      const bool is_held = node_.replica.owns(key) ||
+                           node_.state.get().outgoing.contains(node_.layout().place_of(key));
+      return !is_held || !node_.is_versioned(key);
+    });
+    cursor_ = std::move(page.cursor);
+    is_last_page_ = cursor_.empty();
+    check_next();
+  });
+}
+
+void Scrubber::check_next() {
+  if (!is_valid() || (page_.empty() && is_last_page_)) {
+    end(is_valid() && !has_missed_key_);
+    return;
+  }
+  if (page_.empty()) {
+    scan_next();
+    return;
+  }
+  const auto first =
+      page_.end() - static_cast<std::ptrdiff_t>(std::min(page_.size(), kKeysPerScrubStep));
+  const std::vector<std::string> keys(first, page_.end());
+  page_.erase(first, page_.end());
+  node_.store.inspect(keys, Detail::WithDigest, [this, keys](Inspection&& found) {
+    const auto go_on = [this, count = keys.size()](bool is_checked) {
+      has_missed_key_ = has_missed_key_ || !is_checked;
+      progress_.done += count;
+      node_.pace(count * kScrubBytesPerKey, [this] { check_next(); });
+    };
+    if (found.outcome == StoreOutcome::Done && is_valid()) {
+      compare(keys, found.keys, go_on);
+    } else {
+      go_on(false);
+    }
+  });
+}
+
+void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
+                       StepDone done) {
+  const auto suspects = std::make_shared<std::set<std::string>>();
+  const auto compared = Join::start([this, suspects, done = std::move(done)](bool is_done) mutable {
+    const auto reconciled = Join::start(std::move(done));
+    for (const std::string& key : *suspects) {
+      reconcile(key, reconciled->branch());
+    }
+    reconciled->close(is_done);
+  });
+  std::map<NodeId, std::pair<Inspect, std::vector<KeyState>>> questions;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (!node_.replica.owns(keys[i])) {
+      if (own[i].version.is_zero()) {
+        std::make_shared<OutgoingAdoption>(node_, keys[i], compared->branch())->run();
+      }
+      continue;
+    }
+    if (own[i].version.is_zero()) {
+      if (own[i].is_present()) {
+        adopt(keys[i], compared->branch());
+      }
+      continue;
+    }
+    for (const Owner& owner : std::span(node_.layout().range_of(keys[i]).owners).subspan(1)) {
+      questions[owner.id].first.keys.push_back(keys[i]);
+      questions[owner.id].second.push_back(own[i]);
+    }
+  }
+  for (const auto& [peer, question] : questions) {
+    node_.messenger.call(
+        peer, question.first,
+        [this, suspects, asked = question, step = compared->branch()](const InspectReply* reply) {
+          if (reply != nullptr) {
+            find_mismatches(asked.first.keys, asked.second, reply->keys, *suspects);
+          }
+          step(true);
+        });
+  }
+  compared->close();
+}
+
+void Scrubber::find_mismatches(const std::vector<std::string>& keys,
+                               const std::vector<KeyState>& own,
+                               const std::vector<KeyState>& theirs,
+                               std::set<std::string>& suspects) {
+  for (std::size_t i = 0; theirs.size() == own.size() && i < own.size(); ++i) {
+    if (differs(own[i], theirs[i]) && suspects.insert(keys[i]).second) {
+      ++node_.counters.content_mismatches;
+    }
+  }
+}
+
+/// A key that one side lacks may have expired or been evicted there, which is no fault.
+bool Scrubber::differs(const KeyState& own, const KeyState& theirs) const {
+  if (own.version != theirs.version || !own.is_present()) {
+    return false;
+  }
+  return theirs.is_present() ? own.digest != theirs.digest
+                             : own.expiry == kPersistent && !node_.state.opening().evicts;
+}
+
+void Scrubber::reconcile(const std::string& key, StepDone done) {
+  node_.update_sender.submit(
+      {.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = {key}}, {},
+      [done = std::move(done)](OperationResult&& result) mutable {
+        done(result.outcome == OperationResult::Outcome::Done);
+      });
+}
+
+void Scrubber::adopt(const std::string& key, StepDone done) {
+  reconcile(key, [this, done = std::move(done)](bool is_done) mutable {
+    node_.counters.adopted_keys += is_done ? 1U : 0U;
+    done(is_done);
+  });
+}
+
+void Scrubber::end(bool is_done) {
+  progress_.is_running = false;
+  const base::SteadyTime now = node_.environment.now();
+  if (!is_done) {
+    node_.wake_after(retry_.on_failure(now));
+    return;
+  }
+  retry_.reset();
+  is_requested_ = false;
+  ++progress_.runs;
+  due_ = now + node_.settings.options.scrub_interval;
+  if (!node_.state.get().has_adopted) {
+    node_.state.edit().has_adopted = true;
+    node_.log(base::LogLevel::Notice, "every key of this node has a version",
+              {{"records", std::to_string(node_.records.count())}});
+    node_.announce();
+  }
+}
+
+void Scrubber::serve(const Inspect& request, Respond<InspectReply> respond) {
+  if (!node_.state.is_whole()) {
+    respond(nullptr);
+    return;
+  }
+  node_.store.inspect(request.keys, Detail::WithDigest,
+                      [respond = std::move(respond)](Inspection&& found) mutable {
+                        InspectReply reply{.keys = std::move(found.keys)};
+                        respond(found.outcome == StoreOutcome::Done ? &reply : nullptr);
+                      });
+}
+
+Progress Scrubber::progress() const {
+  Progress progress = progress_;
+  progress.is_running = progress.is_running || is_requested_;
+  progress.total = std::max(progress.done, node_.records.count());
+  return progress;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,57 @@
+// KeyLocks: lets one operation at a time work on a key, in the order in which they asked.
+//
+// An operation joins the queues of all its keys at once, so there is no deadlock. Keys are
+// identified by their hash; a collision only makes one operation wait for another.
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <list>
+#include <memory>
+#include <memory_resource>
+#include <span>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "core/base/callback.h"
+#include "ring/engine/state/side_lock.h"
+
+namespace kvferry::convergence {
+
+class KeyLocks {
+ public:
+  /// If there is a turnstile, the holders of keys are inside it.
+  explicit KeyLocks(SideLock* side_lock = nullptr) noexcept : side_lock_(side_lock) {}
+
+  /// Runs `run` when the caller holds all `keys`, possibly before this returns.
+  /// `keys` need to live only during the call. The caller must release() the same keys exactly
+  /// once.
+  void acquire(std::span<const std::string> keys, base::Callback<void()> run);
+  /// Operations that were waiting may run before this returns.
+  void release(std::span<const std::string> keys);
+  bool empty() const noexcept { return queues_.empty(); }
+
+ private:
+  struct Waiter {
+    std::size_t missing = 0;  // Keys that others still hold.
+    base::Callback<void()> run{};
+  };
+
+  std::span<const std::uint64_t> distinct_hashes(std::span<const std::string> keys);
+
+  void grant(base::Callback<void()> run);
+
+  SideLock* side_lock_;
+  std::pmr::unsynchronized_pool_resource memory_;
+  /// A key is held while it has an entry, which lists the operations behind the holder.
+  std::pmr::unordered_map<std::uint64_t, std::list<std::shared_ptr<Waiter>>> queues_{&memory_};
+  std::vector<std::uint64_t> hashes_;
+  std::deque<std::shared_ptr<Waiter>> ready_;
+  bool is_running_ready_ = false;  // A long queue must not nest on the stack.
+};
+
+}  // namespace kvferry::convergence

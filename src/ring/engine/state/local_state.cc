@@ -1,0 +1,338 @@
+#include "ring/engine/state/local_state.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+
+LocalState::LocalState(Node& node, std::uint64_t owner) : node_(node), state_{.owner = owner} {}
+
+void LocalState::on_store_opened(StoreOpening opening) {
+  const base::Result<NodeState> stored = parse_node_state(opening.state);
+  if (!stored && stored.error().code() == base::ErrorCode::Unsupported) {
+    on_store_closed(stored.error().text());
+    return;
+  }
+  const bool is_own = stored && stored->owner == state_.owner;
+  const bool had_id = node_.members.list().version.ring_id != 0;
+  opening.is_intact = opening.is_intact || (is_own && stored->syncs_writes &&
+                                            opening.syncs_writes && opening.has_reloaded);
+  const bool is_intact = is_own && opening.is_intact;
+  if (!node_.members.on_store_opened(stored ? &*stored : nullptr, is_own, is_intact,
+                                     opening.has_records)) {
+    on_store_closed("it belongs to another ring");
+    return;
+  }
+  if (is_own && !had_id && node_.members.list().exists()) {
+    epoch_ = stored->epoch;  // A flush that the node has heard of meanwhile may be a stranger's.
+  }
+  is_borrowed_ = stored && !is_own;
+  const bool was_known = is_own || has_loaded_;
+  if (!is_own && !opening.state.empty()) {
+    node_.log(base::LogLevel::Warning,
+              stored ? "the store was used by another node, or with another hash"
+                     : "the node's state in the store is damaged");
+  }
+  opening_ = std::move(opening);
+  closed_reason_.clear();
+  ++generation_;
+  if (is_own && !(is_intact && has_loaded_)) {
+    load(*stored);
+  } else if (is_own) {
+    state_.epoch = stored->epoch;  // The outcome of a wipe may have been unknown.
+  } else {
+    state_.epoch = epoch_;
+    state_.horizon = epoch_;
+    state_.synced = {};
+    state_.outgoing = opening_.has_records ? state_.outgoing : PlaceSet();
+  }
+  has_loaded_ = true;
+  if (!is_intact) {
+    node_.counters.store_resets += was_known ? 1 : 0;
+    lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
+  }
+  state_.syncs_writes = opening_.syncs_writes;
+  node_.failover.on_store_opened();
+  node_.logs.on_store_opened(opening_.hard_states);
+  if (state_.epoch == epoch_) {
+    become_ready();
+  } else {
+    wipe();
+  }
+}
+
+/// The data in the store is as old as `stored`, so its epoch and horizon hold again.
+void LocalState::load(const NodeState& stored) {
+  const Phase phase = state_.phase;
+  const LogPhase log_phase = std::max(state_.log.phase, stored.log.phase);
+  state_ = stored;
+  // Other parts have these two, and each Status would copy them.
+  state_.roster.clear();
+  state_.members = {};
+  state_.log.phase = log_phase;
+  state_.phase = phase;
+  for (const Stamp& stamp : {stored.incarnation, stored.epoch, stored.synced, stored.ceiling}) {
+    node_.clock.observe(stamp);
+  }
+  if (node_.settings.has(Safeguard::Floor)) {
+    raise_floor(stored.ceiling);
+  }
+  // A backup that is restored on all stores at once must not be wiped by an earlier flush.
+  epoch_ = opening_.is_intact ? std::max(epoch_, stored.epoch) : stored.epoch;
+  knows_store_epoch_ = true;
+  was_told_to_flush_ = false;
+  node_.membership.on_state_loaded(stored);
+}
+
+void LocalState::become_ready() {
+  stage_ = Stage::Ready;
+  saved_ceiling_ = {};
+  follow_layout(node_.layout(), {});
+  node_.records.rebuild(opening_.has_records);
+  node_.membership.review_peers();
+  node_.announce();
+  if (is_ready()) {
+    finish(flush_waiters_, true);
+  }
+}
+
+void LocalState::on_store_closed(std::string_view reason) {
+  if (reason != closed_reason_) {
+    node_.log(base::LogLevel::Warning, "the node cannot use its store", {{"error", reason}});
+  }
+  closed_reason_ = reason;
+  if (std::exchange(stage_, Stage::Closed) != Stage::Closed) {
+    ++generation_;
+    node_.announce();
+  }
+  finish(save_waiters_, false);
+  finish(flush_waiters_, false);
+}
+
+void LocalState::on_store_measured(const StoreFigures& figures) {
+  const bool is_changed = figures.write_refusal.empty() != figures_.write_refusal.empty();
+  figures_ = figures;
+  if (!is_changed) {
+    return;
+  }
+  node_.announce();
+  if (!figures.write_refusal.empty() && refusal_throttle_.allows(node_.environment.now())) {
+    node_.log(base::LogLevel::Warning, "the store refuses writes",
+              {{"reason", figures.write_refusal}});
+  }
+}
+
+void LocalState::finish(std::vector<Done>& waiters, bool is_done) {
+  for (Done& done : std::exchange(waiters, {})) {
+    done(is_done);
+  }
+}
+
+NodeState& LocalState::edit() {
+  is_dirty_ = true;
+  node_.environment.after(base::Millis(0), [this] { write_state(); });
+  return state_;
+}
+
+void LocalState::save(Done done) {
+  if (!is_ready()) {
+    done(false);
+    return;
+  }
+  save_waiters_.push_back(std::move(done));
+  is_dirty_ = true;
+  write_state();
+}
+
+NodeState LocalState::stored_form() const {
+  NodeState stored = state_;
+  stored.roster = node_.roster.entries();
+  stored.members = node_.members.state();
+  return stored;
+}
+
+void LocalState::write_state() {
+  // The state of another node stays in the store until this one has found that they share a ring.
+  is_borrowed_ = is_borrowed_ &&
+                 (state_.phase < Phase::Switched || node_.members.role() != members::Role::Member);
+  if (!is_dirty_ || is_saving_ || !is_ready() || is_borrowed_) {
+    return;
+  }
+  is_dirty_ = false;
+  is_saving_ = true;
+  state_.ceiling = std::max(state_.ceiling, promised_);
+  node_.store.save(serialize(stored_form()),
+                   [this, ceiling = state_.ceiling, generation = generation_,
+                    waiters = std::exchange(save_waiters_, {})](StoreOutcome outcome) mutable {
+                     is_saving_ = false;
+                     const bool is_saved = outcome == StoreOutcome::Done && is_current(generation);
+                     saved_ceiling_ = is_saved ? ceiling : saved_ceiling_;
+                     finish(waiters, is_saved);
+                     write_state();
+                   });
+}
+
+void LocalState::lose_data(std::string_view reason) {
+  if (!reason.empty()) {
+    node_.log(base::LogLevel::Warning,
+              "the replica may have lost data, and does not vote until it has recovered",
+              {{"reason", reason}});
+  }
+  ++generation_;
+  NodeState& state = edit();
+  state.incarnation = node_.clock.next();
+  state.complete = {};
+  state.log = {.phase = state.is_solo ? LogPhase::Off : state.log.phase};
+  // A snapshot keeps its `synced`, which tells its age when no replica is complete.
+  state.synced = state.is_solo ? Stamp{} : state.synced;
+  state.has_adopted = false;
+  state.is_solo = false;
+  node_.peers.learn({node_.self(), state.incarnation, opening_.is_volatile});
+  node_.announce();
+}
+
+void LocalState::discard_logs() {
+  ++generation_;
+  edit().log = {.phase = state_.log.phase};
+}
+
+void LocalState::follow_layout(const Layout& layout, const PlaceSet& missed) {
+  NodeState& state = edit();
+  // Discovery may take several steps to name the ring, and a new node has nothing to hand over.
+  if (state.phase >= Phase::Switched || opening_.has_records) {
+    state.outgoing.add(state.owned);
+  }
+  state.owned = layout.owned();
+  state.outgoing = state.outgoing.without(state.owned);
+  state.complete = state.complete.intersection(state.owned).without(missed);
+}
+
+void LocalState::review(NodeId id, const Status& peer) {
+  const bool is_serving = !peer.state.complete.empty() && !peer.state.is_solo;
+  if (is_ready() && state_.is_solo && is_serving) {
+    lose_data("the node served alone, and has now found the rest of the ring");
+  }
+  review_epoch(id, peer);
+  const bool is_behind = is_serving && peer.state.epoch == epoch_ && !state_.complete.empty() &&
+                         peer.state.horizon > state_.synced;
+  if (is_ready() && is_behind) {
+    lose_data("the other nodes have purged tombstones while this one was away");
+  }
+}
+
+/// A flush spreads from nodes that vote. Any other node may have missed one, or have an old store.
+void LocalState::review_epoch(NodeId id, const Status& peer) {
+  const Stamp& theirs = peer.state.epoch;
+  if (theirs == epoch_ || !peer.is_store_ready) {
+    return;
+  }
+  const bool is_voter = !state_.complete.empty();
+  const bool is_peer_voter = !peer.state.complete.empty();
+  if (theirs > epoch_ && (!is_voter || (is_peer_voter && !peer.state.is_solo))) {
+    enter_epoch(theirs, id);
+  } else if (theirs < epoch_ && is_peer_voter && !is_voter && !was_told_to_flush_ &&
+             !node_.peers.has_voter_in(epoch_)) {
+    enter_epoch(theirs, id);
+  }
+}
+
+bool LocalState::must_repeat_flush(const Status& peer) const {
+  return was_told_to_flush_ && state_.complete.empty() && peer.state.epoch < epoch_ &&
+         !node_.peers.has_voter_in(epoch_);
+}
+
+void LocalState::flush(const Stamp& epoch, NodeId coordinator, Done done) {
+  if (epoch < epoch_) {
+    done(false);
+    return;
+  }
+  if (epoch > epoch_) {
+    knows_store_epoch_ = true;
+    enter_epoch(epoch, coordinator);
+    was_told_to_flush_ = true;
+  }
+  if (stage_ == Stage::Wiping) {
+    flush_waiters_.push_back(std::move(done));
+  } else {
+    done(is_ready());
+  }
+}
+
+void LocalState::enter_epoch(const Stamp& epoch, NodeId peer) {
+  flushed_by_ = peer;
+  epoch_ = epoch;
+  was_told_to_flush_ = false;
+  node_.clock.observe(epoch);
+  if (!is_ready()) {
+    return;
+  }
+  if (knows_store_epoch_ || !state_.complete.empty() || node_.records.count() != 0) {
+    wipe();
+    return;
+  }
+  // The keys of a new store have no versions, and recovery decides about them.
+  ++generation_;
+  edit().epoch = epoch;
+  state_.log = {.phase = state_.log.phase};
+  state_.horizon = epoch;
+  node_.announce();
+}
+
+void LocalState::wipe() {
+  node_.log(base::LogLevel::Warning, "the ring was flushed, so the node empties its store",
+            {{"peer", flushed_by_ == 0 ? "none" : node_.name(flushed_by_)},
+             {"records", std::to_string(node_.records.count())}});
+  stage_ = Stage::Wiping;
+  ++generation_;
+  // The state keeps its old epoch until the store has confirmed.
+  state_.horizon = epoch_;
+  state_.synced = std::max(state_.synced, epoch_);
+  state_.log = {.phase = state_.log.phase};
+  NodeState wiped = stored_form();
+  wiped.epoch = epoch_;
+  node_.store.wipe(serialize(wiped),
+                   [this, epoch = epoch_](StoreOutcome outcome) { on_wiped(epoch, outcome); });
+}
+
+void LocalState::on_wiped(const Stamp& epoch, StoreOutcome outcome) {
+  if (stage_ != Stage::Wiping || outcome == StoreOutcome::Failed) {
+    return;
+  }
+  if (outcome == StoreOutcome::Rejected) {
+    on_store_closed("the store refused to be flushed; allow FLUSHDB, and restart the node");
+    return;
+  }
+  state_.epoch = epoch;
+  knows_store_epoch_ = true;
+  if (epoch != epoch_) {
+    wipe();
+    return;
+  }
+  opening_.has_records = false;
+  opening_.has_data = false;
+  node_.replica.on_wiped();
+  node_.hint_sender.forget_all();
+  become_ready();
+}
+
+void LocalState::raise_floor(const Stamp& stamp) {
+  floor_ = std::max(floor_, stamp);
+  promised_ = std::max(promised_, stamp);
+  node_.clock.observe(stamp);
+}
+
+void LocalState::secure_promise(const Stamp& ballot, Done done) {
+  promised_ = std::max(promised_, ballot);
+  if (Stamp::at(ballot.unix_ms() + (kCeilingLead.count() / 2)) > state_.ceiling) {
+    edit().ceiling = Stamp::at(ballot.unix_ms() + kCeilingLead.count());
+  }
+  if (ballot <= saved_ceiling_) {
+    done(true);
+  } else {
+    save(std::move(done));
+  }
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,125 @@
+// LocalState: the life cycle of the node's store, and the NodeState that is kept in it.
+// A stamp is a logical timestamp. A promise commits this replica to vote for no stamp below a
+// leader's ballot, and the ceiling is a stored upper limit for all promises. Each flush starts an
+// epoch, and the node takes a new incarnation whenever its store may have lost data.
+//
+//   Unknown --opened--> Ready <--done-- Wiping
+//      |                 |  \--flush-----^
+//      \--failed--> Closed <--lost; opens again by itself
+//
+// Threads: one.
+// Lifetime: The Node owns it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/callback.h"
+#include "core/base/log.h"
+#include "ring/engine/state/layout.h"
+#include "ring/model/messages.h"
+#include "ring/model/store.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// The stored ceiling runs this far ahead of the promises, so that few promises wait for a write.
+inline constexpr base::Millis kCeilingLead{1'000};
+
+class LocalState final : public StoreListener {
+ public:
+  using Done = base::Callback<void(bool)>;
+
+  /// `owner` is NodeState::owner.
+  LocalState(Node& node, std::uint64_t owner);
+
+  void on_store_opened(StoreOpening opening) override;
+  void on_store_closed(std::string_view reason) override;
+  void on_store_measured(const StoreFigures& figures) override;
+
+  const NodeState& get() const noexcept { return state_; }
+  /// The change is saved soon, with the next save() or at the end of this event-loop iteration.
+  NodeState& edit();
+  /// Calls `done` when the present state is in the store, or has failed to get there.
+  void save(Done done);
+
+  bool is_ready() const noexcept { return stage_ == Stage::Ready; }
+  bool is_unknown() const noexcept { return stage_ == Stage::Unknown; }
+  bool is_closed() const noexcept { return stage_ == Stage::Closed; }
+  const std::string& closed_reason() const noexcept { return closed_reason_; }
+  const StoreOpening& opening() const noexcept { return opening_; }
+  const StoreFigures& figures() const noexcept { return figures_; }
+  /// Whether the replica votes for everything that it owns.
+  bool is_whole() const { return is_ready() && state_.complete == state_.owned; }
+
+  /// Changes whenever what an operation has read from the store may no longer hold.
+  std::uint64_t generation() const noexcept { return generation_; }
+  bool is_current(std::uint64_t generation) const noexcept {
+    return is_ready() && generation == generation_;
+  }
+
+  /// Takes a new incarnation, and stops voting until recovery has ended.
+  void lose_data(std::string_view reason);
+  /// Forgets all logs and fences, so that the replicas copy from the leaders of later logs.
+  void discard_logs();
+  void follow_layout(const Layout& layout, const PlaceSet& missed);
+  /// Draws the consequences of a member's status for this node's epoch and completeness.
+  void review(NodeId id, const Status& peer);
+
+  /// The epoch of the ring, which the store may still have to follow.
+  const Stamp& epoch() const noexcept { return epoch_; }
+  /// Enters `epoch`, unless the ring is in a later one. `done` tells whether the store was emptied.
+  void flush(const Stamp& epoch, NodeId coordinator, Done done);
+
+  /// Whether the peer has missed a flush that it would not take from this node's status.
+  bool must_repeat_flush(const Status& peer) const;
+
+  /// The replica votes for no stamp up to this one, because it may have forgotten promises.
+  const Stamp& floor() const noexcept { return floor_; }
+  void raise_floor(const Stamp& stamp);
+  /// No promise of this replica is higher.
+  const Stamp& promised() const noexcept { return promised_; }
+  /// Calls `done`, possibly at once, when a restart can no longer forget a promise of `ballot`.
+  void secure_promise(const Stamp& ballot, Done done);
+
+ private:
+  enum class Stage : std::uint8_t { Unknown, Closed, Wiping, Ready };
+
+  void load(const NodeState& stored);
+  void review_epoch(NodeId id, const Status& peer);
+  void enter_epoch(const Stamp& epoch, NodeId peer);
+  void wipe();
+  void on_wiped(const Stamp& epoch, StoreOutcome outcome);
+  void become_ready();
+  NodeState stored_form() const;
+  void write_state();
+  static void finish(std::vector<Done>& waiters, bool is_done);
+
+  Node& node_;
+  NodeState state_;
+  StoreOpening opening_;
+  StoreFigures figures_;
+  base::LogThrottle refusal_throttle_;
+  std::string closed_reason_;
+  Stage stage_ = Stage::Unknown;
+  std::uint64_t generation_ = 0;
+  Stamp epoch_;
+  NodeId flushed_by_ = 0;  // The node that has announced `epoch_`.
+  Stamp floor_;
+  Stamp promised_;
+  Stamp saved_ceiling_;
+  std::vector<Done> save_waiters_;
+  std::vector<Done> flush_waiters_;
+  bool has_loaded_ = false;
+  bool is_borrowed_ = false;  // The store has the state of a node with another name or hash.
+  bool is_dirty_ = false;
+  bool is_saving_ = false;
+  bool knows_store_epoch_ = false;  // False for a store that had no state, until recovery ends.
+  bool was_told_to_flush_ = false;  // `epoch_` came from a Flush, not from the store or a status.
+};
+
+}  // namespace kvferry::convergence

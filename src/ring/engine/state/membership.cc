@@ -1,0 +1,586 @@
+#include "ring/engine/state/membership.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/reporting.h"
+
+namespace kvferry::convergence {
+namespace {
+
+bool is_well_formed(const Status& status) {
+  constexpr std::int64_t kUnixMsMax = std::int64_t{1} << 46;
+  const NodeState& state = status.state;
+  return status.unix_ms >= 0 && status.unix_ms < kUnixMsMax &&
+         status.condition <= Condition::Left && state.phase <= Phase::Enforced &&
+         state.owned.is_well_formed() && state.complete.is_well_formed() &&
+         state.outgoing.is_well_formed() && is_well_formed(state.roster);
+}
+
+/// It is false for a node that has never opened its store.
+bool has_persistent_store(NodeId id, const Status& status) {
+  return std::ranges::any_of(status.incarnations, [id](const Incarnation& incarnation) {
+    return incarnation.node == id && !incarnation.is_volatile;
+  });
+}
+
+void report_mismatch(const Node& node, NodeId sender, bool has_same_rules) {
+  node.log(base::LogLevel::Error,
+           has_same_rules
+               ? "this node counts as down: the ring has switched to protocol 2, which its release "
+                 "lacks; upgrade it"
+               : "this node counts as down: its hash, hash_tag, distribution, ordering_datacenter "
+                 "or bucket types differ",
+           {{"node", node.name(sender)}});
+}
+
+}  // namespace
+
+Membership::Membership(Node& node) : node_(node), started_at_(node.environment.now()) {}
+
+void Membership::configure(const RingDescription& description) {
+  is_ring_known_ = description.is_known;
+  std::vector<Destination> discovered;
+  for (const ring::RingNode& node : description.ring->nodes()) {
+    if (id_of(node) != node_.self()) {
+      discovered.push_back({.entry = entry_of(node), .address = node.name});
+    }
+  }
+  node_.members.configure(description.own_address, discovered, description.links);
+  // From then on, discovery only proposes.
+  if (node_.state.get().phase < Phase::Switched && !node_.members.list().exists()) {
+    apply(node_.roster.configure(*description.ring));
+  }
+  review_addresses();
+}
+
+void Membership::review_addresses() {
+  addressed_ = node_.members.directory();
+  for (const auto& [id, member] : node_.roster.all()) {
+    if (id != node_.self()) {
+      node_.roster.set_address(id, node_.members.address_of(id));
+    }
+  }
+}
+
+void Membership::on_state_loaded(const NodeState& stored) {
+  was_waiting_ = stored.phase == Phase::Waiting;
+  const MemberList& list = node_.members.list();
+  if (stored.phase < Phase::Switched) {
+    if (list.exists()) {
+      follow_list();
+    }
+    return;
+  }
+  // So far the roster may hold only what discovery has named, whether or not it exists.
+  if (node_.state.get().phase < Phase::Switched) {
+    node_.roster.reset();
+  }
+  // The stored state already accounts for its own roster, but not for what was learned since.
+  Roster then = node_.roster;
+  then.reset();
+  if (then.merge(stored.roster)) {
+    const auto since = list.exists() ? then.assign(list) : then.merge(node_.roster.entries());
+    if (since) {
+      node_.state.follow_layout(*then.layout(), since->missed);
+    }
+  }
+  auto change = list.exists() ? node_.roster.assign(list) : node_.roster.merge(stored.roster);
+  if (change) {
+    *change = {.is_changed = true};
+  }
+  apply(change);
+  enter(stored.phase);
+}
+
+void Membership::follow_list() {
+  const MemberList& list = node_.members.list();
+  if (node_.state.get().phase < Phase::Switched) {
+    node_.roster.reset();
+  }
+  if (node_.state.get().is_solo && list.members.size() > 1) {
+    node_.state.lose_data("the node served alone, and has now found the rest of the ring");
+  }
+  node_.state.edit().is_solo = false;
+  const bool was_member = node_.roster.own().entry.standing == Standing::Member;
+  apply(node_.roster.assign(list));
+  // A node that was removed learns it from the others.
+  is_departure_known_ = is_departure_known_ || (was_member && node_.roster.has_left());
+  check_own_incarnation();
+}
+
+void Membership::merge_roster(std::span<const RosterEntry> entries) {
+  KVF_CHECK(!node_.members.list().exists());
+  apply(node_.roster.merge(entries));
+}
+
+void Membership::apply(const base::Result<Roster::Change>& change) {
+  if (!change) {
+    node_.log(base::LogLevel::Error, "ignoring a membership update that does not form a valid ring",
+              {{"error", change.error().text()}});
+    return;
+  }
+  if (!change->is_changed && followed_ != nullptr) {
+    return;
+  }
+  review_addresses();
+  const std::string& datacenter = node_.roster.own().entry.datacenter;
+  for (const NodeId id : node_.roster.others()) {
+    node_.peers.at(id).is_local = node_.roster.find(id)->entry.datacenter == datacenter;
+  }
+  node_.state.follow_layout(node_.layout(), change->missed);
+  if (std::exchange(followed_, node_.roster.layout()) != node_.roster.layout()) {
+    node_.records.follow_layout();
+  }
+  node_.status_schedule.follow_roster();
+  on_peer_changed();
+  node_.announce();
+}
+
+void Membership::on_link(NodeId id, LinkState link) {
+  Peer& peer = node_.peers.at(id);
+  if (link == LinkState::Incapable && peer.link != link) {
+    node_.log(base::LogLevel::Warning,
+              node_.state.get().phase < Phase::Switched
+                  ? "the ring does not use versions until this node has convergence: on"
+                  : "this node counts as down until it has convergence: on",
+              {{"node", node_.name(id)}});
+  }
+  peer.link = link;
+  start_over(id);
+}
+
+void Membership::start_over(NodeId id) {
+  check_own_incarnation();  // The node may just have got its place back.
+  Peer& peer = node_.peers.at(id);
+  peer.is_greeted = false;
+  peer.knows_of_drain = false;
+  peer.offers_logs = false;
+  if (!node_.members.is_open(id) && !node_.members.is_opening(id)) {
+    node_.logs.on_node_down(id);
+  }
+  peer.clock_base_ms.reset();
+  peer.status.reset();
+  exchange(id);
+  on_peer_changed();
+}
+
+void Membership::on_peer_changed() {
+  ++peer_changes_;
+  node_.wake();
+}
+
+void Membership::exchange(NodeId id) {
+  Peer& peer = node_.peers.at(id);
+  if (!node_.members.is_open(id)) {
+    return;
+  }
+  if (peer.asked_at.has_value()) {
+    peer.must_ask_again = true;
+    return;
+  }
+  peer.asked_at = peer.last_asked_at = node_.environment.now();
+  const auto open = open_exchanges_.insert(peer.last_asked_at);
+  peer.must_ask_again = false;
+  node_.messenger.call(id, compose(id),
+                       [this, id, open, was_stopping = is_stopping_](Status* reply) {
+                         open_exchanges_.erase(open);
+                         on_exchanged(id, was_stopping, reply);
+                         if (node_.status_schedule.review(id)) {
+                           on_peer_changed();
+                         }
+                       });
+}
+
+bool Membership::has_late_exchange() const {
+  return !open_exchanges_.empty() &&
+         node_.environment.now() - *open_exchanges_.begin() > node_.settings.log.election_timeout;
+}
+
+void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
+  Peer& peer = node_.peers.at(id);
+  const base::SteadyTime now = node_.environment.now();
+  const base::SteadyTime asked_at = peer.asked_at.value_or(now);
+  const auto took = std::chrono::floor<base::Millis>(now - asked_at);
+  peer.asked_at.reset();
+  if (!node_.status_schedule.is_sparse() || !peer.is_greeted ||
+      took >= node_.settings.log.election_timeout) {
+    on_peer_changed();
+  }
+  if (reply == nullptr || !is_well_formed(*reply)) {
+    peer.is_greeted = false;
+    if (peer.link == LinkState::Up) {
+      node_.network.reset(id);
+    }
+    return;
+  }
+  if (!node_.members.on_status_reply(id, reply->clock.origin)) {
+    exchange(id);  // The link has been closed, or has gone to another process, since the request.
+    return;
+  }
+  if (took <= kClockSampleTimeMax) {
+    peer.clock_base_ms = node_.clock.base_of(reply->unix_ms + (took.count() / 2));
+  }
+  absorb(id, std::move(*reply));
+  peer.knows_of_drain = was_stopping;
+  if (!std::exchange(peer.is_greeted, true)) {
+    node_.anti_entropy.schedule_now(id);
+  }
+  node_.fence.on_reply(id, asked_at);
+  if (peer.must_ask_again) {
+    exchange(id);
+  }
+}
+
+std::optional<Status> Membership::on_status(NodeId sender, Status status) {
+  if (!is_well_formed(status)) {
+    node_.messenger.report_malformed(MessageType::Status);
+    return std::nullopt;
+  }
+  const Roster::Member* const member = node_.roster.find(sender);
+  if (member != nullptr && sender != node_.self() && node_.peers.at(sender).link != LinkState::Up) {
+    node_.network.reconnect_now(sender);
+  }
+  if (!node_.members.admits({.node = sender,
+                             .process = status.clock.origin,
+                             .ring_id = status.state.owner,
+                             .incarnation = status.state.incarnation,
+                             .has_versions = !status.state.complete.empty()})) {
+    return std::nullopt;
+  }
+  // A node outside the list only needs the reply, to pass its clients' requests on.
+  if (member != nullptr && sender != node_.self() &&
+      (member->entry.standing != Standing::Left || !node_.members.list().exists())) {
+    node_.peers.at(sender).has_connected = true;
+    absorb(sender, std::move(status));
+    if (node_.status_schedule.review(sender)) {
+      on_peer_changed();
+    }
+  }
+  return compose(sender);
+}
+
+Status Membership::compose(NodeId receiver) {
+  const LocalState& local = node_.state;
+  Status status{.clock = node_.clock.next(),
+                .unix_ms = node_.environment.unix_ms(),
+                .rules_hash = node_.rules_hash,
+                .roster_hash = node_.roster.hash(),
+                .ring_hash = node_.layout().hash(),
+                .condition = condition_of(node_),
+                .is_store_ready = local.is_ready(),
+                .is_stopping = avoids_leading(),
+                .is_full = node_.replica.is_full(),
+                .records = node_.records.count(),
+                .state = local.get(),
+                .incarnations = node_.peers.incarnations_for(receiver)};
+  if (const RingId id = node_.members.list().version.ring_id; id != 0) {
+    status.state.owner = id;
+  }
+  status.state.epoch = local.epoch();
+  status.state.ceiling = local.promised();
+  if (status.state.phase == Phase::Switched && !has_announced_switch_) {
+    status.state.phase = Phase::Waiting;
+  }
+  const Peer* const peer = node_.peers.find(receiver);
+  const bool has_roster = peer != nullptr && peer->status.has_value() &&
+                          peer->status->roster_hash == status.roster_hash;
+  if (!has_roster && status.state.phase >= Phase::Switched && !node_.members.list().exists()) {
+    status.state.roster = node_.roster.entries();
+  }
+  node_.protocol.extend(receiver, status);
+  node_.status_schedule.on_composed(receiver, status);
+  return status;
+}
+
+void Membership::absorb(NodeId sender, Status status) {
+  Peer& peer = node_.peers.at(sender);
+  const std::optional<Status>& last = peer.status;
+  // Requests and replies travel on different connections, and may overtake each other.
+  if (last.has_value() && last->clock.origin == status.clock.origin && last->clock > status.clock) {
+    return;
+  }
+  if (!node_.status_schedule.is_sparse()) {
+    on_peer_changed();
+  }
+  const bool has_same_rules = status.rules_hash == node_.rules_hash;
+  node_.protocol.absorb(sender, status);
+  if (status.rules_hash != node_.rules_hash) {
+    if (peer.offers_logs && !status.log) {
+      return;  // Its next status shows whether a failover explains the difference.
+    }
+    if (!last.has_value() || last->rules_hash != status.rules_hash) {
+      report_mismatch(node_, sender, has_same_rules);
+    }
+    peer.status = std::move(status);
+    return;
+  }
+  node_.clock.observe(status.clock);
+  if (status.state.phase >= Phase::Switched && !status.state.is_solo) {
+    enter(status.state.phase);
+  }
+  if (status.state.phase >= Phase::Switched && !status.state.roster.empty() &&
+      status.roster_hash != node_.roster.hash() && !node_.members.list().exists()) {
+    const bool had_left = node_.roster.has_left();
+    merge_roster(status.state.roster);
+    is_departure_known_ = is_departure_known_ || (!had_left && node_.roster.has_left());
+  }
+  if (status.roster_hash != node_.roster.hash() &&
+      !(last && last->roster_hash == status.roster_hash)) {
+    node_.members.ask_again(sender);
+    node_.announce();
+  }
+  if (node_.peers.take_incarnations(sender, status)) {
+    // Each node announces its own incarnation, so a large ring passes it on only at the next tick.
+    node_.status_schedule.is_sparse() ? node_.wake() : node_.announce();
+  }
+  status.state.roster = std::vector<RosterEntry>();
+  peer.heard_at = node_.environment.now();
+  peer.last_synced = status.state.synced;
+  if (status.log && status.log->databases.count != 0) {
+    peer.databases = status.log->databases;
+  }
+  peer.status = std::move(status);
+  check_own_incarnation();
+  node_.state.review(sender, *peer.status);
+  if (node_.state.must_repeat_flush(*peer.status)) {
+    node_.messenger.call(sender, Flush{.epoch = node_.state.epoch()}, [](const FlushReply*) {});
+  }
+}
+
+void Membership::check_own_incarnation() {
+  const Stamp& own = node_.state.get().incarnation;
+  if (!node_.state.is_ready()) {
+    return;
+  }
+  const ListedMember* const listed = node_.members.list().find(node_.self());
+  const Stamp latest = std::max(node_.peers.incarnation(node_.self()),
+                                listed == nullptr ? Stamp() : listed->incarnation);
+  // A replaced node must not outbid its successor.
+  if (latest > own && node_.members.role() == members::Role::Member) {
+    node_.clock.observe(latest);
+    node_.state.lose_data(node_.state.get().complete.empty()
+                              ? ""
+                              : "another store has taken this node's place in the meantime");
+  }
+  node_.peers.learn({node_.self(), own, node_.state.opening().is_volatile});
+}
+
+void Membership::review_peers() {
+  check_own_incarnation();
+  for (const auto& [id, peer] : node_.peers.all()) {
+    if (peer.status.has_value() && peer.status->rules_hash == node_.rules_hash) {
+      node_.state.review(id, *peer.status);
+    }
+  }
+}
+
+bool Membership::is_overdue() const {
+  return node_.environment.now() - started_at_ >= kStartingTimeMax;
+}
+
+void Membership::step() {
+  if (addressed_ != node_.members.directory()) {
+    review_addresses();
+  }
+  has_checked_clock_ = has_checked_clock_ || is_overdue() || !node_.peers.is_settling();
+  if (has_checked_clock_) {
+    std::vector<std::int64_t> bases;
+    for (const auto& [id, peer] : node_.peers.all()) {
+      if (peer.clock_base_ms.has_value()) {
+        bases.push_back(*peer.clock_base_ms);
+      }
+    }
+    node_.clock.check(std::move(bases));
+  }
+  step_phase();
+  step_arrival();
+  step_departure();
+  if (node_.state.get().phase != Phase::Starting) {
+    return;
+  }
+  const bool has_no_hope =
+      !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
+  const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
+  if (!is_overdue() && !(is_settled && has_no_hope)) {
+    return;
+  }
+  if (may_serve_without_versions()) {
+    enter(Phase::Waiting);
+  } else if (!std::exchange(was_undecided_, true)) {
+    const std::string cause = node_.state.is_ready() ? "finds no record of the ring in its store"
+                                                     : "cannot read its store";
+    node_.log(base::LogLevel::Notice,
+              "the node " + cause +
+                  ", and refuses requests until it has reached a serving member or all members",
+              {{"reason", obstacle()}});
+  }
+}
+
+/// The signs of a ring that has no versions yet are a member without convergence, and a persistent
+/// node that has seen such a sign. Keys without a state are none, because the state may have been
+/// lost. A volatile store is empty at every start, so a ring of caches needs no sign; otherwise it
+/// could not restart without one of its members.
+bool Membership::may_serve_without_versions() const {
+  if (node_.members.knows_of_ring_id()) {
+    return false;
+  }
+  if (was_waiting_ || has_link_in(LinkState::Incapable)) {
+    return true;
+  }
+  bool is_ring_of_caches = node_.state.opening().is_volatile;
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (status != nullptr && has_persistent_store(id, *status)) {
+      if (status->state.phase == Phase::Waiting) {
+        return true;
+      }
+      is_ring_of_caches = false;
+    }
+  }
+  return is_ring_of_caches;
+}
+
+bool Membership::is_undecided() const {
+  return was_undecided_ && node_.state.get().phase == Phase::Starting;
+}
+
+/// Peers reconnect to a returning leader at different times, and the late ones would meanwhile use
+/// its deputy. Two leaders can leave an update's outcome unknown, so all peers are told at once.
+void Membership::step_arrival() {
+  const auto is_awaited = [this](NodeId id) {
+    const Peer& peer = node_.peers.at(id);
+    return !peer.has_connected && (peer.link == LinkState::Untried || peer.link == LinkState::Up);
+  };
+  if (is_arriving_ && (is_overdue() || std::ranges::none_of(node_.roster.others(), is_awaited))) {
+    is_arriving_ = false;
+    node_.announce();
+  }
+}
+
+/// A node that stopped before the others knew would stay their member, and hold back every purge.
+void Membership::step_departure() {
+  const auto knows = [this](NodeId id) {
+    const Status* const status = node_.peers.status(id);
+    return status != nullptr && status->roster_hash == node_.roster.hash();
+  };
+  if (!node_.roster.has_left() || !node_.members.is_listed()) {
+    is_departure_known_ = false;
+  } else if (!is_departure_known_ && std::ranges::all_of(node_.roster.others(), knows)) {
+    is_departure_known_ = true;
+    node_.log(base::LogLevel::Notice, "this node has left the ring, and can be stopped");
+  }
+}
+
+void Membership::step_phase() {
+  const NodeState& state = node_.state.get();
+  if (state.phase == Phase::Enforced && !state.is_solo) {
+    return;
+  }
+  if (state.is_solo && has_link_in(LinkState::Incapable)) {
+    // A gossip seed starts without knowing any member, and must not switch the ring by itself.
+    node_.state.lose_data("");
+    node_.state.edit().phase = Phase::Starting;
+    node_.state.edit().horizon = state.epoch;
+    has_announced_switch_ = false;
+    enter(Phase::Waiting);
+  }
+  if (is_ring_known_ && !node_.state.is_unknown() && are_all_peers_in(Phase::Starting)) {
+    enter(Phase::Switched);
+  }
+  if (has_announced_switch_ && are_all_peers_in(Phase::Switched)) {
+    enter(Phase::Enforced);
+    if (state.is_solo && !node_.roster.others().empty()) {
+      node_.state.edit().is_solo = false;
+      node_.announce();
+    }
+  }
+}
+
+/// Whether all other members are up, have this node's ring, and have reached `phase`.
+bool Membership::are_all_peers_in(Phase phase) const {
+  return std::ranges::all_of(node_.roster.others(), [&](NodeId id) {
+    const Status* const status = node_.peers.status(id);
+    return status != nullptr && status->ring_hash == node_.layout().hash() &&
+           status->state.phase >= phase;
+  });
+}
+
+bool Membership::has_link_in(LinkState link) const {
+  return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
+    const LinkState state = node_.peers.at(id).link;
+    const bool is_down = state == LinkState::Refused || state == LinkState::TlsFailed;
+    return (is_down ? LinkState::Down : state) == link;
+  });
+}
+
+void Membership::enter(Phase phase) {
+  if (phase <= node_.state.get().phase) {
+    return;
+  }
+  node_.state.edit().phase = phase;
+  node_.announce();
+  if (phase == Phase::Waiting) {
+    has_waited_ = true;
+  } else if (phase == Phase::Switched) {
+    node_.environment.after(has_waited_ ? node_.settings.switch_delay : base::Millis(0), [this] {
+      has_announced_switch_ = node_.state.get().phase >= Phase::Switched;
+      node_.announce();
+    });
+  } else {
+    has_announced_switch_ = true;
+    node_.log(base::LogLevel::Notice, "all members have convergence on; writes are versioned");
+  }
+}
+
+std::string Membership::disagreement() const {
+  const bool has_list = node_.members.list().exists();
+  if (!is_ring_known_ && !has_list) {
+    return "the seed provider has not named the ring's members yet";
+  }
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (status != nullptr && has_list && status->roster_hash != node_.roster.hash()) {
+      return node_.name(id) +
+             " has another list of members than this node; wait a moment, and if "
+             "that lasts, check that the two can connect to each other";
+    }
+    if (status != nullptr && status->ring_hash != node_.layout().hash()) {
+      return node_.name(id) +
+             " knows other members than this node; compare their seeds, and add a new node to "
+             "those of all members";
+    }
+  }
+  return {};
+}
+
+std::string Membership::obstacle() const {
+  if (std::string cause = disagreement(); !cause.empty()) {
+    return cause;
+  }
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (node_.peers.at(id).link == LinkState::Incapable) {
+      return node_.name(id) + " does not have convergence: on";
+    }
+    if (status == nullptr) {
+      return node_.name(id) + " cannot be reached, or has other ring settings";
+    }
+  }
+  return {};
+}
+
+void Membership::set_stopping(bool is_stopping) {
+  is_stopping_ = is_stopping;
+  node_.wake();
+  node_.status_schedule.exchange_all();
+}
+
+bool Membership::has_announced_drain() const {
+  return std::ranges::all_of(node_.peers.all(), [this](const auto& entry) {
+    return entry.second.knows_of_drain || !node_.peers.is_responsive(entry.first);
+  });
+}
+
+}  // namespace kvferry::convergence

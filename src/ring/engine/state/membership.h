@@ -1,0 +1,110 @@
+// Membership: exchanges Status messages with the peers, and keeps the roster and the phase.
+// The roster lists the present and former members of the ring. The phase says how far the ring has
+// come in switching to versioned writes.
+//
+// Threads: one.
+// Lifetime: The Node owns it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+
+#include "core/base/result.h"
+#include "ring/engine/engine.h"
+#include "ring/engine/state/peers.h"
+#include "ring/engine/state/roster.h"
+#include "ring/model/messages.h"
+
+namespace kvferry::convergence {
+
+/// A node that has not learned the ring's phase after this time no longer holds requests back.
+inline constexpr base::Millis kStartingTimeMax{2'000};
+
+class Membership {
+ public:
+  explicit Membership(Node& node);
+
+  void configure(const RingDescription& description);
+  void on_state_loaded(const NodeState& stored);
+  /// Makes the roster follow a new list of members.
+  void follow_list();
+  /// Changes the roster of a ring that has no list.
+  void merge_roster(std::span<const RosterEntry> entries);
+  void on_link(NodeId id, LinkState link);
+  /// Forgets the peer's last status, and asks for a new one if its link is open.
+  void start_over(NodeId id);
+  /// Takes a peer's status in, and returns this node's. A process that is refused gets none, and
+  /// so sends no other message.
+  std::optional<Status> on_status(NodeId sender, Status status);
+
+  /// Sends this node's status to a connected peer, as soon as no earlier one is outstanding.
+  void exchange(NodeId id);
+  /// Whether some Status has been outstanding for longer than an election timeout.
+  bool has_late_exchange() const;
+  /// It grows whenever a peer's link, process or membership may have changed.
+  std::uint64_t peer_changes() const noexcept { return peer_changes_; }
+  /// Advances the phase and checks the clock. It runs after every change.
+  void step();
+  /// Applies the peers' last statuses to a store that has just become ready.
+  void review_peers();
+  /// Whether the node has run for kStartingTimeMax.
+  bool is_overdue() const;
+
+  /// Reports to the peers whether this node is stopping and should lead no more updates.
+  void set_stopping(bool is_stopping);
+  /// Whether the node is stopping, or has just started and some peer has not connected to it yet.
+  bool avoids_leading() const noexcept { return is_stopping_ || is_arriving_; }
+  bool has_announced_drain() const;
+  /// Whether the other members know that this node has left, so that it may be stopped.
+  bool is_departure_known() const noexcept { return is_departure_known_; }
+  /// Whether this node has ever passed requests to its store without versions.
+  bool has_waited() const noexcept { return has_waited_; }
+  /// Whether the node refuses requests because it cannot tell a new ring from one that has lost
+  /// stores. In the second case, its recovery would discard the writes that it had acknowledged.
+  bool is_undecided() const;
+  /// Makes an undecided node serve without versions, which its undecided peers then do too.
+  void assume_new_ring() { enter(Phase::Waiting); }
+  /// Explains why the ring does not use versions yet, or is empty.
+  std::string obstacle() const;
+  /// Explains why this node and the others do not agree on the members, or is empty.
+  std::string disagreement() const;
+
+ private:
+  void on_peer_changed();
+  void on_exchanged(NodeId id, bool was_stopping, Status* reply);
+  Status compose(NodeId receiver);
+  void absorb(NodeId sender, Status status);
+  void apply(const base::Result<Roster::Change>& change);
+  void review_addresses();
+  void check_own_incarnation();
+
+  void step_arrival();
+  void step_departure();
+  void step_phase();
+  bool are_all_peers_in(Phase phase) const;
+  bool has_link_in(LinkState link) const;
+  bool may_serve_without_versions() const;
+  void enter(Phase phase);
+
+  Node& node_;
+  base::SteadyTime started_at_;
+  std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
+  std::shared_ptr<const Directory> addressed_;      // The source of the roster's addresses.
+  std::multiset<base::SteadyTime> open_exchanges_;  // When each began.
+  std::uint64_t peer_changes_ = 0;
+  bool is_ring_known_ = true;
+  bool has_waited_ = false;
+  bool was_waiting_ = false;  // The stored state has the phase Waiting.
+  bool was_undecided_ = false;
+  bool has_announced_switch_ = false;
+  bool has_checked_clock_ = false;
+  bool is_arriving_ = true;
+  bool is_stopping_ = false;
+  bool is_departure_known_ = false;
+};
+
+}  // namespace kvferry::convergence

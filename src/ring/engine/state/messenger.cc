@@ -1,0 +1,302 @@
+#include "ring/engine/state/messenger.h"
+
+#include <algorithm>
+#include <array>
+
+#include "ring/engine/backup/ring_profile.h"
+#include "ring/engine/keyspace/browse_service.h"
+#include "ring/engine/keyspace/flush_path.h"
+#include "ring/engine/node.h"
+#include "ring/engine/paxos/follower.h"
+#include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/repair/fetch_service.h"
+#include "ring/engine/repair/round.h"
+#include "ring/engine/state/validation.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A buffer that a large value has grown is freed instead of reused.
+constexpr std::size_t kMessageBytesKept = std::size_t{256} << 10;
+
+}  // namespace
+
+bool Messenger::may_send(NodeId peer, MessageType type) const {
+  return type == MessageType::Status || node_.peers.is_up(peer);
+}
+
+base::Millis Messenger::timeout_of(NodeId peer, MessageType type) const {
+  const Settings& settings = node_.settings;
+  if (channel_of(type) == Channel::Repair || type == MessageType::Flush) {
+    return settings.repair_timeout;
+  }
+  const Peer* const known = node_.peers.find(peer);
+  const base::Millis timeout =
+      known != nullptr && known->is_local ? settings.local_timeout : settings.remote_timeout;
+  return type == MessageType::Status ? std::max(timeout, settings.status_interval) : timeout;
+}
+
+void Messenger::begin_message(std::string& bytes) const {
+  if (bytes.capacity() > kMessageBytesKept) {
+    std::string().swap(bytes);
+  }
+  bytes.clear();
+  Encoder(bytes).put(Envelope{.sender = self_, .epoch = node_.state.epoch()});
+}
+
+void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload,
+                         Network::ReplyHandler on_reply) {
+  if (channel_of(type) == Channel::Requests) {
+    node_.silence.on_sent(peer);
+  }
+  if (type != MessageType::Status) {
+    node_.status_schedule.watch(peer);
+  }
+  if (node_.network.send(peer, type, payload, timeout_of(peer, type), on_reply)) {
+    count_bytes(type, payload.size());
+  } else {
+    on_reply(std::string_view());
+  }
+}
+
+void Messenger::note_end(NodeId peer, MessageType type, bool has_replied) {
+  if (channel_of(type) == Channel::Requests) {
+    node_.silence.on_ended(peer, has_replied);
+  }
+}
+
+bool Messenger::open_reply(NodeId peer, MessageType type, std::string_view& payload) {
+  if (payload.empty()) {
+    return false;
+  }
+  count_bytes(type, payload.size());
+  Decoder decoder(payload);
+  Envelope envelope;
+  if (!decoder.get(envelope)) {
+    report_malformed(type);
+    return false;
+  }
+  if (envelope.sender != peer) {
+    if (malformed_throttle_.allows(node_.environment.now())) {
+      node_.log(base::LogLevel::Error,
+                "the node at this member's address has another datacenter, rack or tokens; "
+                "compare the seeds with its own file",
+                {{"node", node_.name(peer)}});
+    }
+    return false;
+  }
+  payload = decoder.rest();
+  return accepts_epoch(type, envelope);
+}
+
+bool Messenger::accepts_epoch(MessageType type, const Envelope& envelope) {
+  if (type == MessageType::Flush) {
+    node_.clock.observe(envelope.epoch);
+  }
+  if (envelope.epoch == node_.state.epoch() || type == MessageType::Status ||
+      type == MessageType::Flush) {
+    return true;
+  }
+  node_.announce();
+  return false;
+}
+
+void Messenger::count_bytes(MessageType type, std::size_t bytes) {
+  if (type == MessageType::Digests) {
+    node_.counters.digest_bytes += bytes;
+  } else if (type == MessageType::List) {
+    node_.counters.listing_bytes += bytes;
+  } else if (type == MessageType::Fetch) {
+    node_.counters.value_bytes += bytes;
+  }
+}
+
+void Messenger::report_malformed(MessageType type, std::string_view problem) {
+  ++node_.counters.malformed_messages;
+  if (malformed_throttle_.allows(node_.environment.now())) {
+    node_.log(base::LogLevel::Warning, "ignoring a malformed message from another node",
+              {{"type", std::to_string(static_cast<int>(type))},
+               {"problem", problem.empty() ? "it does not have the fields of its type" : problem},
+               {"suppressed", std::to_string(malformed_throttle_.suppressed())}});
+  }
+}
+
+std::string Messenger::compose_hello(const members::Hello& hello) const {
+  return encode(Envelope{.sender = self_, .epoch = members::kHelloEpoch}) + encode(hello);
+}
+
+std::optional<members::Hello> Messenger::take_hello(std::string_view body) {
+  base::Result<members::Hello> hello = members::parse_hello(body);
+  if (!hello) {
+    report_malformed(MessageType::Hello, hello.error().text());
+    return std::nullopt;
+  }
+  return std::move(hello).value();
+}
+
+void Messenger::greet(NodeId link, const members::Hello& hello,
+                      base::Callback<void(members::HelloResult)> done) {
+  Network::ReplyHandler on_reply =
+      [this, link, done = std::move(done)](std::optional<std::string_view> payload) mutable {
+        if (payload && payload->empty()) {
+          done({.is_refused = true});
+          return;
+        }
+        Decoder decoder(payload.value_or(""));
+        Envelope envelope;
+        const std::optional<members::Hello> reply =
+            payload ? take_hello(decoder.get(envelope) ? decoder.rest() : "") : std::nullopt;
+        if (!reply) {
+          node_.network.reset(link);
+        }
+        done({.hello = reply ? &*reply : nullptr});
+      };
+  if (!node_.network.send(link, MessageType::Hello, compose_hello(hello),
+                          timeout_of(link, MessageType::Status), on_reply)) {
+    node_.environment.after(base::Millis(0),
+                            [fail = std::move(on_reply)]() mutable { fail(std::nullopt); });
+  }
+}
+
+template <typename Request>
+void Messenger::dispatch(NodeId sender, std::string_view body, Engine::Responder respond) {
+  Request request;
+  if (!decode(body, request) || !is_valid(request, node_.settings.segment_bits)) {
+    report_malformed(Request::kType);
+    respond({});
+    return;
+  }
+  serve(sender, std::move(request),
+        [this, respond = std::move(respond)](typename Request::Reply* reply) mutable {
+          respond(reply == nullptr ? std::string_view() : compose(reply_bytes_, *reply));
+        });
+}
+
+void Messenger::on_request(MessageType type, std::string_view payload, Engine::Responder respond) {
+  Decoder decoder(payload);
+  Envelope envelope;
+  const bool has_envelope = decoder.get(envelope);
+  if (has_envelope && envelope.epoch == members::kHelloEpoch) {
+    // A simulated earlier release refuses, as a real one does.
+    const std::optional<members::Hello> hello =
+        node_.settings.protocol < kListProtocol ? std::nullopt : take_hello(decoder.rest());
+    respond(hello ? compose_hello(node_.members.on_hello(*hello)) : std::string());
+    return;
+  }
+  const bool is_known =
+      type >= MessageType::Status && type <= MessageType::Proposal && type != MessageType::Log;
+  if (!is_known || !has_envelope) {
+    report_malformed(type);
+    respond({});
+    return;
+  }
+  if (!accepts_epoch(type, envelope)) {
+    respond({});
+    return;
+  }
+  using Dispatch = void (Messenger::*)(NodeId, std::string_view, Engine::Responder);
+  static constexpr std::array<Dispatch, 20> kByType = {
+      &Messenger::dispatch<Status>,   &Messenger::dispatch<Put>,
+      &Messenger::dispatch<Read>,     &Messenger::dispatch<Submit>,
+      &Messenger::dispatch<Prepare>,  &Messenger::dispatch<Accept>,
+      &Messenger::dispatch<Fetch>,    &Messenger::dispatch<Hint>,
+      &Messenger::dispatch<Purge>,    &Messenger::dispatch<Digests>,
+      &Messenger::dispatch<List>,     &Messenger::dispatch<Inspect>,
+      &Messenger::dispatch<Flush>,    nullptr,
+      &Messenger::dispatch<Survey>,   &Messenger::dispatch<Forward>,
+      &Messenger::dispatch<Browse>,   &Messenger::dispatch<Export>,
+      &Messenger::dispatch<Describe>, &Messenger::dispatch<members::Proposal>};
+  const Dispatch handler =
+      kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
+  (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, Status request, Respond<Status> respond) {
+  std::optional<Status> reply = node_.membership.on_status(sender, std::move(request));
+  respond(reply ? &*reply : nullptr);
+}
+
+void Messenger::serve(NodeId /*sender*/, Put request, Respond<PutReply> respond) {
+  serve_put(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Read request, Respond<ReadReply> respond) {
+  serve_read(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Submit request, Respond<SubmitReply> respond) {
+  node_.proposer.submit(std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Prepare request, Respond<PrepareReply> respond) {
+  serve_prepare(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, Accept request, Respond<AcceptReply> respond) {
+  serve_accept(node_, sender, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Fetch request, Respond<FetchReply> respond) {
+  serve_fetch(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, Hint request, Respond<HintReply> respond) {
+  if (!node_.state.is_ready()) {
+    respond(nullptr);
+    return;
+  }
+  node_.puller.catch_up(std::move(request.records), sender, request.cause,
+                        [respond = std::move(respond)](bool has_all) mutable {
+                          HintReply reply{.has_all = has_all};
+                          respond(&reply);
+                        });
+}
+
+void Messenger::serve(NodeId /*sender*/, Purge request, Respond<PurgeReply> respond) {
+  node_.sweeper.serve(std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, const Digests& request, Respond<DigestsReply> respond) {
+  serve_digests(node_, sender, request, std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, const List& request, Respond<ListReply> respond) {
+  serve_list(node_, sender, request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Inspect& request, Respond<InspectReply> respond) {
+  node_.scrubber.serve(request, std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, const Flush& request, Respond<FlushReply> respond) {
+  serve_flush(node_, sender, request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Survey request, Respond<SurveyReply> respond) {
+  node_.logs.serve(std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Forward& request, Respond<ForwardReply> respond) {
+  serve_forward(node_, request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Browse request, Respond<BrowseReply> respond) {
+  serve_browse(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Export& request, Respond<ExportReply> respond) {
+  node_.exports.serve(request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Describe& /*request*/,
+                      Respond<MemberProfile> respond) {
+  MemberProfile reply = profile_store(node_);
+  respond(&reply);
+}
+
+void Messenger::serve(NodeId /*sender*/, const members::Proposal& request,
+                      Respond<members::ProposalReply> respond) {
+  node_.members.serve(request, std::move(respond));
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,47 @@
+#include "ring/engine/state/node_clock.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <string>
+#include <utility>
+
+namespace kvferry::convergence {
+
+NodeClock::NodeClock(Environment& environment)
+    : environment_(environment),
+      stamps_(static_cast<std::uint32_t>(environment.random()) | 1U),
+      base_ms_(base_of(environment.unix_ms())),
+      ticked_at_ms_(steady_ms()) {}
+
+std::int64_t NodeClock::steady_ms() const {
+  return std::chrono::floor<base::Millis>(environment_.now().time_since_epoch()).count();
+}
+
+/// Stamps never go back, so after a clock has been far ahead they would stand still until the true
+/// time reached them, and the horizon with them. At half speed, the true time still catches up.
+void NodeClock::tick() {
+  const std::int64_t elapsed_ms = steady_ms() - std::exchange(ticked_at_ms_, steady_ms());
+  observe(Stamp::at(ticked_stamp_.unix_ms() + (elapsed_ms / 2)));
+  ticked_stamp_ = next();
+}
+
+void NodeClock::check(std::vector<std::int64_t> bases_ms) {
+  const std::int64_t own = base_of(environment_.unix_ms());
+  bases_ms.push_back(own);
+  std::ranges::sort(bases_ms);
+  // With an even number of clocks, any value between the middle two is a median.
+  const std::int64_t median =
+      std::clamp(own, bases_ms[(bases_ms.size() - 1) / 2], bases_ms[bases_ms.size() / 2]);
+  const std::int64_t correction = std::abs(median - own) > kClockSkewMax.count() ? median - own : 0;
+  if (correction != 0 && correction_ms_ == 0) {
+    environment_.log(base::LogLevel::Warning,
+                     "this machine's clock differs from most other nodes, so the node follows "
+                     "their median; check its time synchronization",
+                     {{"offset_ms", std::to_string(-correction)}});
+  }
+  correction_ms_ = correction;
+  base_ms_ = own + correction;
+  is_checked_ = true;
+}
+
+}  // namespace kvferry::convergence

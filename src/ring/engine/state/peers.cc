@@ -1,0 +1,198 @@
+#include "ring/engine/state/peers.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+std::uint64_t hash_incarnation(NodeId id, const Stamp& stamp) {
+  return stamp.is_zero() ? 0 : hash_bytes(encode(stamp), id);
+}
+
+}  // namespace
+
+Peer& Peers::at(NodeId id) {
+  Peer*& peer = index_[id];
+  if (peer == nullptr) {
+    peer = &peers_[id];
+  }
+  return *peer;
+}
+
+const Peer* Peers::find(NodeId id) const {
+  const auto peer = index_.find(id);
+  return peer == index_.end() ? nullptr : peer->second;
+}
+
+const Status* Peers::status(NodeId id) const {
+  const Peer* const peer = find(id);
+  const bool is_usable = peer != nullptr && peer->is_greeted && peer->status.has_value() &&
+                         peer->status->rules_hash == node_.rules_hash;
+  return is_usable ? &*peer->status : nullptr;
+}
+
+const Status* Peers::in_step(NodeId id) const {
+  const Status* const known = status(id);
+  const bool is_in_step = known != nullptr && known->is_store_ready &&
+                          known->ring_hash == node_.layout().hash() &&
+                          known->state.epoch == node_.state.epoch();
+  return is_in_step ? known : nullptr;
+}
+
+bool Peers::is_up(NodeId id) const {
+  return id == node_.self() || status(id) != nullptr;
+}
+
+bool Peers::has_store(NodeId id) const {
+  if (id == node_.self()) {
+    return !node_.state.is_closed();
+  }
+  const Status* const known = status(id);
+  return known != nullptr && known->condition != Condition::StoreDown;
+}
+
+bool Peers::is_responsive(NodeId id) const {
+  const Peer* const peer = find(id);
+  const bool is_late = peer != nullptr && peer->asked_at.has_value() &&
+                       node_.environment.now() - *peer->asked_at > node_.settings.status_interval;
+  return !is_late && has_store(id);
+}
+
+bool Peers::refuses_writes(NodeId id) const {
+  const Status* const known = status(id);
+  return id == node_.self() ? node_.replica.is_full() : known != nullptr && known->is_full;
+}
+
+bool Peers::can_reach(const Range& range, const Demand& demand) const {
+  std::uint32_t racks = 0;
+  std::uint32_t available = 0;
+  for (std::size_t i = 0; i < range.owners.size(); ++i) {
+    const Owner& owner = range.owners[i];
+    if (!demand.includes(owner.datacenter)) {
+      continue;
+    }
+    ++racks;
+    available += has_store(owner.id) ? 1U : 0U;
+    if (i + 1 == range.owners.size() || range.owners[i + 1].datacenter != owner.datacenter) {
+      if (available < demand.votes_needed(racks)) {
+        return false;
+      }
+      racks = 0;
+      available = 0;
+    }
+  }
+  return true;
+}
+
+bool Peers::is_settling() const {
+  return std::ranges::any_of(node_.roster.others(), [this](NodeId id) {
+    const Peer* const peer = find(id);
+    if (peer == nullptr || peer->link == LinkState::Untried) {
+      return !node_.roster.find(id)->address.empty();
+    }
+    return peer->link == LinkState::Up && !peer->is_greeted &&
+           (node_.members.is_open(id) || node_.members.is_opening(id));
+  });
+}
+
+bool Peers::is_stopped(NodeId id) const {
+  // A refusal at the address of a replaced host says nothing about the member.
+  const Peer* const peer = find(id);
+  return peer != nullptr && peer->link == LinkState::Refused && node_.members.is_dialing(id);
+}
+
+bool Peers::has_lost_records(NodeId id) const {
+  const auto known = incarnations_.find(id);
+  return is_stopped(id) && known != incarnations_.end() && known->second.is_volatile;
+}
+
+bool Peers::has_voter_in(const Stamp& epoch) const {
+  return std::ranges::any_of(peers_, [&](const auto& entry) {
+    const std::optional<Status>& last = entry.second.status;
+    return last.has_value() && last->state.epoch == epoch && !last->state.complete.empty();
+  });
+}
+
+bool Peers::learn(const Incarnation& incarnation) {
+  const Stamp known = this->incarnation(incarnation.node);
+  if (incarnation.stamp <= known || node_.roster.find(incarnation.node) == nullptr) {
+    return false;
+  }
+  incarnations_hash_ = incarnations_hash() ^ hash_incarnation(incarnation.node, known) ^
+                       hash_incarnation(incarnation.node, incarnation.stamp);
+  incarnations_[incarnation.node] = incarnation;
+  node_.clock.observe(incarnation.stamp);
+  views_.clear();
+  return true;
+}
+
+Stamp Peers::incarnation(NodeId id) const {
+  const auto known = incarnations_.find(id);
+  return known == incarnations_.end() ? Stamp{} : known->second.stamp;
+}
+
+bool Peers::take_incarnations(NodeId sender, Status& status) {
+  const bool are_known = status.log && status.log->incarnations_hash == incarnations_hash();
+  bool has_news = false;
+  for (const Incarnation& one : std::exchange(status.incarnations, {})) {
+    has_news = (!are_known && learn(one)) || has_news;
+    // The offer of protocol 2 travels among the incarnations.
+    if (one.node == sender || one.node == node_.self() || one.node == kLogProtocol) {
+      status.incarnations.push_back(one);
+    }
+  }
+  return has_news;
+}
+
+std::vector<Incarnation> Peers::incarnations_for(NodeId receiver) {
+  const Peer* const peer = find(receiver);
+  std::vector<Incarnation> listed;
+  if (peer != nullptr && peer->status && peer->status->log &&
+      peer->status->log->incarnations_hash == incarnations_hash()) {
+    for (const NodeId id : {node_.self(), receiver}) {
+      if (const auto known = incarnations_.find(id); known != incarnations_.end()) {
+        listed.push_back(known->second);
+      }
+    }
+    return listed;
+  }
+  listed.reserve(incarnations_.size() + 1);
+  for (const auto& [id, known] : incarnations_) {
+    listed.push_back(known);
+  }
+  return listed;
+}
+
+std::uint64_t Peers::incarnations_hash() {
+  if (std::exchange(hashed_roster_, node_.roster.hash()) != node_.roster.hash()) {
+    incarnations_hash_ = 0;
+    for (const auto& [id, member] : node_.roster.all()) {
+      incarnations_hash_ ^= hash_incarnation(id, incarnation(id));
+    }
+  }
+  return incarnations_hash_;
+}
+
+View Peers::view(const Range& range) {
+  const Layout& layout = node_.layout();
+  if (views_.empty() || views_ring_hash_ != layout.hash()) {
+    views_.assign(layout.ranges().size(), 0);
+    views_ring_hash_ = layout.hash();
+  }
+  View& view = views_[range.index];
+  if (view == 0) {
+    for (const Owner& owner : range.owners) {
+      if (owner.datacenter == range.local_datacenter()) {
+        view ^= hash_bytes(encode(Incarnation{owner.id, incarnation(owner.id)}));
+      }
+    }
+    const View rack_count = layout.rack_count(range.local_datacenter());
+    view = (view & ~kViewOwnersMask) | std::min(rack_count, kViewOwnersMask);
+  }
+  return view;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,100 @@
+// Peers: what this node knows of the others: links, last statuses, incarnations and views.
+// A link is the connection to a peer. A node takes a new incarnation whenever its store may have
+// lost data. A view is a hash of a key's owners in one datacenter and of their incarnations.
+//
+// Threads: one.
+// Lifetime: The Node owns it. A returned Status is valid until that peer's link or status changes.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <unordered_map>
+#include <vector>
+
+#include "ring/engine/state/layout.h"
+#include "ring/engine/state/quorum_tally.h"
+#include "ring/model/messages.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+struct Peer {
+  LinkState link = LinkState::Untried;
+  /// The peer has answered a Status on this link, so each side has drawn its consequences from the
+  /// other's state. No other request is sent before.
+  bool is_greeted = false;
+  std::optional<Status> status{};
+  std::optional<std::int64_t> clock_base_ms{};  // See NodeClock::base_of().
+  std::optional<base::SteadyTime> asked_at{};   // Set while a Status is outstanding.
+  Stamp last_synced{};                          // From its last status, kept while it is down.
+  DatabaseLimits databases{};                   // The same.
+  base::SteadyTime last_asked_at{};
+  base::SteadyTime heard_at{};              // When `status` arrived.
+  std::uint64_t news_hash = 0;              // See StatusSchedule::review().
+  std::int64_t reviewed_clock_base_ms = 0;  // The same.
+  bool must_ask_again = false;
+  bool has_connected = false;  // It has sent this process a Status of its own accord.
+  bool knows_of_drain = false;
+  bool offers_logs = false;  // It speaks protocol 2.
+  bool is_local = false;     // It is in this node's datacenter.
+};
+
+class Peers {
+ public:
+  explicit Peers(Node& node) : node_(node) {}
+
+  /// at() adds an entry for an unknown peer, for which find() returns null.
+  Peer& at(NodeId id);
+  const Peer* find(NodeId id) const;
+  const std::map<NodeId, Peer>& all() const noexcept { return peers_; }
+
+  /// Returns the last status of a peer that can be asked, and null for any other node.
+  const Status* status(NodeId id) const;
+  /// The same, for a peer whose store is ready and that has this node's ring and epoch.
+  const Status* in_step(NodeId id) const;
+  /// This node is always up.
+  bool is_up(NodeId id) const;
+  /// Whether the node is up, has its store, and is not late with a Status.
+  bool is_responsive(NodeId id) const;
+  /// Whether the node's store is known to be full or read-only, so that it may miss writes.
+  bool refuses_writes(NodeId id) const;
+  /// Whether enough owners are up and have their stores.
+  bool can_reach(const Range& range, const Demand& demand) const;
+  /// Whether the first contact with some member is still in progress.
+  bool is_settling() const;
+  /// Whether the member's machine refuses connections.
+  bool is_stopped(NodeId id) const;
+  /// Whether the node's process has ended and taken its records along, so that it has nothing that
+  /// a recovery could wait for.
+  bool has_lost_records(NodeId id) const;
+  /// Whether some peer last reported that it votes for some keys in `epoch`, the stamp of a flush.
+  bool has_voter_in(const Stamp& epoch) const;
+
+  /// Returns whether the incarnation is news.
+  bool learn(const Incarnation& incarnation);
+  Stamp incarnation(NodeId id) const;
+  /// Learns the incarnations of a status, and leaves only the sender's and this node's in it.
+  /// Returns whether any was news.
+  bool take_incarnations(NodeId sender, Status& status);
+  /// Returns all incarnations, or only the receiver's and this node's if it knows the same ones.
+  std::vector<Incarnation> incarnations_for(NodeId receiver);
+  std::uint64_t incarnations_hash();
+  /// `range` belongs to the present layout.
+  View view(const Range& range);
+
+ private:
+  bool has_store(NodeId id) const;
+
+  Node& node_;
+  std::map<NodeId, Peer> peers_;
+  std::unordered_map<NodeId, Peer*> index_;  // Into `peers_`, which gives a repeatable order.
+  std::map<NodeId, Incarnation> incarnations_;
+  std::uint64_t incarnations_hash_ = 0;  // Of those in the roster whose hash is `hashed_roster_`.
+  std::uint64_t hashed_roster_ = 0;
+  std::vector<View> views_;  // By range; 0 if not yet computed.
+  std::uint64_t views_ring_hash_ = 0;
+};
+
+}  // namespace kvferry::convergence

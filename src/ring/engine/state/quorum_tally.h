@@ -1,0 +1,76 @@
+// QuorumTally: counts the votes of a key's owners in one round, and decides whether they form a
+// quorum. The owners are the key's replicas, and each `owner` argument is an index into
+// Range::owners. A view is a voter's hash of the owners, and only equal views form a quorum.
+//
+// Threads: plain value.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "ring/engine/state/layout.h"
+#include "ring/model/messages.h"
+
+namespace kvferry::convergence {
+
+/// The datacenters that must each have a majority of votes.
+struct Demand {
+  DatacenterSet datacenters = 0;
+  bool takes_half = false;  // Exactly half of the racks is enough, as for updates at DC_ONE.
+
+  bool includes(std::uint32_t datacenter) const noexcept {
+    return (datacenters & only_datacenter(datacenter)) != 0;
+  }
+  std::uint32_t votes_needed(std::uint32_t rack_count) const noexcept {
+    return takes_half ? (rack_count + 1) / 2 : (rack_count / 2) + 1;
+  }
+  /// Whether every quorum of this demand is also one of `other`.
+  bool covers(const Demand& other) const noexcept {
+    return (other.datacenters & ~datacenters) == 0 && (!takes_half || other.takes_half);
+  }
+  friend bool operator==(const Demand&, const Demand&) = default;
+};
+
+/// What an update needs whose leader and client are in these datacenters.
+Demand demand_of(const Layout& layout, ring::Consistency level, std::uint32_t leader,
+                 std::uint32_t client);
+
+inline constexpr View kViewOwnersMask = 0xff;
+
+class QuorumTally {
+ public:
+  /// `range` outlives the tally. Every owner must be recorded once, as abstaining if it was not
+  /// asked or did not reply.
+  QuorumTally(const Range& range, const Demand& demand, bool compares_views = true);
+
+  void record(std::size_t owner, const Vote& vote);
+
+  bool has_quorum() const { return is_reached(false); }
+  /// Whether the outstanding replies could still complete a quorum.
+  bool is_possible() const { return is_reached(true); }
+  bool is_pending(std::size_t owner) const { return voters_[owner].is_pending; }
+  bool is_complete() const noexcept { return pending_ == 0; }
+  const Vote& vote(std::size_t owner) const { return voters_[owner].vote; }
+  bool has_refusal() const;
+  /// Whether two voters of one datacenter have different views.
+  bool has_view_mismatch() const;
+
+ private:
+  struct Voter {
+    Vote vote{};
+    bool is_pending = true;
+  };
+
+  bool is_reached(bool counts_pending) const;
+  /// Examines the owners from `first` to before `end`, which are those of one datacenter.
+  bool has_majority(std::size_t first, std::size_t end, bool counts_pending) const;
+
+  const Range* range_;
+  Demand demand_;
+  std::vector<Voter> voters_;
+  std::size_t pending_;
+  bool compares_views_;
+};
+
+}  // namespace kvferry::convergence

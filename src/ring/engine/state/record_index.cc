@@ -1,0 +1,194 @@
+#include "ring/engine/state/record_index.h"
+
+#include <algorithm>
+#include <iterator>
+#include <numeric>
+#include <utility>
+
+#include "ring/engine/node.h"
+#include "ring/engine/state/join.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Recovery waits for a rebuild, so it lists several groups of segments at once.
+constexpr std::uint32_t kRebuildLanes = 4;
+
+std::uint64_t record_hash(std::uint64_t key_hash, const Version& version) {
+  const auto packed = pack_version(version);
+  return version.is_zero() ? 0 : hash_bytes({packed.data(), packed.size()}, key_hash);
+}
+
+}  // namespace
+
+RecordIndex::RecordIndex(Node& node)
+    : node_(node), counts_(std::size_t{1} << node.settings.segment_bits) {}
+
+bool RecordIndex::is_valid() const noexcept {
+  return is_built_ && node_.state.is_ready();
+}
+
+void RecordIndex::rebuild(bool may_have_records) {
+  are_counts_exact_ = !may_have_records;
+  if (are_counts_exact_) {
+    std::ranges::fill(counts_, 0);
+    count_ = 0;
+  }
+  follow_layout();
+}
+
+void RecordIndex::follow_layout() {
+  layout_ = node_.roster.layout();
+  digests_.clear();
+  toggles_.clear();
+  for (const NodeId partner : layout_->partners()) {
+    digests_[partner].resize(segment_count());
+  }
+  digests_by_range_.assign(layout_->ranges().size(), {});
+  for (const Range& range : layout_->ranges()) {
+    for (std::size_t i = 1; range.is_own && i < range.owners.size(); ++i) {
+      digests_by_range_[range.index].push_back(digests_[range.owners[i].id].data());
+    }
+  }
+  ++rebuild_;
+  is_built_ = are_counts_exact_ && count_ == 0;
+  if (!is_built_ && node_.state.is_ready()) {
+    rebuild_from(0, rebuild_);
+  }
+}
+
+void RecordIndex::rebuild_from(std::uint32_t first, std::uint64_t rebuild) {
+  if (first >= segment_count()) {
+    is_built_ = true;
+    are_counts_exact_ = true;
+    node_.wake();
+    return;
+  }
+  const std::uint32_t end = std::min(first + (kRebuildLanes * kSegmentsPerStep), segment_count());
+  const auto join = Join::start([this, end, rebuild](bool is_listed) {
+    if (is_listed && rebuild == rebuild_) {
+      rebuild_from(end, rebuild);
+    }
+  });
+  for (std::uint32_t lane = first; lane < end; lane += kSegmentsPerStep) {
+    list_from(lane, [step = join->branch()](const auto* records) { step(records != nullptr); });
+  }
+  join->close();
+}
+
+void RecordIndex::toggle(std::uint32_t segment, std::string_view key, std::uint64_t hash) {
+  for (std::uint64_t* const digests : digests_by_range_[layout_->range_of(key).index]) {
+    toggles_.push_back({digests + segment, hash});
+  }
+  if (toggles_.size() >= kTogglesPendingMax) {
+    apply_toggles();
+  }
+}
+
+void RecordIndex::apply_toggles() {
+  for (const auto& [digest, hash] : toggles_) {
+    *digest ^= hash;
+  }
+  toggles_.clear();
+}
+
+void RecordIndex::raise_latest(std::uint64_t key_hash, const Version& version) {
+  std::uint64_t& latest = latest_.at(key_hash % kStampGroups);
+  latest = std::max(latest, version.stamp.time);
+  if (!version.is_logged()) {
+    std::uint64_t& unordered = latest_unordered_by_group_.at(key_hash % kStampGroups);
+    unordered = std::max(unordered, version.stamp.time);
+    latest_unordered_ = std::max(latest_unordered_, unordered);
+  }
+}
+
+bool RecordIndex::is_below(const std::string& key, const Stamp& stamp) const {
+  return is_valid() && latest_.at(hash_bytes(key) % kStampGroups) < stamp.time;
+}
+
+void RecordIndex::note(std::string_view key, const Version& before, const Version& after) {
+  const std::uint64_t key_hash = hash_bytes(key);
+  const auto segment = static_cast<std::uint32_t>(key_hash >> (64 - node_.settings.segment_bits));
+  toggle(segment, key, record_hash(key_hash, before) ^ record_hash(key_hash, after));
+  raise_latest(key_hash, after);
+  const int added = static_cast<int>(before.is_zero()) - static_cast<int>(after.is_zero());
+  if (added != 0) {
+    counts_[segment] += added;
+    count_ += added;
+  }
+  for (auto [overlay, end] = overlays_.equal_range(segment); overlay != end; ++overlay) {
+    overlay->second.push_back({std::string(key), after});
+  }
+}
+
+void RecordIndex::list(std::span<const std::uint16_t> segments, Listed done) {
+  const auto all = std::make_shared<std::vector<Record>>();
+  const auto join = Join::start([all, done = std::move(done)](bool is_listed) mutable {
+    done(is_listed ? all.get() : nullptr);
+  });
+  for (const std::uint16_t segment : segments) {
+    if (are_counts_exact_ && counts_[segment] == 0 && node_.state.is_ready()) {
+      continue;
+    }
+    const auto overlay = overlays_.emplace(segment, std::vector<Record>());
+    node_.store.list(segment, [this, overlay, all, step = join->branch()](Listing&& listing) {
+      const bool is_listed = listing.outcome == StoreOutcome::Done;
+      if (is_listed) {
+        finish_listing(overlay, listing.records);
+        std::ranges::move(listing.records, std::back_inserter(*all));
+      }
+      overlays_.erase(overlay);
+      step(is_listed);
+    });
+  }
+  node_.environment.after(base::Millis(0), [join] { join->close(); });
+}
+
+void RecordIndex::list_from(std::uint32_t first, Listed done) {
+  std::vector<std::uint16_t> segments(std::min(kSegmentsPerStep, segment_count() - first));
+  std::iota(segments.begin(), segments.end(), static_cast<std::uint16_t>(first));
+  list(segments, std::move(done));
+}
+
+/// Brings a listing up to date, and makes the segment's digests match it.
+void RecordIndex::finish_listing(Overlays::iterator overlay, std::vector<Record>& records) {
+  const std::uint32_t segment = overlay->first;
+  for (const Record& written : overlay->second) {
+    std::erase_if(records, [&](const Record& record) { return record.key == written.key; });
+    if (!written.version.is_zero()) {
+      records.push_back(written);
+    }
+  }
+  apply_toggles();
+  for (auto& [partner, digests] : digests_) {
+    digests[segment] = 0;
+  }
+  for (const Record& record : records) {
+    const std::uint64_t key_hash = hash_bytes(record.key);
+    toggle(segment, record.key, record_hash(key_hash, record.version));
+    raise_latest(key_hash, record.version);
+  }
+  const auto count = static_cast<std::int32_t>(records.size());
+  count_ += count - std::exchange(counts_[segment], count);
+}
+
+std::vector<std::uint64_t> RecordIndex::children(NodeId peer, unsigned depth,
+                                                 std::span<const std::uint16_t> nodes) {
+  apply_toggles();
+  const auto digests = digests_.find(peer);
+  if (digests == digests_.end()) {
+    return {};
+  }
+  const std::size_t width = segment_count() >> ((depth + 1) * kFanOutBits);
+  std::vector<std::uint64_t> children;
+  children.reserve(nodes.size() * kFanOut);
+  for (const std::size_t node : nodes) {
+    for (std::size_t child = node * kFanOut; child < (node + 1) * kFanOut; ++child) {
+      const auto below = std::span(digests->second).subspan(child * width, width);
+      children.push_back(std::reduce(below.begin(), below.end(), std::uint64_t{0}, std::bit_xor()));
+    }
+  }
+  return children;
+}
+
+}  // namespace kvferry::convergence

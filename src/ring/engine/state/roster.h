@@ -1,0 +1,81 @@
+// Roster: the nodes that are or were members of the ring, and the layout that follows from them.
+// The layout maps each range of keys to the nodes that own it.
+//
+// The roster follows the ring's list of members (ring/members/). A ring that uses versions but has
+// no list yet only adds entries, and its nodes merge their rosters. Either way, a member that
+// discovery no longer reports still counts toward every majority, until an operator removes it.
+//
+// Threads: one.
+// Lifetime: Returned pointers, references and spans are valid until the next change.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/base/result.h"
+#include "ring/engine/state/layout.h"
+
+namespace kvferry::convergence {
+
+class Roster {
+ public:
+  struct Member {
+    RosterEntry entry{};
+    std::string name{};
+    std::string address{};  // Empty if this node knows none.
+  };
+  /// What a change means for this node's store.
+  struct Change {
+    bool is_changed = false;
+    /// Places that another node owned for a while without this one noticing.
+    PlaceSet missed{};
+  };
+
+  /// The roster begins with this node alone.
+  Roster(ring::RingOptions options, const ring::RingNode& self);
+
+  /// Makes the nodes of the configured ring the only members.
+  base::Result<Change> configure(const ring::Ring& ring);
+  /// Returns to this node alone, as a member that has never left.
+  void reset();
+  /// After an error, nothing has changed.
+  base::Result<Change> merge(std::span<const RosterEntry> entries);
+  /// Makes the listed nodes the members. All others count as having left, this node too.
+  base::Result<Change> assign(const MemberList& list);
+  void set_address(NodeId id, std::string address) { members_.at(id).address = std::move(address); }
+
+  NodeId self() const noexcept { return self_; }
+  const Member& own() const { return members_.at(self_); }
+  bool has_left() const { return own().entry.standing == Standing::Left; }
+  /// Whether this node's datacenter once had a rack that it no longer has.
+  bool has_lost_rack() const;
+  const Member* find(NodeId id) const;
+  const std::map<NodeId, Member>& all() const noexcept { return members_; }
+  /// The other nodes that have not left.
+  std::span<const NodeId> others() const noexcept { return others_; }
+  std::vector<RosterEntry> entries() const;
+  std::uint64_t hash() const noexcept { return hash_; }
+  const std::shared_ptr<const Layout>& layout() const noexcept { return layout_; }
+
+ private:
+  using Members = std::map<NodeId, Member>;
+
+  PlaceSet find_missed(const Members& members, const RosterEntry& entry, bool is_unseen_term) const;
+  /// `hash` identifies the new roster, or is 0 for a hash of its entries.
+  base::Result<Change> replace(Members members, std::uint64_t hash = 0, PlaceSet missed = {});
+  base::Result<std::shared_ptr<const Layout>> lay_out(const Members& members, NodeId extra) const;
+
+  ring::RingOptions options_;
+  NodeId self_;
+  Members members_;
+  std::vector<NodeId> others_;
+  std::uint64_t hash_ = 0;
+  std::shared_ptr<const Layout> layout_;
+};
+
+}  // namespace kvferry::convergence

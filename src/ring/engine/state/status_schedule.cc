@@ -1,0 +1,171 @@
+#include "ring/engine/state/status_schedule.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "ring/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Clocks drift without any news, so all jobs run after this many intervals at the latest.
+constexpr std::uint64_t kTicksPerFullStep = 30;
+/// A larger step of the own wall clock is followed at once.
+constexpr base::Millis kClockJitterMax{5};
+
+/// Covers all of a status but the fields that change in a healthy ring or depend on the receiver.
+std::uint64_t hash_news(Status status) {
+  status.clock.time = 0;
+  status.unix_ms = 0;
+  status.records = 0;
+  status.state.synced = status.state.horizon = status.state.ceiling = {};
+  status.state.roster.clear();
+  std::erase_if(status.incarnations,
+                [](const Incarnation& one) { return one.node != kLogProtocol; });
+  if (status.log) {
+    status.log->latest_unordered = 0;
+    for (RangeStatus& range : status.log->ranges) {
+      range.lags.clear();
+    }
+  }
+  return hash_bytes(encode(status));
+}
+
+bool is_steady(const Status& status) {
+  return status.condition == Condition::Serving && !status.is_stopping &&
+         status.state.outgoing.empty();
+}
+
+/// A smaller difference may be the error of the measurement.
+bool is_clock_jump(std::int64_t difference_ms) {
+  return std::abs(difference_ms) > kClockSampleTimeMax.count() / 2;
+}
+
+}  // namespace
+
+void StatusSchedule::follow_roster() {
+  distant_.assign(node_.roster.others().begin(), node_.roster.others().end());
+  for (const NodeId partner : node_.layout().partners()) {
+    std::erase(distant_, partner);
+  }
+  if (distant_.size() <= node_.settings.distant_statuses) {
+    distant_.clear();
+  }
+  // Each node starts after itself, so that the nodes do not all ask the same members.
+  rotation_ =
+      static_cast<std::size_t>(std::ranges::upper_bound(distant_, node_.self()) - distant_.begin());
+}
+
+bool StatusSchedule::is_distant(NodeId id) const {
+  return std::ranges::binary_search(distant_, id);
+}
+
+void StatusSchedule::tick() {
+  const std::int64_t base_ms = node_.clock.base_of(node_.environment.unix_ms());
+  const std::int64_t moved_ms = base_ms - std::exchange(own_clock_base_ms_, base_ms);
+  are_all_due_ = are_all_due_ || is_clock_jump(moved_ms);
+  if (!is_sparse()) {
+    exchange_all();
+    return;
+  }
+  if (!are_all_due_) {
+    exchange_due();  // That may reveal news for all.
+  }
+  if (std::abs(moved_ms) > kClockJitterMax.count() || ++ticks_ % kTicksPerFullStep == 0) {
+    node_.wake();
+  }
+  if (are_all_due_) {
+    exchange_all();
+  }
+}
+
+void StatusSchedule::exchange_due() {
+  due_.insert(node_.layout().partners().begin(), node_.layout().partners().end());
+  for (std::size_t i = 0; i < node_.settings.distant_statuses; ++i) {
+    due_.insert(distant_[rotation_++ % distant_.size()]);
+  }
+  for (const NodeId id : std::exchange(due_, {})) {
+    node_.membership.exchange(id);
+  }
+}
+
+void StatusSchedule::exchange_all() {
+  due_.clear();
+  for (const auto& [id, peer] : node_.peers.all()) {
+    node_.membership.exchange(id);
+  }
+  if (std::exchange(are_all_due_, false) && is_sparse()) {
+    node_.wake();
+  }
+}
+
+void StatusSchedule::watch(NodeId id) {
+  if (!is_distant(id) || !due_.insert(id).second) {
+    return;
+  }
+  const Peer& peer = node_.peers.at(id);
+  if (peer.link == LinkState::Up &&
+      node_.environment.now() - peer.last_asked_at > node_.settings.status_interval) {
+    // The caller may be in the middle of sending a message.
+    node_.environment.after(base::Millis(0), [this, id] { node_.membership.exchange(id); });
+  }
+}
+
+void StatusSchedule::on_composed(NodeId receiver, Status& status) {
+  if (is_sparse() && status.log) {
+    const std::uint64_t hash = is_steady(status) ? hash_news(status) : 0;
+    are_all_due_ = std::exchange(own_news_hash_, hash) != hash || hash == 0 || are_all_due_;
+    if (missed_.erase(receiver) != 0) {
+      status.log->unreached.push_back(receiver);
+    }
+  }
+}
+
+void StatusSchedule::follow_up(const std::vector<NodeId>& unreached) {
+  for (const NodeId id : unreached) {
+    if (id == node_.self()) {
+      are_all_due_ = true;  // Some member's news does not arrive by itself.
+    } else if (node_.peers.is_up(id)) {
+      missed_.insert(id);
+      watch(id);
+    }
+  }
+}
+
+bool StatusSchedule::review(NodeId id) {
+  if (!is_sparse()) {
+    return false;
+  }
+  Peer& peer = node_.peers.at(id);
+  const Status* const status = node_.peers.status(id);
+  // A node that is starting has yet to connect to most members.
+  if (status != nullptr && status->log && !status->is_stopping) {
+    follow_up(status->log->unreached);
+  }
+  if (status == nullptr || !status->log || node_.peers.in_step(id) == nullptr ||
+      !is_steady(*status) || status->roster_hash != node_.roster.hash()) {
+    due_.insert(id);
+    peer.news_hash = 0;
+    return true;
+  }
+  if (!peer.clock_base_ms ||
+      is_clock_jump(node_.clock.base_of(status->unix_ms) - *peer.clock_base_ms)) {
+    watch(id);
+  }
+  const std::uint64_t hash = hash_news(*status);
+  const std::int64_t base_ms = peer.clock_base_ms.value_or(0);
+  const bool has_jumped =
+      is_clock_jump(base_ms - std::exchange(peer.reviewed_clock_base_ms, base_ms));
+  return std::exchange(peer.news_hash, hash) != hash || has_jumped;
+}
+
+/// Distant members learn of a silent failure only in this way. Further changes wait for tick().
+void StatusSchedule::on_reach_changed() {
+  if (is_sparse() && node_.environment.now() >= next_alarm_at_) {
+    next_alarm_at_ = node_.environment.now() + node_.settings.status_interval;
+    node_.announce();
+  }
+}
+
+}  // namespace kvferry::convergence
