@@ -207,12 +207,11 @@ TEST_P(CommandConnectionTest, TimesOutInSilence) {
 }
 
 TEST_P(CommandConnectionTest, AnUnfinishedReplyDoesNotExtendADeadline) {
-  setup_.timeout = Millis(50);
-  setup_.connect_timeout = Millis(60'000);
   setup_.input_bytes_max = std::size_t{1} << 30;
   connect();
   ask(1);
   expect_request("ASK");
+  connection_->set_timeout(Millis(50));  // Any earlier, it could close the connection too soon.
   ASSERT_TRUE(run_until([this] {
     if (peer().stream != nullptr) {
       peer().send("+");
@@ -225,9 +224,14 @@ TEST_P(CommandConnectionTest, AnUnfinishedReplyDoesNotExtendADeadline) {
 TEST_P(CommandConnectionTest, TheConnectTimeoutRunsBeforeTheAddressIsKnown) {
   setup_.connect_timeout = Millis(10);
   connection_ = std::make_unique<CommandConnection>(loop(), setup_);
-  ask(0);
+  const base::SteadyTime start = loop().now();
+  std::vector<bool> is_lost;
+  connection_->expect(0, {}, [&is_lost](Replies replies) { is_lost.push_back(replies.is_lost); });
   EXPECT_EQ(expect_failure(ErrorCode::TimedOut), "cannot connect within 10 ms");
-  EXPECT_TRUE(groups_.empty());
+  EXPECT_GE(loop().now() - start, Millis(10));
+  // If the timer fired before the task that expect() deferred, that task has failed the group.
+  connection_->fail_groups();
+  EXPECT_EQ(is_lost, std::vector<bool>{true}) << "the group must fail once, and never succeed";
 }
 
 TEST_P(CommandConnectionTest, AMissingAddressFailsOnlyAfterConnectHasReturned) {

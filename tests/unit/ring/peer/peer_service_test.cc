@@ -21,6 +21,18 @@ using kvferry::test::Outcome;
 using kvferry::test::RecordingSink;
 using Words = std::vector<std::string_view>;
 
+/// Longer than the deadline of a step, so that this timeout never decides a test.
+constexpr base::Millis kNever = 10 * kvferry::test::kStepTimeMax;
+constexpr base::Millis kShortTimeout{10};
+
+/// Returns the options of a link that its own timeouts do not close.
+PeerLinkOptions link_options(const net::Address& address, bool is_redis = true) {
+  PeerLinkOptions options{.address = address, .is_redis = is_redis};
+  options.connect_timeout = kNever;
+  options.silence_max = kNever;
+  return options;
+}
+
 /// Says its name, and keeps what it was asked. It can keep calls too.
 class FakeStore final : public call::Target {
  public:
@@ -68,10 +80,9 @@ class PeerServiceTest : public testing::TestWithParam<Engine>,
     changes.emplace_back(reason);
   }
 
-  void connect(std::size_t link_count, const PeerTimes& times = {}) {
-    node = std::make_unique<PeerNode>(*this, *rig.loop, stats,
-                                      PeerLinkOptions{.address = listener->address()}, link_count,
-                                      times, 1);
+  void connect(std::size_t link_count, const PeerTimes& times = {.read = kNever, .write = kNever}) {
+    node = std::make_unique<PeerNode>(*this, *rig.loop, stats, link_options(listener->address()),
+                                      link_count, times, 1);
     EXPECT_EQ(node->failure(), Failure::NotConnected);
     node->start();
     rig.run_until([&] { return stats.links_up.get() == link_count; });
@@ -162,10 +173,14 @@ TEST_P(PeerServiceTest, TellsWhyANodeCannotBeAsked) {
 }
 
 TEST_P(PeerServiceTest, GivesReadsLessTimeThanWrites) {
-  connect(1, {.read = base::Millis(10), .write = base::Millis(60'000)});
+  connect(1, {.read = kShortTimeout, .write = kNever});
   store.holds = true;
   const Outcome& write = send({"SET", "a", "1"});
+  const base::SteadyTime start = rig.loop->now();
   EXPECT_EQ(ask({"GET", "a"}), "-ERR Peer: Peer Node refused connection\r\n");
+  EXPECT_GE(rig.loop->now() - start, kShortTimeout);
+  // The read may time out before the store has received either request.
+  ASSERT_TRUE(rig.run_until([&] { return store.held.size() == 2; }));
   EXPECT_FALSE(write.is_done);
   for (call::Call* const call : store.held) {
     call::answer(*call, "+OK\r\n", memcache::ReplyCode::Ok);
@@ -177,9 +192,8 @@ TEST_P(PeerServiceTest, GivesReadsLessTimeThanWrites) {
 TEST_P(PeerServiceTest, GivesAPlainMetaGetTheReadTimeout) {
   test::RawPeer silent(rig);
   silent.listen();
-  node = std::make_unique<PeerNode>(
-      *this, *rig.loop, stats, PeerLinkOptions{.address = silent.address(), .is_redis = false}, 1,
-      PeerTimes{.read = base::Millis(10), .write = base::Millis(600'000)}, 1);
+  node = std::make_unique<PeerNode>(*this, *rig.loop, stats, link_options(silent.address(), false),
+                                    1, PeerTimes{.read = kShortTimeout, .write = kNever}, 1);
   node->start();
   ASSERT_TRUE(rig.run_until([&] { return node->failure() == Failure::None; }));
   const Outcome& touching = sink.send(node->target(false), "mg a v T30\r\n");

@@ -18,6 +18,7 @@ class PoolKeeperTest : public testing::Test {
     options_.name = "p";
     options_.on_down = backend::OnDown::Rehash;
     options_.retry_timeout = base::Millis(30);
+    options_.check_timeout = test::kStepTimeMax;  // Only a hang reaches it.
     add("127.0.0.1", 11211, "a");
     add("127.0.0.1", 11212, "b");
   }
@@ -107,7 +108,9 @@ class Questioned {
     fake.on_input = [this](test::Peer& peer) {
       const std::string question = peer.take();
       asked += question;
-      if (question == "version\r\n" && is_well) {
+      if (question == "version\r\n" && sends_errors) {
+        peer.send("SERVER_ERROR busy\r\n");
+      } else if (question == "version\r\n" && is_well) {
         peer.send("VERSION 1\r\n");
       } else if (question == "flush_all\r\n") {
         peer.send("OK\r\n");
@@ -116,28 +119,46 @@ class Questioned {
   }
   test::FakeBackend fake;
   std::string asked;
-  bool is_well = true;
+  bool is_well = true;  // If false, health checks get no reply.
+  bool sends_errors = false;
 };
 
 TEST_F(PoolKeeperTest, ChecksFindABackendThatNobodyUses) {
   Questioned backend(*rig_.loop);
   options_.servers[1].port = backend.fake.address().port();
   options_.servers.erase(options_.servers.begin());
-  options_.check_interval = options_.check_timeout = base::Millis(10);
+  options_.check_interval = base::Millis(10);
   options_.fall = 2;
   const auto keeper = make();
   keeper->start();
   ASSERT_TRUE(rig_.run_until([&] { return backend.asked.size() >= 3 * 9; }));
   EXPECT_EQ(backend.fake.peers.size(), 1U) << "one connection is enough";
   EXPECT_EQ(published_, 0);
-  backend.is_well = false;
+  backend.sends_errors = true;
   ASSERT_TRUE(rig_.run_until([&] { return published_ == 1; }));
   EXPECT_TRUE(keeper->snapshot()->health[0]->is_down());
   EXPECT_EQ(used(*keeper), std::vector<bool>{false});
-  backend.is_well = true;
+  backend.sends_errors = false;
   ASSERT_TRUE(rig_.run_until([&] { return published_ == 2; }));
   EXPECT_EQ(used(*keeper), std::vector<bool>{true});
   EXPECT_FALSE(keeper->snapshot()->health[0]->is_down());
+}
+
+TEST_F(PoolKeeperTest, ChecksThatTimeOutEjectABackend) {
+  Questioned backend(*rig_.loop);
+  backend.is_well = false;
+  options_.servers[1].port = backend.fake.address().port();
+  options_.servers.erase(options_.servers.begin());
+  options_.check_interval = base::Millis(1);
+  options_.check_timeout = base::Millis(10);
+  options_.fall = 2;
+  const auto keeper = make();
+  const base::SteadyTime start = rig_.loop->now();
+  keeper->start();
+  ASSERT_TRUE(rig_.run_until([&] { return published_ == 1; }));
+  EXPECT_GE(rig_.loop->now() - start, 2 * options_.check_timeout);
+  EXPECT_TRUE(keeper->snapshot()->health[0]->is_down());
+  EXPECT_EQ(used(*keeper), std::vector<bool>{false});
 }
 
 TEST_F(PoolKeeperTest, ABackendIsFlushedBeforeItIsUsedAgain) {
