@@ -53,7 +53,7 @@ std::string printable(std::string_view text, std::size_t bytes_max) {
     }
     const bool is_control = static_cast<unsigned char>(text.front()) < 0x20 || text.front() == 0x7f;
     if (size == 0 || is_control) {
-      // Control bytes would act on the terminal of whoever reads the message.
+      // The terminal that shows the message would interpret control bytes.
       out.push_back(is_control ? ' ' : '?');
     } else {
       out.append(text, 0, size);

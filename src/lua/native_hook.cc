@@ -21,7 +21,7 @@ using route::RouteKind;
 
 namespace {
 
-/// Whether answers of `pool` may have to be logged, so that somebody must look at them.
+/// Returns whether replies from `pool` may have to be logged, and so must be inspected.
 bool is_logged(const pool::McpPool& pool) {
   for (const auto& backend : pool.options().backends) {
     if (backend->logging.is_on) {

@@ -44,7 +44,7 @@ void RedisStripper::serve(call::Call& call, const request::RedisAsk& ask) {
     request::refuse_redis(call, request::kNoRedisRouteError);
     return;
   }
-  // Whoever works on the request of a parent would work on the old names.
+  // The parent's shared request still has the old key names, so later routes must not use it.
   call.shared_request = nullptr;
   hook.target->serve(call, stripped.ask());
 }

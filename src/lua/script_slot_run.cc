@@ -48,7 +48,7 @@ void ScriptSlot::serve(Call& call, const request::RedisAsk& ask) {
   start();
 }
 
-/// Takes the call over. Returns the request object that somebody before works on, if any.
+/// Takes the call over. Returns the request object that an earlier route shares, if any.
 request::RouteRequest* ScriptSlot::take(Call& call) {
   KVF_CHECK(!is_busy_);
   is_busy_ = true;
@@ -89,7 +89,7 @@ void ScriptSlot::resume(int arguments) {
   } else if (status != LUA_YIELD) {
     fail(is_used_up);
   } else if (waiting_ == Waiting::None) {
-    // The script's own yield, which nobody would ever resume.
+    // The script itself yielded, and no event would ever resume it.
     lua_pushliteral(thread_, "attempt to yield from a route function");
     fail(is_used_up);
   }

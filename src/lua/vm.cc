@@ -22,8 +22,8 @@ extern "C" [[noreturn]] void __longjmp_chk(jmp_buf place, int value) {
 namespace kvferry::lua {
 namespace {
 
-/// Lua tells nobody when a cycle of its collector has ended; an object that is garbage in every
-/// cycle does. Its finalizer counts, and makes the next one.
+/// Lua does not report the end of a garbage collection cycle, so each cycle collects a sentinel
+/// object. Its finalizer counts the cycle, and creates the next sentinel.
 int on_cycle(lua_State* lua) {
   auto* runs = static_cast<std::uint64_t*>(lua_touserdata(lua, lua_upvalueindex(1)));
   ++*runs;

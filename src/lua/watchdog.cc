@@ -56,7 +56,7 @@ bool Watchdog::arm() noexcept {
 
 void Watchdog::on_signal(int /*number*/, siginfo_t* info, void* /*context*/) {
   if (info->si_code != SI_TIMER) {
-    return;  // Sent by somebody else.
+    return;  // The signal did not come from a timer.
   }
   const int error = errno;
   static_cast<Watchdog*>(info->si_value.sival_ptr)->on_period_();

@@ -264,10 +264,10 @@ void read_advertised(NodeDraft& draft, Reader& reader) {
   }
   const ring::NodeConfig& node = draft.file.node;
   if (!node.has_gossip && node.seed_provider != ring::SeedProvider::Etcd) {
-    return;  // It tells nobody where it is.
+    return;  // The node does not advertise its address.
   }
   for (const char* const name : {"DYN_ADVERTISE_ADDR", "EC2_PUBLIC_HOSTNAME", "PUBLIC_HOSTNAME"}) {
-    const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nobody sets any.
+    const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): no setenv calls.
     if (value != nullptr && *value != '\0') {
       set_advertised(value, name, draft, reader);
       return;

@@ -121,7 +121,7 @@ constexpr Key<SeedOptions> kSeedKeys[] = {
 };
 
 std::string variable_or(const char* name, const char* otherwise) {
-  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nobody sets any.
+  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): no setenv calls.
   return value == nullptr || *value == '\0' ? otherwise : value;
 }
 

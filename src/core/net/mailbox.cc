@@ -18,7 +18,7 @@ void Mailbox::post(Message message) {
     }
     messages_.push_back(std::move(message));
     if (messages_.size() > 1) {
-      return;  // Whoever posted the first one has woken the loop.
+      return;  // The thread that posted the first message wakes the loop.
     }
   }
   wake();

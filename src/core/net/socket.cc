@@ -32,18 +32,18 @@ bool set_option(int fd, int level, int name, int value) noexcept {
   return setsockopt(fd, level, name, &value, sizeof(value)) == 0;
 }
 
-/// Whether somebody listens on the Unix socket at `address`.
+/// Returns whether a process listens on the Unix socket at `address`.
 bool is_listened_on(const Address& address) noexcept {
   const Fd probe(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!probe.is_set()) {
-    return true;  // Nobody can tell, and a living listener must not lose its file.
+    return true;  // The state is unknown, and a live listener must not lose its file.
   }
   // EAGAIN says that the queue of a living listener is full.
   return ::connect(probe.get(), address.get(), address.size()) == 0 || errno == EAGAIN ||
          errno == EINPROGRESS;
 }
 
-/// Removes the file of a Unix socket that nobody listens on; true when bind() is worth another try.
+/// Removes the file of a Unix socket without a listener. Returns whether to retry bind().
 bool remove_stale_file(const Address& address) noexcept {
   const std::string path = address.to_string();
   struct stat status{};

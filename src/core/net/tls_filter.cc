@@ -233,7 +233,7 @@ void TlsFilter::on_shaken() {
   }
 }
 
-/// So that whoever knows a client by its descriptor only can ask for its name.
+/// Records the client's name, so that callers can look it up by descriptor.
 void TlsFilter::note_peer() {
   std::string name = context_->role() == TlsRole::Server ? peer_name() : std::string{};
   if (!name.empty()) {
@@ -355,7 +355,7 @@ TlsFailure TlsFilter::classify_failure() const {
 }
 
 void TlsFilter::fail(TlsFailure failure, int error) {
-  // Whoever connects and goes without a word, as health checks do, has not failed.
+  // A client that disconnects without sending data, as health checks do, is not a failure.
   if (has_input_ || context_->role() == TlsRole::Client ||
       failure.kind == TlsFailureKind::Timeout) {
     report(std::move(failure));

@@ -351,7 +351,7 @@ void UringEngine::arm_connect(Stream& stream) noexcept {
 void UringEngine::start_send(Stream& stream) noexcept {
   note_output(stream);
   stream.sending_ = std::move(stream.output_);
-  // Whoever waits for the end of this send needs its completion.
+  // A stream that is closing, or must report drained output, needs this send's completion.
   submit_send(stream, stream.phase_ == Stream::Phase::Open && !stream.owes_drained_);
 }
 

@@ -43,8 +43,8 @@ base::Result<std::unique_ptr<UringRing>> UringRing::open(std::size_t receive_buf
 int UringRing::set_up() noexcept {
   io_uring_params params{};
   params.cq_entries = kCompletions;
-  // Disabled until the first wait, so that the thread which waits is the one that the kernel takes
-  // for the issuer, whoever opened the ring.
+  // The ring is disabled until the first wait, so that the kernel takes the waiting thread as the
+  // issuer, even if another thread opened the ring.
   params.flags = IORING_SETUP_CQSIZE | IORING_SETUP_R_DISABLED | IORING_SETUP_SUBMIT_ALL;
   if (features_.defer_taskrun) {
     params.flags |= IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN;

@@ -70,8 +70,8 @@ class UringAcceptor final : public UringSource {
       ::close(fd);
     }
     pending_.clear();
-    // The descriptor is named by what is queued and held by what is in flight; nobody may connect
-    // to it any more when this returns.
+    // Queued operations name the descriptor, and those in flight hold it open. Clients must be
+    // unable to connect once this returns.
     engine_.ring().submit_and_settle();
     socket_.reset();
   }
@@ -101,8 +101,8 @@ class UringAcceptor final : public UringSource {
     taken.assign(pending_.begin(), pending_.begin() + static_cast<std::ptrdiff_t>(count));
     pending_.erase(pending_.begin(), pending_.begin() + static_cast<std::ptrdiff_t>(count));
     for (const int fd : taken) {
-      // A handler may have closed or paused the listener; what is in hand is served anyway, unless
-      // there is nobody left to serve it.
+      // A handler may have paused or closed the listener. Accepted connections are still served
+      // after a pause, but not after a close.
       if (socket_) {
         engine_.accepted(fd, handler_);
       } else {

@@ -15,7 +15,7 @@ SubscriptionCounts::Row SubscriptionCounts::find(Kind kind, std::string_view nam
   return found == of(kind).end() ? Row{} : found->second;
 }
 
-/// Forgets `name` once nobody has anything to do with it.
+/// Removes `name` once it has no sessions and no taps.
 void SubscriptionCounts::sweep(Kind kind, std::string_view name) {
   const auto found = of(kind).find(name);
   if (found->second.sessions == 0 && found->second.taps == 0) {

@@ -1,4 +1,4 @@
-// Answers that scripts make for clients of Redis: mcp.resp_ok() and its kin.
+// Replies that scripts make for Redis clients: mcp.resp_ok() and similar functions.
 //
 // An answer is composed once, in both versions of the protocol, so that a function that returns it
 // makes nothing.

@@ -31,7 +31,7 @@ WorkerState& state_of(lua_State* lua) {
 struct PoolBox {
   route::RouteChild child;
   std::unique_ptr<call::Target> owned;
-  ConfigValue::RedisPool redis;  // Which exists for as long as somebody holds this.
+  ConfigValue::RedisPool redis;  // This reference keeps the pool alive.
   ConfigValue::Named ring;       // Null: it is none.
   bool has_depth_limits = false;
 };

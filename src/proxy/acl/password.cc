@@ -54,7 +54,7 @@ std::string generate_password(unsigned bits) {
   std::array<unsigned char, kGeneratedBitsMax / 8> bytes{};
   const std::size_t digits = (bits + kBitsPerDigit - 1) / kBitsPerDigit;
   const std::size_t size_bytes = (digits + 1) / 2;
-  // The system has no random bits: nobody may go on with a password that can be guessed.
+  // Abort if the system has no random bits, because the password could be guessed.
   KVF_CHECK(RAND_bytes(bytes.data(), static_cast<int>(size_bytes)) == 1);
   return base::to_hex(std::span(bytes).first(size_bytes)).substr(0, digits);
 }

@@ -215,8 +215,8 @@ Denial Selector::check(const Ask& ask) const noexcept {
   if (!is_free && !commands_.has(ask.command, ask.args)) {
     return {.kind = Denial::Kind::Command};
   }
-  // Nobody knows where the keys of an unknown command are: whoever may not use all keys needs a
-  // rule that names it.
+  // The key positions of an unknown command are unknown, so a user without access to all keys needs
+  // a rule that names the command.
   const bool is_unknown = &ask.command == &redis::unknown_command();
   if (is_unknown && !has_all_keys_ && !commands_.names_module_command(ask.args.front())) {
     return {.kind = Denial::Kind::Command};

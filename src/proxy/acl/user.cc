@@ -205,7 +205,7 @@ Denial User::check(const Ask& ask) const noexcept {
   if (nearest || ask.command.key_rule != redis::KeyRule::Sort) {
     return nearest;
   }
-  // Elements become names of keys: whoever may not read them all must not use SORT for it.
+  // SORT's patterns turn elements into key names, so the user must be allowed to read all keys.
   const redis::SortPatterns patterns = redis::find_sort_patterns(ask.args);
   const auto may_read_all = [&ask](const Selector& one) {
     return one.commands().has(ask.command, ask.args) && one.may_read_all_keys() &&

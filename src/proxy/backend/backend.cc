@@ -401,7 +401,7 @@ Backend::Load Backend::load() const {
 
 void Backend::on_link_proven(Link& /*link*/) {
   if (returns_by_itself(options())) {
-    setup_.health->on_probed();  // Nobody need probe it: a reply is the proof.
+    setup_.health->on_probed();  // A reply proves its health, so it needs no probe.
   } else {
     setup_.health->on_reply();
   }
@@ -450,7 +450,7 @@ void Backend::on_link_stalled(Link& link) {
   const auto place = std::find_if(links_.begin(), links_.end(),
                                   [&](const auto& owned) { return owned.get() == &link; });
   if (place == links_.end()) {
-    return;  // An exclusive link, which blocks nobody, or one that stands aside already.
+    return;  // The link is exclusive, so it blocks no other client, or is already set aside.
   }
   stats_->stalls.add(1);
   set_aside(*place);

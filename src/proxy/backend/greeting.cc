@@ -81,7 +81,7 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
     return GreetingRefusal::Connection;
   }
   if (step == Greeting::Step::Ping) {
-    // Whoever says anything else is there.
+    // Any other reply shows that the server is ready.
     const bool is_waiting = line.starts_with("-LOADING") || line.starts_with("-MASTERDOWN");
     return is_waiting ? GreetingRefusal::NotReady : GreetingRefusal::None;
   }

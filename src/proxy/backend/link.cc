@@ -130,7 +130,7 @@ std::optional<FailureKind> Link::prepare() {
     return FailureKind::Draining;
   }
   if (backoff_.is_failing()) {
-    // An attempt after a failure is made, or will be, whether or not anybody waits for it.
+    // After a failure, the link reconnects whether or not a request waits for it.
     const bool may_wait = host_.awaits_return() && refusal_ != GreetingRefusal::NotInSync;
     return may_wait ? std::nullopt : std::optional(FailureKind::Down);
   }

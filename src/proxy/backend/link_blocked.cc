@@ -1,9 +1,9 @@
 // Link: what becomes of calls behind a reply that its client does not take.
 //
-// A server answers in order, so the others would wait for that client. What they read is asked
-// again on another connection, at once, and dropped when it comes here. A session that has sent a
-// write stays with all of its calls: nobody knows when that write runs, and what follows must not
-// overtake it.
+// A server answers in order, so other clients would wait for that client. Their reads are resent at
+// once on another connection, and the replies on this one are dropped. A session that has sent a
+// write keeps all of its calls here, because the proxy cannot know when that write runs, and later
+// requests must not overtake it.
 //
 // Several clients that do not read take turns at the front of one link after the other. So a read
 // may move again; but not one of a long pipeline, which may be the next to block, and which the

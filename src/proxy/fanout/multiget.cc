@@ -249,8 +249,8 @@ bool MultiGet::take_end(Part& part) {
   return true;
 }
 
-/// A line that is neither an item nor the END. Error lines go to the client, and so does what
-/// answers another command; a word that nobody knows does not, nor a value of another kind.
+/// Takes a line that is neither an item nor END. Error lines and replies to other commands go to
+/// the client. Unknown reply words and values of another kind do not.
 bool MultiGet::take_line(Part& part, const ScanEvent& line, call::Failure failure) {
   const ReplyCode code = memcache::find_reply_code(line.bytes);
   const bool is_answer = code != ReplyCode::Other && code != ReplyCode::None;

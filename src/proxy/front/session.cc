@@ -224,8 +224,8 @@ bool Session::is_input_over() const {
 /// progress is waited for unless its sender is gone.
 bool Session::end_if_ready() {
   if (has_ended_ && is_waiting()) {
-    die("normal",
-        Farewell::SendOutput);  // What it waits for is for somebody else. A server does so.
+    // As on a server, the data that this client waits for is left for other clients.
+    die("normal", Farewell::SendOutput);
     return true;
   }
   if (phase_ != Phase::Open || !is_input_over()) {

@@ -209,7 +209,7 @@ void Session::await_body_after(std::size_t part_bytes) {
   }
 }
 
-/// Nobody takes the rest of the body: it is read and dropped.
+/// The rest of the body has no receiver, so the session reads and discards it.
 void Session::drop_rest_of_body() {
   forget_body();
   skip_left_ = std::exchange(body_left_, 0);
@@ -417,9 +417,9 @@ void Session::on_body_begun() {
   }
 }
 
-/// Whether a line that announces a value may be passed on. A server that refuses the line reads the
-/// value as commands, whose replies would answer somebody else's requests on the same connection;
-/// so what it would refuse is refused here. The store judges for itself.
+/// Returns whether a line that announces a value may be forwarded. A server that refuses the line
+/// reads the value as commands, whose replies would be matched to other clients' requests on the
+/// same connection. The proxy therefore refuses such lines. The store does its own checks.
 bool Session::is_sound(const memcache::Request& request) {
   if (service_.options_.words == memcache::ErrorWords::Store || !service_.options_.judges_lines) {
     return true;

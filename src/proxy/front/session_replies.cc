@@ -162,7 +162,7 @@ void Session::on_blocked(Call& call) {
   }
   if (&call != queue_.front()) {
     if (hoards_early_replies()) {
-      on_stalled();  // It has had its share, and nobody knows when its turn comes.
+      on_stalled();  // It has used its buffer share, and the wait for earlier replies is unbounded.
       return;
     }
     // Its turn has not come, which is not this client's fault: keep more of it, up to a limit.

@@ -110,7 +110,7 @@ base::Result<std::shared_ptr<const Placement>> Placement::make(
     return std::move(checked).error();
   }
 
-  // Without places of their own there is nobody next to them.
+  // These distributions give servers no positions, so a server has no successor.
   const bool has_places = options.distribution != DistributionKind::Random &&
                           options.distribution != DistributionKind::Rendezvous;
   const bool is_succeeded = absent == Absent::Succeeded && has_places &&

@@ -22,8 +22,8 @@ void apply_quietness(Call& call, const Request& request) {
 }  // namespace
 
 void NativeRoute::keep_value(Call& call, const Request& request) const {
-  // Whoever took a client's call over lets go of it with the answer, and may have counted it. A
-  // sub-request has the value of its route, which counts it.
+  // The route that took over a client's call releases it with the reply, and may have counted its
+  // value. A sub-request uses the value of its route, which counts it.
   if (request.value.empty() || call.outer_sink == nullptr || call.held_bytes != 0) [[likely]] {
     return;
   }

@@ -118,7 +118,7 @@ void RenameRoute::serve(call::Call& call, const request::RedisAsk& ask) {
   }
   renamed->borrow(ask);
   if (renamed->rename_keys(renaming_.from, renaming_.to)) {
-    // Whoever works on the request of a parent would work on the old names.
+    // The parent's shared request still has the old key names, so later routes must not use it.
     call.shared_request = nullptr;
     pass(call, renamed->ask(), children().front());
   } else {

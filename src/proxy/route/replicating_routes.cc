@@ -95,7 +95,8 @@ void AllMajorityRoute::on_wait_over(RouteRun& run) {
 
 void AllAsyncRoute::start(RouteRun& run) {
   run.enqueue_all();
-  // Only waits send. This one would be over in the next turn, which nobody needs.
+  // Only a wait sends the requests. This one would end in the next event-loop iteration, so the
+  // route cancels it.
   if (!run.context().wait_until(0, WaitMode::Any, std::nullopt)) {
     run.context().cancel_wait();
   }

@@ -40,7 +40,7 @@ void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSe
   call_ = &call;
   context_.begin(call, session);
   route_.host().hold();
-  keep(call.held_bytes == 0 ? value_bytes : 0);  // Else somebody before has counted it.
+  keep(call.held_bytes == 0 ? value_bytes : 0);  // Otherwise an earlier route has counted it.
   const std::uint64_t serial = serial_;
   route_.start(*this);
   if (serial_ == serial) {
@@ -133,7 +133,7 @@ void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin
                       call::Failure failure) {
   Call& call = *std::exchange(call_, nullptr);
   if (const call::Quiet quiet = request_.quietness(); quiet != call::Quiet::No) {
-    call.quiet = quiet;  // Otherwise somebody before may have set it.
+    call.quiet = quiet;  // Otherwise keep what an earlier route may have set.
   }
   // Before the answer, which may begin much.
   const bool is_settled = context_.end();

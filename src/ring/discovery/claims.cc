@@ -31,7 +31,7 @@ Claims::Claims(std::string prefix, Seed self, base::Millis grace)
 
 base::Result<void> Claims::replace(std::span<const etcd::Entry> entries, base::SteadyTime now) {
   std::erase_if(keys_, [](const auto& pair) { return !pair.second.owner; });
-  // Grace periods begin anew: while etcd was away, nobody could put a claim back.
+  // Grace periods restart, because nodes could not renew their claims while etcd was unreachable.
   for (auto& [name, key] : keys_) {
     key.revision = 0;
     key.counts_until = now + grace_;
@@ -158,7 +158,8 @@ bool Claims::awaits_owner() const {
   });
 }
 
-/// All tokens or none, provided that nobody was quicker and that former owners are still gone.
+/// Claims all tokens or none, provided that no other node claimed one first and that their former
+/// owners are still gone.
 etcd::Transaction Claims::claim(std::int64_t lease) const {
   etcd::Transaction transaction;
   for (const Token token : self_.tokens) {

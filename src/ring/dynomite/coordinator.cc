@@ -58,8 +58,8 @@ bool lacks_quorum(Quorum::Rule rule) {
          rule == Quorum::Rule::NotAgreed;
 }
 
-/// Keeps the first `count` of `replicas`. Another datacenter is kept whole or not at all: whoever
-/// gets a write there passes it on to all racks.
+/// Keeps the first `count` of `replicas`. A remote datacenter is kept whole or not at all, because
+/// the node that receives a write there forwards it to all racks.
 void limit_copies(std::size_t count, std::vector<Replica>& replicas) {
   const std::uint32_t last = replicas[count - 1].datacenter;
   while (last != replicas.front().datacenter && count < replicas.size() &&

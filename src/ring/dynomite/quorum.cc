@@ -110,7 +110,7 @@ void Quorum::fail(std::uint32_t replica, Failure failure) {
   votes_[replica].failure = failure;
 }
 
-/// `replica` has not done its part: somebody else does, or it is missed.
+/// `replica` has failed. A successor takes its place, or it counts as missed.
 void Quorum::replace(std::uint32_t replica) {
   while (const std::optional<std::uint32_t> next = successor_of(replica)) {
     choose(*next, votes_[replica].is_forward);
@@ -343,7 +343,7 @@ void Quorum::settle() {
     const auto failed = std::ranges::find_if(datacenters_, has_failed);
     const bool is_complete = std::ranges::all_of(
         datacenters_, [](const DatacenterVotes& dc) { return dc.answer.has_value(); });
-    // The own datacenter has the first word, whoever is faster.
+    // The local datacenter's reply takes precedence, even if another arrives first.
     if (failed != datacenters_.end() && datacenters_.front().answer) {
       answer_ = failed->answer;
     } else if (is_complete) {
@@ -353,7 +353,7 @@ void Quorum::settle() {
   if (!answer_ || terms_.is_write) {
     return;
   }
-  // Nobody needs the reads that were not sent yet.
+  // The reads that have not been sent yet are no longer needed.
   for (Vote& vote : votes_) {
     if (vote.phase == Phase::Chosen) {
       vote.phase = Phase::Idle;

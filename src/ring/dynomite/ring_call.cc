@@ -99,7 +99,7 @@ void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& 
   span_.session = call::lane_of(parent.origin.client);
   span_.started = parent.origin.started;
   is_single_ = terms.level == Consistency::DcOne && !terms.is_write;
-  // Somebody may have to be asked in the place of another.
+  // The request may have to be resent to another replica.
   const bool may_ask_again =
       is_single_ ? terms.fails_over
                  : terms.is_write && replicas.front().datacenter != replicas.back().datacenter;
@@ -169,7 +169,7 @@ void RingCall::proceed_by_ballot() {
   if (parent_ != nullptr && quorum.answer() && child_ == nullptr) {
     answer_parent();
   }
-  // What the parent's sink does may not end this one: it is nobody's before on_over().
+  // The parent's sink cannot end this call, because it is not released before on_over().
   if (!is_over && parent_ == nullptr) {
     linger();
   } else if (is_over) {

@@ -64,7 +64,7 @@ bool Contacts::on_request(const Hello& hello, base::SteadyTime now) {
     if (contact.node == sender && contact.answer && contact.process == hello.process()) {
       is_known = true;
       if (contact.answer->clock < hello.clock) {
-        // The first request on a connection admits nobody, so only a reply can revoke that.
+        // The first request on a connection admits no node, so only a reply can revoke admission.
         const bool admits = contact.answer->admits || hello.admits;
         contact.answer = hello;
         contact.answer->list.members.clear();

@@ -49,8 +49,9 @@ std::size_t Gossip::on_payload(std::string_view payload, const Moment& now) {
   return news.faults;
 }
 
-/// A sender begins with itself. While it joins it knows nobody. Where its token is known as that of
-/// another node, one of the two is about to be in no table, and nobody would ever tell it so.
+/// A sender's first record describes itself. A joining sender knows no other nodes. If its token is
+/// known as another node's, one of the two is about to leave every table, and would receive no
+/// further gossip to report that.
 void Gossip::greet(const dnode::GossipRecord& sender) {
   const Seat* const seat = members_.seat_of(sender);
   const auto answer = [&](std::string_view host) {

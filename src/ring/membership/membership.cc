@@ -58,8 +58,8 @@ void Membership::take_seat(OwnSeat& own) {
   is_changed_ = true;
 }
 
-/// Only once: nobody talks to a node without a token, so the winner always seems silent to it, and
-/// nodes of the C implementation follow each claim, however old.
+/// Claims only once. Peers send nothing to a node without a token, so the winner always seems
+/// silent to it, and nodes of the C implementation follow each claim, however old.
 void Membership::claim_deserted_seats(const Moment& now) {
   const bool holds_none =
       std::ranges::none_of(own_, [](const OwnSeat& own) { return own.seat->second.is_own; });

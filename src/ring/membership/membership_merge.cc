@@ -110,8 +110,8 @@ void Membership::hear_of_own_seat(SeatMap::iterator seat, const dnode::GossipRec
   }
 }
 
-/// Another node claims a token of this one. The two settle by their dates who keeps it: whoever is
-/// ahead by half of silence_max() or more.
+/// Another node claims one of this node's tokens. Their timestamps decide: the node that is ahead
+/// by at least half of silence_max() keeps the token.
 void Membership::hear_rival(OwnSeat& own, const dnode::GossipRecord& record, const Moment& now) {
   const std::chrono::sys_seconds mine = clock_.read(now);
   if (rounds_ < kJoiningRoundsMax) {

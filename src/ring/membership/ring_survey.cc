@@ -19,7 +19,7 @@ std::string place_text(const RingNode& node) {
   return fmt::format("rack {} of {}, token {}", node.rack, node.datacenter, tokens);
 }
 
-/// Enters a node that `file` names; complains when somebody else has said another thing of it.
+/// Adds a node that `file` names, and reports a conflict with an earlier description of it.
 void enter_node(const RingNode& node, const std::string& file, RingSurvey& survey) {
   const auto known = std::ranges::find(survey.nodes, node.name, &RingNode::name);
   if (known == survey.nodes.end()) {

@@ -415,7 +415,7 @@ void LocalNode::keep_house(RingFigures& figures) {
                   }
                   return is_past;
                 });
-  // Nobody else holds a peer that is in no epoch.
+  // A peer that is in no epoch is referenced only by `peers_`.
   std::erase_if(peers_, [](const std::shared_ptr<Peer>& peer) {
     if (peer.use_count() == 1) {
       peer->node->stop();

@@ -128,7 +128,7 @@ void PeerLink::close_stream() {
   }
   stream_.reset();
   if (is_delivering_) {
-    is_cut_ = true;  // Whoever delivers still looks at the bytes.
+    is_cut_ = true;  // The delivery in progress still reads the bytes.
   } else {
     carry_.clear();
   }

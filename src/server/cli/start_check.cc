@@ -159,7 +159,7 @@ class StartCheck {
     }
     const auto log = base::Log::open({});
     if (require(log, "E-file", place("dyn_seed_provider"))) {
-      // A provider asks nobody until it is started.
+      // A provider sends no requests until it is started.
       expect_here(
           ring::Provider::open(
               {.loop = loop, .log = **log, .on_changed = {}, .tls_monitor = &contexts_}, node),

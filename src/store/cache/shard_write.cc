@@ -61,7 +61,7 @@ Slot Shard::put(const Key& key, Slot slot, const NewRecord& item, base::Instant 
     Record& old = slot.record();
     if (!old.has(kLarge) && !old.is_stub() && item.pieces == nullptr &&
         old.total_bytes() == bytes) {
-      // Nobody looks at a record without the lock, so it can be written over.
+      // Readers hold the lock, so the record can be overwritten in place.
       const base::Instant old_exptime = old.exptime();
       fill(old, key, item, now);
       space_.note_overwritten(old, old_exptime);

@@ -30,7 +30,7 @@ void NearStores::maintain(base::Instant now) {
   {
     const std::scoped_lock lock(mutex_);
     for (auto place = stores_.begin(); place != stores_.end();) {
-      // Nobody gets it without the lock.
+      // Other threads need the lock to get a new reference.
       if (place->second.use_count() == 1) {
         unused.push_back(std::move(place->second));
         place = stores_.erase(place);

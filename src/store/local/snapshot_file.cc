@@ -21,7 +21,7 @@ namespace {
 
 /// Read from the file at a time.
 constexpr std::size_t kSnapshotReadBytes = std::size_t{256} * 1024;
-/// Only the owner reads and writes: values are nobody else's.
+/// Only the owner may read and write the file, because it contains the cached values.
 constexpr mode_t kFileMode = 0600;
 /// After so many buckets of the store, or so many bytes, a writer asks whether it has to stop.
 constexpr std::size_t kStepsPerQuestion = 256;

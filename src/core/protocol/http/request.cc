@@ -163,8 +163,8 @@ std::optional<RequestError> parse_head(std::string_view head, Request& request) 
   return std::nullopt;
 }
 
-/// Checks the first line as soon as it is there, so that somebody who talks another protocol to us
-/// is told at once.
+/// Checks the first line as soon as it arrives, so that a client that uses another protocol gets an
+/// error at once.
 std::optional<RequestError> check_first_line(std::string_view bytes, std::size_t newline) noexcept {
   if (newline == 0 || bytes[newline - 1] != '\r') {
     return RequestError::BadRequestLine;

@@ -41,8 +41,8 @@ bool is_browser_line(std::string_view text) {
   return blank != std::string_view::npos && text.substr(blank + 1).starts_with("HTTP/1.");
 }
 
-/// memcached's front lets pass what begins with one of the bytes 'A' to 'z' or a digit; which
-/// letters are flags is decided by whoever executes the request.
+/// memcached's parser accepts a flag that begins with a byte from 'A' to 'z' or a digit. The server
+/// that executes the request decides which letters are valid flags.
 bool may_begin_flag(char byte) {
   return (byte >= 'A' && byte <= 'z') || (byte >= '0' && byte <= '9');
 }
@@ -83,9 +83,9 @@ void take_key(TokenWalker& words, Head& head) {
   }
 }
 
-/// Takes the length of the value. A length out of range is as good as none, as nobody would wait
-/// for such a value; an unreadable one outranks what was found wrong before, since then there is
-/// nothing to skip.
+/// Takes the length of the value. A length out of range counts as missing, because a server would
+/// not wait for such a value. An unreadable length overrides earlier errors, because there is then
+/// no value to skip.
 void take_length(TokenWalker& words, Head& head) {
   head.has_length = read_value_length(words.next_short(), kValueBytesMax, head.request.value_bytes);
   if (!head.has_length) {

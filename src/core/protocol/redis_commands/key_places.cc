@@ -136,7 +136,7 @@ KeyOutcome KeyFinder::find_by_specs() {
 /// a word have rules of their own.
 KeyOutcome KeyFinder::find_behind_word(const KeySpec& spec) {
   if (spec.begin == KeySpec::Begin::Unknown || spec.find == KeySpec::Find::Unknown) {
-    return KeyOutcome::Found;  // Nobody can tell.
+    return KeyOutcome::Found;  // The key specification does not locate these keys.
   }
   if (!is_complete()) {
     return KeyOutcome::NotHere;

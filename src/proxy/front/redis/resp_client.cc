@@ -243,7 +243,7 @@ void RespClient::drop_rest() {
   }
 }
 
-/// Nobody knows where the next request begins: the client is told and left.
+/// The start of the next request is unknown, so this sends an error and closes the connection.
 std::size_t RespClient::on_parse_failure(const resp::ParseFailure& failure,
                                          std::size_t size_bytes) {
   stats().parse_errors.add(1);

@@ -28,7 +28,7 @@ McpBackends::~McpBackends() {
 std::shared_ptr<McpServer> McpBackends::acquire(
     const std::string& prefix, const std::shared_ptr<const McpBackendOptions>& options,
     bool is_process_wide) {
-  // Where nobody owns them, each worker has its own.
+  // Without a process-wide owner, each worker has its own servers.
   is_process_wide = is_process_wide && context_.process_door != nullptr;
   std::weak_ptr<McpServer>& known = known_[Key(is_process_wide, prefix, options->label)];
   if (auto server = known.lock(); server != nullptr && server->options() == *options) {
@@ -99,8 +99,8 @@ void McpBackends::shut() {
   for (auto& [id, end] : far_ends_) {
     end->detach();
   }
-  // Somebody may wait for what no client does any more. Servers that are dropped meanwhile go on in
-  // `aside_`.
+  // A caller may still wait for a request whose client has gone. Servers that are dropped meanwhile
+  // continue in `aside_`.
   std::vector<McpServer*> held;
   for (const auto& [place, servers] : live_) {
     held.insert(held.end(), servers.begin(), servers.end());

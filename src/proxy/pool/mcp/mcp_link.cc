@@ -148,7 +148,7 @@ void McpLink::validate() {
     fail(is_other_answer(line) ? McpFailure::BadValidate : McpFailure::ReadValidate, bytes);
     return;
   }
-  carry_.clear();  // Whatever stands behind the line belongs to nobody.
+  carry_.clear();  // Bytes after the line belong to no request.
   on_ready();
 }
 

@@ -122,7 +122,7 @@ std::size_t McpLink::deliver(std::string_view bytes) {
     const std::uint32_t replies = call.reply_count == 1 ? 1 : gather_row(call, here, chunk);
     taken += chunk.size_bytes;
     if (!hand_over(call, chunk, replies, here.substr(0, chunk.size_bytes), bytes.substr(taken))) {
-      return bytes.size();  // Failed meanwhile: the rest belongs to nobody.
+      return bytes.size();  // The link failed meanwhile, so the rest is discarded.
     }
   }
   return taken;

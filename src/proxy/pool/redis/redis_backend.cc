@@ -95,7 +95,7 @@ void RedisBackend::note_failure(const backend::Failure& failure) {
 
 void RedisBackend::note_well() {
   if (backend::returns_by_itself(*setup_.options)) {
-    setup_.health->on_probed();  // As a lane's reply: nobody probes where nothing is ejected.
+    setup_.health->on_probed();  // As for a lane's reply: a pool that never ejects has no probes.
   } else {
     setup_.health->on_reply();
   }

@@ -230,7 +230,7 @@ void RedisPin::release() {
   end_use();
   phase_ = Phase::Leaving;
   if (use_ == PinUse::Waiting && !link_.is_empty()) {
-    shut();  // What the server would answer is for nobody, and must not be taken from the others.
+    shut();  // The reply has no receiver, and the command must not consume other clients' data.
     return;
   }
   switch (std::exchange(debt_, Debt::Nothing)) {

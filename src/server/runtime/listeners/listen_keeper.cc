@@ -101,7 +101,7 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
   }
 }
 
-/// What clients of Redis may run at `listener`, whoever they are; null: there are no such rules.
+/// Returns the command limits for all Redis clients of `listener`, or null if there are none.
 std::shared_ptr<const front::CommandLimits> limits_of(const config::PoolConfig& pool,
                                                       const config::ListenerOptions& listener) {
   const auto both = [](std::vector<std::string> names, const std::vector<std::string>& more) {

@@ -79,7 +79,7 @@ void RedisServerInfo::follow(const std::shared_ptr<const pool::PoolSnapshot>& sn
     asking_ -= server != nullptr && server->inquiry != nullptr ? 1 : 0;
   }
   is_first_round_ = is_first_round_ && servers_.empty();
-  lowest_ = find_lowest();  // Whoever calls this asks describe() next.
+  lowest_ = find_lowest();  // The caller calls describe() next.
 }
 
 void RedisServerInfo::on_failed(const std::string& label) {

@@ -670,7 +670,7 @@ void Worker::on_binary_client(int fd) {
     host = net::Address(reinterpret_cast<const sockaddr*>(&storage), size).to_string();
     host.resize(std::min(host.size(), host.rfind(':')));
   }
-  // Once for each client host; the list is bounded, since anybody can open connections.
+  // Logs once for each client host. The list is bounded, because any host can connect.
   if (room_->binary_hosts.size() < kBinaryHostsMax && room_->binary_hosts.insert(host).second) {
     setup_.log->write(
         base::LogLevel::Warning, "front",

@@ -96,7 +96,7 @@ bool RedisHub::await(Request& request, std::string& refusal) {
   return true;
 }
 
-/// `request`, which is over: nobody refers to it any more.
+/// Removes all references to the finished `request`, and returns it.
 RedisHub::Request RedisHub::take(Request& request) {
   for (Channel* const channel : request.channels) {
     std::erase(channel->waiting, &request);

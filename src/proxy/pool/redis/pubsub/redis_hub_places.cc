@@ -111,7 +111,7 @@ bool RedisHub::place(Channel& channel) {
   return has_left;
 }
 
-/// Lets go of taps that nobody wants and no server has.
+/// Removes the taps that are neither wanted nor subscribed on a server.
 void RedisHub::sweep(Channel& channel) {
   std::erase_if(channel.taps, [this](const std::unique_ptr<Tap>& tap) {
     const bool is_over = !tap->is_wanted && tap->phase == Tap::Phase::Absent;

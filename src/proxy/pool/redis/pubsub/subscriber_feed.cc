@@ -121,7 +121,7 @@ void SubscriberFeed::connect() {
   }
   auto opened = loop_.connect(setup.address, net::ConnectOptions{.keepalive = true}, *this);
   if (!opened || (setup.tls != nullptr && !(*opened)->start_tls(setup.tls, setup.server.host))) {
-    // Told from the timer: whoever wants the connection is in the middle of asking for it.
+    // The timer reports the failure, because the caller is still requesting the connection.
     state_ = State::Connecting;
     loop_.timers().arm(timer_, loop_.now());
     return;
@@ -274,7 +274,7 @@ std::size_t SubscriberFeed::deliver(std::string_view bytes) {
   std::size_t taken = 0;
   while (taken < bytes.size() && !has_a_break_) {
     if (is_cut_) {
-      return bytes.size();  // Failed meanwhile: the rest belongs to nobody.
+      return bytes.size();  // The connection failed meanwhile, so the rest is discarded.
     }
     const std::string_view rest = bytes.substr(taken);
     if (state_ == State::Connecting) {
@@ -369,7 +369,7 @@ bool SubscriberFeed::take_answer(const PushFrame& frame) {
   }
   tap.phase = is_there ? Phase::Present : Phase::Absent;
   if (tap.is_wanted != is_there) {
-    update(tap);  // Somebody has changed their mind meanwhile.
+    update(tap);  // The wanted state changed while the command was in flight.
   }
   if (!is_there) {
     host_.on_tap_absent(tap);
