@@ -41,9 +41,9 @@ struct Charter {
 struct Tenure {
   Charter charter{};
   PlaceSet places{};
-  std::uint64_t slot =
-      0;  // Of the marks in the store. It is 0 once the replica has ended for good.
-  std::string hard_state{};  // Encoded log::HardState, which hold unless the slot has others.
+  /// Identifies the hard state in the store. It is 0 once the replica has ended for good.
+  std::uint64_t slot = 0;
+  std::string hard_state{};  // An encoded log::HardState. The one in the slot overrides it.
 
   static auto fields(auto& self) {
     return std::tie(self.charter, self.places, self.slot, self.hard_state);

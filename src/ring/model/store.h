@@ -165,17 +165,17 @@ struct LogStep {
   Version version{};         // For the keys that it changes. It is zero if all requests are reads.
 };
 
-/// The steps and the marks take effect together: no other operation, and no opening after a crash,
-/// finds only a part of them on one server. All views stay valid until the callback has run, or
-/// until the engine is destroyed, after which the store is destroyed at once.
+/// The steps and the hard state take effect together: no other operation, and no opening after a
+/// crash, finds only a part of them on one server. All views stay valid until the callback has run,
+/// or until the engine is destroyed, after which the store is destroyed at once.
 ///
 /// The engine has one such operation outstanding for each slot, and different slots have different
 /// keys. Unless it only reads, no write(), install() or erase() of its keys is outstanding
 /// meanwhile.
 struct LogWork {
-  std::uint64_t slot = 0;  // Names the marks.
+  std::uint64_t slot = 0;  // Identifies the hard state.
   /// The log's position and votes. If it is empty, execute() only reads, and apply() has no steps
-  /// and removes the slot. HardState alone can be stored in a full store too.
+  /// and removes the slot. A full store still accepts a hard state without steps.
   std::string_view hard_state{};
   std::span<const LogStep> steps{};
   /// Without this, a full store rejects the work as a whole. With it, execute() refuses only the
@@ -192,8 +192,8 @@ struct LogExecuted {
     std::string effects{};
   };
 
-  /// Rejected means that neither data nor marks have changed. With LogWork::is_forced, `steps` then
-  /// still has the replies of the reads, and the store's error for each write.
+  /// Rejected means that neither data nor hard state has changed. With LogWork::is_forced, `steps`
+  /// then still has the replies of the reads, and the store's error for each write.
   StoreOutcome outcome = StoreOutcome::Failed;
   std::vector<Step> steps{};
   bool is_full = false;  // The store has refused something because it is full or read-only.
@@ -227,8 +227,8 @@ struct StoreOpening {
   /// Names the server's serialization, such as "redis 7.0.15". Stores with equal formats may
   /// exchange values in that serialization.
   std::string format{};
-  /// The last marks of each slot. If the servers of a pool disagree, a slot appears once for each
-  /// different value, which is empty for a server that lacks it. wipe() removes all slots.
+  /// The last hard state of each slot. If the servers of a pool disagree, a slot appears once for
+  /// each different value, which is empty for a server that lacks it. wipe() removes all slots.
   std::vector<StoredHardState> hard_states{};
   DatabaseLimits databases{};
   bool syncs_writes = false;  // It is a server that confirms a write only after an fsync.

@@ -88,7 +88,8 @@ class SuspendableStore final : public Store, private StoreListener {
   template <typename Result>
   Done<Result> noting(const LogWork& work, Done<Result> done);
   void note_hard_state(std::uint64_t slot, std::string_view hard_state);
-  /// A suspension ends only when no marks are on their way, so that the opening has the last ones.
+  /// A suspension ends only when no hard state is being written, so that the opening has the
+  /// latest.
   void resume_if_due();
 
   void on_store_opened(StoreOpening opening) override;

@@ -58,7 +58,7 @@ class RedisIdentity {
   /// Updates syncs_writes_ before the replies to later commands arrive.
   void ask_for_fsync(std::string_view info);
   void on_identified(Replies replies);
-  /// Takes in the marks and the pending keys. Returns false if it closes the store.
+  /// Reads the hard states and the pending keys. Returns false if it closes the store.
   bool read_log_keys(Replies& replies);
   void read_databases(Replies& replies);
   void close_for_loss();

@@ -111,7 +111,7 @@ struct RedisLink {
   bool allows_mset = true;
   /// The most keys since a range's leader last made sure that the server has not been flushed.
   std::uint64_t keys_seen = 0;
-  std::set<std::uint64_t> slots;  // Those that have marks.
+  std::set<std::uint64_t> slots;  // The slots that have a hard state.
   std::vector<RecordCorrection> corrections;
   /// Keys whose data may not match their record. The next opening removes both.
   std::vector<std::string> spoiled_keys;

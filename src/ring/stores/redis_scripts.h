@@ -51,7 +51,7 @@ while ARGV[at] do
 end
 return replies)";
 
-/// A hash from each slot, in decimal, to the marks of its log.
+/// A hash from each slot, in decimal, to the hard state of its log.
 inline constexpr std::string_view kHardStatesKey = "kvf:marks";
 /// A hash of the keys that scripts have written, and whose records are not yet up to date.
 inline constexpr std::string_view kPendingKey = "kvf:pending";

@@ -1,6 +1,6 @@
 // The part of ServerGroup that divides the work of a range's log among several servers.
 //
-// Every server gets every step, with its own share of the requests or effects, and the marks.
+// Every server gets every step, with its own share of the requests or effects, and the hard state.
 #include <algorithm>
 #include <type_traits>
 #include <utility>

@@ -1,6 +1,6 @@
 // The records that a ring node keeps in a durable database, format 1.
 //
-//   "M", slot (8, little-endian)            the marks of a range's log, as the engine gave them
+//   "M", slot (8, little-endian)            a range's hard state, as the engine encoded it
 //   "S"                                     kSavedStateFormat and a DiskHeader
 //   "T"                                     empty; the trust record (see README.md)
 //   "V", segment (2, big-endian), item key  the version (16), then the CAS value (8, little-endian)

@@ -7,9 +7,9 @@
 // - FCALL needs the source of its library first, unless the recorder is known to have it.
 // - EVALSHA names a script that the node lacks. Only a foreign one runs, as an opaque effect.
 // - The server refuses the transaction, because it is full or forbids a command. A script then
-//   stores the records and the marks, and the commands follow one by one. Clients' transactions
-//   that could stop halfway are left out, and without forbidden commands the others get a new
-//   attempt.
+//   stores the records and the hard state, and the commands follow one by one. Clients'
+//   transactions that could stop halfway are left out, and without forbidden commands the others
+//   get a new attempt.
 // - A key has not changed and gets its old version back, or a script has written an undeclared key.
 // - The database has lost half of its keys, so the server is asked whether it was flushed.
 //

@@ -2,7 +2,7 @@
 //
 // Both send one transaction, in which each key's record is written once:
 //
-//   MULTI, SELECT data, the commands, SELECT versions, HSET of every record and of the marks, EXEC
+//   MULTI, SELECT data, the commands, SELECT versions, HSET of each record and the hard state, EXEC
 //
 // Lifetime: `link` must outlive this object, which serves one LogWork after another.
 // Threads:  that of the engine, which versions and repairs the replicas of this node.
@@ -70,8 +70,9 @@ class RedisWork {
   /// Makes the next of `commands_` run in the clients' `database`. Returns whether it has added a
   /// command for that.
   bool use_database(std::uint32_t database);
-  /// Fills `records_` with the commands that store the versions and the marks. With `reads_old`,
-  /// HGET comes just before each key's HSET, which then finds the record in the server's CPU cache.
+  /// Fills `records_` with the commands that store the versions and the hard state. With
+  /// `reads_old`, HGET comes just before each key's HSET, which then finds the record in the
+  /// server's CPU cache.
   void add_records(bool reads_old);
   /// Checks the replies to `records_`, and returns false if that closes the store.
   bool accept_records(ReplyList replies);
