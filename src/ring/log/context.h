@@ -28,9 +28,9 @@ struct Context {
   NodeId id() const noexcept { return group.members[self].id; }
   void send(MemberIndex to, const Message& message) { outbox.send(group.members[to].id, message); }
   void send_to_other_voters(const Message& message) {
-    for (MemberIndex seat = 0; seat < group.members.size(); ++seat) {
-      if (seat != self && group.is_voter(seat)) {
-        send(seat, message);
+    for (MemberIndex index = 0; index < group.members.size(); ++index) {
+      if (index != self && group.is_voter(index)) {
+        send(index, message);
       }
     }
   }

@@ -24,8 +24,8 @@ Elector::Elector(Context& context) : context_(context), votes_(context) {
 void Elector::restart_timer(base::Millis least) {
   const base::Millis stagger = context_.tuning.election_stagger;
   campaign_at_ = context_.now + least + base::Millis(context_.draw() % stagger.count()) / 2;
-  for (MemberIndex seat = 0; seat < context_.self; ++seat) {
-    campaign_at_ += context_.group.is_voter(seat) ? stagger : base::Millis(0);
+  for (MemberIndex index = 0; index < context_.self; ++index) {
+    campaign_at_ += context_.group.is_voter(index) ? stagger : base::Millis(0);
   }
 }
 
@@ -60,7 +60,7 @@ void Elector::campaign_now() {
 void Elector::begin(Stage stage) {
   stage_ = stage;
   term_ = context_.hard_state().term + 1;
-  own_vote_ = 0;
+  own_vote_ = {};
   if (stage == Stage::Election) {
     context_.journal.edit().term = term_;
     context_.journal.edit().voted_for = context_.id();

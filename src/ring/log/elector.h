@@ -34,7 +34,7 @@ class Elector {
  private:
   enum class Stage : std::uint8_t { Idle, PreVote, Election };
   struct Promise {
-    Ticket ticket = 0;
+    Ticket ticket{};
     MemberIndex to = 0;
     Message message;
   };
@@ -44,15 +44,15 @@ class Elector {
   void begin(Stage stage);
   void restart_timer(base::Millis least);
   bool has_majority() const;
-  /// Sends `message` once the marks are stored.
+  /// Sends `message` once the hard state is stored.
   void promise(MemberIndex to, Message message);
 
   Context& context_;
   Stage stage_ = Stage::Idle;
   Term term_ = 0;  // That of the campaign.
-  Ticket own_vote_ = 0;
-  int elections_ =
-      0;  // Since the last leader. Each one gets more time, in case the stores are slow.
+  Ticket own_vote_{};
+  /// The elections since the last leader. Each one gets more time, in case the stores are slow.
+  int elections_ = 0;
   Tally votes_;
   std::deque<Promise> promises_;
   std::optional<base::SteadyTime> leader_heard_at_;

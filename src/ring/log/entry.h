@@ -1,4 +1,4 @@
-// Entry: one element of a range's log. HardState: what a replica stores about its copy of the log.
+// Entry: one element of a range's log. HardState: what a replica stores about its log.
 //
 // Threads: plain values.
 #pragma once
@@ -47,7 +47,7 @@ struct Entry {
   }
 };
 
-/// By seat, a number that grows whenever that member's store has lost data.
+/// By member index, a number that grows whenever that member's store has lost data.
 using Incarnations = std::vector<std::uint64_t>;
 
 enum class Standing : std::uint8_t {
@@ -57,7 +57,7 @@ enum class Standing : std::uint8_t {
   Lost,     // The store has lost data, and the replica has yet to learn the term.
 };
 
-/// A store writes these together with the data. A new range starts with the standing Current.
+/// A store writes this together with the data. A new range starts with the standing Current.
 struct HardState {
   Standing standing = Standing::Lost;
   Term term = 0;
@@ -74,7 +74,7 @@ struct HardState {
     position = entry.position;
     time = std::max(time, entry.time);
   }
-  /// Whether decoded marks have the form that the log assumes.
+  /// Whether a decoded hard state has the form that the log assumes.
   bool is_well_formed() const noexcept {
     return standing <= Standing::Lost && lineage.is_well_formed() && position.term <= term &&
            lineage.ends_with(position) && term <= kTermMax && position.sequence <= kCounterMax;

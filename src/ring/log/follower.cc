@@ -198,7 +198,7 @@ void Follower::step() {
     }
     step_copy(*heartbeat_);
   }
-  // The marks go first, because the store may put the entries off.
+  // The hard state goes first, because the store may put the entries off.
   if (!arrived_.empty() && context_.now >= apply_at_ && journal.is_saved() &&
       journal.is_ready(context_.now, context_.tuning)) {
     const std::size_t count = put_off_ == 0 ? arrived_.size() : std::exchange(put_off_, 0);

@@ -59,17 +59,17 @@ class Follower {
   Stage stage_ = Stage::Joining;
   std::optional<Heartbeat> heartbeat_;  // The latest that has an entry of this term.
   base::SteadyTime heard_at_;
-  Round round_ = 0;
+  Round round_{};
   Sequence stable_ = 0;
   Sequence due_ = 0;  // The end of the log at the heartbeat before the latest.
 
   std::vector<Entry> arrived_;
-  std::size_t put_off_ =
-      0;  // While it copies, it retries only so many, since more need more fetches.
+  /// A copying replica retries only this many entries, because more would need more fetches.
+  std::size_t put_off_ = 0;
   Position received_;
   std::uint64_t time_ = 0;  // That of the last applied entry.
   base::SteadyTime apply_at_{};
-  Ticket joined_ = 0;  // The replica confirms nothing until these marks are stored.
+  Ticket joined_{};  // The replica confirms nothing until this hard state is stored.
 
   // Of a copy.
   Sequence skipped_ = 0;

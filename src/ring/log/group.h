@@ -36,8 +36,8 @@ struct Group {
     return found == members.end() ? std::nullopt
                                   : std::optional<MemberIndex>(found - members.begin());
   }
-  bool is_voter(MemberIndex seat) const noexcept {
-    return members[seat].datacenter == ordering_datacenter;
+  bool is_voter(MemberIndex index) const noexcept {
+    return members[index].datacenter == ordering_datacenter;
   }
   std::size_t size_of(std::uint32_t datacenter) const noexcept {
     return static_cast<std::size_t>(std::ranges::count(members, datacenter, &Member::datacenter));

@@ -1,7 +1,7 @@
-// Journal: one replica's copy of the log: its marks, its tail, and its store's one operation.
+// Journal: one replica's log: its hard state, its tail, and its store's one operation.
 //
-// The position follows the store, but the other marks run ahead of it. A role that promises
-// something that they record, such as a vote, first waits for their Ticket.
+// The position follows the store, but the rest of the hard state runs ahead of it. A role that
+// promises something that the hard state records, such as a vote, first waits for its Ticket.
 //
 // Lifetime: The Storage outlives it.
 // Threads:  one.
@@ -15,8 +15,8 @@
 
 namespace kvferry::convergence::log {
 
-/// Numbers the changes of the marks.
-using Ticket = std::uint64_t;
+/// Numbers the changes of the hard state. The zero ticket is always stored.
+enum class Ticket : std::uint64_t {};
 
 class Journal {
  public:
@@ -26,7 +26,7 @@ class Journal {
   const HardState& hard_state() const noexcept { return hard_state_; }
   /// The store's next operation saves the change.
   HardState& edit() noexcept {
-    ++edits_;
+    edits_ = Ticket{static_cast<std::uint64_t>(edits_) + 1};
     return hard_state_;
   }
   void mark_copying();
@@ -53,7 +53,7 @@ class Journal {
   /// If the work is done, moves its entries to the tail. Their positions remain, and so do the
   /// replies of jobs.
   Work& end(base::SteadyTime now);
-  /// Saves the marks if no other work has.
+  /// Saves the hard state if no other work has.
   void step(base::SteadyTime now, const Tuning& tuning);
 
  private:
@@ -62,10 +62,10 @@ class Journal {
   Tail tail_;
   Work work_;
   base::SteadyTime began_at_{};
-  Ticket edits_ = 0;
-  Ticket copying_since_ = 0;
-  Ticket working_edits_ = 0;
-  Ticket stored_edits_ = 0;
+  Ticket edits_{};
+  Ticket copying_since_{};
+  Ticket working_edits_{};
+  Ticket stored_edits_{};
   bool is_working_ = false;
   bool was_rejected_ = false;
 };

@@ -112,7 +112,7 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
     tracker_.await(assigned_, waiter.home,
                    submission.is_bulk && waiter.datacenters == own_datacenter());
   } else {
-    waiter.round = needs_round(submission) ? work_round_ : 0;
+    waiter.round = needs_round(submission) ? work_round_ : Round{};
     waiter.sequence = context_.tuning.has(Safeguard::ReadAfterCommit) ? sequence : 0;
   }
   return waiter;
@@ -188,9 +188,9 @@ void Leader::answer_safe() {
 }
 
 bool Leader::is_busy() const {
-  for (MemberIndex seat = 0; seat < context_.group.members.size(); ++seat) {
-    if (seat != context_.self && tracker_.keeps_up(seat) &&
-        tracker_.of(seat).confirmed < assigned_) {
+  for (MemberIndex index = 0; index < context_.group.members.size(); ++index) {
+    if (index != context_.self && tracker_.keeps_up(index) &&
+        tracker_.of(index).confirmed < assigned_) {
       return true;
     }
   }
@@ -199,11 +199,11 @@ bool Leader::is_busy() const {
 
 std::optional<MemberIndex> Leader::find_successor(bool is_leaving) const {
   const base::Millis delay = is_leaving ? base::Millis(0) : context_.tuning.handover_delay;
-  for (MemberIndex seat = 0; seat < (is_leaving ? context_.group.members.size() : context_.self);
-       ++seat) {
-    const auto& fit_since = tracker_.of(seat).fit_since;
-    if (context_.group.is_voter(seat) && fit_since && context_.now - *fit_since >= delay) {
-      return seat;
+  for (MemberIndex index = 0; index < (is_leaving ? context_.group.members.size() : context_.self);
+       ++index) {
+    const auto& fit_since = tracker_.of(index).fit_since;
+    if (context_.group.is_voter(index) && fit_since && context_.now - *fit_since >= delay) {
+      return index;
     }
   }
   return std::nullopt;
@@ -237,9 +237,9 @@ bool Leader::yields_to_stall() {
     return false;
   }
   std::size_t fit = 0;
-  for (MemberIndex seat = 0; seat < context_.group.members.size(); ++seat) {
-    const auto& fit_since = tracker_.of(seat).fit_since;
-    fit += context_.group.is_voter(seat) && fit_since && *fit_since < journal.began_at() ? 1U : 0U;
+  for (MemberIndex index = 0; index < context_.group.members.size(); ++index) {
+    const auto& fit_since = tracker_.of(index).fit_since;
+    fit += context_.group.is_voter(index) && fit_since && *fit_since < journal.began_at() ? 1U : 0U;
   }
   const std::optional<MemberIndex> successor = find_successor(true);
   if (successor && fit >= context_.group.majority()) {

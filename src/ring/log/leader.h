@@ -34,7 +34,7 @@ class Leader {
   bool step();
 
   LeaderNews news() const;
-  const ProgressTracker& feeds() const noexcept { return tracker_; }
+  const ProgressTracker& tracker() const noexcept { return tracker_; }
   bool is_busy() const;
   /// Returns the submissions that wait for the store, and so have had no effect.
   std::vector<SubmissionId> unbegun() const;
@@ -45,7 +45,7 @@ class Leader {
     SubmissionId id{};
     Sequence sequence = 0;        // This entry must be committed,
     Datacenters datacenters = 0;  // stored in these datacenters,
-    Round round = 0;              // and this round confirmed.
+    Round round{};                // and this round confirmed.
     std::optional<MemberIndex> home{};
     bool home_answers = false;  // It is the coordinator, and takes the replies from the entry.
     std::string replies{};
@@ -78,7 +78,7 @@ class Leader {
   base::SteadyTime elected_at_;
   Sequence first_;         // The empty entry.
   Sequence assigned_ = 0;  // The last entry that the store has been given.
-  Round work_round_ = 0;   // For the reads that the store is running.
+  Round work_round_{};     // For the reads that the store is running.
   std::deque<Submission> queued_;
   std::vector<Waiter> waiters_;
   std::unordered_set<SubmissionId, SubmissionIdHash> open_;

@@ -18,12 +18,16 @@
 namespace kvferry::convergence::log {
 
 /// A leader numbers the rounds in which its followers confirm that its term is still the latest.
-using Round = std::uint64_t;
+enum class Round : std::uint64_t {};
+
+constexpr Round round_after(Round round) noexcept {
+  return Round{static_cast<std::uint64_t>(round) + 1};
+}
 
 /// From the leader, at regular intervals.
 struct Heartbeat {
   Term term = 0;
-  Round round = 0;
+  Round round{};
   Lineage lineage{};
   Sequence oldest = 0;     // The leader can send the entries after this one.
   Sequence sent = 0;       // The last entry that it has sent to this follower.
@@ -40,7 +44,7 @@ struct Heartbeat {
 /// From the leader: consecutive entries, or only a new round.
 struct Append {
   Term term = 0;
-  Round round = 0;
+  Round round{};
   Sequence stable = 0;
   std::vector<Entry> entries{};
 
@@ -52,11 +56,11 @@ struct Append {
 /// From a follower. One that has a later term sends only that.
 struct Progress {
   Term term = 0;
-  Round round = 0;
+  Round round{};
   Sequence received = 0;
   Sequence stored = 0;
-  Sequence skipped =
-      0;  // The replica is still copying what the entries up to this one have changed.
+  /// The replica is still copying what the entries up to this one have changed.
+  Sequence skipped = 0;
   bool wants_entries = false;  // Those after `received`.
   bool has_gap = false;        // Some entries that the leader has sent have not arrived.
   bool confirms = false;       // `round` and `stored` count for a majority.
@@ -93,7 +97,7 @@ struct PositionReply {
 
 struct VoteRequest {
   Term term = 0;
-  bool is_pre_vote = false;  // A pre-vote: it asks what the vote would be, and changes nothing.
+  bool is_pre_vote = false;  // A pre-vote asks what the vote would be, and changes nothing.
   Position position{};
   Incarnations incarnations{};
 

@@ -33,7 +33,7 @@ struct Job {
 struct Work {
   enum class Outcome : std::uint8_t {
     Done,
-    // With the next three, neither data nor marks have changed.
+    // With the next three, neither the data nor the hard state has changed.
     Later,     // The store is fetching keys that the entries need.
     Rejected,  // The store is full or read-only. The jobs have replies if that is final.
     Ahead,     // The fetched keys contain later entries, so only a copying replica may take them.
@@ -68,9 +68,9 @@ struct Work {
 
 class Storage {
  public:
-  /// Does the work, stores the advanced marks with it, and ends with Replica::on_stored(). There is
-  /// one at a time. If the store fails, the owner destroys the replica instead, and makes a new one
-  /// from the stored marks when the store opens again.
+  /// Does the work, stores the advanced hard state with it, and ends with Replica::on_stored().
+  /// There is one at a time. If the store fails, the owner destroys the replica instead, and makes
+  /// a new one from the stored hard state when the store opens again.
   virtual void begin(Work& work) = 0;
   /// Gives each key of the range the version that it has on `leader` at some moment after this
   /// call, also if its version is higher here. It may leave out keys that an entry changes which

@@ -1,5 +1,4 @@
-// ProgressTracker: what the leader of one term sends to each follower, and what these have
-// confirmed.
+// ProgressTracker: what one term's leader has sent to each follower, and what each has confirmed.
 //
 // Lifetime: The Leader owns it.
 // Threads:  one.
@@ -15,15 +14,16 @@ namespace kvferry::convergence::log {
 
 class ProgressTracker {
  public:
-  struct Progress {
+  /// What the leader has sent to one follower, and has learned from its Progress messages.
+  struct FollowerProgress {
     Sequence sent = 0;
     Sequence stored = 0;     // Also by a follower that is copying.
     Sequence confirmed = 0;  // It counts for majorities.
     Sequence skipped = 0;    // As in Progress.
     Sequence awaited = 0;    // The entries up to this one are sent without delay.
     base::SteadyTime sent_at{};
-    Round sent_round = 0;
-    Round confirmed_round = 0;
+    Round sent_round{};
+    Round confirmed_round{};
     Sequence due = 0;  // The end of the log at the last heartbeat.
     bool wants_entries = false;
     bool is_lagging = false;  // It had not confirmed `due` by the next heartbeat.
@@ -35,7 +35,7 @@ class ProgressTracker {
 
   explicit ProgressTracker(Context& context);
 
-  const Progress& of(MemberIndex seat) const { return tracker_[seat]; }
+  const FollowerProgress& of(MemberIndex index) const { return followers_[index]; }
   void on_progress(MemberIndex from, const Progress& progress);
   /// Sends the entry at once to all followers, or with `is_bulk` to a majority that includes
   /// `home`.
@@ -45,7 +45,7 @@ class ProgressTracker {
   /// Returns a round that begins after this call.
   Round request_round() noexcept {
     wants_round_ = true;
-    return round_ + 1;
+    return round_after(round_);
   }
   /// Sends the entries, rounds and heartbeats that are due. Other datacenters receive entries only
   /// up to `committed`, so that their reads show none that is later rolled back.
@@ -58,20 +58,20 @@ class ProgressTracker {
   /// Whether a majority of the datacenter has the effects of this entry.
   bool is_stored_in(std::uint32_t datacenter, Sequence sequence) const;
   /// Whether the follower has answered lately, and is not behind by a heartbeat or more.
-  bool keeps_up(MemberIndex seat) const;
+  bool keeps_up(MemberIndex index) const;
   Round confirmed_round() const;
   /// Whether a majority has been heard from within the election timeout.
   bool has_majority() const;
 
  private:
-  void feed(MemberIndex seat, Progress& feed, Sequence last);
+  void replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last);
   /// Returns the highest value that a majority of the voters has reached.
   template <typename Value>
-  Value majority_of(Value Progress::* member, Value own) const;
+  Value majority_of(Value FollowerProgress::* member, Value own) const;
 
   Context& context_;
-  std::vector<Progress> tracker_;  // By seat. The leader's own is unused.
-  Round round_ = 0;
+  std::vector<FollowerProgress> followers_;  // By member index. The leader's own is unused.
+  Round round_{};
   bool wants_round_ = false;
   bool is_holding_back_ = false;
 };

@@ -19,12 +19,12 @@ void Registrar::begin(std::uint64_t above) {
 }
 
 void Registrar::learn(const Incarnations& incarnations) {
-  for (MemberIndex seat = 0; seat < incarnations.size(); ++seat) {
-    const std::uint64_t known = context_.hard_state().incarnations[seat];
-    if (seat == context_.self && incarnations[seat] > wanted_.value_or(known)) {
-      begin(incarnations[seat]);
-    } else if (seat != context_.self && incarnations[seat] > known) {
-      context_.journal.edit().incarnations[seat] = incarnations[seat];
+  for (MemberIndex index = 0; index < incarnations.size(); ++index) {
+    const std::uint64_t known = context_.hard_state().incarnations[index];
+    if (index == context_.self && incarnations[index] > wanted_.value_or(known)) {
+      begin(incarnations[index]);
+    } else if (index != context_.self && incarnations[index] > known) {
+      context_.journal.edit().incarnations[index] = incarnations[index];
     }
   }
 }

@@ -8,7 +8,7 @@
 namespace kvferry::convergence::log {
 namespace {
 
-HardState with_seats(HardState hard_state, const Group& group) {
+HardState with_all_incarnations(HardState hard_state, const Group& group) {
   hard_state.incarnations.resize(group.members.size());
   return hard_state;
 }
@@ -22,7 +22,8 @@ Replica::Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, Counters&
                .tuning = setup.tuning,
                .outbox = outbox,
                .counters = counters,
-               .journal = Journal(storage, with_seats(std::move(setup.hard_state), setup.group)),
+               .journal = Journal(storage,
+                                  with_all_incarnations(std::move(setup.hard_state), setup.group)),
                .random = setup.seed,
                .now = now},
       registrar_(context_),
@@ -43,9 +44,9 @@ Term Replica::confirmed_term() const {
 
 std::vector<Sequence> Replica::lags() const {
   std::vector<Sequence> lags;
-  for (MemberIndex seat = 0; leader_ && seat < context_.group.members.size(); ++seat) {
+  for (MemberIndex index = 0; leader_ && index < context_.group.members.size(); ++index) {
     const Sequence last = hard_state().position.sequence;
-    lags.push_back(seat == context_.self ? 0 : last - leader_->feeds().of(seat).confirmed);
+    lags.push_back(index == context_.self ? 0 : last - leader_->tracker().of(index).confirmed);
   }
   return lags;
 }
@@ -83,7 +84,7 @@ void Replica::refuse(const SubmissionId& id) {
 
 void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
   context_.now = now;
-  const std::optional<MemberIndex> seat = context_.group.find(from);
+  const std::optional<MemberIndex> sender = context_.group.find(from);
   const bool is_lost = hard_state().standing == Standing::Lost;
   const auto take = [this](MemberIndex member, auto& body) {
     if constexpr (requires { body.incarnations; }) {
@@ -102,9 +103,9 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
     }
   } else if (std::holds_alternative<LeaderRequest>(message)) {
     context_.outbox.send(from, news());
-  } else if (seat && *seat != context_.self &&
+  } else if (sender && *sender != context_.self &&
              (!is_lost || std::holds_alternative<TermReply>(message))) {
-    std::visit([&take, member = *seat](auto& body) { take(member, body); }, message);
+    std::visit([&take, member = *sender](auto& body) { take(member, body); }, message);
   }
 }
 

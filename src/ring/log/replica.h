@@ -52,7 +52,8 @@ class Replica {
   void set_may_lead(bool may_lead) noexcept { context_.may_lead = may_lead; }
 
   const HardState& hard_state() const noexcept { return context_.hard_state(); }
-  /// Starts an election without waiting, as the founder of a log does.
+  /// Starts an election without waiting, as the founder of a log does. The replica must neither
+  /// lead nor follow.
   void campaign_now() { elector_.campaign_now(); }
   /// With true, the replica refuses new requests, and still answers those that it has begun.
   void set_closed(bool is_closed) noexcept { context_.is_closed = is_closed; }
@@ -73,11 +74,12 @@ class Replica {
   bool expects_handover() const { return follower_ && follower_->expects_handover(); }
   bool is_leader() const noexcept { return leader_.has_value(); }
   /// Whether it needs a step() after Tuning::spare_interval.
-  bool is_holding_back() const { return leader_ && leader_->feeds().is_holding_back(); }
+  bool is_holding_back() const { return leader_ && leader_->tracker().is_holding_back(); }
   LeaderNews news() const;
   /// The term that this replica confirms for the reads of its own node, or 0.
   Term confirmed_term() const;
-  /// On the leader, by seat, how many entries each member has yet to confirm. Otherwise empty.
+  /// On the leader, by member index, how many entries each member has yet to confirm. Otherwise
+  /// empty.
   std::vector<Sequence> lags() const;
 
  private:
@@ -103,7 +105,7 @@ class Replica {
   std::optional<Follower> follower_;
   /// After a Handover, the replica campaigns if its store has taken this write in time. One that
   /// refuses writes would only depose the leader.
-  Ticket handover_probe_ = 0;
+  Ticket handover_probe_{};
   base::SteadyTime handover_end_{};
 };
 

@@ -104,9 +104,9 @@ void Submitter::step(base::SteadyTime now, Term confirmed_term) {
   const bool needs_leader = is_leaderless_ || (news_.leader == 0 && !open_.empty());
   if ((needs_leader || is_late(now)) && now >= ask_at_) {
     ask_at_ = now + tuning_.repeat_interval;
-    for (MemberIndex seat = 0; seat < group_.members.size(); ++seat) {
-      if (group_.is_voter(seat)) {
-        outbox_.send(group_.members[seat].id, LeaderRequest{});
+    for (MemberIndex index = 0; index < group_.members.size(); ++index) {
+      if (group_.is_voter(index)) {
+        outbox_.send(group_.members[index].id, LeaderRequest{});
       }
     }
   }

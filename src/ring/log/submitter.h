@@ -3,7 +3,7 @@
 // It sends a submission again until it is answered, and the leader's tail keeps it from running
 // twice. Submissions that are open at the same time may take effect in any order.
 //
-// Lifetime: The Outbox outlives it. Destroying it drops the open errands without finishing them.
+// Lifetime: The Outbox outlives it. Destroying it drops the open submissions unfinished.
 // Threads:  one.
 #pragma once
 
@@ -52,7 +52,7 @@ class Submitter {
   /// `confirmed_term` is that of the own node's Replica, or 0 if there is none. The owner calls
   /// this as it does Replica::step().
   void step(base::SteadyTime now, Term confirmed_term);
-  /// Finishes the errands that give up.
+  /// Finishes the submissions whose owners give up.
   void review();
   /// Makes the next step() send all submissions again, because a connection has changed.
   void resend();

@@ -33,10 +33,10 @@ class Tally {
 
   std::size_t count(bool only_witnesses) const {
     std::size_t found = 0;
-    for (MemberIndex seat = 0; seat < replies_.size(); ++seat) {
-      const std::optional<Reply>& reply = replies_[seat];
-      if (reply && context_.group.is_voter(seat) && (reply->is_witness || !only_witnesses) &&
-          (reply->incarnation >= context_.hard_state().incarnations[seat] ||
+    for (MemberIndex index = 0; index < replies_.size(); ++index) {
+      const std::optional<Reply>& reply = replies_[index];
+      if (reply && context_.group.is_voter(index) && (reply->is_witness || !only_witnesses) &&
+          (reply->incarnation >= context_.hard_state().incarnations[index] ||
            !context_.tuning.has(Safeguard::CurrentVoters))) {
         ++found;
       }
@@ -45,7 +45,7 @@ class Tally {
   }
 
   const Context& context_;
-  std::vector<std::optional<Reply>> replies_;  // By seat.
+  std::vector<std::optional<Reply>> replies_;  // By member index.
 };
 
 }  // namespace kvferry::convergence::log
