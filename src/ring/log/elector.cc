@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::convergence::log {
 
 namespace {
@@ -41,11 +43,15 @@ void Elector::on_leader_lost() {
   restart_timer({});
 }
 
+/// A replica that has lost its store may have confirmed entries that its position no longer shows.
+/// Until it has copied, its vote does not prove that the candidate has those entries.
 bool Elector::is_witness() const {
   return context_.hard_state().standing < Standing::Emptied ||
          !context_.tuning.has(Safeguard::Witnesses);
 }
 
+/// A copying replica may not lead. Its store mixes old and new keys and so matches no position, yet
+/// a leader executes requests on its store, and the followers copy from it.
 bool Elector::can_lead() const {
   return context_.hard_state().standing == Standing::Current &&
          context_.group.is_voter(context_.self);
@@ -58,9 +64,11 @@ void Elector::campaign_now() {
 }
 
 void Elector::begin(Stage stage) {
+  KVF_CHECK(can_lead());
   stage_ = stage;
   term_ = context_.hard_state().term + 1;
   own_vote_ = {};
+  // A pre-vote leaves the term alone, so a replica that cannot win does not depose the leader.
   if (stage == Stage::Election) {
     context_.journal.edit().term = term_;
     context_.journal.edit().voted_for = context_.id();
@@ -73,6 +81,7 @@ void Elector::begin(Stage stage) {
   restart_timer(context_.tuning.election_timeout * (stage == Stage::Election ? elections_ : 1));
 }
 
+/// A replica that restarted before its store had the vote could vote again in the same term.
 void Elector::promise(MemberIndex to, Message message) {
   promises_.push_back({context_.journal.save(), to, std::move(message)});
 }
@@ -85,17 +94,23 @@ void Elector::on_message(MemberIndex from, const VoteRequest& request) {
             .is_pre_vote = request.is_pre_vote,
             .is_witness = is_witness(),
             .incarnations = hard_state.incarnations};
+  // The refusal carries this replica's term, so that a candidate with an old term catches up.
   if (request.term + (request.is_pre_vote ? 0 : 1) <= hard_state.term) {
     context_.send(from, vote);
     return;
   }
+  KVF_CHECK(request.is_pre_vote ? request.term > hard_state.term : request.term == hard_state.term);
   const bool has_leader =
       leader_heard_at_ &&
       context_.now - *leader_heard_at_ < tuning.election_timeout - tuning.heartbeat_interval;
+  // A replica has one vote per term. Any two majorities share a voter, so a term has at most one
+  // leader. A pre-vote binds no voter, but a voter that has a live leader refuses it.
   const bool is_free = request.is_pre_vote
                            ? !has_leader
                            : hard_state.voted_for == 0 || hard_state.voted_for == candidate ||
                                  !tuning.has(Safeguard::OneVotePerTerm);
+  // A committed entry is on a majority, and so on one voter of every winner. That voter refuses a
+  // candidate with a lower position, so every leader has all committed entries.
   if (!is_free ||
       (request.position < hard_state.position && tuning.has(Safeguard::PositionCheck))) {
     return;
@@ -109,6 +124,7 @@ void Elector::on_message(MemberIndex from, const VoteRequest& request) {
 }
 
 void Elector::on_message(MemberIndex from, const Vote& vote) {
+  // A vote of another term promises nothing for this one, and a pre-vote is no vote.
   const bool is_for_this_campaign =
       vote.term == term_ && stage_ == (vote.is_pre_vote ? Stage::PreVote : Stage::Election);
   if (vote.is_granted && is_for_this_campaign) {
@@ -117,12 +133,14 @@ void Elector::on_message(MemberIndex from, const Vote& vote) {
 }
 
 void Elector::on_message(MemberIndex from, const TermRequest& /*request*/) {
+  // The sender relies on this voter to pass its new incarnation on, even after a restart.
   promise(from, TermReply{.term = context_.hard_state().term,
                           .incarnations = context_.hard_state().incarnations});
 }
 
-/// With an even number of voters, the witnesses are fewer than a majority. So two replicas can
-/// elect the one that still has its data.
+/// The majority makes the winner unique. The witnesses overlap every majority that has committed an
+/// entry, so one of them has compared that entry with the candidate's position. With an even number
+/// of voters they are fewer than a majority, so two replicas can elect the one that has its data.
 bool Elector::has_majority() const {
   return votes_.voters() >= context_.group.majority() &&
          votes_.witnesses() >= context_.group.witnesses();
@@ -134,6 +152,7 @@ bool Elector::step() {
     context_.send(promises_.front().to, promises_.front().message);
   }
   const HardState& hard_state = context_.hard_state();
+  // A campaign ends when the replica enters a later term or starts to copy.
   if (!can_lead() || term_ != hard_state.term + (stage_ == Stage::PreVote ? 1 : 0)) {
     stage_ = Stage::Idle;
   }
@@ -145,10 +164,14 @@ bool Elector::step() {
   if (stage_ == Stage::PreVote && has_majority()) {
     begin(Stage::Election);
   }
+  // The candidate's own vote, like any other, counts only once it is stored.
   if (stage_ == Stage::Idle || !context_.journal.is_stored(own_vote_)) {
     return false;
   }
   if (has_majority()) {
+    KVF_CHECK(stage_ == Stage::Election && term_ == hard_state.term);
+    KVF_CHECK(hard_state.voted_for == context_.id() ||
+              !context_.tuning.has(Safeguard::OneVotePerTerm));
     on_leader_heard();
     return true;
   }

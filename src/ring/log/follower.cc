@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::convergence::log {
 
 namespace {
@@ -39,9 +41,12 @@ void Follower::on_message(Heartbeat&& heartbeat) {
   stable_ = std::max(stable_, heartbeat.stable);
   owes_reply_ = true;
   context_.outbox.send(context_.id(), news());
+  // A follower joins only a log that ends in the leader's own term. That log is later than any that
+  // the follower may have to give up. An overtaken heartbeat describes an outdated log.
   if (heartbeat.last.term != heartbeat.term || (heartbeat_ && heartbeat.last < heartbeat_->last)) {
     return;
   }
+  // The leader has freed entries that this follower lacks, so only a copy can close the gap.
   if (stage_ != Stage::Joining && received_.sequence < heartbeat.oldest) {
     leave_log();
   }
@@ -56,6 +61,8 @@ void Follower::on_message(Append&& append) {
   stable_ = std::max(stable_, append.stable);
   // The next heartbeat reveals a gap. Reporting it for each Append would repeat entries many times.
   for (Entry& entry : append.entries) {
+    // The follower accepts only the next entry of the leader's log. This is Raft's log matching:
+    // two replicas with the same position have applied the same entries.
     if (stage_ != Stage::Joining && heartbeat_ &&
         entry.position.sequence == received_.sequence + 1 &&
         entry.position.term >= received_.term && heartbeat_->lineage.contains(entry.position)) {
@@ -77,6 +84,7 @@ void Follower::on_message(const PositionReply& reply) {
 
 void Follower::on_copied(std::uint64_t unordered_time) {
   if (stage_ == Stage::Copying) {
+    // The copy may have kept an unordered write in place of the effects of a skipped entry.
     if (unordered_time > context_.hard_state().time) {
       context_.discarded = std::max(context_.discarded, skipped_);
     }
@@ -97,6 +105,9 @@ void Follower::leave_log() {
 void Follower::join(const Heartbeat& heartbeat) {
   Journal& journal = context_.journal;
   const HardState& hard_state = journal.hard_state();
+  KVF_CHECK(stage_ == Stage::Joining && arrived_.empty() && journal.is_idle());
+  // A position outside the leader's log means that the store has applied entries that were never
+  // committed. The store cannot undo them, so the replica rolls back by copying the leader's keys.
   const bool is_contained =
       heartbeat.lineage.contains(hard_state.position) || !context_.tuning.has(Safeguard::Rollback);
   if (hard_state.standing == Standing::Current && is_contained &&
@@ -105,6 +116,8 @@ void Follower::join(const Heartbeat& heartbeat) {
     time_ = hard_state.time;
   } else {
     journal.mark_copying();
+    // The replica votes with the last position that it shares with the leader, which covers every
+    // committed entry that it has confirmed.
     // A position that stays too high is safe. It only refuses more candidates.
     const std::optional<Position> common =
         hard_state.lineage.last_common(hard_state.position, heartbeat.lineage);
@@ -126,9 +139,14 @@ void Follower::join(const Heartbeat& heartbeat) {
 
 void Follower::step_copy(const Heartbeat& heartbeat) {
   Journal& journal = context_.journal;
+  // Keys are copied at different moments, and some contain entries that are yet to be applied. The
+  // data matches a position again only when the replica has applied all of those entries.
   const bool has_replayed =
       (applied() >= end_ && time_ >= end_time_) || !context_.tuning.has(Safeguard::ReplayToEnd);
   if (stage_ == Stage::Marking && journal.is_stored(joined_)) {
+    // The store must record the copy before a key changes. Otherwise a restart would present the
+    // mixed data as current.
+    KVF_CHECK(journal.is_marked_copying());
     stage_ = Stage::Copying;
     journal.storage().copy(context_.group.members[leader_].id, time_);
   } else if (stage_ == Stage::Locating && context_.now >= repeat_at_) {
@@ -136,6 +154,7 @@ void Follower::step_copy(const Heartbeat& heartbeat) {
     context_.send(leader_, PositionRequest{.term = heartbeat.term, .id = request_id_});
   } else if (stage_ == Stage::Replaying && has_replayed && journal.is_idle() &&
              heartbeat.lineage.contains(journal.tail().last())) {
+    KVF_CHECK(context_.hard_state().standing != Standing::Current);
     HardState& hard_state = journal.edit();
     hard_state.standing = Standing::Current;
     hard_state.position = journal.tail().last();
@@ -173,13 +192,17 @@ void Follower::on_stored(Work& work) {
   arrived_.swap(work.entries);
 }
 
-/// If this voter and the leader are a majority, its own node need not wait for the leader's answer.
+/// This is the shortcut for acknowledging a write. The leader stores an entry before it sends it.
+/// If this voter and the leader are a majority, the entry is therefore committed once it is stored
+/// here, and the own node need not wait for the leader's answer.
 void Follower::answer_own_clients(const Work& work) {
   if (!is_in_step() || context_.group.majority() > 2 || !context_.group.is_voter(context_.self)) {
     return;
   }
   for (const Entry& done : work.entries) {
     const Entry& entry = context_.journal.tail().at(done.position.sequence);
+    // The conditions are those of Leader::try_answer(). In particular, a majority commits only an
+    // entry of the present term.
     if (entry.position.term == context_.hard_state().term &&
         entry.position.sequence > context_.discarded &&
         entry.submission.coordinator == context_.id() && !entry.needs_other_datacenters) {
@@ -218,6 +241,8 @@ void Follower::step() {
 void Follower::report() {
   const bool has_joined = stage_ != Stage::Joining;
   const Group& group = context_.group;
+  // A copying replica does not confirm entries. It votes with its old position, so it could help to
+  // elect a candidate that lacks an entry which its confirmation had committed.
   const bool counts =
       is_in_step() ||
       group.size_of(group.members[context_.self].datacenter) <= kConfirmWhileCopyingRacksMax ||
@@ -232,6 +257,8 @@ void Follower::report() {
                           .confirms = has_joined && counts && context_.journal.is_stored(joined_),
                           .may_lead = is_in_step() && context_.may_lead,
                           .discarded = context_.discarded};
+  // The leader counts `stored`, which must never include an entry that has only been received.
+  KVF_CHECK(progress.stored <= progress.received);
   const auto news_of = [](const Progress& one) {
     return std::tie(one.round, one.stored, one.skipped, one.wants_entries, one.confirms,
                     one.may_lead);

@@ -22,6 +22,7 @@ bool Journal::is_ready(base::SteadyTime now, const Tuning& tuning) const noexcep
 }
 
 void Journal::begin(base::SteadyTime now) {
+  // The data of a current replica is exactly that of its position.
   KVF_CHECK(is_idle() &&
             (hard_state_.standing != Standing::Current || tail_.last() == hard_state_.position));
   is_working_ = true;
@@ -48,6 +49,8 @@ Work& Journal::end(base::SteadyTime now) {
   if (work_.outcome != Work::Outcome::Done) {
     return work_;
   }
+  // Changes that were made during the work are not stored yet, so their promises keep waiting.
+  KVF_CHECK(stored_edits_ <= working_edits_ && working_edits_ <= edits_);
   stored_edits_ = working_edits_;
   work_.advance(hard_state_);
   for (Job& job : work_.jobs) {

@@ -5,6 +5,8 @@
 #include <ranges>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::convergence::log {
 
 namespace {
@@ -48,10 +50,13 @@ void Leader::on_submission(Submission submission) {
   const Tuning& tuning = context_.tuning;
   const Tail& tail = context_.journal.tail();
   const Entry* const entry = submission.is_read ? nullptr : tail.find(submission.id);
+  // The answer to the open attempt also serves its retry.
   if (open_.contains(submission.id) || submission.id == SubmissionId{}) {
     return;
   }
   if (entry != nullptr && tuning.has(Safeguard::StoredReplies)) {
+    // An earlier attempt has run, perhaps under another leader. The retry must not run again, so it
+    // gets that attempt's replies, once the entry is committed.
     ++context_.counters.stored_replies;
     open_.insert(submission.id);
     await(submission, entry->position.sequence, entry->replies);
@@ -59,13 +64,19 @@ void Leader::on_submission(Submission submission) {
     answer(submission.id, Answer::Kind::Refused);
   } else if (!submission.is_read && tail.base() > submission.after &&
              tuning.has(Safeguard::RetryWithinTail)) {
+    // An earlier attempt may be among the entries that the tail has dropped, so running this one
+    // could execute the write twice.
     answer(submission.id, Answer::Kind::TooOld);
   } else {
     open_.insert(submission.id);
+    KVF_CHECK(entry == nullptr || !tuning.has(Safeguard::StoredReplies));
     queued_.push_back(std::move(submission));
   }
 }
 
+/// A deposed leader may not know of its successor, and would read stale data. A majority must
+/// therefore confirm the term after the read was submitted. The leader is one such voter, and a
+/// coordinator that follows this term is another.
 bool Leader::needs_round(const Submission& submission) const {
   return (submission.confirms_term ? 2U : 1U) < context_.group.majority() &&
          context_.tuning.has(Safeguard::ReadRound);
@@ -113,6 +124,8 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
                    submission.is_bulk && waiter.datacenters == own_datacenter());
   } else {
     waiter.round = needs_round(submission) ? work_round_ : Round{};
+    // The store also holds uncommitted writes. A read may have seen them, so it waits for their
+    // commit. Otherwise it could return a value that is later rolled back.
     waiter.sequence = context_.tuning.has(Safeguard::ReadAfterCommit) ? sequence : 0;
   }
   return waiter;
@@ -144,13 +157,15 @@ void Leader::on_stored(Work& work) {
 }
 
 void Leader::on_position_request(MemberIndex from, const PositionRequest& request) {
+  // The running work counts too, because a copied key may already contain its effects.
   context_.send(from, PositionReply{.term = request.term, .id = request.id, .assigned = assigned_});
 }
 
 /// An entry of an earlier term can still be replaced although a majority has it, until an entry of
-/// this term follows it there.
+/// this term follows it there. The leader therefore commits nothing before its own first entry.
 Sequence Leader::committed() const {
   const Sequence stored = tracker_.confirmed();
+  KVF_CHECK(stored <= context_.journal.tail().last().sequence);
   return stored >= first_ || !context_.tuning.has(Safeguard::CommitInOwnTerm) ? stored : 0;
 }
 
@@ -164,26 +179,51 @@ bool Leader::is_stored(const Waiter& waiter) const {
   return true;
 }
 
-void Leader::answer_safe() {
+bool Leader::is_at_home(const Waiter& waiter) const {
+  return waiter.home && tracker_.of(*waiter.home).confirmed >= waiter.sequence;
+}
+
+/// The client reads from its home member at DC_ONE, and expects to find its own write there.
+bool Leader::awaits_home(const Waiter& waiter) const {
+  return waiter.home && !is_at_home(waiter) && tracker_.keeps_up(*waiter.home) &&
+         context_.now - waiter.began < context_.tuning.home_grace;
+}
+
+/// This is the rule for acknowledging a write: its entry is committed, so every later leader has
+/// it, and a majority has stored it in each datacenter that the client named. A read needs the
+/// entries that it saw to be committed, and its round to be confirmed.
+bool Leader::is_safe_to_answer(const Waiter& waiter, const Confirmed& confirmed) const {
+  return waiter.sequence <= confirmed.sequence && waiter.round <= confirmed.round &&
+         is_stored(waiter);
+}
+
+bool Leader::try_answer(Waiter& waiter, const Confirmed& confirmed) {
+  if (!is_safe_to_answer(waiter, confirmed) || awaits_home(waiter)) {
+    // After this time, the coordinator has given up.
+    return context_.now - waiter.began >= context_.tuning.submission_timeout;
+  }
+  // No write is acknowledged before an entry of this term is committed.
+  KVF_CHECK(!waiter.is_write() || confirmed.sequence >= first_ ||
+            !context_.tuning.has(Safeguard::CommitInOwnTerm));
+  // Such a coordinator has taken the replies from the entry, in Follower::answer_own_clients().
+  const bool coordinator_has_replies = waiter.home_answers && is_at_home(waiter);
+  if (waiter.is_write() && waiter.sequence <= context_.discarded) {
+    // An unordered update may have replaced this write on a voter.
+    answer(waiter.id, Answer::Kind::Unknown);
+  } else if (!coordinator_has_replies) {
+    answer(waiter.id, Answer::Kind::Done, std::move(waiter.replies));
+  }
+  return true;
+}
+
+void Leader::answer_waiters() {
   if (waiters_.empty()) {
     return;
   }
-  const Sequence last = committed();
-  const Round round = tracker_.confirmed_round();
+  const Confirmed confirmed{.sequence = committed(), .round = tracker_.confirmed_round()};
   std::erase_if(waiters_, [&](Waiter& waiter) {
-    const auto age = context_.now - waiter.began;
-    const bool is_at_home = waiter.home && tracker_.of(*waiter.home).confirmed >= waiter.sequence;
-    const bool awaits_home = waiter.home && !is_at_home && tracker_.keeps_up(*waiter.home) &&
-                             age < context_.tuning.home_grace;
-    const bool is_safe =
-        waiter.sequence <= last && waiter.round <= round && !awaits_home && is_stored(waiter);
-    const bool is_write = waiter.datacenters != 0;
-    if (is_safe && is_write && waiter.sequence <= context_.discarded) {
-      answer(waiter.id, Answer::Kind::Unknown);
-    } else if (is_safe && !(is_at_home && waiter.home_answers)) {
-      answer(waiter.id, Answer::Kind::Done, std::move(waiter.replies));
-    }
-    return (is_safe || age >= context_.tuning.submission_timeout) && open_.erase(waiter.id) != 0;
+    const bool is_finished = try_answer(waiter, confirmed);
+    return is_finished && open_.erase(waiter.id) != 0;
   });
 }
 
@@ -262,13 +302,15 @@ bool Leader::step() {
   if (has_begun || context_.now - elected_at_ >= context_.tuning.heartbeat_interval) {
     tracker_.step(last);
   }
-  answer_safe();
+  answer_waiters();
   if (pause_) {
     step_pause();
   }
   Tail& tail = context_.journal.tail();
   tail.release(tracker_.stable(), context_.now - context_.tuning.submission_timeout);
+  // Uncommitted entries stay, because the followers still need them to form a majority.
   tail.trim(context_.tuning.tail_bytes_max, last);
+  // A leader without a majority can commit nothing. It steps down, and the coordinators retry.
   return tracker_.has_majority() && !yields_to_stall();
 }
 

@@ -1,6 +1,7 @@
 // Leader: the role of the replica that orders a range for one term.
 //
 // It executes submissions on its own store first, and holds the replies back until they are safe.
+// is_safe_to_answer() decides when a write is acknowledged, and try_answer() sends the answer.
 // Submissions that it has not answered when its term ends are retried by their coordinators.
 //
 // Lifetime: The Replica owns it for at most one term.
@@ -50,6 +51,14 @@ class Leader {
     bool home_answers = false;  // It is the coordinator, and takes the replies from the entry.
     std::string replies{};
     base::SteadyTime began{};
+
+    bool is_write() const noexcept { return datacenters != 0; }
+  };
+
+  /// What a majority of the voters has confirmed in this term.
+  struct Confirmed {
+    Sequence sequence = 0;  // The last committed entry.
+    Round round{};
   };
 
   /// Requests wait, so that the successor can reach the end of the log.
@@ -68,7 +77,12 @@ class Leader {
   void execute_queued();
   Sequence committed() const;
   bool is_stored(const Waiter& waiter) const;
-  void answer_safe();
+  bool is_at_home(const Waiter& waiter) const;
+  bool awaits_home(const Waiter& waiter) const;
+  bool is_safe_to_answer(const Waiter& waiter, const Confirmed& confirmed) const;
+  /// Returns whether the waiter is finished, because it has its answer or has expired.
+  bool try_answer(Waiter& waiter, const Confirmed& confirmed);
+  void answer_waiters();
   std::optional<MemberIndex> find_successor(bool is_leaving) const;
   void step_pause();
   bool yields_to_stall();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::convergence::log {
 
 ProgressTracker::ProgressTracker(Context& context)
@@ -10,6 +12,7 @@ ProgressTracker::ProgressTracker(Context& context)
       followers_(context.group.members.size(), FollowerProgress{.heard_at = context.now}) {}
 
 void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
+  // No follower has more than this leader has made, so such a report must not count.
   if (progress.received > context_.journal.tail().last().sequence ||
       progress.stored > progress.received || progress.round > round_) {
     return;
@@ -26,11 +29,13 @@ void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
     context_.discarded =
         std::max(context_.discarded, std::min(progress.discarded, progress.stored));
   }
+  // A copying follower reports its progress to receive entries, but counts for no majority.
   if (progress.confirms) {
     follower.confirmed = std::max(follower.confirmed, progress.stored);
     follower.skipped = progress.skipped;
     follower.confirmed_round = std::max(follower.confirmed_round, progress.round);
   }
+  KVF_CHECK(follower.confirmed_round <= round_);
   const bool starts_again = progress.has_gap || !follower.wants_entries;
   context_.counters.log_gaps += progress.has_gap && follower.wants_entries ? 1 : 0;
   follower.wants_entries = progress.wants_entries;
@@ -147,6 +152,7 @@ bool ProgressTracker::is_stored_in(std::uint32_t datacenter, Sequence sequence) 
   std::size_t count = 0;
   for (MemberIndex index = 0; index < followers_.size(); ++index) {
     const FollowerProgress& follower = followers_[index];
+    // A follower that is still copying what it skipped may lack the effects of those entries.
     const bool has_it =
         index == context_.self || (follower.skipped < sequence && sequence <= follower.confirmed);
     count += has_it && context_.group.members[index].datacenter == datacenter ? 1U : 0U;

@@ -42,7 +42,7 @@ class ProgressTracker {
   void await(Sequence sequence, std::optional<MemberIndex> home, bool is_bulk);
   /// Whether the last step() has held entries back, for at most Tuning::spare_interval.
   bool is_holding_back() const noexcept { return is_holding_back_; }
-  /// Returns a round that begins after this call.
+  /// Returns a round that begins after this call, so that no earlier confirmation counts for it.
   Round request_round() noexcept {
     wants_round_ = true;
     return round_after(round_);

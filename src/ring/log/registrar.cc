@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/check.h"
+
 namespace kvferry::convergence::log {
 
 Registrar::Registrar(Context& context) : context_(context), replies_(context) {
@@ -14,6 +16,7 @@ Registrar::Registrar(Context& context) : context_(context), replies_(context) {
 void Registrar::begin(std::uint64_t above) {
   constexpr unsigned kRandomBits = 32;
   wanted_ = (((above >> kRandomBits) + 1) << kRandomBits) | context_.draw();
+  KVF_CHECK(*wanted_ > above);
   replies_.clear();
   repeat_at_ = {};
 }
@@ -40,11 +43,15 @@ void Registrar::step() {
   if (!wanted_) {
     return;
   }
+  // These voters overlap every majority in which this replica took part before the loss, so their
+  // highest term is at least that of every leader that it helped.
   if (replies_.witnesses() >= context_.group.witnesses()) {
     HardState& hard_state = context_.journal.edit();
     hard_state.incarnations[context_.self] = *wanted_;
     wanted_.reset();
     if (hard_state.standing == Standing::Lost) {
+      // With a lower term, the replica could confirm the entries of a deposed leader. It may now
+      // follow and vote in later terms, but it cannot lead or be a witness until it has copied.
       hard_state.standing = Standing::Emptied;
       hard_state.term = context_.tuning.has(Safeguard::LearnTermAfterLoss) ? term_ : 0;
       hard_state.voted_for = context_.id();  // It may have voted in this term.

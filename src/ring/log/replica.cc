@@ -51,6 +51,7 @@ std::vector<Sequence> Replica::lags() const {
   return lags;
 }
 
+/// A role and a vote belong to one term. A later term may have another leader, so both end here.
 bool Replica::observe(Term term) {
   if (term > hard_state().term) {
     context_.journal.edit().term = term;
@@ -95,6 +96,9 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
     }
     this->handle(member, body);
   };
+  // A replica that has lost its store has forgotten its term and its vote. It takes no role, and
+  // accepts only TermReply from the members, until the Registrar has learned the term.
+  KVF_CHECK(!is_lost || (!leader_ && !follower_));
   if (auto* const submission = std::get_if<Submission>(&message)) {
     if (leader_ && submission->term == hard_state().term) {
       leader_->on_submission(std::move(*submission));
@@ -113,6 +117,7 @@ template <typename Body>
 void Replica::handle(MemberIndex from, Body& body) {
   if constexpr (requires { follower_->on_message(std::move(body)); }) {
     if (!observe(body.term)) {
+      // The sender is a deposed leader. It gets no confirmation, and the term makes it step down.
       context_.send(from, Progress{.term = hard_state().term});
     } else if (!leader_ && context_.group.is_voter(from)) {
       if (!follower_) {
@@ -154,6 +159,7 @@ void Replica::handle(MemberIndex from, VoteRequest& request) {
 }
 
 void Replica::handle(MemberIndex from, Vote& vote) {
+  // A granted pre-vote names a term that has not begun, so only a refusal reveals a later term.
   if (!vote.is_granted) {
     observe(vote.term);
   }
@@ -213,6 +219,7 @@ void Replica::step(base::SteadyTime now) {
   if (leader_ && !leader_->step()) {
     drop_roles();
   }
+  KVF_CHECK(!leader_ || !follower_);
   if (follower_) {
     follower_->step();
   }

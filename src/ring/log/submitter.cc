@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::convergence::log {
 
 Submitter::Submitter(Group group, const Tuning& tuning, Outbox& outbox, const SubmissionId& first)
@@ -60,6 +62,8 @@ void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
   node.mapped().pending->finish(std::move(outcome));
 }
 
+/// A retry has the id of the first attempt. By that id a leader finds an earlier attempt in its
+/// tail, and returns the stored replies instead of executing the requests again.
 void Submitter::send(Open& open, base::SteadyTime now, Term confirmed_term) {
   auto& submission = std::get<Submission>(open.message);
   if (submission.term == news_.position.term && now < open.resend_at) {
@@ -67,9 +71,12 @@ void Submitter::send(Open& open, base::SteadyTime now, Term confirmed_term) {
   }
   submission.term = news_.position.term;
   submission.confirms_term = confirmed_term == submission.term;
+  // `after` stays fixed while an attempt may have had an effect, because the leader must search its
+  // tail from there.
   if (open.attempts++ == 0) {
     submission.after = news_.position;
   }
+  KVF_CHECK(news_.leader != 0 && submission.after <= news_.position);
   open.resend_at =
       now + std::max<base::SteadyTime::duration>(tuning_.resubmit_interval, now - open.began);
   outbox_.send(news_.leader, open.message);
@@ -80,6 +87,7 @@ void Submitter::review() {
   for (auto next = open_.begin(); next != open_.end() && next->first < end;) {
     const auto current = next++;
     const Open& open = current->second;
+    // Only a refusal proves that an attempt has had no effect.
     const bool may_have_run = open.attempts != 0 && !std::get<Submission>(open.message).is_read;
     if (open.pending->gives_up(open.attempts != 0)) {
       finish(current, {.kind = may_have_run ? Outcome::Kind::Unknown : Outcome::Kind::NotExecuted});
