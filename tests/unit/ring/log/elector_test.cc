@@ -1,0 +1,110 @@
+#include "ring/log/elector.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/unit/ring/log/rig.h"
+
+namespace kvferry::convergence::log::elector_test {
+namespace {
+
+using rig::Rig;
+using rig::state_after;
+
+VoteRequest vote_request(Term term, Position position = {}) {
+  return {.term = term, .position = position, .incarnations = {0, 0, 0}};
+}
+
+TEST(LogElector, GrantsOneVotePerTerm) {
+  Rig rig;
+  rig.deliver(1, 3, vote_request(1));
+  rig.deliver(2, 3, vote_request(1));
+  EXPECT_TRUE(rig.last_sent<Vote>(3, 1).is_granted);
+  EXPECT_FALSE(rig.last_sent<Vote>(3, 2).is_granted);
+
+  rig.deliver(2, 3, vote_request(2));
+  EXPECT_TRUE(rig.last_sent<Vote>(3, 2).is_granted);
+}
+
+TEST(LogElector, SendsAVoteOnlyOnceItIsStored) {
+  Rig rig;
+  rig.node(3).is_stalled = true;
+  rig.deliver(1, 3, vote_request(1));
+  EXPECT_TRUE(rig.sent<Vote>(3, 1).empty());
+
+  rig.node(3).is_stalled = false;
+  rig.run();
+  EXPECT_EQ(rig.node(3).stored.voted_for, 1U);
+  EXPECT_TRUE(rig.last_sent<Vote>(3, 1).is_granted);
+}
+
+TEST(LogElector, RefusesACandidateWithALowerPosition) {
+  Rig rig({state_after(4), state_after(5), state_after(5)});
+  rig.campaign(1);
+  EXPECT_FALSE(rig.replica(1).is_leader());
+
+  rig.campaign(2);
+  EXPECT_TRUE(rig.replica(2).is_leader());
+}
+
+TEST(LogElector, PreVotesKeepAnIsolatedReplicaFromDeposingTheLeader) {
+  Rig rig;
+  rig.campaign(1);
+  rig.isolate(3);
+  rig.run(1'000);
+  ASSERT_TRUE(rig.last_sent<VoteRequest>(3, 2).is_pre_vote);
+
+  rig.deliver(3, 2, rig.last_sent<VoteRequest>(3, 2));
+  EXPECT_FALSE(rig.last_sent<Vote>(2, 3).is_granted);
+  EXPECT_EQ(rig.node(3).stored.term, 1U);
+  EXPECT_TRUE(rig.replica(1).is_leader());
+}
+
+TEST(LogElector, ACopyingReplicaVotesButNeverCampaigns) {
+  Rig rig({state_after(5, Standing::Copying), state_after(5), state_after(5)});
+  rig.isolate(3);
+  rig.campaign(1);
+  rig.run(1'500);
+  EXPECT_TRUE(rig.sent<VoteRequest>(1, 2).empty());
+  EXPECT_TRUE(rig.replica(2).is_leader());
+}
+
+TEST(LogElector, AReplicaThatLostItsStoreVotesOnlyAfterTheTermThatItLearns) {
+  Rig rig({state_after(5), state_after(5), HardState{}});
+  rig.isolate(3);
+  rig.deliver(1, 3, vote_request(1, {1, 5}));
+  EXPECT_TRUE(rig.sent<Vote>(3, 1).empty());
+
+  rig.drops = nullptr;
+  rig.run(100);
+  EXPECT_EQ(rig.node(3).stored.term, 1U);
+  rig.deliver(1, 3, vote_request(1, {1, 5}));
+  EXPECT_TRUE(rig.sent<Vote>(3, 1).empty());
+  rig.deliver(1, 3, vote_request(2, {1, 5}));
+  EXPECT_TRUE(rig.last_sent<Vote>(3, 1).is_granted);
+}
+
+TEST(LogElector, AnEmptiedReplicaIsNoWitness) {
+  // Node 2 may have committed its fifth entry together with node 3, before that lost its store.
+  Rig rig({state_after(4), state_after(5), state_after(0, Standing::Emptied)});
+  rig.isolate(2);
+  rig.campaign(1);
+  ASSERT_TRUE(rig.last_sent<Vote>(3, 1).is_granted);
+  EXPECT_FALSE(rig.replica(1).is_leader());
+}
+
+TEST(LogElector, IgnoresTheVoteOfAnEarlierIncarnation) {
+  Rig rig;
+  rig.isolate(1);
+  rig.deliver(3, 1, TermRequest{.incarnations = {0, 0, 7}});
+  rig.campaign(1);
+  Vote vote{.term = 1, .is_granted = true, .is_witness = true, .incarnations = {0, 0, 0}};
+  rig.deliver(3, 1, vote);
+  EXPECT_FALSE(rig.replica(1).is_leader());
+
+  vote.incarnations[2] = 7;
+  rig.deliver(3, 1, vote);
+  EXPECT_TRUE(rig.replica(1).is_leader());
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::log::elector_test
