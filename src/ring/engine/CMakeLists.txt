@@ -1,1 +1,1 @@
-kvferry_library(ring_engine DEPS base resp ring_topology ring_model ring_hints ring_log ring_members)
+kvferry_library(ring_engine DEPS base ring_members ring_state ring_repair ring_paxos ring_ranges ring_keyspace ring_backup)

@@ -8,6 +8,7 @@
 #include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/member_commands.h"
 #include "ring/engine/node.h"
+#include "ring/engine/ranges/replica_count.h"
 #include "ring/engine/reporting.h"
 
 namespace kvferry::convergence {
@@ -26,34 +27,30 @@ void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome ou
 
 }  // namespace
 
-NodeId id_of(const ring::RingNode& node) {
-  return id_of(entry_of(node));
-}
-
 Engine::Engine(const Surroundings& surroundings, const Settings& settings,
                const RingDescription& ring)
     : node_(std::make_unique<Node>(surroundings, settings, ring)) {
-  node_->membership.configure(ring);
-  node_->store.open(node_->state);
-  node_->wake_after(kStartingTimeMax);
+  node_->shared.membership.configure(ring);
+  node_->shared.store.open(node_->shared.state);
+  node_->shared.wake_after(kStartingTimeMax);
   node_->tick();
 }
 
 Engine::~Engine() = default;
 
 void Engine::set_ring(const RingDescription& ring) {
-  node_->buckets = ring.buckets;
-  node_->membership.configure(ring);
+  node_->shared.buckets = ring.buckets;
+  node_->shared.membership.configure(ring);
 }
 
 void Engine::on_link(NodeId link, LinkState state) {
-  if (node_->members.on_link(link, state)) {
-    node_->membership.on_link(link, state);
+  if (node_->shared.members.on_link(link, state)) {
+    node_->shared.membership.on_link(link, state);
   }
 }
 
 void Engine::on_request(MessageType type, std::string_view payload, Responder respond) {
-  node_->messenger.on_request(type, payload, std::move(respond));
+  node_->shared.messenger.on_request(type, payload, std::move(respond));
 }
 
 void Engine::execute(Operation operation, OperationHandler done) {
@@ -62,87 +59,92 @@ void Engine::execute(Operation operation, OperationHandler done) {
   KVF_CHECK(is_read || operation.keys.empty() == (operation.kind == Operation::Kind::Flush));
   OperationHandler counted = [&node, is_read,
                               done = std::move(done)](OperationResult&& result) mutable {
-    count_outcome(node.counters, is_read, result.outcome);
+    count_outcome(node.shared.counters, is_read, result.outcome);
     done(std::move(result));
   };
-  if (node.state.get().phase < Phase::Switched || node.members.is_excluded()) {
+  if (node.shared.state.get().phase < Phase::Switched || node.shared.members.is_excluded()) {
     counted({.outcome = OperationResult::Outcome::NotExecuted});
     return;
   }
-  node.counters.reads += is_read ? 1 : 0;
-  node.counters.updates += operation.kind == Operation::Kind::Update ? 1 : 0;
+  node.shared.counters.reads += is_read ? 1 : 0;
+  node.shared.counters.updates += operation.kind == Operation::Kind::Update ? 1 : 0;
   if (operation.kind == Operation::Kind::Flush) {
-    coordinate_flush(node, std::move(operation), std::move(counted));
+    coordinate_flush(node.ranges, std::move(operation), std::move(counted));
   } else if (operation.keys.empty()) {
-    walk_ring(node, operation, std::move(counted));
+    walk_ring(node.ranges, operation, std::move(counted));
   } else {
-    node.dispatcher.execute(std::move(operation), std::move(counted));
+    node.ranges.dispatcher.execute(std::move(operation), std::move(counted));
   }
 }
 
 void Engine::submit(RequestBatch batch, BatchHandler done) {
   Node& node = *node_;
-  node.counters.reads += batch.reads;
-  node.counters.updates += batch.updates;
+  node.shared.counters.reads += batch.reads;
+  node.shared.counters.updates += batch.updates;
   const std::size_t reads = batch.reads;
-  node.dispatcher.submit(std::move(batch),
-                         [&node, reads, done = std::move(done)](BatchResult&& result) mutable {
-                           // The requests of a batch nearly always fail together, so their order
-                           // does not matter here.
-                           for (std::size_t i = 0; i < result.outcomes.size(); ++i) {
-                             count_outcome(node.counters, i < reads, result.outcomes[i]);
-                           }
-                           done(std::move(result));
-                         });
+  node.ranges.dispatcher.submit(
+      std::move(batch), [&node, reads, done = std::move(done)](BatchResult&& result) mutable {
+        // The requests of a batch nearly always fail together, so their order
+        // does not matter here.
+        for (std::size_t i = 0; i < result.outcomes.size(); ++i) {
+          count_outcome(node.shared.counters, i < reads, result.outcomes[i]);
+        }
+        done(std::move(result));
+      });
 }
 
 void Engine::end_wait(std::uint64_t ticket) {
-  node_->dispatcher.waits().end(ticket);
+  node_->ranges.dispatcher.waits().end(ticket);
+}
+
+void Engine::count_replicas(std::shared_ptr<ReplicaCount> count) {
+  start_count(node_->ranges, std::move(count));
 }
 
 void Engine::on_post(std::string_view payload) {
-  node_->transport.on_post(payload);
+  node_->ranges.transport.on_post(payload);
 }
 
 base::Result<void> Engine::command(const OperatorCommand& command) {
   Node& node = *node_;
   using Kind = OperatorCommand::Kind;
   if (command.kind == Kind::EnableReadRepair || command.kind == Kind::DisableReadRepair) {
-    node.hint_sender.set_read_repair(command.kind == Kind::EnableReadRepair);
+    node.repair.hint_sender.set_read_repair(command.kind == Kind::EnableReadRepair);
     return {};
   }
-  const members::Role role = node.members.role();
+  const members::Role role = node.shared.members.role();
   if (command.kind == Kind::Join && role != members::Role::Member &&
       role != members::Role::Foreign) {
     return change_members(node, command);
   }
-  if (node.members.is_excluded() || (command.kind == Kind::Force && !node.members.is_listed())) {
-    return refusal(node.members.notices().obstacle());
+  if (node.shared.members.is_excluded() ||
+      (command.kind == Kind::Force && !node.shared.members.is_listed())) {
+    return refusal(node.shared.members.notices().obstacle());
   }
-  if (command.kind == Kind::Force && node.membership.is_undecided()) {
-    node.membership.assume_new_ring();
+  if (command.kind == Kind::Force && node.shared.phases.is_undecided()) {
+    node.shared.phases.assume_new_ring();
     return {};
   }
   // Removing a dead member is the way out for a ring that it left halfway through switching.
   const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;
-  if (node.state.get().phase < (removes ? Phase::Switched : Phase::Enforced)) {
-    const std::string obstacle = node.membership.obstacle();
+  if (node.shared.state.get().phase < (removes ? Phase::Switched : Phase::Enforced)) {
+    const std::string obstacle = node.shared.phases.obstacle();
     return refusal("the ring does not use versions yet" +
                    (obstacle.empty() ? "" : ": " + obstacle));
   }
   switch (command.kind) {
     case Kind::Repair:
-      node.anti_entropy.request_pass();
+      node.repair.anti_entropy.request_pass();
       return {};
     case Kind::Scrub:
-      if (!node.state.figures().scan_refusal.empty()) {
-        return refusal(node.state.figures().scan_refusal);
+      if (!node.shared.state.figures().scan_refusal.empty()) {
+        return refusal(node.shared.state.figures().scan_refusal);
       }
-      node.scrubber.request();
+      node.paxos.scrubber.request();
       return {};
     case Kind::Failover:
     case Kind::ForcedFailover:
-      return node.failover.start(command.node, command.kind == Kind::ForcedFailover);
+      return node.ranges.failover.start(command.node, command.kind == Kind::ForcedFailover);
     case Kind::Leave:
     case Kind::Join:
     case Kind::Add:
@@ -153,20 +155,20 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     default:
       break;
   }
-  if (condition_of(node) != Condition::Recovering && node.logs.obstacle().empty()) {
+  if (condition_of(node) != Condition::Recovering && node.ranges.logs.obstacle().empty()) {
     return refusal("this node is not recovering");
   }
   // A node that its peers do not know would count as complete without having copied anything.
-  if (const std::string cause = node.membership.disagreement(); !cause.empty()) {
+  if (const std::string cause = node.shared.phases.disagreement(); !cause.empty()) {
     return refusal("forcing the recovery cannot help: " + cause);
   }
-  node.recovery.force();
-  node.logs.force();
+  node.repair.recovery.force();
+  node.ranges.logs.force();
   return {};
 }
 
 bool Engine::has_requested_changes() const {
-  return node_->members.has_requests();
+  return node_->shared.members.has_requests();
 }
 
 Report Engine::report() const {
@@ -178,44 +180,44 @@ const Routing& Engine::routing() const {
 }
 
 void Engine::profile(base::Callback<void(RingProfile&&)> done) {
-  profile_ring(*node_, std::move(done));
+  profile_ring(node_->ranges, std::move(done));
 }
 
 void Engine::export_page(const Export& request, base::Callback<void(ExportReply*)> done) {
-  node_->messenger.call(request.replica, request, std::move(done));
+  node_->shared.messenger.call(request.replica, request, std::move(done));
 }
 
 void Engine::drain() {
-  node_->membership.set_stopping(true);
+  node_->shared.membership.set_stopping(true);
 }
 
 void Engine::resume() {
-  node_->membership.set_stopping(false);
+  node_->shared.membership.set_stopping(false);
 }
 
 std::vector<PeerView> Engine::peers() const {
   std::vector<PeerView> views;
-  for (const NodeId id : node_->roster.others()) {
-    const Peer& peer = node_->peers.at(id);
-    const Status* const status = node_->peers.status(id);
+  for (const NodeId id : node_->shared.roster.others()) {
+    const Peer& peer = node_->shared.peers.at(id);
+    const Status* const status = node_->shared.peers.status(id);
     views.push_back({.id = id,
                      .process = status == nullptr ? 0 : status->clock.origin,
                      .is_local = peer.is_local,
-                     .is_stopped = node_->peers.is_stopped(id),
+                     .is_stopped = node_->shared.peers.is_stopped(id),
                      .is_usable = status != nullptr,
-                     .is_responsive = status != nullptr && node_->peers.is_responsive(id),
+                     .is_responsive = status != nullptr && node_->shared.peers.is_responsive(id),
                      .asked_at = peer.last_asked_at});
   }
   return views;
 }
 
 std::uint64_t Engine::peer_changes() const {
-  return node_->membership.peer_changes();
+  return node_->shared.membership.peer_changes();
 }
 
 bool Engine::is_drained() const {
-  return node_->membership.has_announced_drain() && node_->proposer.is_idle() &&
-         !node_->logs.has_range_to_hand_over();
+  return node_->shared.membership.has_announced_drain() && node_->paxos.proposer.is_idle() &&
+         !node_->ranges.logs.has_range_to_hand_over();
 }
 
 }  // namespace kvferry::convergence

@@ -9,11 +9,11 @@
 namespace kvferry::convergence {
 
 members::LocalFacts MembersHost::facts() const {
-  const LocalState& local = node_.state;
+  const LocalState& local = node_.shared.state;
   const NodeState& state = local.get();
   const bool is_versioned = state.phase >= Phase::Switched;
   const bool has_records =
-      node_.records.count() != 0 || (local.is_ready() && local.opening().has_records);
+      node_.shared.records.count() != 0 || (local.is_ready() && local.opening().has_records);
   return {.incarnation = state.incarnation,
           .is_store_known = !local.is_unknown(),
           .is_store_ready = local.is_ready(),
@@ -21,39 +21,39 @@ members::LocalFacts MembersHost::facts() const {
           .is_versioned = is_versioned,
           .has_versions = is_versioned && (has_records || !state.complete.empty()),
           .is_solo = state.is_solo,
-          .is_overdue = node_.membership.is_overdue()};
+          .is_overdue = node_.shared.membership.is_overdue()};
 }
 
 std::vector<RosterEntry> MembersHost::roster() const {
-  return node_.roster.entries();
+  return node_.shared.roster.entries();
 }
 
 const RosterEntry* MembersHost::find_in_roster(NodeId id) const {
-  const Roster::Member* const member = node_.roster.find(id);
+  const Roster::Member* const member = node_.shared.roster.find(id);
   return member == nullptr ? nullptr : &member->entry;
 }
 
 Stamp MembersHost::incarnation_of(NodeId id) const {
-  return node_.peers.incarnation(id);
+  return node_.shared.peers.incarnation(id);
 }
 
 bool MembersHost::is_responsive(NodeId id) const {
-  return node_.peers.is_responsive(id);
+  return node_.shared.peers.is_responsive(id);
 }
 
 bool MembersHost::is_abandoned(std::string_view datacenter) const {
-  return node_.failover.ordering().omits(datacenter);
+  return node_.ranges.failover.ordering().omits(datacenter);
 }
 
 bool MembersHost::do_all_agree() const {
   const auto agrees = [this](NodeId id) {
-    const Status* const status = node_.peers.status(id);
+    const Status* const status = node_.shared.peers.status(id);
     return status != nullptr && status->is_store_ready && !status->is_full &&
-           status->roster_hash == node_.roster.hash() && status->state.phase == Phase::Enforced &&
-           !status->state.is_solo;
+           status->roster_hash == node_.shared.roster.hash() &&
+           status->state.phase == Phase::Enforced && !status->state.is_solo;
   };
-  return node_.state.is_ready() && node_.state.get().phase == Phase::Enforced &&
-         std::ranges::all_of(node_.roster.others(), agrees);
+  return node_.shared.state.is_ready() && node_.shared.state.get().phase == Phase::Enforced &&
+         std::ranges::all_of(node_.shared.roster.others(), agrees);
 }
 
 base::Result<void> MembersHost::check(const members::Change& change) const {
@@ -61,48 +61,48 @@ base::Result<void> MembersHost::check(const members::Change& change) const {
 }
 
 Stamp MembersHost::next_stamp(const Stamp& lower) {
-  node_.clock.observe(lower);
-  return node_.clock.next();
+  node_.shared.clock.observe(lower);
+  return node_.shared.clock.next();
 }
 
 void MembersHost::send(NodeId link, const members::Hello& hello,
                        base::Callback<void(members::HelloResult)> done) {
-  node_.messenger.greet(link, hello, std::move(done));
+  node_.shared.messenger.greet(link, hello, std::move(done));
 }
 
 void MembersHost::send(NodeId to, const members::Proposal& proposal,
                        base::Callback<void(members::ProposalReply*)> done) {
-  node_.messenger.call(to, proposal, std::move(done));
+  node_.shared.messenger.call(to, proposal, std::move(done));
 }
 
 void MembersHost::reconnect_now(NodeId link) {
-  node_.network.reconnect_now(link);
+  node_.shared.network.reconnect_now(link);
 }
 
 void MembersHost::save(base::Callback<void(bool)> done) {
-  node_.state.edit();
+  node_.shared.state.edit();
   if (done) {
-    node_.state.save(std::move(done));
+    node_.shared.state.save(std::move(done));
   }
 }
 
 void MembersHost::on_list() {
-  node_.membership.follow_list();
+  node_.shared.membership.follow_list();
 }
 
 void MembersHost::on_discovered(const RosterEntry& entry) {
-  node_.membership.merge_roster({&entry, 1});
+  node_.shared.membership.merge_roster({&entry, 1});
 }
 
 void MembersHost::on_open_changed(NodeId id) {
-  node_.membership.start_over(id);
+  node_.shared.membership.start_over(id);
 }
 
 void MembersHost::wake_after(base::Millis delay) {
   if (delay.count() == 0) {
-    node_.wake();
+    node_.shared.wake();
   } else {
-    node_.wake_after(delay);
+    node_.shared.wake_after(delay);
   }
 }
 

@@ -1,124 +1,45 @@
 #include "ring/engine/node.h"
 
-#include <algorithm>
 #include <utility>
 
+#include "ring/engine/member_commands.h"
+#include "ring/engine/peer_requests.h"
+#include "ring/engine/ranges/log_report.h"
+#include "ring/engine/ranges/pending_batch.h"
 #include "ring/engine/reporting.h"
 
 namespace kvferry::convergence {
-namespace {
 
-/// Background work may run this far ahead of its rate, so that small steps need no timer.
-constexpr base::Millis kPaceBurst{50};
-
-std::uint64_t placement_hash(const ring::RingOptions& options) {
-  return hash_bytes(encode(options.hash) + encode(options.distribution) + options.hash_tag);
-}
-
-}  // namespace
-
-Node::Node(const Surroundings& surroundings, Settings settings_in, const RingDescription& ring)
+Node::Node(const Surroundings& surroundings, Settings settings, const RingDescription& ring)
     : host(surroundings.host),
-      environment(surroundings.environment),
-      network(surroundings.network),
-      store(surroundings.store),
-      hints(surroundings.hints),
-      settings(std::move(settings_in)),
-      rules_hash(hash_bytes(settings.options.ordering_datacenter + encode(ring.buckets_hash),
-                            placement_hash(ring.ring->options()))),
-      buckets(ring.buckets),
-      clock(environment),
-      roster(ring.ring->options(), ring.ring->nodes()[ring.self]),
-      state(*this, hash_bytes(encode(self()), placement_hash(ring.ring->options()))),
-      messenger(*this, self()),
-      failover(*this, hash_bytes(encode(ring.buckets_hash), placement_hash(ring.ring->options()))) {
-}
+      handler(make_request_handler(*this)),
+      shared(surroundings, {*this, *handler, members_host}, std::move(settings), ring),
+      ranges(paxos, exports, ring.buckets_hash) {}
 
-bool Node::is_versioned(std::string_view key) const {
-  const ring::BucketType* const bucket = buckets.find(plain_key_of(key));
-  return bucket == nullptr || bucket->copies_max == 0;
-}
-
-std::string Node::name(NodeId id) const {
-  const Roster::Member* const member = roster.find(id);
-  if (member == nullptr) {
-    return "an unknown node";
+void Node::run_jobs(bool is_full) {
+  if (is_full) {
+    shared.members.step();
+    shared.membership.step();
   }
-  return member->address.empty() ? member->name : member->name + " (" + member->address + ")";
-}
-
-void Node::wake() {
-  has_news_ = true;
-  wake_for_routine();
-}
-
-void Node::wake_for_routine() {
-  if (!std::exchange(is_awake_, true)) {
-    environment.after(base::Millis(0), [this] { step(); });
+  ranges.protocol.step();
+  ranges.failover.step();
+  ranges.fence.step();
+  ranges.logs.step();
+  if (is_full) {
+    ranges.dispatcher.step();
+    ranges.transport.step();
   }
-}
-
-void Node::wake_after(base::Millis delay) {
-  environment.after(delay, [this] { wake(); });
-}
-
-void Node::announce() {
-  wake();
-  if (std::exchange(is_announcing_, true)) {
+  repair.recovery.step();
+  repair.anti_entropy.step();
+  repair.handover.step();
+  paxos.scrubber.step();
+  repair.sweeper.step();
+  if (is_full || repair.hint_sender.may_have_hints()) {
+    repair.hint_sender.step();
+  }
+  if (!is_full) {
     return;
   }
-  const bool is_early = environment.now() - announced_at_ < kAnnounceIntervalMin;
-  environment.after(is_early ? kAnnounceIntervalMin : base::Millis(0), [this] {
-    is_announcing_ = false;
-    announced_at_ = environment.now();
-    status_schedule.exchange_all();
-  });
-}
-
-void Node::pace(std::size_t bytes, base::Callback<void()> next) {
-  constexpr double kMicrosPerSecond = 1e6;
-  const base::SteadyTime now = environment.now();
-  const auto rate = static_cast<double>(settings.options.repair_bytes_per_second);
-  const base::Micros cost(static_cast<std::int64_t>(static_cast<double>(bytes) * kMicrosPerSecond /
-                                                    std::max(rate, 1.0)));
-  paced_until_ = std::max(paced_until_, now) + cost;
-  const auto delay = std::chrono::floor<base::Millis>(paced_until_ - now) - kPaceBurst;
-  if (delay.count() > 0) {
-    environment.after(delay, std::move(next));
-  } else {
-    next();
-  }
-}
-
-void Node::step() {
-  is_awake_ = false;
-  const bool is_full = std::exchange(has_news_, false) || !status_schedule.is_sparse();
-  if (is_full) {
-    members.step();
-    membership.step();
-  }
-  protocol.step();
-  failover.step();
-  fence.step();
-  logs.step();
-  if (is_full) {
-    dispatcher.step();
-    transport.step();
-  }
-  recovery.step();
-  anti_entropy.step();
-  handover.step();
-  scrubber.step();
-  sweeper.step();
-  if (is_full || hint_sender.may_have_hints()) {
-    hint_sender.step();
-  }
-  if (is_full) {
-    publish_routing();
-  }
-}
-
-void Node::publish_routing() {
   if (Routing routing = routing_of(*this); routing != routing_) {
     routing_ = std::move(routing);
     host.on_routing(routing_);
@@ -126,17 +47,70 @@ void Node::publish_routing() {
 }
 
 void Node::tick() {
-  clock.tick();
-  members.tick();
-  status_schedule.tick();
-  replica.tick();
-  silence.tick();
-  update_sender.tick();
-  proposer.tick();
-  hint_sender.tick();
+  shared.clock.tick();
+  shared.members.tick();
+  shared.status_schedule.tick();
+  paxos.acceptor.tick();
+  repair.replica.tick();
+  shared.silence.tick();
+  paxos.update_sender.tick();
+  paxos.proposer.tick();
+  repair.hint_sender.tick();
   exports.tick();
-  wake_for_routine();
-  environment.after(settings.status_interval, [this] { tick(); });
+  shared.wake_for_routine();
+  shared.environment.after(shared.settings.status_interval, [this] { tick(); });
+}
+
+void Node::on_store_opened(std::span<const StoredHardState> hard_states) {
+  ranges.failover.on_store_opened();
+  ranges.logs.on_store_opened(hard_states);
+}
+
+void Node::on_store_wiped() {
+  repair.replica.on_wiped();
+  repair.hint_sender.forget_all();
+}
+
+Condition Node::condition() const {
+  return condition_of(*this);
+}
+
+void Node::on_unordered_write(const std::string& key, const Version& before, const Version& after) {
+  ranges.logs.on_unordered_write(key);
+  paxos.acceptor.on_written(key, before, after);
+}
+
+base::Result<void> Node::request_departure() {
+  return request_change(*this, {.kind = members::Change::Kind::Depart,
+                                .entry = shared.roster.own().entry,
+                                .is_commanded = true});
+}
+
+bool Node::leads(const LeaderTerm& term) const {
+  const RangeReplica* const replica = ranges.logs.find(term.ballot);
+  return replica != nullptr && replica->log().is_leader() &&
+         replica->log().hard_state().term == term.term;
+}
+
+bool Node::follows_log(NodeId owner, const Range& range) const {
+  if (!ranges.logs.is_on()) {
+    return true;
+  }
+  const RangeStatus* const status =
+      ranges.logs.status_of(owner, ranges.logs.layout()->ranges[range.index]);
+  return status != nullptr && status->is_current && status->leader != 0;
+}
+
+bool Node::is_copying(NodeId id) const {
+  return convergence::is_copying(ranges, id);
+}
+
+bool Node::belongs_in_log(const Submit& request, const Range& range) const {
+  return convergence::belongs_in_log(ranges, request, range);
+}
+
+void Node::pass_to_log(const Submit& request, Respond<SubmitReply> respond) {
+  convergence::pass_to_log(ranges, request, std::move(respond));
 }
 
 }  // namespace kvferry::convergence

@@ -1,133 +1,76 @@
-// Node: the parts of one engine. Each part holds a reference to the whole, to reach the others.
-// The engine versions the keys of a ring node, and repairs replicas that differ.
+// Node: assembles the parts of one engine, runs their jobs in a fixed order, and passes the calls
+// of each part on to those above it. Only the files of this folder know it.
 //
-// Threads: one.
+// Threads:  one.
 // Lifetime: Everything in Surroundings must outlive the node.
 #pragma once
 
-#include <cstddef>
-#include <cstdint>
-#include <initializer_list>
+#include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
-#include "core/base/check.h"
 #include "ring/engine/backup/exports.h"
-#include "ring/engine/engine.h"
 #include "ring/engine/members_host.h"
-#include "ring/engine/paxos/proposer.h"
-#include "ring/engine/paxos/scrubber.h"
-#include "ring/engine/paxos/update_sender.h"
-#include "ring/engine/ranges/dispatcher.h"
-#include "ring/engine/ranges/failover.h"
-#include "ring/engine/ranges/log_transport.h"
-#include "ring/engine/ranges/ordering_fence.h"
-#include "ring/engine/ranges/protocol_switch.h"
-#include "ring/engine/ranges/range_logs.h"
-#include "ring/engine/repair/anti_entropy.h"
-#include "ring/engine/repair/handover.h"
-#include "ring/engine/repair/hint_sender.h"
-#include "ring/engine/repair/local_replica.h"
-#include "ring/engine/repair/puller.h"
-#include "ring/engine/repair/recovery.h"
-#include "ring/engine/repair/sweeper.h"
-#include "ring/engine/state/local_state.h"
-#include "ring/engine/state/membership.h"
-#include "ring/engine/state/messenger.h"
-#include "ring/engine/state/node_clock.h"
-#include "ring/engine/state/peers.h"
-#include "ring/engine/state/record_index.h"
-#include "ring/engine/state/roster.h"
-#include "ring/engine/state/silence_watch.h"
-#include "ring/engine/state/status_schedule.h"
-#include "ring/members/members.h"
+#include "ring/engine/ranges/range_parts.h"
 
 namespace kvferry::convergence {
 
-/// Announcements are sent at most this often, however many requests call for one.
-inline constexpr base::Millis kAnnounceIntervalMin{8};
+struct Node final : private StateObserver, private RepairHost, private PaxosHost {
+  Node(const Surroundings& surroundings, Settings settings, const RingDescription& ring);
 
-struct Node {
-  Node(const Surroundings& surroundings, Settings settings_in, const RingDescription& ring);
-
-  NodeId self() const noexcept { return roster.self(); }
-  /// The reference is valid until the members change. To keep it longer, copy roster.layout().
-  const Layout& layout() const noexcept { return *roster.layout(); }
   const Routing& routing() const noexcept { return routing_; }
-  /// Keys whose bucket type limits their replicas stay unversioned.
-  bool is_versioned(std::string_view key) const;
-  /// A member's name and address, for people.
-  std::string name(NodeId id) const;
-  void log(base::LogLevel level, std::string_view message,
-           std::initializer_list<base::LogField> fields = {}) const {
-    environment.log(level, message, fields);
-  }
-
-  /// Lets every background job look for work at the end of this event-loop iteration.
-  void wake();
-  void wake_after(base::Millis delay);
-  /// As wake(), if nothing has changed about the members. A large ring then skips the jobs that
-  /// look at each of them.
-  void wake_for_routine();
-  /// Wakes the node, and sends the peers this node's status, because something in it has changed.
-  void announce();
-  /// Counts `bytes` toward `repair_rate`, and runs `next` as soon as that allows, possibly at once.
-  void pace(std::size_t bytes, base::Callback<void()> next);
-  /// Passes the routing to the host if it has changed.
-  void publish_routing();
   /// Does the periodic work, and schedules itself again.
   void tick();
 
   EngineHost& host;
-  Environment& environment;
-  Network& network;
-  Store& store;
-  HintQueues& hints;
-  const Settings settings;
-  const std::uint64_t rules_hash;
-  ring::BucketTypes buckets;
-  Counters counters{};
-
-  NodeClock clock;
-  Roster roster;
-  LocalState state;
-  Peers peers{*this};
-  SilenceWatch silence{*this};
-  Messenger messenger;
   MembersHost members_host{*this};
-  members::Members members{members_host, environment, settings, roster.own().entry};
-  Membership membership{*this};
-  StatusSchedule status_schedule{*this};
-  SideLock side_lock;
-  LocalReplica replica{*this, side_lock};
-  ProtocolSwitch protocol{*this};
-  Failover failover;
-  OrderingFence fence{*this};
-  RangeLogs logs{*this};
-  Dispatcher dispatcher{*this};
-  LogTransport transport{*this};
-  UpdateSender update_sender{*this};
-  Proposer proposer{*this};
+  const std::unique_ptr<RequestHandler> handler;
 
-  RecordIndex records{*this};
-  Puller puller{*this};
-  HintSender hint_sender{*this};
-  AntiEntropy anti_entropy{*this};
-  Recovery recovery{*this};
-  Handover handover{*this};
-  Scrubber scrubber{*this};
-  Sweeper sweeper{*this};
-  Exports exports{*this};
+  // Each of these knows only the ones before it.
+  SharedState shared;
+  RepairParts repair{shared, *this};
+  PaxosParts paxos{repair, *this};
+  RangeParts ranges;
+  Exports exports{ranges};
 
  private:
-  void step();
+  void run_jobs(bool is_full) override;
+  void on_store_opened(std::span<const StoredHardState> hard_states) override;
+  void on_store_wiped() override;
+  void on_peer_greeted(NodeId id) override { repair.anti_entropy.schedule_now(id); }
+  void on_peer_replied(NodeId id, base::SteadyTime asked_at) override {
+    ranges.fence.on_reply(id, asked_at);
+  }
+  void on_peer_down(NodeId id) override { ranges.logs.on_node_down(id); }
+  Condition condition() const override;
+  void extend_status(NodeId receiver, Status& status) override {
+    ranges.protocol.extend(receiver, status);
+  }
+  void absorb_status(NodeId sender, Status& status) override {
+    ranges.protocol.absorb(sender, status);
+  }
+
+  void on_unordered_write(const std::string& key, const Version& before,
+                          const Version& after) override;
+  base::Result<void> request_departure() override;
+  bool has_logs() const override { return ranges.logs.is_on(); }
+  bool are_logs_up_to_date() const override { return ranges.logs.is_up_to_date(); }
+  bool leads(const LeaderTerm& term) const override;
+  bool follows_log(NodeId owner, const Range& range) const override;
+  bool may_install_logged(std::string_view key, RepairCause cause, bool is_recovery) override {
+    return ranges.logs.admits(key, cause, is_recovery);
+  }
+  bool release_logs(const PlaceSet& places) override { return ranges.logs.release(places); }
+
+  const std::string& ordering_datacenter() const override {
+    return ranges.failover.ordering().datacenter;
+  }
+  bool is_copying(NodeId id) const override;
+  bool belongs_in_log(const Submit& request, const Range& range) const override;
+  void pass_to_log(const Submit& request, Respond<SubmitReply> respond) override;
 
   Routing routing_;
-  base::SteadyTime announced_at_{};
-  base::SteadyTime paced_until_{};
-  bool is_awake_ = false;
-  bool has_news_ = false;
-  bool is_announcing_ = false;
 };
 
 }  // namespace kvferry::convergence

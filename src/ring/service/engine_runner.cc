@@ -84,8 +84,7 @@ void EngineRunner::execute(Operation operation, OperationHandler done) {
   }
 }
 
-void EngineRunner::on_request(MessageType type, std::string_view payload,
-                              Engine::Responder respond) {
+void EngineRunner::on_request(MessageType type, std::string_view payload, Responder respond) {
   if (type == kScriptNewsType) {
     scripts_.on_request(payload, std::move(respond));
     return;

@@ -51,7 +51,7 @@ class EngineRunner final : private EngineHost {
   /// These two act like the engine's, and also serve the ScriptExchange. An update without keys is
   /// one of its commands.
   void execute(Operation operation, OperationHandler done);
-  void on_request(MessageType type, std::string_view payload, Engine::Responder respond);
+  void on_request(MessageType type, std::string_view payload, Responder respond);
   /// Applies a new plan: its ring, its peers, and whether the store is suspended.
   void follow(const EnginePlan& plan);
   void relocate(const StorePlace& place) { store_->relocate(place); }

@@ -135,7 +135,7 @@ void ScriptExchange::ask(NodeId peer, bool wants_storing, StepDone done) {
   }
 }
 
-void ScriptExchange::on_request(std::string_view payload, Engine::Responder respond) {
+void ScriptExchange::on_request(std::string_view payload, Responder respond) {
   ScriptNews request;
   if (!decode(payload, request)) {
     respond({});

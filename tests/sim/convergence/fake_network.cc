@@ -298,8 +298,8 @@ void FakeNetwork::serve(Connection& connection, std::uint64_t id, MessageType ty
   const std::uint64_t ticket = next_id_++;
   unanswered_[ticket] = run_.now();
   const std::string bytes = request;
-  Engine::Responder responder = [this, &connection, id, type, ticket,
-                                 request = std::move(request)](std::string_view payload) {
+  Responder responder = [this, &connection, id, type, ticket,
+                         request = std::move(request)](std::string_view payload) {
     if (unanswered_.erase(ticket) == 0) {
       run_.fail(address_.name() + " answers twice: " + describe_message(type, false, request));
     }

@@ -3,25 +3,27 @@
 #include <utility>
 
 #include "ring/engine/backup/range_export.h"
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 
 namespace kvferry::convergence {
 
+Exports::Exports(RangeParts& parts) : parts_(parts), node_(parts.node) {}
+
 void Exports::serve(const Export& request, Respond<ExportReply> respond) {
   if (!open_.contains(request.id)) {
-    const LogRange* const range = node_.logs.layout()->find(request.shape);
+    const LogRange* const range = parts_.logs.layout()->find(request.shape);
     const RangeStatus* const status =
-        range == nullptr ? nullptr : node_.logs.status_of(node_.self(), *range);
+        range == nullptr ? nullptr : parts_.logs.status_of(node_.self(), *range);
     ExportReply refusal;
     if (request.page != 0) {
       refusal.error = "it has restarted, or has given up waiting for this backup";
-    } else if (status == nullptr || !node_.logs.is_on()) {
+    } else if (status == nullptr || !parts_.logs.is_on()) {
       refusal.error = "it has no replica of the range";
     } else if (open_.size() >= kExportsMax) {
       refusal.error = "it is serving too many backups";
     } else {
       open_[request.id] =
-          std::make_shared<RangeExport>(node_, status->charter.ballot, range->range->places);
+          std::make_shared<RangeExport>(parts_, status->charter.ballot, range->range->places);
     }
     if (!refusal.error.empty()) {
       respond(&refusal);

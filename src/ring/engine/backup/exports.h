@@ -1,6 +1,6 @@
 // Exports: the backups that are reading ranges from this node.
 //
-// Lifetime: The Node owns it.
+// Lifetime: RangeParts owns it.
 // Threads:  one.
 #pragma once
 
@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 
+#include "ring/engine/ranges/work_observer.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/messenger.h"
 #include "ring/log/ports.h"
@@ -21,20 +22,22 @@ inline constexpr std::size_t kExportsMax = 8;
 /// An export ends if its next page is not requested within this time.
 inline constexpr base::Millis kExportIdleMax{30'000};
 
-class Exports {
+struct RangeParts;
+struct SharedState;
+
+class Exports final : public WorkObserver {
  public:
-  explicit Exports(Node& node) : node_(node) {}
+  explicit Exports(RangeParts& parts);
 
   void serve(const Export& request, Respond<ExportReply> respond);
-  bool empty() const noexcept { return open_.empty(); }
-  /// A replica calls these two inside the turnstile, around each work that saves marks. The work
-  /// must wait for `done`, which may run before the call returns.
-  void before_work(const Stamp& ballot, const log::Work& work, StepDone done);
-  void after_work(const Stamp& ballot, const log::Work& work);
+  bool is_idle() const noexcept override { return open_.empty(); }
+  void before_work(const Stamp& ballot, const log::Work& work, StepDone done) override;
+  void after_work(const Stamp& ballot, const log::Work& work) override;
   void tick();
 
  private:
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   std::map<std::uint64_t, std::shared_ptr<RangeExport>> open_;  // By Export::id.
 };
 

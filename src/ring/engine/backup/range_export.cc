@@ -4,7 +4,7 @@
 #include <numeric>
 
 #include "ring/engine/keyspace/browse_service.h"
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {
@@ -28,11 +28,12 @@ std::string exported_key_text(std::string_view name) {
 
 }  // namespace
 
-RangeExport::RangeExport(Node& node, const Stamp& ballot, PlaceSet places)
-    : node_(node),
+RangeExport::RangeExport(RangeParts& parts, const Stamp& ballot, PlaceSet places)
+    : parts_(parts),
+      node_(parts.node),
       ballot_(ballot),
       places_(std::move(places)),
-      generation_(node.state.generation()) {}
+      generation_(parts.node.state.generation()) {}
 
 void RangeExport::fail(std::string reason) {
   if (error_.empty()) {
@@ -44,7 +45,7 @@ void RangeExport::fail(std::string reason) {
 }
 
 const log::HardState* RangeExport::check_replica() {
-  const RangeReplica* const replica = node_.logs.find(ballot_);
+  const RangeReplica* const replica = parts_.logs.find(ballot_);
   if (!node_.state.is_current(generation_) || replica == nullptr || !replica->is_running()) {
     fail("its store has failed, or the range has begun a new log");
     return nullptr;
@@ -72,7 +73,7 @@ void RangeExport::serve(std::uint64_t page, Respond<ExportReply> respond) {
 }
 
 void RangeExport::start() {
-  await_completeness(node_, places_, [this, self = shared_from_this()](bool has_caught_up) {
+  await_completeness(parts_, places_, [this, self = shared_from_this()](bool has_caught_up) {
     if (!has_caught_up) {
       fail("it cannot catch up with a leader of the range");
     }
@@ -130,7 +131,7 @@ void RangeExport::list_segments() {
 /// A leader answers a read only when its log is committed. A replica that reaches that position
 /// without copying has had nothing rolled back.
 void RangeExport::confirm() {
-  await_completeness(node_, places_, [this, self = shared_from_this()](bool has_caught_up) {
+  await_completeness(parts_, places_, [this, self = shared_from_this()](bool has_caught_up) {
     if (check_replica() == nullptr || has_caught_up) {
       answer(true);
     } else if (node_.environment.now() - asked_at_ < node_.settings.remote_timeout) {

@@ -22,13 +22,16 @@
 
 namespace kvferry::convergence {
 
+struct RangeParts;
+struct SharedState;
+
 /// While an export has this many unsent bytes, its log waits, for at most kExportStallMax.
 inline constexpr std::size_t kExportBacklogBytesMax = std::size_t{32} << 20;
 inline constexpr base::Millis kExportStallMax{2'000};
 
 class RangeExport : public std::enable_shared_from_this<RangeExport> {
  public:
-  RangeExport(Node& node, const Stamp& ballot, PlaceSet places);
+  RangeExport(RangeParts& parts, const Stamp& ballot, PlaceSet places);
 
   /// Pages must be requested one at a time, counting from 0.
   void serve(std::uint64_t page, Respond<ExportReply> respond);
@@ -66,7 +69,8 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   void save_wave(std::vector<std::string>& keys, StepDone done);
   void save(const std::string& key, const Loaded& loaded);
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   const Stamp ballot_;
   const PlaceSet places_;
   const std::uint64_t generation_;

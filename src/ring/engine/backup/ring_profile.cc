@@ -5,21 +5,21 @@
 #include <utility>
 
 #include "ring/engine/keyspace/ring_walk.h"
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 
 namespace kvferry::convergence {
 namespace {
 
 /// A follower delays no client and sees all keys of scripts. Among equals the nearest comes first.
-RangeProfile profile_range(const Node& node, const LogRange& range) {
+RangeProfile profile_range(const RangeParts& parts, const LogRange& range) {
   RangeProfile profile{.name = name_of(range.range->places), .shape = range.shape};
   for (const Owner& owner : range.range->owners) {
-    if (node.peers.is_responsive(owner.id)) {
+    if (parts.node.peers.is_responsive(owner.id)) {
       profile.sources.push_back(owner.id);
     }
   }
   std::ranges::stable_sort(profile.sources, {}, [&](NodeId id) {
-    const RangeStatus* const status = node.logs.status_of(id, range);
+    const RangeStatus* const status = parts.logs.status_of(id, range);
     return std::tuple(status != nullptr && !status->is_current,
                       status != nullptr && status->leader == id, id == range.voters.front());
   });
@@ -28,7 +28,7 @@ RangeProfile profile_range(const Node& node, const LogRange& range) {
 
 }  // namespace
 
-MemberProfile profile_store(const Node& node) {
+MemberProfile profile_store(const SharedState& node) {
   if (!node.state.is_ready()) {
     return {};
   }
@@ -40,27 +40,28 @@ MemberProfile profile_store(const Node& node) {
           .evictions = figures.evictions};
 }
 
-void profile_ring(Node& node, base::Callback<void(RingProfile&&)> done) {
-  if (!node.logs.is_on()) {
-    done({.error = node.logs.layout()->ranges.empty()
+void profile_ring(RangeParts& parts, base::Callback<void(RingProfile&&)> done) {
+  if (!parts.logs.is_on()) {
+    done({.error = parts.logs.layout()->ranges.empty()
                        ? "the ring has no logs; name one `ordering_datacenter` on all nodes"
                        : "the ring has no logs yet; `kvferry ring status` shows what it is "
                          "waiting for"});
     return;
   }
-  const auto ring = std::make_shared<RingProfile>(RingProfile{.unix_ms = node.clock.unix_ms(),
-                                                              .ring_hash = node.layout().hash(),
-                                                              .databases = common_databases(node)});
-  for (const LogRange& range : node.logs.layout()->ranges) {
-    ring->ranges.push_back(profile_range(node, range));
+  const auto ring =
+      std::make_shared<RingProfile>(RingProfile{.unix_ms = parts.node.clock.unix_ms(),
+                                                .ring_hash = parts.node.layout().hash(),
+                                                .databases = common_databases(parts)});
+  for (const LogRange& range : parts.logs.layout()->ranges) {
+    ring->ranges.push_back(profile_range(parts, range));
   }
-  for (const auto& bucket : node.buckets.all()) {
+  for (const auto& bucket : parts.node.buckets.all()) {
     ring->buckets.push_back(
-        {bucket.name, bucket.copies_max, &bucket == node.buckets.default_type()});
+        {bucket.name, bucket.copies_max, &bucket == parts.node.buckets.default_type()});
   }
   const auto join = Join::start(
       [ring, done = std::move(done)](bool /*is_done*/) mutable { done(std::move(*ring)); });
-  for (const auto& [id, member] : node.roster.all()) {
+  for (const auto& [id, member] : parts.node.roster.all()) {
     if (member.entry.standing != Standing::Member) {
       continue;
     }
@@ -71,8 +72,9 @@ void profile_ring(Node& node, base::Callback<void(RingProfile&&)> done) {
       std::tie(one.id, one.name, one.rack) = std::tie(asked, name, rack);
       step(true);
     };
-    node.peers.is_responsive(id) ? node.messenger.call(id, Describe{id}, std::move(on_reply))
-                                 : on_reply(nullptr);
+    parts.node.peers.is_responsive(id)
+        ? parts.node.messenger.call(id, Describe{id}, std::move(on_reply))
+        : on_reply(nullptr);
   }
   join->close();
 }

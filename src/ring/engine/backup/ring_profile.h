@@ -8,11 +8,12 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 /// Returns the part of a MemberProfile that concerns the store.
-MemberProfile profile_store(const Node& node);
+MemberProfile profile_store(const SharedState& node);
 /// Fills in all but the protocol and the libraries. `done` may run before this returns.
-void profile_ring(Node& node, base::Callback<void(RingProfile&&)> done);
+void profile_ring(RangeParts& parts, base::Callback<void(RingProfile&&)> done);
 
 }  // namespace kvferry::convergence

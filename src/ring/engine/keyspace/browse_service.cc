@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "core/protocol/resp/request_writer.h"
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/state/join.h"
 #include "ring/model/batch.h"
 
@@ -17,18 +17,19 @@ constexpr base::Millis kCatchUpPollInterval{1};
 /// Waits until this node has applied all that a log had committed when the wait began.
 class LogWait final : public log::PendingSubmission, public std::enable_shared_from_this<LogWait> {
  public:
-  LogWait(Node& node, const LogRange& range, StepDone done)
-      : node_(node),
-        route_(node.dispatcher.route_of(range)),
+  LogWait(RangeParts& parts, const LogRange& range, StepDone done)
+      : parts_(parts),
+        node_(parts.node),
+        route_(parts.dispatcher.route_of(range)),
         ballot_(route_.ballot),
-        deadline_(node.environment.now() + node.settings.retry_window),
+        deadline_(parts.node.environment.now() + parts.node.settings.retry_window),
         done_(std::move(done)) {}
 
   void run() {
     const LogRequest ping{.keys = {""}, .command = resp::kPingRequest};
     route_.submitter.submit({.is_read = true, .home = node_.self(), .requests = encode(ping)},
                             shared_from_this(), node_.environment.now());
-    node_.dispatcher.touch(route_);
+    parts_.dispatcher.touch(route_);
   }
 
  private:
@@ -44,7 +45,7 @@ class LogWait final : public log::PendingSubmission, public std::enable_shared_f
   }
 
   void await(const log::Position& wanted) {
-    const RangeReplica* const replica = node_.logs.find(ballot_);
+    const RangeReplica* const replica = parts_.logs.find(ballot_);
     if (replica == nullptr || replica->log().hard_state().standing != log::Standing::Current ||
         is_late()) {
       done_(false);
@@ -56,7 +57,8 @@ class LogWait final : public log::PendingSubmission, public std::enable_shared_f
     }
   }
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   Route& route_;  // Valid until finish() returns.
   const Stamp ballot_;
   const base::SteadyTime deadline_;
@@ -65,15 +67,15 @@ class LogWait final : public log::PendingSubmission, public std::enable_shared_f
 
 /// No log brings the unordered writes from the time when this node was away, but any majority
 /// has them.
-bool may_lack_unordered_writes(Node& node, const Range& range) {
-  const std::uint32_t racks = node.layout().rack_count(range.local_datacenter());
+bool may_lack_unordered_writes(RangeParts& parts, const Range& range) {
+  const std::uint32_t racks = parts.node.layout().rack_count(range.local_datacenter());
   std::uint32_t compared = 1;
   bool has_doubt = false;
   for (const Owner& owner : std::span(range.owners).subspan(1, racks - 1)) {
-    const Status* const status = node.peers.in_step(owner.id);
+    const Status* const status = parts.node.peers.in_step(owner.id);
     if (status != nullptr && status->log && status->state.complete.contains(range.places)) {
-      const bool is_known = node.anti_entropy.has_compared(owner.id) ||
-                            status->log->latest_unordered <= node.state.get().synced.time;
+      const bool is_known = parts.repair.anti_entropy.has_compared(owner.id) ||
+                            status->log->latest_unordered <= parts.node.state.get().synced.time;
       compared += is_known ? 1U : 0U;
       has_doubt = has_doubt || !is_known;
     }
@@ -83,19 +85,20 @@ bool may_lack_unordered_writes(Node& node, const Range& range) {
 
 class PageReading final : public std::enable_shared_from_this<PageReading> {
  public:
-  PageReading(Node& node, Browse request, Respond<BrowseReply> respond)
-      : node_(node),
+  PageReading(RangeParts& parts, Browse request, Respond<BrowseReply> respond)
+      : parts_(parts),
+        node_(parts.node),
         request_(std::move(request)),
         respond_(std::move(respond)),
-        generation_(node.state.generation()),
-        reply_{.incarnation = node.state.get().incarnation} {}
+        generation_(parts.node.state.generation()),
+        reply_{.incarnation = parts.node.state.get().incarnation} {}
 
   void run() {
     if (!is_complete() ||
         (request_.query.cursor != 0 && request_.source.incarnation != reply_.incarnation)) {
       respond_(nullptr);
     } else if (request_.awaits_logs) {
-      await_completeness(node_, request_.places, [this, self = shared_from_this()](bool has_all) {
+      await_completeness(parts_, request_.places, [this, self = shared_from_this()](bool has_all) {
         has_all ? read(first_kind()) : respond_(nullptr);
       });
     } else {
@@ -112,14 +115,14 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
 
   bool is_complete() const {
     const auto is_behind = [this](const LogRange& range) {
-      const RangeStatus* const status = node_.logs.status_of(node_.self(), range);
+      const RangeStatus* const status = parts_.logs.status_of(node_.self(), range);
       return is_wanted(*range.range) && (status == nullptr || !status->is_current);
     };
     return node_.state.is_current(generation_) &&
            node_.layout().hash() == request_.source.ring_hash &&
            node_.state.get().complete.contains(request_.places) &&
            request_.query.database < node_.state.opening().databases.count &&
-           !(node_.logs.is_on() && std::ranges::any_of(node_.logs.layout()->ranges, is_behind));
+           !(parts_.logs.is_on() && std::ranges::any_of(parts_.logs.layout()->ranges, is_behind));
   }
 
   Kind first_kind() const {
@@ -168,7 +171,7 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
       if (node_.is_versioned(key)) {
         reply_.page.words.push_back(std::move(key));
       } else {
-        node_.replica.erase_if(
+        parts_.repair.replica.erase_if(
             key_name(request_.query.database, key), [](const KeyState&) { return true; },
             join->branch());
       }
@@ -176,7 +179,8 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
     join->close();
   }
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   const Browse request_;
   Respond<BrowseReply> respond_;
   const std::uint64_t generation_;
@@ -185,29 +189,29 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
 
 }  // namespace
 
-void await_completeness(Node& node, const PlaceSet& places, StepDone done) {
+void await_completeness(RangeParts& parts, const PlaceSet& places, StepDone done) {
   const auto is_wanted = [&](const Range& range) {
     return places.contains(range.places.front().last);
   };
   const auto is_doubtful = [&](const Range& range) {
-    return is_wanted(range) && may_lack_unordered_writes(node, range);
+    return is_wanted(range) && may_lack_unordered_writes(parts, range);
   };
-  if (!node.state.get().complete.contains(places) ||
-      std::ranges::any_of(node.layout().ranges(), is_doubtful)) {
+  if (!parts.node.state.get().complete.contains(places) ||
+      std::ranges::any_of(parts.node.layout().ranges(), is_doubtful)) {
     done(false);
     return;
   }
   const auto join = Join::start(std::move(done));
-  for (const LogRange& range : node.logs.layout()->ranges) {
-    if (node.logs.is_on() && is_wanted(*range.range)) {
-      std::make_shared<LogWait>(node, range, join->branch())->run();
+  for (const LogRange& range : parts.logs.layout()->ranges) {
+    if (parts.logs.is_on() && is_wanted(*range.range)) {
+      std::make_shared<LogWait>(parts, range, join->branch())->run();
     }
   }
   join->close();
 }
 
-void serve_browse(Node& node, Browse request, Respond<BrowseReply> respond) {
-  std::make_shared<PageReading>(node, std::move(request), std::move(respond))->run();
+void serve_browse(RangeParts& parts, Browse request, Respond<BrowseReply> respond) {
+  std::make_shared<PageReading>(parts, std::move(request), std::move(respond))->run();
 }
 
 }  // namespace kvferry::convergence

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "ring/engine/keyspace/ring_walk.h"
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/client_request.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/state/join.h"
 
 namespace kvferry::convergence {
@@ -16,8 +16,9 @@ namespace {
 
 class RingFlush final : public ClientRequest {
  public:
-  RingFlush(Node& node, Operation operation, OperationHandler done)
-      : ClientRequest(node, ring::Consistency::DcEachSafeQuorum, std::move(done)),
+  RingFlush(RangeParts& parts, Operation operation, OperationHandler done)
+      : ClientRequest(parts.paxos, ring::Consistency::DcEachSafeQuorum, std::move(done)),
+        ranges_(parts),
         operation_(std::move(operation)) {}
 
  private:
@@ -38,7 +39,7 @@ class RingFlush final : public ClientRequest {
   bool must_spare_databases() const {
     KeyQuery query;
     return decode(operation_.command, query) &&
-           (query.database != 0 || common_databases(node_).count > 1);
+           (query.database != 0 || common_databases(ranges_).count > 1);
   }
 
   void check() {
@@ -46,7 +47,7 @@ class RingFlush final : public ClientRequest {
       if (!refusal_.empty()) {
         answer(OperationResult::Outcome::Done, std::move(refusal_));
       } else if (is_selective_ || must_spare_databases()) {
-        walk_ring(node_, operation_, std::move(done_));
+        walk_ring(ranges_, operation_, std::move(done_));
       } else if (is_answered) {
         flush();
       } else if (!retry()) {
@@ -90,6 +91,7 @@ class RingFlush final : public ClientRequest {
                          : OperationResult::Outcome::NotExecuted);
   }
 
+  RangeParts& ranges_;
   const Operation operation_;
   std::vector<NodeId> members_;
   std::string refusal_;
@@ -99,11 +101,12 @@ class RingFlush final : public ClientRequest {
 
 }  // namespace
 
-void coordinate_flush(Node& node, Operation operation, OperationHandler done) {
-  std::make_shared<RingFlush>(node, std::move(operation), std::move(done))->run();
+void coordinate_flush(RangeParts& parts, Operation operation, OperationHandler done) {
+  std::make_shared<RingFlush>(parts, std::move(operation), std::move(done))->run();
 }
 
-void serve_flush(Node& node, NodeId sender, const Flush& request, Respond<FlushReply> respond) {
+void serve_flush(SharedState& node, NodeId sender, const Flush& request,
+                 Respond<FlushReply> respond) {
   auto proceed = [&node, sender, epoch = request.epoch,
                   respond = std::move(respond)](FlushRefusals&& refusals) mutable {
     if (epoch.is_zero()) {

@@ -4,7 +4,7 @@
 // empties its store.
 //
 // Threads: one.
-// Lifetime: Each callback runs once, possibly before its function returns, or never if `node` is
+// Lifetime: Each callback runs once, possibly before its function returns, or never if `parts` is
 //           destroyed first.
 #pragma once
 
@@ -13,9 +13,13 @@
 
 namespace kvferry::convergence {
 
+struct RangeParts;
+struct SharedState;
+
 /// Refuses unless every member is up. In a ring with several databases, FLUSHDB instead asks the
 /// members that are up, and then deletes the keys (../keyspace/).
-void coordinate_flush(Node& node, Operation operation, OperationHandler done);
-void serve_flush(Node& node, NodeId sender, const Flush& request, Respond<FlushReply> respond);
+void coordinate_flush(RangeParts& parts, Operation operation, OperationHandler done);
+void serve_flush(SharedState& node, NodeId sender, const Flush& request,
+                 Respond<FlushReply> respond);
 
 }  // namespace kvferry::convergence

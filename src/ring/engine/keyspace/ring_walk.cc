@@ -9,9 +9,9 @@
 
 #include "core/protocol/resp/request_writer.h"
 #include "ring/engine/keyspace/walk_plan.h"
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/client_request.h"
 #include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/state/join.h"
 
 namespace kvferry::convergence {
@@ -34,12 +34,13 @@ std::string array_reply(const std::vector<std::string>& words) {
 
 class RingWalk final : public std::enable_shared_from_this<RingWalk> {
  public:
-  RingWalk(Node& node, KeyQuery query, ring::Consistency level, OperationHandler done)
-      : node_(node),
+  RingWalk(RangeParts& parts, KeyQuery query, ring::Consistency level, OperationHandler done)
+      : parts_(parts),
+        node_(parts.node),
         query_(std::move(query)),
         level_(level),
         done_(std::move(done)),
-        layout_(node.roster.layout()),
+        layout_(parts.node.roster.layout()),
         plan_(make_plan()) {}
 
   void run() {
@@ -84,7 +85,7 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
 
   void attempt() {
     if (layout_->hash() != node_.layout().hash()) {
-      const auto anew = std::make_shared<RingWalk>(node_, query_, level_, std::move(done_));
+      const auto anew = std::make_shared<RingWalk>(parts_, query_, level_, std::move(done_));
       anew->has_deleted_ = has_deleted_;
       anew->run();
       return;
@@ -107,14 +108,14 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
   /// The levels and datacenters that do without a leader for other requests do so here too.
   bool awaits_logs(const Range& range) const {
     const bool is_dc_one = level_ == ring::Consistency::DcOne;
-    if (!node_.logs.is_on()) {
+    if (!parts_.logs.is_on()) {
       return true;
     }
-    const LogLayout& logs = *node_.logs.layout();
+    const LogLayout& logs = *parts_.logs.layout();
     if (query_.kind == Kind::Elements) {
       return needs_log(Operation::Kind::Read, level_, logs.is_local);
     }
-    return !is_dc_one || node_.dispatcher.has_majority(logs.ranges[range.index].voters) ||
+    return !is_dc_one || parts_.dispatcher.has_majority(logs.ranges[range.index].voters) ||
            node_.peers.is_settling();
   }
 
@@ -197,20 +198,20 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
       std::string command;
       resp::append_request(std::array<std::string_view, 2>{"UNLINK", key}, command);
       const ring::BucketType* const bucket = node_.buckets.find(key);
-      if (bucket == nullptr || !node_.dispatcher.is_unlogged(*bucket)) {
+      if (bucket == nullptr || !parts_.dispatcher.is_unlogged(*bucket)) {
         add_request(batch, {LogRequest::Kind::Overwrite, {name}, command});
         continue;
       }
-      node_.dispatcher.execute({Operation::Kind::Overwrite, level_, {name}, command},
-                               [this, step = join->branch()](OperationResult&& result) {
-                                 step(are_removals({std::move(result)}));
-                               });
+      parts_.dispatcher.execute({Operation::Kind::Overwrite, level_, {name}, command},
+                                [this, step = join->branch()](OperationResult&& result) {
+                                  step(are_removals({std::move(result)}));
+                                });
     }
     if (batch.size() != 0) {
-      node_.dispatcher.submit(std::move(batch),
-                              [this, step = join->branch()](const BatchResult& result) {
-                                step(are_removals(unpack_results(result)));
-                              });
+      parts_.dispatcher.submit(std::move(batch),
+                               [this, step = join->branch()](const BatchResult& result) {
+                                 step(are_removals(unpack_results(result)));
+                               });
     }
     join->close();
   }
@@ -251,7 +252,8 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
            std::move(reply)});
   }
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   const KeyQuery query_;
   const ring::Consistency level_;
   OperationHandler done_;
@@ -273,20 +275,20 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
 
 }  // namespace
 
-void walk_ring(Node& node, const Operation& operation, OperationHandler done) {
+void walk_ring(RangeParts& parts, const Operation& operation, OperationHandler done) {
   KeyQuery query;
   KVF_CHECK(decode(operation.command, query));
-  std::make_shared<RingWalk>(node, std::move(query), operation.level, std::move(done))->run();
+  std::make_shared<RingWalk>(parts, std::move(query), operation.level, std::move(done))->run();
 }
 
-DatabaseLimits common_databases(const Node& node) {
-  if (node.state.get().phase < Phase::Switched || node.logs.layout()->ranges.empty() ||
-      !(node.logs.is_on() || node.protocol.is_offered_by_all())) {
+DatabaseLimits common_databases(const RangeParts& parts) {
+  if (parts.node.state.get().phase < Phase::Switched || parts.logs.layout()->ranges.empty() ||
+      !(parts.logs.is_on() || parts.protocol.is_offered_by_all())) {
     return {};
   }
-  DatabaseLimits limits = node.state.opening().databases;
-  for (const NodeId id : node.roster.others()) {
-    if (const Peer* const peer = node.peers.find(id)) {
+  DatabaseLimits limits = parts.node.state.opening().databases;
+  for (const NodeId id : parts.node.roster.others()) {
+    if (const Peer* const peer = parts.node.peers.find(id)) {
       limits.intersect(peer->databases);
     }
   }

@@ -4,22 +4,24 @@
 #include <iterator>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/client_request.h"
 #include "ring/engine/paxos/follower.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 
 static_assert(kBallotAgeMax < kPromiseAgeMax);
 
-Batch::Batch(Node& node, RecentKeys<HeldBallot>& ballots, const Submit& first, const Demand& demand)
-    : node_(node),
+Batch::Batch(PaxosParts& parts, RecentKeys<HeldBallot>& ballots, const Submit& first,
+             const Demand& demand)
+    : parts_(parts),
+      node_(parts.node),
       ballots_(ballots),
-      layout_(node.roster.layout()),
+      layout_(parts.node.roster.layout()),
       range_(&layout_->range_of(first.keys.front())),
       demand_(demand),
       keys_(first.keys),
-      created_at_(node.environment.now()),
+      created_at_(parts.node.environment.now()),
       runs_alone_(first.runs_alone || first.commands.empty() || first.keys.size() > 1),
       wants_digests_(first.commands.empty()) {}
 
@@ -100,7 +102,7 @@ void Batch::prepare_anew() {
              .generation = ballot_.generation,
              .prepared_at = node_.environment.now()};
   prepare(
-      node_, *range_, demand_, patience(Poll::Patience::None),
+      parts_, *range_, demand_, patience(Poll::Patience::None),
       {.ballot = ballot_.version.stamp, .keys = keys_, .wants_digests = wants_digests_},
       [self = shared_from_this()](Prepared&& prepared) { self->on_prepared(std::move(prepared)); });
 }
@@ -152,7 +154,7 @@ void Batch::execute(bool runs_commands) {
   if (is_overwrite && prepares_ != 0) {
     ballot_.version.count = 0;
   }
-  execute_locally(node_,
+  execute_locally(parts_,
                   {.keys = keys_,
                    .expected = base_,
                    .version = ballot_.version,
@@ -242,7 +244,7 @@ void Batch::replicate(const Accept& request, const Vote& own) {
         range_->owners[i].id, request,
         [this, self = shared_from_this(), poll, i, version](const AcceptReply* reply) {
           if (reply == nullptr || !reply->is_stored) {
-            node_.hint_sender.add(range_->owners[i].id, keys_, version);
+            parts_.repair.hint_sender.add(range_->owners[i].id, keys_, version);
           }
           poll->record(i, reply == nullptr ? Vote{} : reply->vote);
         });

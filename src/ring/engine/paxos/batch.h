@@ -29,13 +29,17 @@
 
 namespace kvferry::convergence {
 
+struct PaxosParts;
+struct SharedState;
+
 inline constexpr unsigned kPreparesPerBatchMax = 8;
 
 class Batch : public std::enable_shared_from_this<Batch> {
  public:
-  /// A shared_ptr must own the batch. `node` and `ballots` must be valid whenever it runs. The
+  /// A shared_ptr must own the batch. `parts` and `ballots` must be valid whenever it runs. The
   /// caller must still pass `first` to take().
-  Batch(Node& node, RecentKeys<HeldBallot>& ballots, const Submit& first, const Demand& demand);
+  Batch(PaxosParts& parts, RecentKeys<HeldBallot>& ballots, const Submit& first,
+        const Demand& demand);
 
   bool can_take(const Submit& request, const Demand& demand) const;
   /// Adds a submission before start(). Except for the first one, can_take() must hold for it.
@@ -65,7 +69,8 @@ class Batch : public std::enable_shared_from_this<Batch> {
   void finish(SubmitReply::Outcome outcome);
   std::vector<Poll::Patience> patience(Poll::Patience for_homes) const;
 
-  Node& node_;
+  PaxosParts& parts_;
+  SharedState& node_;
   RecentKeys<HeldBallot>& ballots_;
   std::shared_ptr<const Layout> layout_;
   const Range* range_;

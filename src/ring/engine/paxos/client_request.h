@@ -13,10 +13,11 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct PaxosParts;
+struct SharedState;
 
 /// Returns a random pause before repeating something for the `attempt`-th time.
-base::Millis retry_delay(Node& node, unsigned attempt);
+base::Millis retry_delay(SharedState& node, unsigned attempt);
 
 class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
  public:
@@ -26,8 +27,8 @@ class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
   void run();
 
  protected:
-  /// A shared_ptr must own the request before run(). `node` must be valid whenever it runs.
-  ClientRequest(Node& node, ring::Consistency level, OperationHandler done);
+  /// A shared_ptr must own the request before run(). `parts` must be valid whenever it runs.
+  ClientRequest(PaxosParts& parts, ring::Consistency level, OperationHandler done);
 
   virtual void attempt() = 0;
   /// Calls run() after a pause. Returns false if the retry window has closed.
@@ -40,7 +41,8 @@ class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
   /// What a quorum at this request's level consists of.
   Demand demand(const Range& range) const;
 
-  Node& node_;
+  PaxosParts& parts_;
+  SharedState& node_;
   ring::Consistency level_;
   std::shared_ptr<const Layout> layout_;
   OperationHandler done_;

@@ -4,8 +4,8 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/locked_operation.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -19,8 +19,9 @@ bool is_as_expected(const KeyState& found, const KeyState& expected) {
 
 class ExecuteOperation final : public LockedOperation {
  public:
-  ExecuteOperation(Node& node, const Execution& execution, base::Callback<void(Executed&&)> done)
-      : LockedOperation(node), execution_(execution), done_(std::move(done)) {}
+  ExecuteOperation(PaxosParts& parts, const Execution& execution,
+                   base::Callback<void(Executed&&)> done)
+      : LockedOperation(parts), execution_(execution), done_(std::move(done)) {}
 
   void run() {
     const bool has_digest = std::ranges::any_of(
@@ -30,13 +31,13 @@ class ExecuteOperation final : public LockedOperation {
 
  private:
   void proceed() override {
-    const Vote own = vote(node_.replica.permits_ballot(execution_.version.stamp, bound()));
+    const Vote own = vote(parts_.acceptor.permits_ballot(execution_.version.stamp, bound()));
     if (!own.is_granted() || !std::ranges::equal(states_, execution_.expected, is_as_expected)) {
       unlock();
       done_({.vote = own});
       return;
     }
-    node_.replica.write(
+    parts_.repair.replica.write(
         {.keys = keys_,
          .version = execution_.version,
          .commands = execution_.commands,
@@ -70,9 +71,9 @@ class ExecuteOperation final : public LockedOperation {
 
 }  // namespace
 
-void execute_locally(Node& node, const Execution& execution,
+void execute_locally(PaxosParts& parts, const Execution& execution,
                      base::Callback<void(Executed&&)> done) {
-  std::make_shared<ExecuteOperation>(node, execution, std::move(done))->run();
+  std::make_shared<ExecuteOperation>(parts, execution, std::move(done))->run();
 }
 
 }  // namespace kvferry::convergence

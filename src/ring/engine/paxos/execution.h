@@ -14,7 +14,7 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct PaxosParts;
 
 /// The spans stay valid until the execution has ended.
 struct Execution {
@@ -40,6 +40,7 @@ struct Executed {
 };
 
 /// `done` may run before this returns.
-void execute_locally(Node& node, const Execution& execution, base::Callback<void(Executed&&)> done);
+void execute_locally(PaxosParts& parts, const Execution& execution,
+                     base::Callback<void(Executed&&)> done);
 
 }  // namespace kvferry::convergence

@@ -4,16 +4,16 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/locked_operation.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 namespace {
 
 class PutOperation final : public LockedOperation {
  public:
-  PutOperation(Node& node, Put request, Respond<PutReply> respond)
-      : LockedOperation(node), request_(std::move(request)), respond_(std::move(respond)) {}
+  PutOperation(PaxosParts& parts, Put request, Respond<PutReply> respond)
+      : LockedOperation(parts), request_(std::move(request)), respond_(std::move(respond)) {}
 
   void run() {
     node_.clock.observe(request_.stamp);
@@ -24,7 +24,7 @@ class PutOperation final : public LockedOperation {
   /// A stamp that is known to be the key's highest saves a round trip to the store.
   void on_locked(Detail detail) override {
     if (is_current() && node_.records.is_below(request_.key, request_.stamp) &&
-        node_.replica.is_above_horizon(request_.stamp)) {
+        parts_.repair.replica.is_above_horizon(request_.stamp)) {
       write();
     } else {
       inspect(detail);
@@ -34,7 +34,7 @@ class PutOperation final : public LockedOperation {
   void proceed() override {
     const Version version{.stamp = request_.stamp};
     reply_.previous = states_.front().version;
-    if (version <= reply_.previous || !node_.replica.is_above_horizon(request_.stamp)) {
+    if (version <= reply_.previous || !parts_.repair.replica.is_above_horizon(request_.stamp)) {
       reply_.is_stored = version <= reply_.previous;
       node_.counters.conflicts += version < reply_.previous ? 1U : 0U;
       finish(vote(!node_.settings.has(Safeguard::VoteBound)));
@@ -43,24 +43,25 @@ class PutOperation final : public LockedOperation {
     write();
   }
 
-  Stamp key_bound() const { return node_.replica.bound(request_.key, reply_.previous); }
+  Stamp key_bound() const { return parts_.acceptor.bound(request_.key, reply_.previous); }
 
   void write() {
     const bool is_granted =
         request_.stamp > key_bound() || !node_.settings.has(Safeguard::VoteBound);
-    node_.replica.write({.keys = keys_,
-                         .version = {.stamp = request_.stamp},
-                         .commands = {&request_.command, 1},
-                         .is_overwrite = true,
-                         .before = states_},
-                        [this, self = shared_from_this(), is_granted](Written&& written) {
-                          reply_.is_stored = written.outcome == StoreOutcome::Done;
-                          if (!written.replies.empty()) {
-                            reply_.reply = std::move(written.replies.front());
-                          }
-                          reply_.previous = reply_.is_stored ? written.previous : reply_.previous;
-                          finish(reply_.is_stored ? vote(is_granted, key_bound()) : Vote{});
-                        });
+    parts_.repair.replica.write({.keys = keys_,
+                                 .version = {.stamp = request_.stamp},
+                                 .commands = {&request_.command, 1},
+                                 .is_overwrite = true,
+                                 .before = states_},
+                                [this, self = shared_from_this(), is_granted](Written&& written) {
+                                  reply_.is_stored = written.outcome == StoreOutcome::Done;
+                                  if (!written.replies.empty()) {
+                                    reply_.reply = std::move(written.replies.front());
+                                  }
+                                  reply_.previous =
+                                      reply_.is_stored ? written.previous : reply_.previous;
+                                  finish(reply_.is_stored ? vote(is_granted, key_bound()) : Vote{});
+                                });
   }
 
   void finish(const Vote& vote) {
@@ -79,11 +80,12 @@ class PutOperation final : public LockedOperation {
 /// A read takes no lock, because the store reads record and value atomically.
 class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
  public:
-  ReadOperation(Node& node, Read request, Respond<ReadReply> respond)
-      : node_(node),
+  ReadOperation(PaxosParts& parts, Read request, Respond<ReadReply> respond)
+      : parts_(parts),
+        node_(parts.node),
         request_(std::move(request)),
         respond_(std::move(respond)),
-        generation_(node.state.generation()) {}
+        generation_(parts.node.state.generation()) {}
 
   void run() {
     if (request_.at_least.empty()) {
@@ -95,13 +97,13 @@ class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
     for (std::size_t i = 0; i < request_.keys.size(); ++i) {
       wanted.push_back({request_.keys[i], request_.at_least[i]});
     }
-    node_.puller.catch_up(std::move(wanted), node_.self(), RepairCause::Read,
-                          [self = shared_from_this()](bool /*has_all*/) { self->admit(); });
+    parts_.repair.puller.catch_up(std::move(wanted), node_.self(), RepairCause::Read,
+                                  [self = shared_from_this()](bool /*has_all*/) { self->admit(); });
   }
 
  private:
   void admit() {
-    node_.replica.admit(request_.keys, [this, self = shared_from_this()](Admission admission) {
+    parts_.acceptor.admit(request_.keys, [this, self = shared_from_this()](Admission admission) {
       if (admission == Admission::None) {
         respond_(nullptr);
         return;
@@ -120,7 +122,7 @@ class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
   void finish(Admission admission, Inspection found) {
     ReadReply reply{.reply = std::move(found.reply)};
     if (found.outcome == StoreOutcome::Done && node_.state.is_current(generation_)) {
-      reply.vote = node_.replica.vote(request_.keys, admission, generation_, true, {});
+      reply.vote = parts_.acceptor.vote(request_.keys, admission, generation_, true, {});
       reply.keys = std::move(found.keys);
     } else if (found.outcome != StoreOutcome::Rejected) {
       reply.reply.clear();
@@ -128,7 +130,8 @@ class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
     respond_(&reply);
   }
 
-  Node& node_;
+  PaxosParts& parts_;
+  SharedState& node_;
   Read request_;
   Respond<ReadReply> respond_;
   std::uint64_t generation_;
@@ -136,8 +139,8 @@ class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
 
 class PrepareOperation final : public LockedOperation {
  public:
-  PrepareOperation(Node& node, Prepare request, Respond<PrepareReply> respond)
-      : LockedOperation(node), request_(std::move(request)), respond_(std::move(respond)) {}
+  PrepareOperation(PaxosParts& parts, Prepare request, Respond<PrepareReply> respond)
+      : LockedOperation(parts), request_(std::move(request)), respond_(std::move(respond)) {}
 
   void run() {
     node_.clock.observe(request_.ballot);
@@ -152,12 +155,12 @@ class PrepareOperation final : public LockedOperation {
     };
     // A recovering replica promises nothing, but its content counts when the leader has to choose.
     const bool is_witness = request_.wants_digests && !vote(true).is_granted();
-    if (is_witness || !node_.replica.permits_ballot(request_.ballot, bound())) {
+    if (is_witness || !parts_.acceptor.permits_ballot(request_.ballot, bound())) {
       finish(vote(false));
     } else if (detail_ != Detail::WithDigest && std::ranges::any_of(states_, is_unversioned)) {
       inspect(Detail::WithDigest);
     } else {
-      const Stamp rival = node_.replica.promise(keys_, states_, request_.ballot);
+      const Stamp rival = parts_.acceptor.promise(keys_, states_, request_.ballot);
       node_.state.secure_promise(request_.ballot,
                                  [this, self = shared_from_this(), rival](bool is_safe) {
                                    finish(is_safe ? vote(true, rival) : Vote{});
@@ -179,8 +182,8 @@ class PrepareOperation final : public LockedOperation {
 
 class AcceptOperation final : public LockedOperation {
  public:
-  AcceptOperation(Node& node, NodeId leader, Accept request, Respond<AcceptReply> respond)
-      : LockedOperation(node),
+  AcceptOperation(PaxosParts& parts, NodeId leader, Accept request, Respond<AcceptReply> respond)
+      : LockedOperation(parts),
         leader_(leader),
         request_(std::move(request)),
         respond_(std::move(respond)) {}
@@ -196,12 +199,12 @@ class AcceptOperation final : public LockedOperation {
  private:
   void proceed() override {
     const Stamp& ballot = request_.version.stamp;
-    const bool is_wanted = !is_stored() && node_.replica.is_above_horizon(ballot);
+    const bool is_wanted = !is_stored() && parts_.repair.replica.is_above_horizon(ballot);
     const auto is_from_rival = [&](const KeyState& state) { return state.version.stamp > ballot; };
     node_.counters.conflicts += std::ranges::any_of(states_, is_from_rival) ? 1U : 0U;
     if (is_wanted && can_replay()) {
       replay();
-    } else if (is_wanted && node_.replica.permits_ballot(ballot, bound())) {
+    } else if (is_wanted && parts_.acceptor.permits_ballot(ballot, bound())) {
       pull();
     } else {
       finish();
@@ -210,7 +213,7 @@ class AcceptOperation final : public LockedOperation {
 
   bool is_stored() const {
     for (std::size_t i = 0; i < keys_.size(); ++i) {
-      if (states_[i].version < request_.version || node_.replica.is_suspect(keys_[i])) {
+      if (states_[i].version < request_.version || parts_.repair.replica.is_suspect(keys_[i])) {
         return false;
       }
     }
@@ -229,7 +232,7 @@ class AcceptOperation final : public LockedOperation {
                            own.is_present() == theirs.is_present() &&
                            (theirs.digest == 0 || own.digest == theirs.digest);
       if (!is_same || (own.expiry >= 0 && own.expiry < soon) ||
-          node_.replica.is_suspect(keys_[i])) {
+          parts_.repair.replica.is_suspect(keys_[i])) {
         return false;
       }
     }
@@ -242,7 +245,7 @@ class AcceptOperation final : public LockedOperation {
     for (std::size_t i = 0; i < expiry.size(); ++i) {
       expiry[i] = expiry[i] == kPersistent && states_[i].expiry < 0 ? kAbsent : expiry[i];
     }
-    node_.replica.write(
+    parts_.repair.replica.write(
         {.keys = keys_,
          .version = request_.version,
          .commands = request_.commands,
@@ -266,7 +269,7 @@ class AcceptOperation final : public LockedOperation {
         finish();
         return;
       }
-      node_.replica.mark_suspect(keys_);
+      parts_.repair.replica.mark_suspect(keys_);
     }
     pull();
   }
@@ -292,17 +295,18 @@ class AcceptOperation final : public LockedOperation {
       finish();
       return;
     }
-    node_.puller.pull(leader_, std::move(wanted), {.cause = RepairCause::Write, .has_locks = true},
-                      [this, self = shared_from_this()](PullResult&& result) {
-                        for (std::size_t i = 0; i < states_.size(); ++i) {
-                          states_[i].version = std::max(states_[i].version, result.versions[i]);
-                        }
-                        finish();
-                      });
+    parts_.repair.puller.pull(
+        leader_, std::move(wanted), {.cause = RepairCause::Write, .has_locks = true},
+        [this, self = shared_from_this()](PullResult&& result) {
+          for (std::size_t i = 0; i < states_.size(); ++i) {
+            states_[i].version = std::max(states_[i].version, result.versions[i]);
+          }
+          finish();
+        });
   }
 
   void finish() {
-    const bool is_permitted = node_.replica.permits_ballot(request_.version.stamp, bound());
+    const bool is_permitted = parts_.acceptor.permits_ballot(request_.version.stamp, bound());
     AcceptReply reply{.is_stored = is_stored()};
     if (reply.is_stored || !is_permitted) {
       reply.vote = vote(is_permitted);
@@ -320,20 +324,20 @@ class AcceptOperation final : public LockedOperation {
 
 }  // namespace
 
-void serve_put(Node& node, Put request, Respond<PutReply> respond) {
-  std::make_shared<PutOperation>(node, std::move(request), std::move(respond))->run();
+void serve_put(PaxosParts& parts, Put request, Respond<PutReply> respond) {
+  std::make_shared<PutOperation>(parts, std::move(request), std::move(respond))->run();
 }
 
-void serve_read(Node& node, Read request, Respond<ReadReply> respond) {
-  std::make_shared<ReadOperation>(node, std::move(request), std::move(respond))->run();
+void serve_read(PaxosParts& parts, Read request, Respond<ReadReply> respond) {
+  std::make_shared<ReadOperation>(parts, std::move(request), std::move(respond))->run();
 }
 
-void serve_prepare(Node& node, Prepare request, Respond<PrepareReply> respond) {
-  std::make_shared<PrepareOperation>(node, std::move(request), std::move(respond))->run();
+void serve_prepare(PaxosParts& parts, Prepare request, Respond<PrepareReply> respond) {
+  std::make_shared<PrepareOperation>(parts, std::move(request), std::move(respond))->run();
 }
 
-void serve_accept(Node& node, NodeId leader, Accept request, Respond<AcceptReply> respond) {
-  std::make_shared<AcceptOperation>(node, leader, std::move(request), std::move(respond))->run();
+void serve_accept(PaxosParts& parts, NodeId leader, Accept request, Respond<AcceptReply> respond) {
+  std::make_shared<AcceptOperation>(parts, leader, std::move(request), std::move(respond))->run();
 }
 
 }  // namespace kvferry::convergence

@@ -6,7 +6,7 @@
 // Each function calls `respond` exactly once, possibly before it returns.
 //
 // Threads: one.
-// Lifetime: Destroying `node` drops outstanding callbacks without calling them.
+// Lifetime: Destroying `parts` drops outstanding callbacks without calling them.
 #pragma once
 
 #include "ring/engine/state/messenger.h"
@@ -14,18 +14,20 @@
 
 namespace kvferry::convergence {
 
+struct PaxosParts;
+
 /// A follower copies a key that expires this soon instead of running commands on it, because the
 /// key could expire between its inspection and the commands.
 inline constexpr base::Millis kExpiryMargin{100};
 
 /// Applies an overwrite that is newer than the key, and votes if it is also above the bound.
-void serve_put(Node& node, Put request, Respond<PutReply> respond);
-void serve_read(Node& node, Read request, Respond<ReadReply> respond);
+void serve_put(PaxosParts& parts, Put request, Respond<PutReply> respond);
+void serve_read(PaxosParts& parts, Read request, Respond<ReadReply> respond);
 /// Promises to vote for nothing below the ballot, and reports the keys' versions. The bound of a
-/// granted vote is the result of Replica::promise().
-void serve_prepare(Node& node, Prepare request, Respond<PrepareReply> respond);
+/// granted vote is the result of Acceptor::promise().
+void serve_prepare(PaxosParts& parts, Prepare request, Respond<PrepareReply> respond);
 /// Runs the leader's commands if the keys are in the leader's state, and pulls them otherwise.
-void serve_accept(Node& node, NodeId leader, Accept request, Respond<AcceptReply> respond);
+void serve_accept(PaxosParts& parts, NodeId leader, Accept request, Respond<AcceptReply> respond);
 
 /// The non-zero hash by which a follower compares its reply with the leader's.
 inline std::uint64_t reply_hash(std::string_view reply) noexcept {

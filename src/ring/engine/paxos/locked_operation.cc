@@ -2,22 +2,24 @@
 
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 
-LockedOperation::LockedOperation(Node& node) : node_(node), generation_(node.state.generation()) {}
+LockedOperation::LockedOperation(PaxosParts& parts)
+    : parts_(parts), node_(parts.node), generation_(parts.node.state.generation()) {}
 
 void LockedOperation::start(std::span<const std::string> keys, Detail detail, Admission least) {
   keys_ = keys;
-  node_.replica.admit(keys, [this, self = shared_from_this(), detail, least](Admission admission) {
-    admission_ = admission;
-    if (admission < least) {
-      abstain();
-    } else {
-      node_.replica.locks().acquire(keys_, [this, self, detail] { on_locked(detail); });
-    }
-  });
+  parts_.acceptor.admit(
+      keys, [this, self = shared_from_this(), detail, least](Admission admission) {
+        admission_ = admission;
+        if (admission < least) {
+          abstain();
+        } else {
+          parts_.repair.replica.locks().acquire(keys_, [this, self, detail] { on_locked(detail); });
+        }
+      });
 }
 
 void LockedOperation::inspect(Detail detail) {
@@ -34,15 +36,15 @@ void LockedOperation::inspect(Detail detail) {
 }
 
 void LockedOperation::unlock() {
-  node_.replica.locks().release(keys_);
+  parts_.repair.replica.locks().release(keys_);
 }
 
 Vote LockedOperation::vote(bool is_granted, const Stamp& bound) const {
-  return node_.replica.vote(keys_, admission_, generation_, is_granted, bound);
+  return parts_.acceptor.vote(keys_, admission_, generation_, is_granted, bound);
 }
 
 Stamp LockedOperation::bound() const {
-  return node_.replica.bound(keys_, states_);
+  return parts_.acceptor.bound(keys_, states_);
 }
 
 bool LockedOperation::is_current() const {

@@ -14,17 +14,20 @@
 #include <string>
 #include <vector>
 
-#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/paxos/acceptor.h"
 
 namespace kvferry::convergence {
+
+struct PaxosParts;
+struct SharedState;
 
 class LockedOperation : public std::enable_shared_from_this<LockedOperation> {
  public:
   virtual ~LockedOperation() = default;
 
  protected:
-  /// A shared_ptr must own the operation before start(). `node` must be valid whenever it runs.
-  explicit LockedOperation(Node& node);
+  /// A shared_ptr must own the operation before start(). `parts` must be valid whenever it runs.
+  explicit LockedOperation(PaxosParts& parts);
 
   /// `keys` belong to the operation. It abstains if its admission is lower than `least`.
   void start(std::span<const std::string> keys, Detail detail, Admission least);
@@ -45,7 +48,8 @@ class LockedOperation : public std::enable_shared_from_this<LockedOperation> {
   /// Whether the store is ready, and what the operation has read from it still holds.
   bool is_current() const;
 
-  Node& node_;
+  PaxosParts& parts_;
+  SharedState& node_;
   std::span<const std::string> keys_;
   std::vector<KeyState> states_;
   Detail detail_ = Detail::VersionOnly;

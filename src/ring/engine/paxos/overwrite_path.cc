@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/client_request.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -14,8 +14,8 @@ using Outcome = OperationResult::Outcome;
 
 class Overwrite final : public ClientRequest {
  public:
-  Overwrite(Node& node, Operation operation, OperationHandler done)
-      : ClientRequest(node, operation.level, std::move(done)),
+  Overwrite(PaxosParts& parts, Operation operation, OperationHandler done)
+      : ClientRequest(parts, operation.level, std::move(done)),
         request_{.key = std::move(operation.keys.front()),
                  .command = std::move(operation.command)} {}
 
@@ -34,7 +34,7 @@ class Overwrite final : public ClientRequest {
       node_.counters.direct_overwrites += is_answered() ? 1U : 0U;
       return;
     }
-    if (!is_dc_one() && node_.update_sender.is_contended(request_.key)) {
+    if (!is_dc_one() && parts_.update_sender.is_contended(request_.key)) {
       submit();
       return;
     }
@@ -77,7 +77,7 @@ class Overwrite final : public ClientRequest {
       node_.clock.observe(reply->vote.bound);
     }
     if (reply == nullptr || !reply->is_stored) {
-      node_.hint_sender.add(owner, {&request_.key, 1}, {.stamp = stamp});
+      parts_.repair.hint_sender.add(owner, {&request_.key, 1}, {.stamp = stamp});
     }
   }
 
@@ -146,7 +146,7 @@ class Overwrite final : public ClientRequest {
     // Overwrites that bypass a busy leader make it start over.
     if (best_.previous.count != 0 &&
         request_.stamp.unix_ms() - best_.previous.stamp.unix_ms() < kLedRecently.count()) {
-      node_.update_sender.note_leader_activity(*range_, request_.key);
+      parts_.update_sender.note_leader_activity(*range_, request_.key);
     }
     finish(Outcome::Done, std::move(best_.reply));
   }
@@ -154,7 +154,7 @@ class Overwrite final : public ClientRequest {
   void fall_back(const QuorumTally& tally) {
     is_decided_ = true;
     if (tally.has_refusal()) {
-      node_.update_sender.mark_contended(request_.key);
+      parts_.update_sender.mark_contended(request_.key);
     } else if (!best_.is_stored && !best_.reply.empty()) {
       ++node_.counters.direct_overwrites;
       finish(Outcome::Done, std::move(best_.reply));  // The store's own error.
@@ -168,7 +168,7 @@ class Overwrite final : public ClientRequest {
 
   void submit() {
     ++node_.counters.leader_overwrites;
-    node_.update_sender.submit(
+    parts_.update_sender.submit(
         {.kind = Operation::Kind::Overwrite,
          .level = level_,
          .keys = {request_.key},
@@ -193,8 +193,8 @@ class Overwrite final : public ClientRequest {
 
 }  // namespace
 
-void coordinate_overwrite(Node& node, Operation operation, OperationHandler done) {
-  std::make_shared<Overwrite>(node, std::move(operation), std::move(done))->run();
+void coordinate_overwrite(PaxosParts& parts, Operation operation, OperationHandler done) {
+  std::make_shared<Overwrite>(parts, std::move(operation), std::move(done))->run();
 }
 
 }  // namespace kvferry::convergence

@@ -13,7 +13,7 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct PaxosParts;
 
 /// At DC_ONE, a refused overwrite takes a higher stamp this often before it turns to the leader.
 inline constexpr unsigned kRestampsMax = 3;
@@ -21,7 +21,7 @@ inline constexpr unsigned kRestampsMax = 3;
 inline constexpr base::Millis kLedRecently{1'000};
 
 /// `operation` must be an Overwrite with one key. `done` runs once, possibly before this returns,
-/// or never if `node` is destroyed first.
-void coordinate_overwrite(Node& node, Operation operation, OperationHandler done);
+/// or never if `parts` is destroyed first.
+void coordinate_overwrite(PaxosParts& parts, Operation operation, OperationHandler done);
 
 }  // namespace kvferry::convergence

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
 
-Poll::Poll(Node& node, const Range& range, const Demand& demand, std::vector<Patience> patience,
-           StepDone done)
+Poll::Poll(SharedState& node, const Range& range, const Demand& demand,
+           std::vector<Patience> patience, StepDone done)
     : node_(node),
       range_(range),
       tally_(range, demand, node.settings.has(Safeguard::EqualViews)),

@@ -6,23 +6,24 @@
 #include <tuple>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 namespace {
 
 class Preparation : public std::enable_shared_from_this<Preparation> {
  public:
-  Preparation(Node& node, const Range& range, Prepare request,
+  Preparation(PaxosParts& parts, const Range& range, Prepare request,
               base::Callback<void(Prepared&&)> done)
-      : node_(node),
+      : parts_(parts),
+        node_(parts.node),
         range_(range),
         request_(std::move(request)),
         done_(std::move(done)),
         states_(range.owners.size()) {
     if (request_.wants_digests) {
       for (const Owner& owner : range.owners) {
-        incarnations_[owner.id] = node.peers.incarnation(owner.id);
+        incarnations_[owner.id] = parts.node.peers.incarnation(owner.id);
       }
     }
   }
@@ -140,22 +141,23 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
     }
     const PullOptions options{
         .cause = RepairCause::Write, .trusts_wanted = true, .replaces_equal = true};
-    node_.puller.pull(source, std::move(wanted), options,
-                      [this, keys, done = std::move(done)](PullResult&& pulled) mutable {
-                        // The source may have lost the version since it promised.
-                        bool has_all = pulled.is_settled;
-                        for (std::size_t i = 0; i < keys.size(); ++i) {
-                          KeyState& base = result_.base[keys[i]];
-                          has_all = has_all && pulled.versions[i] >= base.version;
-                          base = pulled.versions[i] == base.version
-                                     ? base
-                                     : KeyState{.version = pulled.versions[i]};
-                        }
-                        done(has_all || !node_.settings.has(Safeguard::VersionCheckAfterPull));
-                      });
+    parts_.repair.puller.pull(
+        source, std::move(wanted), options,
+        [this, keys, done = std::move(done)](PullResult&& pulled) mutable {
+          // The source may have lost the version since it promised.
+          bool has_all = pulled.is_settled;
+          for (std::size_t i = 0; i < keys.size(); ++i) {
+            KeyState& base = result_.base[keys[i]];
+            has_all = has_all && pulled.versions[i] >= base.version;
+            base =
+                pulled.versions[i] == base.version ? base : KeyState{.version = pulled.versions[i]};
+          }
+          done(has_all || !node_.settings.has(Safeguard::VersionCheckAfterPull));
+        });
   }
 
-  Node& node_;
+  PaxosParts& parts_;
+  SharedState& node_;
   const Range& range_;
   Prepare request_;
   base::Callback<void(Prepared&&)> done_;
@@ -168,11 +170,11 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
 
 }  // namespace
 
-void prepare(Node& node, const Range& range, const Demand& demand,
+void prepare(PaxosParts& parts, const Range& range, const Demand& demand,
              std::vector<Poll::Patience> patience, const Prepare& request,
              base::Callback<void(Prepared&&)> done) {
-  ++node.counters.prepares;
-  std::make_shared<Preparation>(node, range, request, std::move(done))
+  ++parts.node.counters.prepares;
+  std::make_shared<Preparation>(parts, range, request, std::move(done))
       ->start(demand, std::move(patience));
 }
 

@@ -14,6 +14,8 @@
 
 namespace kvferry::convergence {
 
+struct PaxosParts;
+
 struct Prepared {
   /// The leader's state of each key, on which the batch may build; empty if the phase has failed.
   /// A digest is set where the version alone does not determine the content.
@@ -26,7 +28,7 @@ struct Prepared {
 };
 
 /// `range` stays valid until `done` has run, which may be before this returns.
-void prepare(Node& node, const Range& range, const Demand& demand,
+void prepare(PaxosParts& parts, const Range& range, const Demand& demand,
              std::vector<Poll::Patience> patience, const Prepare& request,
              base::Callback<void(Prepared&&)> done);
 

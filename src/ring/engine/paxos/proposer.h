@@ -8,7 +8,7 @@
 // leaders of one key are safe, only slower.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: PaxosParts owns it.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +22,9 @@
 #include "ring/engine/state/quorum_tally.h"
 
 namespace kvferry::convergence {
+
+struct PaxosParts;
+struct SharedState;
 
 /// A ballot is used for this long. It must be less than kPromiseAgeMax.
 inline constexpr base::Millis kBallotAgeMax{5'000};
@@ -39,7 +42,7 @@ class Batch;
 
 class Proposer {
  public:
-  explicit Proposer(Node& node) : node_(node) {}
+  explicit Proposer(PaxosParts& parts);
 
   /// Queues an update, whose keys must not be empty. `respond` runs once, possibly before this
   /// returns. It receives null if this node does not own the keys or its store is not ready.
@@ -48,7 +51,8 @@ class Proposer {
   bool is_idle() const noexcept { return turns_.empty(); }
 
  private:
-  Node& node_;
+  PaxosParts& parts_;
+  SharedState& node_;
   KeyLocks turns_;
   /// For each key, a batch that waits for its turn and can take more commands.
   std::unordered_map<std::string, std::shared_ptr<Batch>> open_;

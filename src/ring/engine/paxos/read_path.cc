@@ -4,9 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/client_request.h"
-#include "ring/engine/ranges/log_report.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -20,8 +19,8 @@ std::pair<Version, bool> rank_of(const KeyState& state) {
 
 class NearestRead final : public ClientRequest {
  public:
-  NearestRead(Node& node, Operation operation, OperationHandler done)
-      : ClientRequest(node, operation.level, std::move(done)),
+  NearestRead(PaxosParts& parts, Operation operation, OperationHandler done)
+      : ClientRequest(parts, operation.level, std::move(done)),
         request_{.keys = std::move(operation.keys), .command = std::move(operation.command)} {}
 
  private:
@@ -32,7 +31,7 @@ class NearestRead final : public ClientRequest {
     }
     // A replica that refuses writes or is copying may be far behind, so it is asked last.
     std::ranges::stable_partition(owners_, [this](NodeId id) {
-      return !node_.peers.refuses_writes(id) && !is_copying(node_, id);
+      return !node_.peers.refuses_writes(id) && !parts_.host.is_copying(id);
     });
     next_ = 0;
     is_anyone_down_ = false;
@@ -84,8 +83,8 @@ class NearestRead final : public ClientRequest {
 
 class QuorumRead final : public ClientRequest {
  public:
-  QuorumRead(Node& node, Operation operation, OperationHandler done)
-      : ClientRequest(node, operation.level, std::move(done)),
+  QuorumRead(PaxosParts& parts, Operation operation, OperationHandler done)
+      : ClientRequest(parts, operation.level, std::move(done)),
         request_{.keys = std::move(operation.keys), .command = std::move(operation.command)} {}
 
  private:
@@ -136,7 +135,7 @@ class QuorumRead final : public ClientRequest {
       }
       fail();
     }
-    if (tally.is_complete() && node_.hint_sender.repairs_reads()) {
+    if (tally.is_complete() && parts_.repair.hint_sender.repairs_reads()) {
       repair();
     }
     // A Read to a silent replica keeps this object alive until it times out.
@@ -210,7 +209,7 @@ class QuorumRead final : public ClientRequest {
 
   void adopt() {
     has_tried_adoption_ = true;
-    node_.update_sender.submit(
+    parts_.update_sender.submit(
         {.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = request_.keys}, {},
         [this, self = shared_from_this()](OperationResult&& /*result*/) {
           node_.environment.after(base::Millis(0), [self] { self->run(); });
@@ -243,7 +242,8 @@ class QuorumRead final : public ClientRequest {
       for (std::size_t key = 0; key < replies_[owner].keys.size(); ++key) {
         const Version& best = best_state(key).version;
         if (replies_[owner].keys[key].version < best && !best.is_logged()) {
-          node_.hint_sender.add_read_repair(range_->owners[owner].id, {request_.keys[key], best});
+          parts_.repair.hint_sender.add_read_repair(range_->owners[owner].id,
+                                                    {request_.keys[key], best});
         }
       }
     }
@@ -261,11 +261,11 @@ class QuorumRead final : public ClientRequest {
 
 }  // namespace
 
-void coordinate_read(Node& node, Operation operation, OperationHandler done) {
+void coordinate_read(PaxosParts& parts, Operation operation, OperationHandler done) {
   if (operation.level == ring::Consistency::DcOne) {
-    std::make_shared<NearestRead>(node, std::move(operation), std::move(done))->run();
+    std::make_shared<NearestRead>(parts, std::move(operation), std::move(done))->run();
   } else {
-    std::make_shared<QuorumRead>(node, std::move(operation), std::move(done))->run();
+    std::make_shared<QuorumRead>(parts, std::move(operation), std::move(done))->run();
   }
 }
 

@@ -10,10 +10,10 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct PaxosParts;
 
-/// `operation` must be a Read. `done` runs once, possibly before this returns, or never if `node`
+/// `operation` must be a Read. `done` runs once, possibly before this returns, or never if `parts`
 /// is destroyed first.
-void coordinate_read(Node& node, Operation operation, OperationHandler done);
+void coordinate_read(PaxosParts& parts, Operation operation, OperationHandler done);
 
 }  // namespace kvferry::convergence

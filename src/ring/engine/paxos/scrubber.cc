@@ -6,8 +6,8 @@
 #include <set>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/locked_operation.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -16,8 +16,8 @@ namespace {
 /// it. No leader can adopt the key, because its owners may not have it.
 class OutgoingAdoption final : public LockedOperation {
  public:
-  OutgoingAdoption(Node& node, std::string key, StepDone done)
-      : LockedOperation(node), key_(std::move(key)), done_(std::move(done)) {}
+  OutgoingAdoption(PaxosParts& parts, std::string key, StepDone done)
+      : LockedOperation(parts), key_(std::move(key)), done_(std::move(done)) {}
 
   void run() { start({&key_, 1}, Detail::WithExpiry, Admission::None); }
 
@@ -31,11 +31,11 @@ class OutgoingAdoption final : public LockedOperation {
       finish(StoreOutcome::Done);
     } else if (!node_.state.get().horizon.is_zero()) {
       // Every live key had a version before the horizon moved, so this one is stale.
-      node_.replica.erase(key_, {}, finish);
+      parts_.repair.replica.erase(key_, {}, finish);
     } else {
       const Version lowest{.stamp = {.origin = node_.clock.next().origin}};
-      node_.replica.write({.keys = keys_, .version = lowest, .before = states_},
-                          [finish](Written&& written) { finish(written.outcome); });
+      parts_.repair.replica.write({.keys = keys_, .version = lowest, .before = states_},
+                                  [finish](Written&& written) { finish(written.outcome); });
     }
   }
 
@@ -47,8 +47,10 @@ class OutgoingAdoption final : public LockedOperation {
 
 }  // namespace
 
-Scrubber::Scrubber(Node& node)
-    : node_(node), due_(node.environment.now() + node.settings.options.scrub_interval) {}
+Scrubber::Scrubber(PaxosParts& parts)
+    : parts_(parts),
+      node_(parts.node),
+      due_(parts.node.environment.now() + parts.node.settings.options.scrub_interval) {}
 
 void Scrubber::request() {
   is_requested_ = true;
@@ -83,12 +85,12 @@ void Scrubber::scan_next() {
     if (page.outcome != StoreOutcome::Done) {
       // A store that forbids the walk needs none to be adopted, if all its keys have a version.
       end(is_valid() && !node_.state.figures().scan_refusal.empty() &&
-          !node_.state.get().has_adopted && !node_.recovery.may_have_unversioned_keys());
+          !node_.state.get().has_adopted && !parts_.repair.recovery.may_have_unversioned_keys());
       return;
     }
     page_ = std::move(page.keys);
     std::erase_if(page_, [this](const std::string& key) {
-      const bool is_held = node_.replica.owns(key) ||
+      const bool is_held = parts_.repair.replica.owns(key) ||
                            node_.state.get().outgoing.contains(node_.layout().place_of(key));
       return !is_held || !node_.is_versioned(key);
     });
@@ -137,9 +139,9 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
   });
   std::map<NodeId, std::pair<Inspect, std::vector<KeyState>>> questions;
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (!node_.replica.owns(keys[i])) {
+    if (!parts_.repair.replica.owns(keys[i])) {
       if (own[i].version.is_zero()) {
-        std::make_shared<OutgoingAdoption>(node_, keys[i], compared->branch())->run();
+        std::make_shared<OutgoingAdoption>(parts_, keys[i], compared->branch())->run();
       }
       continue;
     }
@@ -188,7 +190,7 @@ bool Scrubber::differs(const KeyState& own, const KeyState& theirs) const {
 }
 
 void Scrubber::reconcile(const std::string& key, StepDone done) {
-  node_.update_sender.submit(
+  parts_.update_sender.submit(
       {.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = {key}}, {},
       [done = std::move(done)](OperationResult&& result) mutable {
         done(result.outcome == OperationResult::Outcome::Done);

@@ -5,7 +5,7 @@
 // version. The first scrub thereby adopts the data that was written before convergence was on.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: PaxosParts owns it.
 #pragma once
 
 #include <cstddef>
@@ -20,13 +20,16 @@
 
 namespace kvferry::convergence {
 
+struct PaxosParts;
+struct SharedState;
+
 inline constexpr std::size_t kKeysPerScrubStep = 64;
 /// What one key counts toward `repair_rate`, since a scrub costs the stores far more than it sends.
 inline constexpr std::size_t kScrubBytesPerKey = 1024;
 
 class Scrubber {
  public:
-  explicit Scrubber(Node& node);
+  explicit Scrubber(PaxosParts& parts);
 
   /// Starts a scrub if one is due and the replica has recovered. The Node calls it whenever it
   /// wakes.
@@ -51,7 +54,8 @@ class Scrubber {
   void adopt(const std::string& key, StepDone done);
   void end(bool is_done);
 
-  Node& node_;
+  PaxosParts& parts_;
+  SharedState& node_;
   base::SteadyTime due_;
   RetryTimer retry_;
   Progress progress_;

@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/client_request.h"
+#include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -83,7 +83,7 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
       const NodeState& state = status == nullptr ? node_.state.get() : status->state;
       return std::pair(!state.complete.contains(place),
                        status == nullptr
-                           ? node_.membership.avoids_leading() || node_.replica.is_full()
+                           ? node_.membership.avoids_leading() || node_.state.is_full()
                            : status->is_stopping || status->is_full);
     };
     std::vector<NodeId> candidates;
@@ -160,7 +160,7 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
   }
 
   UpdateSender& home_;
-  Node& node_;
+  SharedState& node_;
   Submit request_;
   std::vector<OperationHandler> handlers_;
   base::SteadyTime began_;
@@ -169,6 +169,8 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
   unsigned retries_ = 0;
   bool is_started_ = false;
 };
+
+UpdateSender::UpdateSender(PaxosParts& parts) : parts_(parts), node_(parts.node) {}
 
 void UpdateSender::submit(Operation operation, const Stamp& abandoned, OperationHandler done) {
   const auto open = open_.find(operation.keys.front());
@@ -195,7 +197,7 @@ std::optional<std::uint32_t> UpdateSender::ordering_datacenter(const Range& rang
   const ring::BucketType* const bucket = node_.buckets.find(plain_key_of(key));
   const std::string& name = bucket != nullptr && !bucket->ordering_datacenter.empty()
                                 ? bucket->ordering_datacenter
-                                : node_.failover.ordering().datacenter;
+                                : parts_.host.ordering_datacenter();
   const auto datacenters = node_.layout().datacenters();
   if (name == ring::kLocalOrdering || (name.empty() && datacenters.size() == 1)) {
     return range.local_datacenter();

@@ -7,7 +7,7 @@
 // received is never sent again.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: PaxosParts owns it.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,8 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct PaxosParts;
+struct SharedState;
 
 /// A batch takes no more commands once it has reached either limit.
 inline constexpr std::size_t kBatchCommandsMax = 256;
@@ -35,7 +36,7 @@ inline constexpr ring::Consistency kReconcileLevel = ring::Consistency::DcEachSa
 
 class UpdateSender {
  public:
-  explicit UpdateSender(Node& node) : node_(node) {}
+  explicit UpdateSender(PaxosParts& parts);
 
   /// An update without a command makes the replicas' content equal. `abandoned` is the stamp under
   /// which an overwrite has already reached some replicas.
@@ -56,7 +57,8 @@ class UpdateSender {
  private:
   class Submission;
 
-  Node& node_;
+  PaxosParts& parts_;
+  SharedState& node_;
   KeyLocks turns_;
   /// For each key, the last submission in its queue, as long as that can take more commands.
   std::unordered_map<std::string, std::shared_ptr<Submission>> open_;

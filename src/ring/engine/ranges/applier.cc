@@ -3,17 +3,18 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/follower.h"
+#include "ring/engine/ranges/range_parts.h"
 
 namespace kvferry::convergence {
 
-Applier::Applier(Node& node, const Stamp& ballot, std::uint64_t slot,
+Applier::Applier(RangeParts& parts, const Stamp& ballot, std::uint64_t slot,
                  std::function<void()> on_fetched)
-    : node_(node),
+    : parts_(parts),
+      node_(parts.node),
       ballot_(ballot),
       slot_(slot),
-      generation_(node.state.generation()),
+      generation_(parts.node.state.generation()),
       on_fetched_(std::move(on_fetched)) {}
 
 void Applier::forget_fetched() {
@@ -152,7 +153,7 @@ void Applier::on_fetch_reply(const Fetch& request, FetchReply* reply, log::Seque
     if (fetched.outcome == Fetched::Outcome::Found) {
       fetched_[request.wanted[i].key] = {std::move(fetched.item), covers};
     } else if (fetched.outcome == Fetched::Outcome::TooLarge) {
-      node_.puller.note_unrepairable({request.wanted[i].key, fetched.item.version}, true);
+      parts_.repair.puller.note_unrepairable({request.wanted[i].key, fetched.item.version}, true);
     }
     has_failed =
         fetched.outcome != Fetched::Outcome::Found && fetched.outcome != Fetched::Outcome::Deferred;
@@ -172,7 +173,7 @@ void Applier::install(const LogApplied& /*marked*/) {
   });
   for (const auto& [local, item] : installs_) {
     ++node_.counters.repaired_keys.at(static_cast<std::size_t>(RepairCause::Write));
-    node_.replica.install(
+    parts_.repair.replica.install(
         local.key, local.version, item,
         [step = join->branch()](StoreOutcome outcome) { step(outcome == StoreOutcome::Done); });
   }
@@ -205,7 +206,7 @@ void Applier::store(bool is_exact, Next next) {
                       if (applied.outcome == StoreOutcome::Done) {
                         note_versions(applied);
                       } else if (applied.outcome == StoreOutcome::Rejected) {
-                        node_.replica.note_full();
+                        node_.state.note_full();
                       }
                       const bool is_done = applied.outcome == StoreOutcome::Done &&
                                            node_.state.is_current(generation_);
@@ -223,7 +224,7 @@ void Applier::note_versions(const LogApplied& applied) {
       if (key.is_written) {
         const bool had_record = index < applied.had_record.size() && applied.had_record[index];
         ++index;
-        node_.replica.note_logged(
+        parts_.repair.replica.note_logged(
             key.name, had_record ? std::max(key.version, kSomeVersion) : Version{}, version);
       }
     }
@@ -247,8 +248,8 @@ void Applier::repair(const Damage& damage) {
     const auto join =
         Join::start([self = share()](bool /*is_done*/) { self->finish(Outcome::Done); });
     for (const auto& [key, version] : damage.keys) {
-      node_.replica.install(key, version, {.version = version},
-                            [step = join->branch()](StoreOutcome) { step(true); });
+      parts_.repair.replica.install(key, version, {.version = version},
+                                    [step = join->branch()](StoreOutcome) { step(true); });
     }
     join->close();
     return;

@@ -23,7 +23,8 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 /// A current replica that needs more fetches in a row than this starts to copy.
 inline constexpr unsigned kFetchesWhileCurrentMax = 4;
@@ -31,7 +32,8 @@ inline constexpr unsigned kFetchesWhileCurrentMax = 4;
 class Applier {
  public:
   /// `on_fetched` runs when entries that were put off may succeed.
-  Applier(Node& node, const Stamp& ballot, std::uint64_t slot, std::function<void()> on_fetched);
+  Applier(RangeParts& parts, const Stamp& ballot, std::uint64_t slot,
+          std::function<void()> on_fetched);
 
   /// Sets the outcome of `work`, which has no jobs, and calls `done` after this has returned. The
   /// outcome means nothing if the store has closed. The caller is inside the turnstile.
@@ -67,7 +69,8 @@ class Applier {
   void on_rejected();
   void finish(Outcome outcome);
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   Stamp ballot_;
   std::uint64_t slot_;
   std::uint64_t generation_;

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
 
@@ -40,8 +40,8 @@ struct Barrier {
 
 }  // namespace
 
-void find_unordered_writes(Node& node, std::vector<std::string> keys, ring::Consistency level,
-                           DatacenterSet datacenters,
+void find_unordered_writes(SharedState& node, std::vector<std::string> keys,
+                           ring::Consistency level, DatacenterSet datacenters,
                            base::Callback<void(std::optional<std::vector<Record>>&&)> done) {
   const Range& range = node.layout().range_of(keys.front());
   const Demand demand{.datacenters = datacenters};

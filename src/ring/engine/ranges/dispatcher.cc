@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/paxos/overwrite_path.h"
 #include "ring/engine/paxos/read_path.h"
 #include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
@@ -33,22 +33,25 @@ void run_in_turn(KeyLocks& turns, const std::string& scope, Operation operation,
 
 }  // namespace
 
-Route::Route(Node& node, const LogRange& range, const Stamp& ballot_in)
+Route::Route(RangeParts& parts, const LogRange& range, const Stamp& ballot_in)
     : ballot(ballot_in),
-      submitter(range.group, node.logs.tuning(), *this,
-                {node.self(), node.environment.random() / 2}),
-      node_(node) {}
+      submitter(range.group, parts.logs.tuning(), *this,
+                {parts.node.self(), parts.node.environment.random() / 2}),
+      parts_(parts),
+      node_(parts.node) {}
 
 void Route::send(NodeId to, const log::Message& message) {
   if (!ballot.is_zero()) {
-    node_.transport.send(ballot, to, message);
+    parts_.transport.send(ballot, to, message);
   }
 }
+
+Dispatcher::Dispatcher(RangeParts& parts) : parts_(parts), node_(parts.node), waits_(parts) {}
 
 bool Dispatcher::is_unlogged(const ring::BucketType& bucket) const {
   const auto datacenters = node_.layout().datacenters();
   const std::string& name = bucket.ordering_datacenter;
-  return !name.empty() && name != datacenters[node_.logs.layout()->datacenter].name &&
+  return !name.empty() && name != datacenters[parts_.logs.layout()->datacenter].name &&
          !(name == ring::kLocalOrdering && datacenters.size() == 1);
 }
 
@@ -58,8 +61,8 @@ void Dispatcher::execute(Operation operation, OperationHandler done) {
     return bucket != nullptr && is_unlogged(*bucket);
   };
 
-  if (!node_.logs.is_on() ||
-      !needs_log(operation.kind, operation.level, node_.logs.layout()->is_local) ||
+  if (!parts_.logs.is_on() ||
+      !needs_log(operation.kind, operation.level, parts_.logs.layout()->is_local) ||
       std::ranges::any_of(operation.keys, is_elsewhere)) {
     run_protocol_1(std::move(operation), std::move(done));
     return;
@@ -83,7 +86,7 @@ void Dispatcher::submit(RequestBatch batch, BatchHandler done) {
   if (batch.is_compound && decode_attempt(batch.requests, request, attempt)) {
     waits_.start(attempt.ticket, std::move(batch), std::move(done));
   } else {
-    start_batch(node_, std::move(batch), std::move(done));
+    start_batch(parts_, std::move(batch), std::move(done));
   }
 }
 
@@ -96,15 +99,15 @@ void Dispatcher::execute_unordered(const std::string& scope, Operation operation
 }
 
 void Dispatcher::run_protocol_1(Operation operation, OperationHandler done) {
-  done = node_.protocol.await(std::move(done));
+  done = parts_.protocol.await(std::move(done));
   if (node_.state.get().phase < Phase::Switched) {
     done({.outcome = OperationResult::Outcome::NotExecuted});
   } else if (operation.kind == Operation::Kind::Read) {
-    coordinate_read(node_, std::move(operation), std::move(done));
+    coordinate_read(parts_.paxos, std::move(operation), std::move(done));
   } else if (operation.kind == Operation::Kind::Overwrite) {
-    coordinate_overwrite(node_, std::move(operation), std::move(done));
+    coordinate_overwrite(parts_.paxos, std::move(operation), std::move(done));
   } else {
-    node_.update_sender.submit(std::move(operation), {}, std::move(done));
+    parts_.paxos.update_sender.submit(std::move(operation), {}, std::move(done));
   }
 }
 
@@ -117,7 +120,7 @@ bool Dispatcher::has_majority(std::span<const NodeId> voters) const {
 Stamp Dispatcher::latest_ballot(const LogRange& range) const {
   Stamp latest;
   for (const Owner& owner : range.range->owners) {
-    if (const RangeStatus* const status = node_.logs.status_of(owner.id, range)) {
+    if (const RangeStatus* const status = parts_.logs.status_of(owner.id, range)) {
       latest = std::max(latest, status->charter.ballot);
     }
   }
@@ -127,7 +130,7 @@ Stamp Dispatcher::latest_ballot(const LogRange& range) const {
 Route& Dispatcher::route_of(const LogRange& range) {
   std::unique_ptr<Route>& route = routes_[range.shape];
   if (route == nullptr) {
-    route = std::make_unique<Route>(node_, range, latest_ballot(range));
+    route = std::make_unique<Route>(parts_, range, latest_ballot(range));
     by_ballot_.emplace(route->ballot, route.get());
   }
   return *route;
@@ -136,13 +139,13 @@ Route& Dispatcher::route_of(const LogRange& range) {
 void Dispatcher::touch(Route& route) {
   if (!std::exchange(route.is_touched, true)) {
     touched_.push_back(&route);
-    node_.transport.wake();
+    parts_.transport.wake();
   }
 }
 
 void Dispatcher::pump() {
   for (Route* const route : touched_) {
-    const RangeReplica* const replica = node_.logs.find(route->ballot);
+    const RangeReplica* const replica = parts_.logs.find(route->ballot);
     if (replica != nullptr && replica->log().is_leader()) {
       route->submitter.on_news(replica->log().news(), node_.environment.now());
     }
@@ -181,8 +184,8 @@ void Dispatcher::review(Route& route) {
 void Dispatcher::step() {
   const bool is_new_epoch = std::exchange(epoch_, node_.state.epoch()) != epoch_;
   for (auto& [shape, route] : routes_) {
-    const LogRange* const range = node_.logs.layout()->find(shape);
-    if (range == nullptr || is_new_epoch || !node_.logs.is_on() ||
+    const LogRange* const range = parts_.logs.layout()->find(shape);
+    if (range == nullptr || is_new_epoch || !parts_.logs.is_on() ||
         latest_ballot(*range) > route->ballot) {
       retired_.emplace_back(std::move(route))->retired_at = node_.environment.now();
     }

@@ -1,7 +1,7 @@
 // Dispatcher: the coordinator's side of all requests. It decides whether a log serves them, and
 // keeps one Submitter for each log that this node's clients use.
 //
-// Lifetime: The Node owns it.
+// Lifetime: RangeParts owns it.
 // Threads:  one.
 #pragma once
 
@@ -20,12 +20,13 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 /// The way to one log. While a range has none, its requests wait in a route with the zero ballot.
 class Route final : private log::Outbox {
  public:
-  Route(Node& node, const LogRange& range, const Stamp& ballot_in);
+  Route(RangeParts& parts, const LogRange& range, const Stamp& ballot_in);
   virtual ~Route() = default;
 
   const Stamp ballot;
@@ -36,12 +37,13 @@ class Route final : private log::Outbox {
  private:
   void send(NodeId to, const log::Message& message) override;
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
 };
 
 class Dispatcher {
  public:
-  explicit Dispatcher(Node& node) : node_(node), waits_(node) {}
+  explicit Dispatcher(RangeParts& parts);
 
   /// Both are as in Engine, but count nothing.
   void execute(Operation operation, OperationHandler done);
@@ -74,7 +76,8 @@ class Dispatcher {
   Stamp latest_ballot(const LogRange& range) const;
   void review(Route& route);
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   std::map<std::uint64_t, std::unique_ptr<Route>> routes_;  // By shape.
   std::vector<std::unique_ptr<Route>> retired_;
   std::multimap<Stamp, Route*> by_ballot_;

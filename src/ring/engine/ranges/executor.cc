@@ -3,15 +3,16 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 
 namespace kvferry::convergence {
 
-Executor::Executor(Node& node, const Stamp& ballot, std::uint64_t slot, Waitlist& waitlist)
-    : node_(node),
+Executor::Executor(RangeParts& parts, const Stamp& ballot, std::uint64_t slot, Waitlist& waitlist)
+    : parts_(parts),
+      node_(parts.node),
       ballot_(ballot),
       slot_(slot),
-      generation_(node.state.generation()),
+      generation_(parts.node.state.generation()),
       waitlist_(waitlist) {}
 
 void Executor::run(log::Work& work, bool is_forced, base::Callback<void()> done) {
@@ -164,7 +165,7 @@ void Executor::on_executed(LogExecuted executed) {
   const auto note = [this](const Version& version) {
     for (const EffectKey& key : effect_.keys) {
       if (key.is_written) {
-        node_.replica.note_logged(key.name, key.version, version);
+        parts_.repair.replica.note_logged(key.name, key.version, version);
         waitlist_.on_written(key.name);
       }
     }
@@ -180,7 +181,7 @@ void Executor::on_executed(LogExecuted executed) {
     }
   }
   if (executed.is_full) {
-    node_.replica.note_full();
+    node_.state.note_full();
   }
   flattened_.clear();
   work_->outcome = is_done ? log::Work::Outcome::Done : log::Work::Outcome::Rejected;

@@ -18,7 +18,8 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 /// A watched key that expires within this time counts as changed, because it may be gone when the
 /// transaction runs.
@@ -26,7 +27,7 @@ inline constexpr base::Millis kWatchExpiryMargin{5};
 
 class Executor {
  public:
-  Executor(Node& node, const Stamp& ballot, std::uint64_t slot, Waitlist& waitlist);
+  Executor(RangeParts& parts, const Stamp& ballot, std::uint64_t slot, Waitlist& waitlist);
 
   /// Fills in the entries and the outcome of `work`, and calls `done` after this has returned. The
   /// outcome means nothing if the store has closed.
@@ -42,7 +43,8 @@ class Executor {
   void execute(base::Callback<void()> done);
   void on_executed(LogExecuted executed);
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   Stamp ballot_;
   std::uint64_t slot_;
   std::uint64_t generation_;

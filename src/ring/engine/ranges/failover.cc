@@ -6,8 +6,8 @@
 #include <ranges>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/ranges/log_report.h"
+#include "ring/engine/ranges/range_parts.h"
 
 namespace kvferry::convergence {
 
@@ -32,12 +32,13 @@ bool has_abandoned_logs(const Ordering& stored, const Ordering& next, const std:
 
 }  // namespace
 
-Failover::Failover(Node& node, std::uint64_t other_rules_hash)
-    : node_(node),
+Failover::Failover(RangeParts& parts, std::uint64_t other_rules_hash)
+    : parts_(parts),
+      node_(parts.node),
       other_rules_hash_(
-          names_datacenter(node.settings.options.ordering_datacenter) ? other_rules_hash : 0),
-      ordering_{.datacenter = node.settings.options.ordering_datacenter},
-      adopted_at_(node.environment.now()) {}
+          names_datacenter(parts.node.settings.options.ordering_datacenter) ? other_rules_hash : 0),
+      ordering_{.datacenter = parts.node.settings.options.ordering_datacenter},
+      adopted_at_(parts.node.environment.now()) {}
 
 bool Failover::has_ordering(NodeId id) const {
   const Status* const status = node_.peers.status(id);
@@ -136,7 +137,7 @@ OrderingStatus Failover::status() const {
   return {.ordering = ordering_,
           .other_rules_hash = other_rules_hash_,
           .overrides_file = overrides_file(),
-          .is_confirmed = node_.fence.is_confirmed(),
+          .is_confirmed = parts_.fence.is_confirmed(),
           .awaits_unordered = awaits_unordered_};
 }
 
@@ -188,7 +189,7 @@ void Failover::step() {
   if (follows_file_ && !node_.peers.is_settling()) {
     follow_file();
   }
-  if (ordering_.stage != Ordering::Stage::Complete && node_.logs.is_on()) {
+  if (ordering_.stage != Ordering::Stage::Complete && parts_.logs.is_on()) {
     advance();
   }
   if (std::exchange(awaits_unordered_, awaits_unordered()) != awaits_unordered_) {
@@ -200,7 +201,7 @@ void Failover::step() {
 void Failover::follow_file() {
   base::Result<Ordering> next = plan(node_.settings.options.ordering_datacenter);
   if (next &&
-      (next->abandoned.empty() || node_.environment.now() - adopted_at_ >= node_.fence.period())) {
+      (next->abandoned.empty() || node_.environment.now() - adopted_at_ >= parts_.fence.period())) {
     adopt(std::move(*next));
   }
 }
@@ -210,7 +211,7 @@ void Failover::advance() {
     known_since_ = node_.environment.now();
   }
   Ordering next = ordering_;
-  if (next.stage == Ordering::Stage::Moving && has_all_leaders(node_)) {
+  if (next.stage == Ordering::Stage::Moving && has_all_leaders(parts_)) {
     next.stage = Ordering::Stage::Moved;
   }
   if (next.stage == Ordering::Stage::Moved &&
@@ -225,7 +226,7 @@ bool Failover::allows_founding() const {
     return true;
   }
   // One more interval covers clocks that run at different rates.
-  const base::Millis delay = node_.fence.period() + node_.settings.status_interval;
+  const base::Millis delay = parts_.fence.period() + node_.settings.status_interval;
   return known_since_ &&
          (ordering_.abandoned.empty() || node_.environment.now() - *known_since_ >= delay);
 }
@@ -235,7 +236,7 @@ bool Failover::awaits_unordered() const {
   const Settings& settings = node_.settings;
   const auto is_awaited = [&](NodeId id) {
     return node_.peers.at(id).is_local && node_.peers.is_up(id) &&
-           node_.anti_entropy.synced_at(id) < adopted_at_ + settings.local_timeout;
+           parts_.repair.anti_entropy.synced_at(id) < adopted_at_ + settings.local_timeout;
   };
   return ordering_.generation != 0 && node_.state.get().horizon < ordering_.stamp &&
          ordering_.datacenter == node_.roster.own().entry.datacenter &&

@@ -4,7 +4,7 @@
 // old ones (founder.h). A datacenter that cannot be reached is abandoned instead: OrderingFence
 // keeps it from serving, and its nodes discard their logs when they learn of the failover.
 //
-// Lifetime: The Node owns it.
+// Lifetime: RangeParts owns it.
 // Threads:  one.
 #pragma once
 
@@ -20,12 +20,13 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 class Failover {
  public:
   /// `other_rules_hash` is as in OrderingStatus.
-  Failover(Node& node, std::uint64_t other_rules_hash);
+  Failover(RangeParts& parts, std::uint64_t other_rules_hash);
 
   const Ordering& ordering() const noexcept { return ordering_; }
   /// Runs the operator's command. The error explains a refusal.
@@ -61,7 +62,8 @@ class Failover {
   void advance();
   bool awaits_unordered() const;
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   const std::uint64_t other_rules_hash_;
   Ordering ordering_;
   base::SteadyTime adopted_at_;

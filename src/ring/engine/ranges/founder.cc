@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/ranges/tenures.h"
 #include "ring/engine/repair/round.h"
 
@@ -20,11 +20,12 @@ bool holds(const Status& status, const PlaceSet& places) {
 
 }  // namespace
 
-Founder::Founder(Node& node, std::shared_ptr<const LogLayout> layout, const LogRange& range)
-    : node_(node),
+Founder::Founder(RangeParts& parts, std::shared_ptr<const LogLayout> layout, const LogRange& range)
+    : parts_(parts),
+      node_(parts.node),
       layout_(std::move(layout)),
       range_(range),
-      generation_(node.state.generation()) {}
+      generation_(parts.node.state.generation()) {}
 
 void Founder::force() {
   is_forced_ = true;
@@ -39,7 +40,7 @@ void Founder::cancel() {
 }
 
 bool Founder::is_valid() const {
-  return !is_cancelled_ && node_.state.is_current(generation_) && node_.logs.layout() == layout_;
+  return !is_cancelled_ && node_.state.is_current(generation_) && parts_.logs.layout() == layout_;
 }
 
 std::optional<base::Millis> Founder::patience() const {
@@ -50,7 +51,7 @@ std::optional<base::Millis> Founder::patience() const {
   bool is_earlier = true;
   for (const Owner& owner : range_.seats) {
     is_earlier = is_earlier && owner.id != node_.self();
-    const RangeStatus* const status = node_.logs.status_of(owner.id, range_);
+    const RangeStatus* const status = parts_.logs.status_of(owner.id, range_);
     if (status == nullptr || !node_.peers.is_responsive(owner.id)) {
       continue;
     }
@@ -87,8 +88,8 @@ void Founder::step() {
   }
   const base::SteadyTime now = node_.environment.now();
   if (!node_.state.get().complete.contains(range_.range->places) ||
-      !node_.protocol.has_ring_switched() || node_.fence.is_fenced() ||
-      !node_.failover.allows_founding()) {
+      !parts_.protocol.has_ring_switched() || parts_.fence.is_fenced() ||
+      !parts_.failover.allows_founding()) {
     return;
   }
   if (!needed_since_) {
@@ -114,7 +115,7 @@ std::vector<NodeId> Founder::find_holders() const {
 }
 
 void Founder::complete(Census& census) const {
-  const Ordering& ordering = node_.failover.ordering();
+  const Ordering& ordering = parts_.failover.ordering();
   const bool is_moving = ordering.stage == Ordering::Stage::Moving;
   for (const NodeId id : node_.roster.others()) {
     const Status* const status = node_.peers.in_step(id);
@@ -237,7 +238,7 @@ void Founder::copy_from(std::size_t index) {
   }
   const FoundingPlan::Source& source = plan_.sources[index];
   copy_ = std::make_shared<LogCopy>(LogCopy{.ballot = ballot_, .is_exact = source.is_exact});
-  run_log_copy(node_, source.node, source.places, copy_,
+  run_log_copy(parts_.repair, source.node, source.places, copy_,
                [this, self = shared_from_this(), index](bool is_done) {
                  if (is_done || is_forced_) {
                    copy_from(index + 1);
@@ -259,11 +260,11 @@ void Founder::on_checked(const Census& census) {
 }
 
 void Founder::finish() {
-  node_.logs.found(range_, {.ballot = std::exchange(ballot_, {}),
-                            .shape = range_.shape,
-                            .voters = range_.voters,
-                            .heirs = std::move(plan_.heirs),
-                            .is_merged = plan_.is_merged});
+  parts_.logs.found(range_, {.ballot = std::exchange(ballot_, {}),
+                             .shape = range_.shape,
+                             .voters = range_.voters,
+                             .heirs = std::move(plan_.heirs),
+                             .is_merged = plan_.is_merged});
   obstacle_.clear();
   has_awaited_election_ = false;
   is_forced_ = false;

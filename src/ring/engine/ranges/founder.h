@@ -21,10 +21,13 @@
 
 namespace kvferry::convergence {
 
+struct RangeParts;
+struct SharedState;
+
 class Founder : public std::enable_shared_from_this<Founder> {
  public:
   /// `range` is part of `layout`.
-  Founder(Node& node, std::shared_ptr<const LogLayout> layout, const LogRange& range);
+  Founder(RangeParts& parts, std::shared_ptr<const LogLayout> layout, const LogRange& range);
 
   /// Starts an attempt if one is needed, and it is this node's turn.
   void step();
@@ -55,7 +58,8 @@ class Founder : public std::enable_shared_from_this<Founder> {
   void retry_after(base::Millis delay);
   void fail();
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   std::shared_ptr<const LogLayout> layout_;
   const LogRange& range_;
   std::uint64_t generation_;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/state/validation.h"
 
 namespace kvferry::convergence {
@@ -48,6 +48,8 @@ std::optional<LogFrame> parse_log_frame(std::string_view payload) {
   }
   return LogFrame{header, std::move(*message)};
 }
+
+LogTransport::LogTransport(RangeParts& parts) : parts_(parts), node_(parts.node) {}
 
 bool LogTransport::is_prompt(NodeId id) const {
   const Peer* const peer = node_.peers.find(id);
@@ -132,7 +134,7 @@ void LogTransport::on_post(std::string_view payload) {
       node_.status_schedule.watch(header.receiver);
       node_.network.post(header.receiver, payload);
     }
-  } else if (node_.logs.is_on() && node_.roster.find(header.sender) != nullptr) {
+  } else if (parts_.logs.is_on() && node_.roster.find(header.sender) != nullptr) {
     if (header.suspects_link) {
       suspected_until_[header.sender] =
           node_.environment.now() + node_.settings.log.election_timeout;
@@ -146,12 +148,12 @@ void LogTransport::deliver(LogFrame frame) {
   const Stamp& ballot = frame.header.ballot;
   if (std::holds_alternative<log::Answer>(frame.message) ||
       std::holds_alternative<log::LeaderNews>(frame.message)) {
-    node_.dispatcher.on_message(ballot, std::move(frame.message));
+    parts_.dispatcher.on_message(ballot, std::move(frame.message));
   } else if (const auto* const turn = std::get_if<log::Turn>(&frame.message)) {
-    if (!node_.dispatcher.waits().call(turn->ticket)) {
+    if (!parts_.dispatcher.waits().call(turn->ticket)) {
       send(ballot, frame.header.sender, log::Withdrawal{turn->ticket});
     }
-  } else if (RangeReplica* const replica = node_.logs.find(ballot)) {
+  } else if (RangeReplica* const replica = parts_.logs.find(ballot)) {
     replica->on_message(frame.header.sender, std::move(frame.message));
   } else if (const auto* const submission = std::get_if<log::Submission>(&frame.message)) {
     send(ballot, submission->id.coordinator,
@@ -167,14 +169,14 @@ void LogTransport::wake() {
 
 void LogTransport::pump() {
   do {
-    node_.dispatcher.pump();
+    parts_.dispatcher.pump();
     delivering_.swap(local_);
     for (LogFrame& frame : delivering_) {
       deliver(std::move(frame));
     }
     delivering_.clear();
-    node_.logs.pump();
-    node_.dispatcher.pump();
+    parts_.logs.pump();
+    parts_.dispatcher.pump();
   } while (!local_.empty());
   is_awake_ = false;
 }
@@ -187,14 +189,14 @@ void LogTransport::step() {
 void LogTransport::review_links() {
   if (std::vector<NodeId> ids = find_unreached(); ids != unreached_) {
     unreached_ = std::move(ids);
-    node_.dispatcher.resend();
+    parts_.dispatcher.resend();
     node_.status_schedule.on_reach_changed();
   }
 }
 
 void LogTransport::keep_ticking() {
   if (!is_ticking_ &&
-      (node_.logs.is_on() || node_.status_schedule.is_sparse() || !node_.dispatcher.is_idle())) {
+      (parts_.logs.is_on() || node_.status_schedule.is_sparse() || !parts_.dispatcher.is_idle())) {
     is_ticking_ = true;
     node_.environment.after(node_.settings.log.repeat_interval, [this] { tick(); });
   }
@@ -204,8 +206,8 @@ void LogTransport::tick() {
   is_ticking_ = false;
   std::erase_if(suspected_until_,
                 [this](const auto& one) { return one.second <= node_.environment.now(); });
-  node_.logs.tick();
-  node_.dispatcher.tick();
+  parts_.logs.tick();
+  parts_.dispatcher.tick();
   // Time alone changes a link only while a reply is late. All other changes wake the node.
   if (!node_.status_schedule.is_sparse() || node_.membership.has_late_exchange()) {
     review_links();

@@ -4,7 +4,7 @@
 // If a node does not answer, its messages go through a third one, so a range keeps serving every
 // node that reaches a majority.
 //
-// Lifetime: The Node owns it.
+// Lifetime: RangeParts owns it.
 // Threads:  one.
 #pragma once
 
@@ -19,7 +19,8 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 struct LogFrame {
   LogHeader header{};
@@ -31,7 +32,7 @@ std::optional<LogFrame> parse_log_frame(std::string_view payload);
 
 class LogTransport {
  public:
-  explicit LogTransport(Node& node) : node_(node) {}
+  explicit LogTransport(RangeParts& parts);
 
   /// `to` may be this node, which receives the message later.
   void send(const Stamp& ballot, NodeId to, const log::Message& message);
@@ -56,7 +57,8 @@ class LogTransport {
   void pump();
   void tick();
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   std::vector<LogFrame> local_;
   std::vector<LogFrame> delivering_;
   std::string bytes_;

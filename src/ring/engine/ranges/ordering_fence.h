@@ -8,7 +8,7 @@
 // Without `ordering_lease`, a node extends its confirmation by itself for as long as it runs, and
 // passes it on within its datacenter. Only a datacenter that has stopped as a whole is then fenced.
 //
-// Lifetime: The Node owns it.
+// Lifetime: RangeParts owns it.
 // Threads:  one.
 #pragma once
 
@@ -20,11 +20,12 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 class OrderingFence {
  public:
-  explicit OrderingFence(Node& node) : node_(node) {}
+  explicit OrderingFence(RangeParts& parts);
 
   bool is_fenced() const { return needs_confirmation_ && !is_confirmed(); }
   bool is_confirmed() const;
@@ -40,7 +41,8 @@ class OrderingFence {
   bool has_lease() const;
   base::SteadyTime confirmation_of(const Range& range) const;
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   std::map<NodeId, base::SteadyTime> confirmations_;  // By remote peer: the end of its latest one.
   base::SteadyTime confirmed_until_{};
   bool needs_confirmation_ = false;

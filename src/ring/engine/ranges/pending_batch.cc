@@ -6,8 +6,8 @@
 #include <set>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/ranges/barrier.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
@@ -36,25 +36,26 @@ To convert(From outcome) {
 class PendingBatch final : public log::PendingSubmission,
                            public std::enable_shared_from_this<PendingBatch> {
  public:
-  PendingBatch(Node& node, RequestBatch batch, BatchHandler done)
-      : node_(node),
+  PendingBatch(RangeParts& parts, RequestBatch batch, BatchHandler done)
+      : parts_(parts),
+        node_(parts.node),
         batch_(std::move(batch)),
         done_(std::move(done)),
-        began_(node.environment.now()) {}
+        began_(parts.node.environment.now()) {}
 
   void run() {
-    layout_ = node_.logs.layout();
+    layout_ = parts_.logs.layout();
     if (node_.members.is_excluded()) {
       results_.assign(batch_.size(),
                       {Outcome::NotExecuted, "this node is not a member of its ring"});
       answer();
       return;
     }
-    if (batch_.is_compound && !node_.logs.is_on()) {
+    if (batch_.is_compound && !parts_.logs.is_on()) {
       await_logs();
       return;
     }
-    if (!node_.logs.is_on() || !has_logged_request()) {
+    if (!parts_.logs.is_on() || !has_logged_request()) {
       run_unordered();
       return;
     }
@@ -67,10 +68,10 @@ class PendingBatch final : public log::PendingSubmission,
                          range_->range->local_datacenter())
                    .datacenters};
     DatacenterSet others = demand_.datacenters | only_datacenter(range_->range->local_datacenter());
-    if (!node_.failover.may_lack_unordered_writes(*range_)) {
+    if (!parts_.failover.may_lack_unordered_writes(*range_)) {
       others &= ~only_datacenter(layout_->datacenter);
     }
-    if (does_without_log(node_.dispatcher.route_of(*range_))) {
+    if (does_without_log(parts_.dispatcher.route_of(*range_))) {
       run_unordered();
     } else if (is_hopeless(false)) {
       fail(Outcome::NotExecuted);
@@ -93,7 +94,7 @@ class PendingBatch final : public log::PendingSubmission,
     return node_.settings.log.election_timeout * kTimeoutsPerFailover;
   }
   bool is_dc_one() const { return batch_.level == ring::Consistency::DcOne; }
-  bool is_fenced() const { return !batch_.is_read() && node_.fence.is_fenced(); }
+  bool is_fenced() const { return !batch_.is_read() && parts_.fence.is_fenced(); }
 
   bool has_logged_request() const {
     using Kind = Operation::Kind;
@@ -150,9 +151,9 @@ class PendingBatch final : public log::PendingSubmission,
     }
     const std::vector<NodeId>& voters = range_->voters;
     if (voters.size() == 1 && !is_fenced() &&
-        node_.failover.ordering().stage != Ordering::Stage::Moving) {
+        parts_.failover.ordering().stage != Ordering::Stage::Moving) {
       // A sole replica that is recovering fetches each key before it uses it.
-      const RangeStatus* const status = node_.logs.status_of(voters.front(), *range_);
+      const RangeStatus* const status = parts_.logs.status_of(voters.front(), *range_);
       if (status != nullptr && !status->is_current) {
         return true;
       }
@@ -160,7 +161,7 @@ class PendingBatch final : public log::PendingSubmission,
 
     if (is_dc_one()) {
       return (is_stuck(route) && batch_.updates == 0) ||
-             (!node_.dispatcher.has_majority(voters) && !node_.peers.is_settling());
+             (!parts_.dispatcher.has_majority(voters) && !node_.peers.is_settling());
     }
     return batch_.is_read() && is_stuck(route) && lacks_writable_stores();
   }
@@ -185,7 +186,7 @@ class PendingBatch final : public log::PendingSubmission,
     const bool is_local = demand_.datacenters == only_datacenter(range_->range->local_datacenter());
     const base::Millis timeout = std::max(
         is_local ? settings.local_timeout : settings.remote_timeout, settings.retry_window);
-    const bool is_moving = node_.failover.ordering().stage == Ordering::Stage::Moving;
+    const bool is_moving = parts_.failover.ordering().stage == Ordering::Stage::Moving;
     return age() >= timeout || (!is_sent && age() > failover_time() && lacks_writable_stores()) ||
            (!is_sent && !is_moving &&
             age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
@@ -194,7 +195,7 @@ class PendingBatch final : public log::PendingSubmission,
 
   /// Returns the member that should coordinate the batch instead of this node, or 0.
   NodeId find_proxy() const {
-    if (node_.transport.is_reachable()) {
+    if (parts_.transport.is_reachable()) {
       return 0;
     }
     for (const Owner& owner : range_->range->owners) {
@@ -234,7 +235,7 @@ class PendingBatch final : public log::PendingSubmission,
     find_unordered_writes(
         node_, {keys.begin(), keys.end()}, batch_.level, datacenters,
         [this, self = shared_from_this()](std::optional<std::vector<Record>> needs) {
-          if (needs && layout_ == node_.logs.layout()) {
+          if (needs && layout_ == parts_.logs.layout()) {
             submit(std::move(*needs));
           } else {
             run_later();
@@ -262,9 +263,9 @@ class PendingBatch final : public log::PendingSubmission,
         submission.datacenters |= only_datacenter(range_->group.members[seat].datacenter);
       }
     }
-    route_ = &node_.dispatcher.route_of(*range_);
+    route_ = &parts_.dispatcher.route_of(*range_);
     route_->submitter.submit(std::move(submission), shared_from_this(), node_.environment.now());
-    node_.dispatcher.touch(*route_);
+    parts_.dispatcher.touch(*route_);
   }
 
   /// At DC_ONE an overwrite may run twice, as it may without a log.
@@ -339,7 +340,7 @@ class PendingBatch final : public log::PendingSubmission,
     std::size_t index = 0;
     LogRequest request;
     for_each_in(batch_.requests, request, [&] {
-      node_.dispatcher.execute_unordered(
+      parts_.dispatcher.execute_unordered(
           scope,
           {.kind = static_cast<Operation::Kind>(request.kind),
            .level = batch_.level,
@@ -356,7 +357,7 @@ class PendingBatch final : public log::PendingSubmission,
 
   /// The batch stops at a request whose own keys are now in several ranges.
   void split() {
-    std::map<const LogRange*, std::pair<RequestBatch, std::vector<std::size_t>>> parts;
+    std::map<const LogRange*, std::pair<RequestBatch, std::vector<std::size_t>>> pieces;
     std::size_t index = 0;
     LogRequest request;
     for_each_in(batch_.requests, request, [&] {
@@ -365,15 +366,15 @@ class PendingBatch final : public log::PendingSubmission,
         stopped_at_ = index;
         return;
       }
-      auto& [part, indexes] = parts[range];
+      auto& [part, indexes] = pieces[range];
       part.level = batch_.level;
       add_request(part, request);
       indexes.push_back(index++);
     });
     const auto join = start_parts();
-    for (auto& [range, part] : parts) {
+    for (auto& [range, part] : pieces) {
       start_batch(
-          node_, std::move(part.first),
+          parts_, std::move(part.first),
           [this, indexes = std::move(part.second), step = join->branch()](BatchResult&& result) {
             std::vector<OperationResult> results = unpack_results(result);
             for (std::size_t i = 0; i < indexes.size(); ++i) {
@@ -385,7 +386,8 @@ class PendingBatch final : public log::PendingSubmission,
     join->close();
   }
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   RequestBatch batch_;
   BatchHandler done_;
   base::SteadyTime began_;
@@ -421,26 +423,49 @@ std::vector<OperationResult> unpack_results(const BatchResult& result) {
   return results;
 }
 
-void start_batch(Node& node, RequestBatch batch, BatchHandler done) {
-  std::make_shared<PendingBatch>(node, std::move(batch), std::move(done))->run();
+void start_batch(RangeParts& parts, RequestBatch batch, BatchHandler done) {
+  std::make_shared<PendingBatch>(parts, std::move(batch), std::move(done))->run();
 }
 
-void serve_forward(Node& node, const Forward& request, Respond<ForwardReply> respond) {
-  if (!node.transport.is_reachable() && !node.roster.others().empty()) {
+void serve_forward(RangeParts& parts, const Forward& request, Respond<ForwardReply> respond) {
+  if (!parts.transport.is_reachable() && !parts.node.roster.others().empty()) {
     respond(nullptr);  // The batch must not travel in a circle.
     return;
   }
   RequestBatch batch{.level = request.level};
   LogRequest one;
   for_each_in(request.requests, one, [&] { add_request(batch, one); });
-  start_batch(node, std::move(batch), [respond = std::move(respond)](BatchResult&& result) mutable {
-    ForwardReply reply;
-    for (OperationResult& each : unpack_results(result)) {
-      reply.results.push_back(
-          {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
-    }
-    respond(&reply);
-  });
+  start_batch(parts, std::move(batch),
+              [respond = std::move(respond)](BatchResult&& result) mutable {
+                ForwardReply reply;
+                for (OperationResult& each : unpack_results(result)) {
+                  reply.results.push_back(
+                      {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
+                }
+                respond(&reply);
+              });
+}
+
+bool belongs_in_log(const RangeParts& parts, const Submit& request, const Range& range) {
+  if (!parts.logs.is_on() || request.level != ring::Consistency::DcOne || request.is_overwrite ||
+      request.commands.size() != 1 || request.home == parts.node.self()) {
+    return false;
+  }
+  const ring::BucketType* const bucket =
+      parts.node.buckets.find(plain_key_of(request.keys.front()));
+  const std::vector<NodeId>& voters = parts.logs.layout()->ranges[range.index].voters;
+  return (bucket == nullptr || !parts.dispatcher.is_unlogged(*bucket)) && voters.size() > 1 &&
+         parts.dispatcher.has_majority(voters);
+}
+
+void pass_to_log(RangeParts& parts, const Submit& request, Respond<SubmitReply> respond) {
+  const LogRequest update{.kind = LogRequest::Kind::Update,
+                          .keys = {request.keys.begin(), request.keys.end()},
+                          .command = request.commands.front()};
+  serve_forward(parts, {.level = request.level, .requests = encode(update)},
+                [respond = std::move(respond)](ForwardReply* reply) mutable {
+                  respond(reply == nullptr ? nullptr : &reply->results.front());
+                });
 }
 
 }  // namespace kvferry::convergence

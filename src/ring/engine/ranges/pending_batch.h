@@ -6,18 +6,26 @@
 
 #include <vector>
 
+#include "ring/engine/state/layout.h"
 #include "ring/engine/state/messenger.h"
+#include "ring/engine/state/operation.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
 
 void add_request(RequestBatch& batch, const LogRequest& request);
 std::vector<OperationResult> unpack_results(const BatchResult& result);
 
 /// `batch` must not be empty. `done` runs once, possibly before this returns.
-void start_batch(Node& node, RequestBatch batch, BatchHandler done);
-void serve_forward(Node& node, const Forward& request, Respond<ForwardReply> respond);
+void start_batch(RangeParts& parts, RequestBatch batch, BatchHandler done);
+void serve_forward(RangeParts& parts, const Forward& request, Respond<ForwardReply> respond);
+
+/// Whether the update has left the log only because its coordinator reaches too few voters, whereas
+/// this node reaches enough. Beside a working log it could replace an acknowledged write.
+bool belongs_in_log(const RangeParts& parts, const Submit& request, const Range& range);
+/// Serves such an update through the log.
+void pass_to_log(RangeParts& parts, const Submit& request, Respond<SubmitReply> respond);
 
 }  // namespace kvferry::convergence

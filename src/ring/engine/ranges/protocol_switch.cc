@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 
 namespace kvferry::convergence {
+
+ProtocolSwitch::ProtocolSwitch(RangeParts& parts) : parts_(parts), node_(parts.node) {}
 
 LogPhase ProtocolSwitch::phase() const {
   return node_.state.get().log.phase;
@@ -21,11 +23,12 @@ bool ProtocolSwitch::can_switch() const {
   const NodeState& state = node_.state.get();
   const auto is_compared = [this](NodeId id) {
     const Status* const status = node_.peers.status(id);
-    return node_.anti_entropy.has_compared(id) || (status != nullptr && status->records == 0);
+    return parts_.repair.anti_entropy.has_compared(id) ||
+           (status != nullptr && status->records == 0);
   };
   return state.phase == Phase::Enforced && state.has_adopted && node_.state.is_whole() &&
-         node_.records.is_valid() && !node_.replica.is_full() &&
-         node_.puller.unrepairable_count() == 0 &&
+         node_.records.is_valid() && !node_.state.is_full() &&
+         parts_.repair.puller.unrepairable_count() == 0 &&
          std::ranges::all_of(node_.layout().partners(), is_compared);
 }
 
@@ -40,11 +43,11 @@ void ProtocolSwitch::extend(NodeId receiver, Status& status) const {
   if (const Peer* const peer = node_.peers.find(receiver); peer != nullptr && peer->offers_logs) {
     status.log = {.can_switch = could_switch_,
                   .latest_unordered = node_.records.latest_unordered(),
-                  .unreached = node_.transport.unreached(),
-                  .ranges = node_.logs.statuses(),
+                  .unreached = parts_.transport.unreached(),
+                  .ranges = parts_.logs.statuses(),
                   .databases = node_.state.opening().databases,
                   .incarnations_hash = node_.peers.incarnations_hash(),
-                  .failover = node_.failover.status()};
+                  .failover = parts_.failover.status()};
   }
 }
 
@@ -73,13 +76,13 @@ void ProtocolSwitch::absorb(NodeId sender, Status& status) {
   }
   const bool has_switched = status.state.log.phase != LogPhase::Off;
   status.rules_hash ^= has_switched ? 1U : 0U;
-  if (node_.failover.tolerates(status)) {
+  if (parts_.failover.tolerates(status)) {
     status.rules_hash = node_.rules_hash;
   }
   if (has_switched && status.rules_hash == node_.rules_hash) {
     enter(std::max(phase(), LogPhase::Draining));
     if (status.log) {
-      node_.failover.absorb(status.log->failover.ordering);
+      parts_.failover.absorb(status.log->failover.ordering);
     }
   }
 }
@@ -100,7 +103,7 @@ void ProtocolSwitch::step() {
       const Status* const status = node_.peers.in_step(id);
       return status != nullptr && status->log && status->log->can_switch;
     };
-    if (could_switch_ && !node_.logs.layout()->ranges.empty() &&
+    if (could_switch_ && !parts_.logs.layout()->ranges.empty() &&
         std::ranges::all_of(node_.roster.others(), is_ready)) {
       enter(LogPhase::Draining);
     }
@@ -113,7 +116,7 @@ void ProtocolSwitch::step() {
 }
 
 OperationHandler ProtocolSwitch::await(OperationHandler done) {
-  if (node_.logs.is_on()) {
+  if (parts_.logs.is_on()) {
     return done;
   }
   ++awaited_;

@@ -4,7 +4,7 @@
 // unknown nodes. The offer of protocol 2 therefore travels as the incarnation of a node that does
 // not exist.
 //
-// Lifetime: The Node owns it.
+// Lifetime: RangeParts owns it.
 // Threads:  one.
 #pragma once
 
@@ -15,11 +15,12 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 class ProtocolSwitch {
  public:
-  explicit ProtocolSwitch(Node& node) : node_(node) {}
+  explicit ProtocolSwitch(RangeParts& parts);
 
   /// Adds the offer, and the LogStatus if the receiver understands it.
   void extend(NodeId receiver, Status& status) const;
@@ -41,7 +42,8 @@ class ProtocolSwitch {
   bool can_switch() const;
   void enter(LogPhase phase);
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   std::size_t awaited_ = 0;
   bool could_switch_ = false;
 };

@@ -4,7 +4,7 @@
 #include <limits>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/ranges/tenures.h"
 
 namespace kvferry::convergence {
@@ -12,7 +12,7 @@ namespace kvferry::convergence {
 namespace {
 
 /// Passing the other side first lets the last write of an abandoned replica end.
-void remove_slot(Node& node, std::uint64_t slot) {
+void remove_slot(SharedState& node, std::uint64_t slot) {
   node.side_lock.enter(SideLock::Side::Keys, [&node, slot] {
     node.side_lock.enter(SideLock::Side::Logs, [&node, slot] {
       node.store.apply({.slot = slot},
@@ -23,6 +23,8 @@ void remove_slot(Node& node, std::uint64_t slot) {
 }
 
 }  // namespace
+
+RangeLogs::RangeLogs(RangeParts& parts) : parts_(parts), node_(parts.node) {}
 
 const LogState& RangeLogs::state() const {
   return node_.state.get().log;
@@ -35,7 +37,7 @@ LogState& RangeLogs::edit() {
 }
 
 const std::shared_ptr<const LogLayout>& RangeLogs::layout() const {
-  const Ordering& ordering = node_.failover.ordering();
+  const Ordering& ordering = parts_.failover.ordering();
   if (layout_ == nullptr || layout_->layout != node_.roster.layout() ||
       layout_->stamp != ordering.stamp || layout_->ordering_datacenter != ordering.datacenter) {
     layout_ =
@@ -112,7 +114,7 @@ void RangeLogs::step() {
       }
       join_announced(range);
       if (layout()->is_local && !founders_.contains(range.shape)) {
-        founders_[range.shape] = std::make_shared<Founder>(node_, layout(), range);
+        founders_[range.shape] = std::make_shared<Founder>(parts_, layout(), range);
       }
       statuses.push_back(compose_status(range));
     }
@@ -142,12 +144,12 @@ void RangeLogs::check_catching_up() {
         range.range->is_own ? status_of(node_.self(), range) : nullptr;
     const RangeReplica* const replica = status == nullptr ? nullptr : find(status->charter.ballot);
     return range.range->is_own && (replica == nullptr || !replica->log().is_up_to_date()) &&
-           (node_.dispatcher.has_majority(range.voters) || node_.peers.is_settling());
+           (parts_.dispatcher.has_majority(range.voters) || node_.peers.is_settling());
   };
   if (node_.state.get().complete != node_.state.get().owned) {
     is_catching_up_ = true;
   } else if (is_catching_up_ && node_.state.is_ready() &&
-             (!is_on() || node_.replica.is_full() || !obstacle().empty() ||
+             (!is_on() || node_.state.is_full() || !obstacle().empty() ||
               std::ranges::none_of(layout()->ranges, is_behind))) {
     is_catching_up_ = false;
     node_.announce();
@@ -267,7 +269,7 @@ void RangeLogs::start_replicas() {
     if (range != nullptr && fence_at(state(), tenure.places) <= ballot) {
       slots_.insert(tenure.slot);
       const auto replica = replicas_[ballot] =
-          std::make_shared<RangeReplica>(node_, tenure, *range, tuning());
+          std::make_shared<RangeReplica>(parts_, tenure, *range, tuning());
       if (founded_.erase(ballot) != 0) {
         replica->log().campaign_now();
       }
@@ -366,7 +368,7 @@ bool RangeLogs::admits(std::string_view key, RepairCause cause, bool is_recovery
   // Without a leader, a request that needs no log cannot wait for the entry. Its next attempt gets
   // it.
   if (!is_recovery && replica->log().news().leader == 0 && !replica->takes_logged_versions() &&
-      !node_.dispatcher.has_majority(tenure->charter.voters)) {
+      !parts_.dispatcher.has_majority(tenure->charter.voters)) {
     replica->log().start_copying();
     replica->touch();
   }

@@ -1,6 +1,6 @@
 // RangeLogs: this node's replicas of the ranges' logs, from joining a log until it is fenced.
 //
-// Lifetime: The Node owns it.
+// Lifetime: RangeParts owns it.
 // Threads:  one.
 #pragma once
 
@@ -16,9 +16,12 @@
 
 namespace kvferry::convergence {
 
+struct RangeParts;
+struct SharedState;
+
 class RangeLogs {
  public:
-  explicit RangeLogs(Node& node) : node_(node) {}
+  explicit RangeLogs(RangeParts& parts);
 
   /// The logs of the present layout. The reference is valid until the members or the ordering
   /// change.
@@ -81,7 +84,8 @@ class RangeLogs {
   log::HardState hard_state_of(const Tenure& tenure) const;
   RangeStatus compose_status(const LogRange& range) const;
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   mutable std::shared_ptr<const LogLayout> layout_;
   std::shared_ptr<const LogLayout> followed_;
   std::uint64_t generation_ = 0;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/ranges/tenures.h"
 #include "ring/engine/repair/round.h"
 
@@ -11,7 +11,7 @@ namespace kvferry::convergence {
 
 namespace {
 
-bool is_past_deadline(const Node& node, const log::Submission& submission) {
+bool is_past_deadline(const SharedState& node, const log::Submission& submission) {
   if (submission.deadline_unix_ms <= 0 || submission.id.coordinator == node.self()) {
     return false;
   }
@@ -23,22 +23,23 @@ bool is_past_deadline(const Node& node, const log::Submission& submission) {
 
 }  // namespace
 
-RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& range,
+RangeReplica::RangeReplica(RangeParts& parts, const Tenure& tenure, const LogRange& range,
                            const log::Tuning& tuning)
-    : node_(node),
+    : parts_(parts),
+      node_(parts.node),
       charter_(tenure.charter),
       places_(tenure.places),
       slot_(tenure.slot),
-      generation_(node.state.generation()),
+      generation_(parts.node.state.generation()),
       log_({.group = range.group,
-            .self = range.group.find(node.self()).value_or(0),
+            .self = range.group.find(parts.node.self()).value_or(0),
             .tuning = tuning,
             .hard_state = parse_hard_state(tenure.hard_state),
-            .seed = node.environment.random()},
-           *this, *this, node.counters, node.environment.now()),
-      applier_(node, charter_.ballot, slot_,
-               [&node, ballot = charter_.ballot] {
-                 if (RangeReplica* const replica = node.logs.find(ballot)) {
+            .seed = parts.node.environment.random()},
+           *this, *this, parts.node.counters, parts.node.environment.now()),
+      applier_(parts, charter_.ballot, slot_,
+               [&parts, ballot = charter_.ballot] {
+                 if (RangeReplica* const replica = parts.logs.find(ballot)) {
                    replica->log().on_fetched();
                    replica->touch();
                  }
@@ -52,7 +53,7 @@ RangeReplica::RangeReplica(Node& node, const Tenure& tenure, const LogRange& ran
             const NodeId from = submission.id.coordinator;
             log_.on_message(from, std::move(submission), node_.environment.now());
           }),
-      executor_(node, charter_.ballot, slot_, waitlist_) {}
+      executor_(parts, charter_.ballot, slot_, waitlist_) {}
 
 bool RangeReplica::is_running() const {
   return !is_stopped_ && node_.state.is_current(generation_);
@@ -66,13 +67,13 @@ void RangeReplica::stop() {
 
 void RangeReplica::send(NodeId to, const log::Message& message) {
   if (is_running()) {
-    node_.transport.send(charter_.ballot, to, message);
+    parts_.transport.send(charter_.ballot, to, message);
   }
 }
 
 void RangeReplica::touch() {
   is_touched_ = true;
-  node_.transport.wake();
+  parts_.transport.wake();
 }
 
 void RangeReplica::on_message(NodeId from, log::Message message) {
@@ -96,7 +97,7 @@ void RangeReplica::on_message(NodeId from, log::Message message) {
 void RangeReplica::fetch_needs(NodeId from, log::Submission submission) {
   std::vector<Record> needs = std::exchange(submission.needs, {});
   const NodeId home = submission.home;
-  node_.puller.catch_up(
+  parts_.repair.puller.catch_up(
       std::move(needs), home, RepairCause::Write,
       [self = shared_from_this(), from, held = std::move(submission)](bool has_all) mutable {
         held.term = has_all ? held.term : 0;
@@ -141,14 +142,14 @@ bool RangeReplica::needs_full_stores() const {
 bool RangeReplica::may_miss_unordered_writes() const {
   return !log_.is_leader() && std::ranges::any_of(charter_.voters, [this](NodeId voter) {
     const Status* const status = node_.peers.status(voter);
-    return status != nullptr && status->log && !node_.anti_entropy.has_compared(voter) &&
+    return status != nullptr && status->log && !parts_.repair.anti_entropy.has_compared(voter) &&
            status->log->latest_unordered > node_.state.get().synced.time;
   });
 }
 
 void RangeReplica::review() {
   is_forced_ = needs_full_stores();
-  log_.set_may_lead(!node_.membership.avoids_leading() && node_.replica.is_full() == is_forced_ &&
+  log_.set_may_lead(!node_.membership.avoids_leading() && node_.state.is_full() == is_forced_ &&
                     !may_miss_unordered_writes());
   continue_copy();
   touch();
@@ -160,10 +161,11 @@ void RangeReplica::begin(log::Work& work) {
     return;
   }
   node_.side_lock.enter(SideLock::Side::Logs, [this, self = shared_from_this(), &work] {
-    if (node_.exports.empty()) {
+    if (parts_.work_observer.is_idle()) {
       store(work);
     } else {
-      node_.exports.before_work(charter_.ballot, work, [self, &work](bool) { self->store(work); });
+      parts_.work_observer.before_work(charter_.ballot, work,
+                                       [self, &work](bool) { self->store(work); });
     }
   });
 }
@@ -207,7 +209,7 @@ void RangeReplica::on_applied(log::Work& work) {
 void RangeReplica::end(const log::Work& work) {
   const bool is_inside = work.saves_hard_state;
   if (is_inside) {
-    node_.exports.after_work(charter_.ballot, work);
+    parts_.work_observer.after_work(charter_.ballot, work);
   }
   if (node_.state.is_current(generation_)) {
     log_.on_stored(node_.environment.now());
@@ -263,7 +265,7 @@ void RangeReplica::continue_copy() {
                         [this, on_round, round = copy_, source = copy_source_] {
                           round->time_max = applied_time_;
                           node_.side_lock.leave();
-                          run_log_copy(node_, source, places_, round, on_round);
+                          run_log_copy(parts_.repair, source, places_, round, on_round);
                         });
 }
 

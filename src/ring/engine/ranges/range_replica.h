@@ -18,11 +18,15 @@
 
 namespace kvferry::convergence {
 
+struct RangeParts;
+struct SharedState;
+
 class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
                            private log::Storage,
                            private log::Outbox {
  public:
-  RangeReplica(Node& node, const Tenure& tenure, const LogRange& range, const log::Tuning& tuning);
+  RangeReplica(RangeParts& parts, const Tenure& tenure, const LogRange& range,
+               const log::Tuning& tuning);
   virtual ~RangeReplica() = default;
 
   const Charter& charter() const noexcept { return charter_; }
@@ -63,7 +67,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void end(const log::Work& work);
   void continue_copy();
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   Charter charter_;
   PlaceSet places_;
   std::uint64_t slot_;

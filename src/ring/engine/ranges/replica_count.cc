@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "ring/engine/node.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/ranges/tenures.h"
 
 namespace kvferry::convergence {
@@ -20,21 +20,24 @@ constexpr base::Millis kCountGrace{50};
 
 class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
  public:
-  ReplicaCounter(Node& node, std::shared_ptr<ReplicaCount> count)
-      : node_(node), count_(std::move(count)), grace_end_(node.environment.now() + kCountGrace) {}
+  ReplicaCounter(RangeParts& parts, std::shared_ptr<ReplicaCount> count)
+      : parts_(parts),
+        node_(parts.node),
+        count_(std::move(count)),
+        grace_end_(parts.node.environment.now() + kCountGrace) {}
 
   void tick(base::Millis pause) {
     if (count_->is_over) {
       return;
     }
-    if (layout_ != node_.logs.layout()) {
-      layout_ = node_.logs.layout();
+    if (layout_ != parts_.logs.layout()) {
+      layout_ = parts_.logs.layout();
       ranges_.clear();
       for (const LogRange& range : layout_->ranges) {
         ranges_.push_back({.seats = std::vector<Seen>(range.seats.size())});
       }
     }
-    for (std::size_t range = 0; node_.logs.is_on() && range < ranges_.size(); ++range) {
+    for (std::size_t range = 0; parts_.logs.is_on() && range < ranges_.size(); ++range) {
       for (std::size_t seat = 0; seat < ranges_[range].seats.size(); ++seat) {
         survey(range, seat);
       }
@@ -135,7 +138,8 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
     }
   }
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   std::shared_ptr<ReplicaCount> count_;
   base::SteadyTime grace_end_;
   std::shared_ptr<const LogLayout> layout_;
@@ -144,8 +148,8 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
 
 }  // namespace
 
-void Engine::count_replicas(std::shared_ptr<ReplicaCount> count) {
-  std::make_shared<ReplicaCounter>(*node_, std::move(count))->tick(base::Millis(1));
+void start_count(RangeParts& parts, std::shared_ptr<ReplicaCount> count) {
+  std::make_shared<ReplicaCounter>(parts, std::move(count))->tick(base::Millis(1));
 }
 
 }  // namespace kvferry::convergence

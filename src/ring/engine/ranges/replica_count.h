@@ -10,8 +10,11 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 
 namespace kvferry::convergence {
+
+struct RangeParts;
 
 struct ReplicaCount {
   std::int64_t wanted = 0;
@@ -20,5 +23,8 @@ struct ReplicaCount {
   std::atomic<std::int64_t> found{0};
   std::atomic<bool> is_over{false};  // Setting it cancels the count.
 };
+
+/// Updates `count` until it is over.
+void start_count(RangeParts& parts, std::shared_ptr<ReplicaCount> count);
 
 }  // namespace kvferry::convergence

@@ -4,11 +4,13 @@
 #include <set>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/ranges/range_parts.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
+
+Waits::Waits(RangeParts& parts) : parts_(parts), node_(parts.node) {}
 
 void Waits::start(std::uint64_t ticket, RequestBatch batch, BatchHandler done) {
   KVF_CHECK(!waits_.contains(ticket));
@@ -34,7 +36,7 @@ void Waits::submit_attempt(std::uint64_t ticket, Wait& wait) {
   LogRequest request;
   Attempt attempt;
   decode_attempt(wait.batch.requests, request, attempt);
-  const std::vector<LogRange>& ranges = node_.logs.layout()->ranges;
+  const std::vector<LogRange>& ranges = parts_.logs.layout()->ranges;
   if (!ranges.empty()) {
     const LogRange& range = ranges[node_.layout().range_of(request.keys.front()).index];
     wait.shape = range.shape;
@@ -45,7 +47,7 @@ void Waits::submit_attempt(std::uint64_t ticket, Wait& wait) {
   const std::string command = encode(attempt);
   request.command = command;
   wait.batch.requests = encode(request);
-  start_batch(node_, wait.batch,
+  start_batch(parts_, wait.batch,
               [this, ticket](BatchResult&& result) { on_result(ticket, std::move(result)); });
 }
 
@@ -86,7 +88,7 @@ void Waits::end(std::uint64_t ticket) {
   Wait wait = std::move(waits_.extract(found).mapped());
   const auto known = leaders_.find(wait.shape);
   if (known != leaders_.end() && known->second.leader != 0) {
-    node_.transport.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
+    parts_.transport.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
   }
   wait.done({.replies = std::move(wait.miss)});
 }
@@ -94,7 +96,7 @@ void Waits::end(std::uint64_t ticket) {
 Waits::Leadership Waits::leadership_of(const LogRange& range) const {
   Leadership latest;
   for (const Owner& owner : range.range->owners) {
-    const RangeStatus* const status = node_.logs.status_of(owner.id, range);
+    const RangeStatus* const status = parts_.logs.status_of(owner.id, range);
     if (status != nullptr && status->leader != 0) {
       latest = std::max(latest, Leadership{status->charter.ballot, status->term, status->leader});
     }
@@ -105,7 +107,7 @@ Waits::Leadership Waits::leadership_of(const LogRange& range) const {
 void Waits::step() {
   std::set<std::uint64_t> changed;
   for (const auto& [shape, known] : leaders_) {
-    const LogRange* const range = node_.logs.layout()->find(shape);
+    const LogRange* const range = parts_.logs.layout()->find(shape);
     const Leadership present = range == nullptr ? Leadership{} : leadership_of(*range);
     if (range == nullptr || (present.leader != 0 && present != known)) {
       changed.insert(shape);

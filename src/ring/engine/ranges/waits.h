@@ -13,14 +13,15 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RangeParts;
+struct SharedState;
 
 /// A request that no leader can call makes an attempt at this interval.
 inline constexpr base::Millis kWaitPollInterval{200};
 
 class Waits {
  public:
-  explicit Waits(Node& node) : node_(node) {}
+  explicit Waits(RangeParts& parts);
 
   /// `batch` holds one Attempt with this ticket.
   void start(std::uint64_t ticket, RequestBatch batch, BatchHandler done);
@@ -54,7 +55,8 @@ class Waits {
   void submit_attempt(std::uint64_t ticket, Wait& wait);
   void on_result(std::uint64_t ticket, BatchResult result);
 
-  Node& node_;
+  RangeParts& parts_;
+  SharedState& node_;
   std::map<std::uint64_t, Wait> waits_;          // By ticket.
   std::map<std::uint64_t, Leadership> leaders_;  // By shape, from before the attempts.
 };

@@ -5,7 +5,7 @@
 // purged.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: RepairParts owns it.
 #pragma once
 
 #include <cstdint>
@@ -18,11 +18,12 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RepairParts;
+struct SharedState;
 
 class AntiEntropy {
  public:
-  explicit AntiEntropy(Node& node);
+  explicit AntiEntropy(RepairParts& parts);
 
   /// Starts a round if one is due. The Node calls it whenever it wakes.
   void step();
@@ -54,7 +55,8 @@ class AntiEntropy {
   void advance_synced();
   void advance_horizon();
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   base::SteadyTime started_at_;
   std::map<NodeId, Schedule> schedules_;
   std::uint64_t ring_hash_ = 0;

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/repair/repair_parts.h"
 #include "ring/engine/state/join.h"
 
 namespace kvferry::convergence {
@@ -16,11 +16,12 @@ constexpr std::size_t kWaveGrowth = 8;
 
 class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
  public:
-  FetchOperation(Node& node, Fetch request, Respond<FetchReply> respond)
-      : node_(node),
+  FetchOperation(RepairParts& parts, Fetch request, Respond<FetchReply> respond)
+      : parts_(parts),
+        node_(parts.node),
         request_(std::move(request)),
         respond_(std::move(respond)),
-        generation_(node.state.generation()) {
+        generation_(parts.node.state.generation()) {
     reply_.items.assign(request_.wanted.size(), {.outcome = Fetched::Outcome::Deferred});
   }
 
@@ -59,19 +60,17 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     if (wanted.term == 0) {
       return std::ranges::count(node_.state.get().log.fences, wanted.ballot, &Fence::ballot) != 0;
     }
-    const RangeReplica* const replica = node_.logs.find(wanted.ballot);
-    return replica != nullptr && replica->log().is_leader() &&
-           replica->log().hard_state().term == wanted.term;
+    return parts_.host.leads(wanted);
   }
 
   void take(std::size_t index, Loaded loaded) {
     const Record& wanted = request_.wanted[index];
     Fetched& fetched = reply_.items[index];
-    if (loaded.outcome == StoreOutcome::Failed || node_.replica.is_suspect(wanted.key)) {
+    if (loaded.outcome == StoreOutcome::Failed || parts_.replica.is_suspect(wanted.key)) {
       fetched.outcome = Fetched::Outcome::Unavailable;
       return;
     }
-    fetched.is_complete = node_.replica.is_complete(wanted.key);
+    fetched.is_complete = parts_.replica.is_complete(wanted.key);
     if (loaded.item.version < wanted.version) {
       fetched.outcome = Fetched::Outcome::Older;
       const Expiry expiry = loaded.outcome == StoreOutcome::Done ? loaded.item.expiry : kPersistent;
@@ -86,7 +85,8 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     }
   }
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   Fetch request_;
   FetchReply reply_;
   Respond<FetchReply> respond_;
@@ -97,8 +97,8 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
 
 }  // namespace
 
-void serve_fetch(Node& node, Fetch request, Respond<FetchReply> respond) {
-  std::make_shared<FetchOperation>(node, std::move(request), std::move(respond))
+void serve_fetch(RepairParts& parts, Fetch request, Respond<FetchReply> respond) {
+  std::make_shared<FetchOperation>(parts, std::move(request), std::move(respond))
       ->load_wave(kFirstWaveKeys);
 }
 

@@ -12,10 +12,12 @@
 
 namespace kvferry::convergence {
 
+struct RepairParts;
+
 /// A reply takes no further value once it has this many bytes.
 inline constexpr std::size_t kFetchReplyBytes = std::size_t{4} << 20;
 
-/// `respond` runs once, possibly before this returns, or never if `node` is destroyed first.
-void serve_fetch(Node& node, Fetch request, Respond<FetchReply> respond);
+/// `respond` runs once, possibly before this returns, or never if `parts` is destroyed first.
+void serve_fetch(RepairParts& parts, Fetch request, Respond<FetchReply> respond);
 
 }  // namespace kvferry::convergence

@@ -4,10 +4,11 @@
 #include <map>
 #include <utility>
 
-#include "ring/engine/member_commands.h"
-#include "ring/engine/node.h"
+#include "ring/engine/repair/repair_parts.h"
 
 namespace kvferry::convergence {
+
+Handover::Handover(RepairParts& parts) : parts_(parts), node_(parts.node) {}
 
 void Handover::step() {
   const Standing standing = node_.roster.own().entry.standing;
@@ -17,23 +18,20 @@ void Handover::step() {
     return;
   }
   if (node_.state.get().outgoing.empty() && standing == Standing::Leaving) {
-    const base::Result<void> requested =
-        request_change(node_, {.kind = members::Change::Kind::Depart,
-                               .entry = node_.roster.own().entry,
-                               .is_commanded = true});
+    const base::Result<void> requested = parts_.host.request_departure();
     obstacle_ = requested ? "" : requested.error().text();
   }
   if (node_.state.get().outgoing.empty()) {
     return;
   }
   // Only adoption finds the keys that have no record yet.
-  if (node_.state.get().has_adopted && node_.replica.take_unversioned()) {
+  if (node_.state.get().has_adopted && parts_.replica.take_unversioned()) {
     node_.state.edit().has_adopted = false;
     node_.announce();
   }
   if (node_.state.get().has_adopted && node_.state.get().phase == Phase::Enforced &&
       are_owners_ready() && retry_.is_due(node_.environment.now()) &&
-      node_.logs.release(node_.state.get().outgoing)) {
+      parts_.host.release_logs(node_.state.get().outgoing)) {
     is_running_ = true;
     generation_ = node_.state.generation();
     ring_hash_ = node_.layout().hash();
@@ -51,22 +49,13 @@ bool Handover::are_owners_ready() {
       const Status* const status = node_.peers.in_step(owner.id);
       if (owner.datacenter == range.local_datacenter() &&
           (status == nullptr || !status->state.complete.contains(range.places) ||
-           !follows_log(owner.id, range))) {
+           !parts_.host.follows_log(owner.id, range))) {
         obstacle_ = "the handover waits until " + node_.name(owner.id) + " is up and has recovered";
         return false;
       }
     }
   }
   return true;
-}
-
-bool Handover::follows_log(NodeId owner, const Range& range) const {
-  if (!node_.logs.is_on()) {
-    return true;
-  }
-  const RangeStatus* const status =
-      node_.logs.status_of(owner, node_.logs.layout()->ranges[range.index]);
-  return status != nullptr && status->is_current && status->leader != 0;
 }
 
 bool Handover::is_valid() const {
@@ -86,7 +75,7 @@ void Handover::hand_over_from(std::uint32_t first) {
     }
     const auto records = std::make_shared<std::vector<Record>>(std::move(*listed));
     std::erase_if(*records,
-                  [this](const Record& record) { return node_.replica.owns(record.key); });
+                  [this](const Record& record) { return parts_.replica.owns(record.key); });
     const auto go_on = [this, first](bool is_done) {
       if (is_done) {
         hand_over_from(first + kSegmentsPerStep);
@@ -107,7 +96,7 @@ void Handover::hand_over_from(std::uint32_t first) {
 void Handover::offer(const std::vector<Record>& records, StepDone done) {
   std::map<NodeId, std::vector<Hint>> hints;
   for (const Record& record : records) {
-    if (record.version.is_logged() && node_.logs.is_on()) {
+    if (record.version.is_logged() && parts_.host.has_logs()) {
       continue;  // The range's new log has it, unless it was rolled back.
     }
     const Range& range = node_.layout().range_of(record.key);
@@ -137,7 +126,7 @@ void Handover::erase(const std::vector<Record>& records, StepDone done) {
     done(is_done && *is_unchanged);
   });
   for (const Record& record : records) {
-    node_.replica.erase_if(
+    parts_.replica.erase_if(
         record.key,
         [this, is_unchanged, version = record.version](const KeyState& state) {
           *is_unchanged = *is_unchanged && state.version == version && is_valid();

@@ -4,7 +4,7 @@
 // this replica alone has is deleted with it.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: RepairParts owns it.
 #pragma once
 
 #include <cstdint>
@@ -19,12 +19,13 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RepairParts;
+struct SharedState;
 struct Range;
 
 class Handover {
  public:
-  explicit Handover(Node& node) : node_(node) {}
+  explicit Handover(RepairParts& parts);
 
   /// Starts a handover if one is needed and possible. The Node calls it whenever it wakes.
   void step();
@@ -34,14 +35,14 @@ class Handover {
 
  private:
   bool are_owners_ready();
-  bool follows_log(NodeId owner, const Range& range) const;
   bool is_valid() const;
   void hand_over_from(std::uint32_t first);
   void offer(const std::vector<Record>& records, StepDone done);
   void erase(const std::vector<Record>& records, StepDone done);
   void end(bool is_done);
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   RetryTimer retry_;
   std::string obstacle_;
   Progress progress_;

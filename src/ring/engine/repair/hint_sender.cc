@@ -2,11 +2,11 @@
 
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
 
-HintSender::HintSender(Node& node)
+HintSender::HintSender(SharedState& node)
     : node_(node), repairs_reads_(node.settings.options.repairs_reads) {}
 
 void HintSender::add(NodeId replica, std::span<const std::string> keys, const Version& version) {

@@ -5,22 +5,23 @@
 #include <numeric>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/repair/repair_parts.h"
 
 namespace kvferry::convergence {
 namespace {
 
 class Pull : public std::enable_shared_from_this<Pull> {
  public:
-  Pull(Node& node, NodeId source, std::vector<Record> wanted, PullOptions options,
+  Pull(RepairParts& parts, NodeId source, std::vector<Record> wanted, PullOptions options,
        base::Callback<void(PullResult&&)> done)
-      : node_(node),
+      : parts_(parts),
+        node_(parts.node),
         source_(source),
         wanted_(std::move(wanted)),
         options_(std::move(options)),
         done_(std::move(done)),
-        generation_(node.state.generation()),
-        incarnation_(node.peers.incarnation(source)),
+        generation_(parts.node.state.generation()),
+        incarnation_(parts.node.peers.incarnation(source)),
         remaining_(wanted_.size()) {
     std::iota(remaining_.begin(), remaining_.end(), 0);
     result_.versions.resize(wanted_.size());
@@ -119,13 +120,13 @@ class Pull : public std::enable_shared_from_this<Pull> {
     if (options_.has_locks) {
       inspect();
     } else {
-      node_.replica.locks().acquire(key_at(at), std::move(inspect));
+      parts_.replica.locks().acquire(key_at(at), std::move(inspect));
     }
   }
 
   void unlock(std::size_t at) {
     if (!options_.has_locks) {
-      node_.replica.locks().release(key_at(at));
+      parts_.replica.locks().release(key_at(at));
     }
   }
 
@@ -136,7 +137,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
     const bool is_from_new_store =
         options_.replaces_equal && wanted.version.is_zero() && reply_.incarnation != incarnation_;
     if (found.outcome != StoreOutcome::Done || is_from_new_store ||
-        !node_.state.is_current(generation_) || !node_.replica.owns(wanted.key) ||
+        !node_.state.is_current(generation_) || !parts_.replica.owns(wanted.key) ||
         is_obsolete(wanted.key)) {
       done(StoreOutcome::Failed);
       return;
@@ -148,7 +149,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
       if (local.is_present()) {
         warn_of_erasing("the replica is recovering, and the peer has purged these deleted keys");
       }
-      node_.replica.erase(
+      parts_.replica.erase(
           wanted.key, local.version, [this, done = std::move(done)](StoreOutcome outcome) mutable {
             result_.is_settled = result_.is_settled && outcome == StoreOutcome::Done;
             done(StoreOutcome{outcome});
@@ -175,7 +176,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
     }
     const auto absent = std::ranges::count_if(
         reply_.items, [](const Fetched& fetched) { return !fetched.item.is_present(); });
-    node_.puller.note_erasing(source_, reason, static_cast<std::size_t>(absent));
+    parts_.puller.note_erasing(source_, reason, static_cast<std::size_t>(absent));
   }
 
   bool is_obsolete(const std::string& key) const {
@@ -196,7 +197,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
            local.version.stamp <= reply_.horizon &&
            (local.is_present() || !local.version.is_zero()) &&
            options_.rights->erases.contains(node_.layout().place_of(key)) &&
-           !node_.replica.is_complete(key) && node_.settings.has(Safeguard::EraseInRecovery);
+           !parts_.replica.is_complete(key) && node_.settings.has(Safeguard::EraseInRecovery);
   }
 
   bool is_better(const std::string& key, const KeyState& local, const Fetched& fetched) const {
@@ -210,20 +211,20 @@ class Pull : public std::enable_shared_from_this<Pull> {
     if (theirs != local.version) {
       return theirs > local.version &&
              (!theirs.is_logged() ||
-              node_.logs.admits(key, options_.cause, options_.rights != nullptr));
+              parts_.host.may_install_logged(key, options_.cause, options_.rights != nullptr));
     }
     const bool has_value =
         fetched.item.is_present() ||
         (fetched.outcome == Fetched::Outcome::TooLarge && options_.cause == RepairCause::Recovery);
     const bool fills_gap =
         has_value && !local.is_present() && options_.cause != RepairCause::AntiEntropy;
-    return fills_gap || options_.replaces_equal || node_.replica.is_suspect(key);
+    return fills_gap || options_.replaces_equal || parts_.replica.is_suspect(key);
   }
 
   /// A version below the horizon may be one whose tombstone was purged, unless its source has kept
   /// up with the ring.
   bool is_trusted(const Record& wanted, const Fetched& fetched) {
-    if (node_.replica.is_above_horizon(fetched.item.version.stamp) || options_.trusts_wanted) {
+    if (parts_.replica.is_above_horizon(fetched.item.version.stamp) || options_.trusts_wanted) {
       return true;
     }
     const bool is_behind = reply_.synced < node_.state.get().horizon;
@@ -240,7 +241,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
     const Item& item = reply_.items[at].item;
     const bool is_conflict =
         !before.is_zero() && before.stamp > reply_.synced && before.stamp != item.version.stamp;
-    node_.replica.install(
+    parts_.replica.install(
         key_at(at).front(), before, item,
         [this, at, is_conflict, done = std::move(done)](StoreOutcome outcome) mutable {
           if (outcome == StoreOutcome::Done) {
@@ -256,11 +257,12 @@ class Pull : public std::enable_shared_from_this<Pull> {
 
   void give_up(std::size_t at, bool is_too_large) {
     result_.is_settled = false;
-    node_.puller.note_unrepairable({key_at(at).front(), reply_.items[at].item.version},
-                                   is_too_large);
+    parts_.puller.note_unrepairable({key_at(at).front(), reply_.items[at].item.version},
+                                    is_too_large);
   }
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   NodeId source_;
   std::vector<Record> wanted_;
   PullOptions options_;
@@ -276,9 +278,13 @@ class Pull : public std::enable_shared_from_this<Pull> {
 
 class CatchUp : public std::enable_shared_from_this<CatchUp> {
  public:
-  CatchUp(Node& node, NodeId first_source, RepairCause cause, StepDone done)
-      : node_(node), cause_(cause), done_(std::move(done)), sources_{first_source} {
-    for (const NodeId partner : node.layout().partners()) {
+  CatchUp(RepairParts& parts, NodeId first_source, RepairCause cause, StepDone done)
+      : parts_(parts),
+        node_(parts.node),
+        cause_(cause),
+        done_(std::move(done)),
+        sources_{first_source} {
+    for (const NodeId partner : parts.node.layout().partners()) {
       if (partner != first_source) {
         sources_.push_back(partner);
       }
@@ -293,8 +299,8 @@ class CatchUp : public std::enable_shared_from_this<CatchUp> {
     for (Record& record : wanted) {
       // Every complete replica has the versions below the horizon, or has purged them.
       const bool is_obsolete = (cause_ == RepairCause::Hint || cause_ == RepairCause::Handover) &&
-                               !node_.replica.is_above_horizon(record.version.stamp);
-      if (!node_.replica.owns(record.key)) {
+                               !parts_.replica.is_above_horizon(record.version.stamp);
+      if (!parts_.replica.owns(record.key)) {
         has_foreign_key_ = true;
       } else if (!is_obsolete && (keys.empty() || keys.back() != record.key)) {
         keys.push_back(record.key);
@@ -324,7 +330,7 @@ class CatchUp : public std::enable_shared_from_this<CatchUp> {
   }
 
   void keep_if_behind(Record record, const Version& local) {
-    if (local < record.version || node_.replica.is_suspect(record.key)) {
+    if (local < record.version || parts_.replica.is_suspect(record.key)) {
       record.version = std::max(record.version, local);
       behind_.push_back(std::move(record));
     }
@@ -353,16 +359,17 @@ class CatchUp : public std::enable_shared_from_this<CatchUp> {
 
   void pull_from(NodeId source, std::vector<Record> wanted) {
     asked_ = wanted;
-    node_.puller.pull(source, std::move(wanted), {.cause = cause_},
-                      [this, self = shared_from_this()](PullResult&& result) {
-                        for (std::size_t i = 0; i < asked_.size(); ++i) {
-                          keep_if_behind(std::move(asked_[i]), result.versions[i]);
-                        }
-                        try_next_source();
-                      });
+    parts_.puller.pull(source, std::move(wanted), {.cause = cause_},
+                       [this, self = shared_from_this()](PullResult&& result) {
+                         for (std::size_t i = 0; i < asked_.size(); ++i) {
+                           keep_if_behind(std::move(asked_[i]), result.versions[i]);
+                         }
+                         try_next_source();
+                       });
   }
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   RepairCause cause_;
   StepDone done_;
   std::deque<NodeId> sources_;
@@ -373,15 +380,17 @@ class CatchUp : public std::enable_shared_from_this<CatchUp> {
 
 }  // namespace
 
+Puller::Puller(RepairParts& parts) : parts_(parts), node_(parts.node) {}
+
 void Puller::pull(NodeId source, std::vector<Record> wanted, PullOptions options,
                   base::Callback<void(PullResult&&)> done) {
-  std::make_shared<Pull>(node_, source, std::move(wanted), std::move(options), std::move(done))
+  std::make_shared<Pull>(parts_, source, std::move(wanted), std::move(options), std::move(done))
       ->fetch();
 }
 
 void Puller::catch_up(std::vector<Record> wanted, NodeId first_source, RepairCause cause,
                       StepDone done) {
-  std::make_shared<CatchUp>(node_, first_source, cause, std::move(done))->start(std::move(wanted));
+  std::make_shared<CatchUp>(parts_, first_source, cause, std::move(done))->start(std::move(wanted));
 }
 
 bool Puller::is_too_large(const Record& record) const {

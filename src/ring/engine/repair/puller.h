@@ -6,7 +6,7 @@
 // safe at any time.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: RepairParts owns it.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,8 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct RepairParts;
+struct SharedState;
 
 inline constexpr std::size_t kKeysPerFetch = 512;
 /// More keys than this that cannot be copied are not counted.
@@ -83,7 +84,7 @@ struct PullResult {
 
 class Puller {
  public:
-  explicit Puller(Node& node) : node_(node) {}
+  explicit Puller(RepairParts& parts);
 
   /// `wanted` names each key once, with the lowest version that is of use. `done` may run before
   /// this returns.
@@ -111,7 +112,8 @@ class Puller {
     bool is_too_large = false;
   };
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   std::map<std::string, Unrepairable> unrepairable_;
   base::LogThrottle throttle_;
   base::LogThrottle erasure_throttle_;

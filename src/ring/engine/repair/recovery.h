@@ -7,7 +7,7 @@
 //        --> erase stale keys without a version --> vote again
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: RepairParts owns it.
 #pragma once
 
 #include <cstddef>
@@ -24,13 +24,16 @@
 
 namespace kvferry::convergence {
 
+struct RepairParts;
+struct SharedState;
+
 /// With so few racks in a datacenter, the others form no majority. A recovering replica then votes
 /// on a key after it has pulled that key from all its sources.
 inline constexpr std::uint32_t kPullBeforeUseRacksMax = 2;
 
 class Recovery {
  public:
-  explicit Recovery(Node& node) : node_(node) {}
+  explicit Recovery(RepairParts& parts);
 
   /// Starts a recovery if one is needed and possible. The Node calls it whenever it wakes.
   void step();
@@ -75,7 +78,8 @@ class Recovery {
   void finish(const RunPtr& run);
   void fail();
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   RunPtr run_;
   RunPtr last_run_;  // Its plan serves pull_before_use() between a failed run and the next.
   Progress round_;

@@ -4,27 +4,29 @@
 #include <numeric>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/repair/repair_parts.h"
 
 namespace kvferry::convergence {
 namespace {
 
 using Segments = std::vector<std::uint16_t>;
 
-SourceIdentity own_identity(const Node& node) {
+SourceIdentity own_identity(const SharedState& node) {
   return {.ring_hash = node.layout().hash(), .incarnation = node.state.get().incarnation};
 }
 
 class Round : public std::enable_shared_from_this<Round> {
  public:
-  Round(Node& node, NodeId peer, RoundOptions options, StepDone done)
-      : node_(node),
+  Round(RepairParts& parts, NodeId peer, RoundOptions options, StepDone done)
+      : parts_(parts),
+        node_(parts.node),
         peer_(peer),
         options_(std::move(options)),
         done_(std::move(done)),
-        generation_(node.state.generation()),
-        source_{.ring_hash = node.layout().hash(), .incarnation = node.peers.incarnation(peer)},
-        leaf_depth_(node.settings.segment_bits / kFanOutBits) {}
+        generation_(parts.node.state.generation()),
+        source_{.ring_hash = parts.node.layout().hash(),
+                .incarnation = parts.node.peers.incarnation(peer)},
+        leaf_depth_(parts.node.settings.segment_bits / kFanOutBits) {}
 
   void start() {
     if (options_.uses_digests) {
@@ -160,7 +162,7 @@ class Round : public std::enable_shared_from_this<Round> {
       if (!is_wanted(is_known ? local->version : Version{}, record)) {
         continue;
       }
-      if (options_.pull.log == nullptr && node_.puller.is_too_large(record)) {
+      if (options_.pull.log == nullptr && parts_.puller.is_too_large(record)) {
         is_settled_ = false;
       } else {
         // A copy for a log takes whatever the source has by now, even if that has been purged.
@@ -178,7 +180,7 @@ class Round : public std::enable_shared_from_this<Round> {
         wanted.push_back({.key = std::move(own[i].key)});
       }
     }
-    node_.puller.pull(
+    parts_.puller.pull(
         peer_, std::move(wanted), options_.pull,
         [this, listed_bytes, done = std::move(done)](PullResult&& result) mutable {
           is_settled_ = is_settled_ && result.is_settled && result.is_from(source_.incarnation);
@@ -199,7 +201,7 @@ class Round : public std::enable_shared_from_this<Round> {
     }
     return local < version && is_considered(theirs.key) &&
            (!version.is_logged() ||
-            node_.logs.admits(theirs.key, pull.cause, pull.rights != nullptr));
+            parts_.host.may_install_logged(theirs.key, pull.cause, pull.rights != nullptr));
   }
 
   bool is_considered(const std::string& key) const {
@@ -213,7 +215,8 @@ class Round : public std::enable_shared_from_this<Round> {
     }
   }
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   NodeId peer_;
   RoundOptions options_;
   StepDone done_;
@@ -229,24 +232,25 @@ class Round : public std::enable_shared_from_this<Round> {
 
 }  // namespace
 
-void run_round(Node& node, NodeId peer, RoundOptions options, StepDone done) {
-  std::make_shared<Round>(node, peer, std::move(options), std::move(done))->start();
+void run_round(RepairParts& parts, NodeId peer, RoundOptions options, StepDone done) {
+  std::make_shared<Round>(parts, peer, std::move(options), std::move(done))->start();
 }
 
-void run_log_copy(Node& node, NodeId peer, const PlaceSet& places,
+void run_log_copy(RepairParts& parts, NodeId peer, const PlaceSet& places,
                   std::shared_ptr<const LogCopy> copy, StepDone done) {
   // The round fails unless the peer has this layout, whereas its last status may be older.
   const auto is_shared = [&](const Range& range) {
     return range.find(peer) != nullptr && range.places.contains(places);
   };
-  RoundOptions options{.places = places,
-                       .uses_digests = std::ranges::any_of(node.layout().ranges(), is_shared)};
+  RoundOptions options{
+      .places = places,
+      .uses_digests = std::ranges::any_of(parts.node.layout().ranges(), is_shared)};
   options.pull = {
       .cause = RepairCause::Recovery, .trusts_wanted = copy->is_exact, .log = std::move(copy)};
-  run_round(node, peer, std::move(options), std::move(done));
+  run_round(parts, peer, std::move(options), std::move(done));
 }
 
-void serve_digests(Node& node, NodeId sender, const Digests& request,
+void serve_digests(SharedState& node, NodeId sender, const Digests& request,
                    Respond<DigestsReply> respond) {
   if (!node.records.is_valid()) {
     respond(nullptr);
@@ -257,7 +261,7 @@ void serve_digests(Node& node, NodeId sender, const Digests& request,
   respond(&reply);
 }
 
-void serve_list(Node& node, NodeId sender, const List& request, Respond<ListReply> respond) {
+void serve_list(SharedState& node, NodeId sender, const List& request, Respond<ListReply> respond) {
   if (!node.state.is_ready()) {
     respond(nullptr);
     return;

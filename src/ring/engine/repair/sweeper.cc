@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/repair/repair_parts.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -21,7 +21,7 @@ std::vector<std::string> keys_of(const std::vector<Record>& records) {
 
 /// Deals with records that would otherwise stay for ever: a write that was in flight during a
 /// handover needs another one, and the horizon must be able to reach a stamp from a wrong clock.
-void note_leftovers(Node& node, const std::vector<Record>& records) {
+void note_leftovers(SharedState& node, const std::vector<Record>& records) {
   for (const Record& record : records) {
     node.clock.observe(record.version.stamp);
     const std::uint64_t place = node.layout().place_of(record.key);
@@ -52,12 +52,12 @@ struct PurgeVotes {
 };
 
 /// A store that does not evict can only have lost a key that other replicas have by accident.
-void refill(Node& node, std::map<NodeId, std::vector<Record>> by_source, StepDone done) {
+void refill(RepairParts& parts, std::map<NodeId, std::vector<Record>> by_source, StepDone done) {
   const auto join = Join::start(std::move(done));
   for (auto& [source, records] : by_source) {
-    if (!node.state.opening().evicts && source != node.self()) {
-      node.puller.pull(source, std::move(records), {.cause = RepairCause::Scrub},
-                       [step = join->branch()](PullResult&& /*result*/) { step(true); });
+    if (!parts.node.state.opening().evicts && source != parts.node.self()) {
+      parts.puller.pull(source, std::move(records), {.cause = RepairCause::Scrub},
+                        [step = join->branch()](PullResult&& /*result*/) { step(true); });
     }
   }
   join->close();
@@ -65,8 +65,10 @@ void refill(Node& node, std::map<NodeId, std::vector<Record>> by_source, StepDon
 
 }  // namespace
 
-Sweeper::Sweeper(Node& node)
-    : node_(node), due_(node.environment.now() + node.settings.options.sweep_interval) {}
+Sweeper::Sweeper(RepairParts& parts)
+    : parts_(parts),
+      node_(parts.node),
+      due_(parts.node.environment.now() + parts.node.settings.options.sweep_interval) {}
 
 void Sweeper::step() {
   if (is_running_ || node_.environment.now() < due_ || !node_.state.is_whole()) {
@@ -145,7 +147,7 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
     if (!confirmed.tombstones.empty()) {
       commit_later(range, std::move(confirmed));
     }
-    refill(node_, std::move(votes->with_data), std::move(done));
+    refill(parts_, std::move(votes->with_data), std::move(done));
   });
   for (const Owner& owner : range.owners) {
     node_.messenger.call(owner.id, votes->purge,
@@ -208,7 +210,7 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
           const KeyState& state = found.keys[i];
           const bool was_purged = state.version.is_zero() && !state.is_present() &&
                                   version.stamp <= node_.state.get().horizon;
-          if (!node_.replica.is_complete(key) || node_.replica.is_suspect(key) ||
+          if (!parts_.replica.is_complete(key) || parts_.replica.is_suspect(key) ||
               (state.version != version && !was_purged)) {
             reply.answers.push_back(PurgeReply::Answer::Declines);
           } else if (state.is_present()) {
@@ -231,7 +233,7 @@ void Sweeper::commit(const Purge& request, Respond<PurgeReply> respond) {
     respond(&reply);
   });
   for (const Record& tombstone : request.tombstones) {
-    node_.replica.erase_if(
+    parts_.replica.erase_if(
         tombstone.key,
         [this, version = tombstone.version](const KeyState& state) {
           const bool is_purged = state.version == version && !state.is_present() &&

@@ -9,7 +9,7 @@
 // afterwards. The delay outlasts every reply that was composed before the confirmation.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: RepairParts owns it.
 #pragma once
 
 #include <cstddef>
@@ -22,6 +22,9 @@
 
 namespace kvferry::convergence {
 
+struct RepairParts;
+struct SharedState;
+
 /// Confirmed tombstones that wait for the purge delay. Further ones wait for the next sweep.
 inline constexpr std::size_t kPendingPurgesMax = 2'000'000;
 /// What one record counts toward `repair_rate`.
@@ -29,7 +32,7 @@ inline constexpr std::size_t kSweepBytesPerRecord = 256;
 
 class Sweeper {
  public:
-  explicit Sweeper(Node& node);
+  explicit Sweeper(RepairParts& parts);
 
   /// Starts a sweep if one is due. The Node calls it whenever it wakes.
   void step();
@@ -46,7 +49,8 @@ class Sweeper {
   void confirm(Purge request, Respond<PurgeReply> respond);
   void commit(const Purge& request, Respond<PurgeReply> respond);
 
-  Node& node_;
+  RepairParts& parts_;
+  SharedState& node_;
   base::SteadyTime due_;
   std::uint64_t generation_ = 0;
   std::uint64_t ring_hash_ = 0;

@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
 
-LocalState::LocalState(Node& node, std::uint64_t owner) : node_(node), state_{.owner = owner} {}
+LocalState::LocalState(SharedState& node, std::uint64_t owner)
+    : node_(node), state_{.owner = owner} {}
 
 void LocalState::on_store_opened(StoreOpening opening) {
   const base::Result<NodeState> stored = parse_node_state(opening.state);
@@ -54,8 +55,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
   state_.syncs_writes = opening_.syncs_writes;
-  node_.failover.on_store_opened();
-  node_.logs.on_store_opened(opening_.hard_states);
+  node_.observer.on_store_opened(opening_.hard_states);
   if (state_.epoch == epoch_) {
     become_ready();
   } else {
@@ -122,6 +122,17 @@ void LocalState::on_store_measured(const StoreFigures& figures) {
     node_.log(base::LogLevel::Warning, "the store refuses writes",
               {{"reason", figures.write_refusal}});
   }
+}
+
+bool LocalState::is_full() const {
+  return node_.environment.now() < full_until_ || !figures_.write_refusal.empty();
+}
+
+void LocalState::note_full() {
+  if (!is_full()) {
+    node_.announce();
+  }
+  full_until_ = node_.environment.now() + kFullTime;
 }
 
 void LocalState::finish(std::vector<Done>& waiters, bool is_done) {
@@ -312,8 +323,7 @@ void LocalState::on_wiped(const Stamp& epoch, StoreOutcome outcome) {
   }
   opening_.has_records = false;
   opening_.has_data = false;
-  node_.replica.on_wiped();
-  node_.hint_sender.forget_all();
+  node_.observer.on_store_wiped();
   become_ready();
 }
 

@@ -8,7 +8,7 @@
 //      \--failed--> Closed <--lost; opens again by itself
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: SharedState owns it.
 #pragma once
 
 #include <cstdint>
@@ -25,17 +25,19 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct SharedState;
 
 /// The stored ceiling runs this far ahead of the promises, so that few promises wait for a write.
 inline constexpr base::Millis kCeilingLead{1'000};
+/// A store counts as full for this long after it has refused a write.
+inline constexpr base::Millis kFullTime{5'000};
 
 class LocalState final : public StoreListener {
  public:
   using Done = base::Callback<void(bool)>;
 
   /// `owner` is NodeState::owner.
-  LocalState(Node& node, std::uint64_t owner);
+  LocalState(SharedState& node, std::uint64_t owner);
 
   void on_store_opened(StoreOpening opening) override;
   void on_store_closed(std::string_view reason) override;
@@ -53,6 +55,9 @@ class LocalState final : public StoreListener {
   const std::string& closed_reason() const noexcept { return closed_reason_; }
   const StoreOpening& opening() const noexcept { return opening_; }
   const StoreFigures& figures() const noexcept { return figures_; }
+  /// Whether the store refuses writes, or has done so within kFullTime.
+  bool is_full() const;
+  void note_full();
   /// Whether the replica votes for everything that it owns.
   bool is_whole() const { return is_ready() && state_.complete == state_.owned; }
 
@@ -99,11 +104,12 @@ class LocalState final : public StoreListener {
   void write_state();
   static void finish(std::vector<Done>& waiters, bool is_done);
 
-  Node& node_;
+  SharedState& node_;
   NodeState state_;
   StoreOpening opening_;
   StoreFigures figures_;
   base::LogThrottle refusal_throttle_;
+  base::SteadyTime full_until_{};
   std::string closed_reason_;
   Stage stage_ = Stage::Unknown;
   std::uint64_t generation_ = 0;

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
-#include "ring/engine/reporting.h"
+#include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -18,14 +17,7 @@ bool is_well_formed(const Status& status) {
          state.outgoing.is_well_formed() && is_well_formed(state.roster);
 }
 
-/// It is false for a node that has never opened its store.
-bool has_persistent_store(NodeId id, const Status& status) {
-  return std::ranges::any_of(status.incarnations, [id](const Incarnation& incarnation) {
-    return incarnation.node == id && !incarnation.is_volatile;
-  });
-}
-
-void report_mismatch(const Node& node, NodeId sender, bool has_same_rules) {
+void report_mismatch(const SharedState& node, NodeId sender, bool has_same_rules) {
   node.log(base::LogLevel::Error,
            has_same_rules
                ? "this node counts as down: the ring has switched to protocol 2, which its release "
@@ -37,10 +29,10 @@ void report_mismatch(const Node& node, NodeId sender, bool has_same_rules) {
 
 }  // namespace
 
-Membership::Membership(Node& node) : node_(node), started_at_(node.environment.now()) {}
+Membership::Membership(SharedState& node) : node_(node), started_at_(node.environment.now()) {}
 
 void Membership::configure(const RingDescription& description) {
-  is_ring_known_ = description.is_known;
+  node_.phases.set_ring_known(description.is_known);
   std::vector<Destination> discovered;
   for (const ring::RingNode& node : description.ring->nodes()) {
     if (id_of(node) != node_.self()) {
@@ -65,7 +57,7 @@ void Membership::review_addresses() {
 }
 
 void Membership::on_state_loaded(const NodeState& stored) {
-  was_waiting_ = stored.phase == Phase::Waiting;
+  node_.phases.note_stored(stored.phase);
   const MemberList& list = node_.members.list();
   if (stored.phase < Phase::Switched) {
     if (list.exists()) {
@@ -91,7 +83,7 @@ void Membership::on_state_loaded(const NodeState& stored) {
     *change = {.is_changed = true};
   }
   apply(change);
-  enter(stored.phase);
+  node_.phases.enter(stored.phase);
 }
 
 void Membership::follow_list() {
@@ -158,7 +150,7 @@ void Membership::start_over(NodeId id) {
   peer.knows_of_drain = false;
   peer.offers_logs = false;
   if (!node_.members.is_open(id) && !node_.members.is_opening(id)) {
-    node_.logs.on_node_down(id);
+    node_.observer.on_peer_down(id);
   }
   peer.clock_base_ms.reset();
   peer.status.reset();
@@ -225,9 +217,9 @@ void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   absorb(id, std::move(*reply));
   peer.knows_of_drain = was_stopping;
   if (!std::exchange(peer.is_greeted, true)) {
-    node_.anti_entropy.schedule_now(id);
+    node_.observer.on_peer_greeted(id);
   }
-  node_.fence.on_reply(id, asked_at);
+  node_.observer.on_peer_replied(id, asked_at);
   if (peer.must_ask_again) {
     exchange(id);
   }
@@ -268,10 +260,10 @@ Status Membership::compose(NodeId receiver) {
                 .rules_hash = node_.rules_hash,
                 .roster_hash = node_.roster.hash(),
                 .ring_hash = node_.layout().hash(),
-                .condition = condition_of(node_),
+                .condition = node_.observer.condition(),
                 .is_store_ready = local.is_ready(),
                 .is_stopping = avoids_leading(),
-                .is_full = node_.replica.is_full(),
+                .is_full = node_.state.is_full(),
                 .records = node_.records.count(),
                 .state = local.get(),
                 .incarnations = node_.peers.incarnations_for(receiver)};
@@ -280,16 +272,14 @@ Status Membership::compose(NodeId receiver) {
   }
   status.state.epoch = local.epoch();
   status.state.ceiling = local.promised();
-  if (status.state.phase == Phase::Switched && !has_announced_switch_) {
-    status.state.phase = Phase::Waiting;
-  }
+  status.state.phase = node_.phases.announced();
   const Peer* const peer = node_.peers.find(receiver);
   const bool has_roster = peer != nullptr && peer->status.has_value() &&
                           peer->status->roster_hash == status.roster_hash;
   if (!has_roster && status.state.phase >= Phase::Switched && !node_.members.list().exists()) {
     status.state.roster = node_.roster.entries();
   }
-  node_.protocol.extend(receiver, status);
+  node_.observer.extend_status(receiver, status);
   node_.status_schedule.on_composed(receiver, status);
   return status;
 }
@@ -305,7 +295,7 @@ void Membership::absorb(NodeId sender, Status status) {
     on_peer_changed();
   }
   const bool has_same_rules = status.rules_hash == node_.rules_hash;
-  node_.protocol.absorb(sender, status);
+  node_.observer.absorb_status(sender, status);
   if (status.rules_hash != node_.rules_hash) {
     if (peer.offers_logs && !status.log) {
       return;  // Its next status shows whether a failover explains the difference.
@@ -318,7 +308,7 @@ void Membership::absorb(NodeId sender, Status status) {
   }
   node_.clock.observe(status.clock);
   if (status.state.phase >= Phase::Switched && !status.state.is_solo) {
-    enter(status.state.phase);
+    node_.phases.enter(status.state.phase);
   }
   if (status.state.phase >= Phase::Switched && !status.state.roster.empty() &&
       status.roster_hash != node_.roster.hash() && !node_.members.list().exists()) {
@@ -394,56 +384,10 @@ void Membership::step() {
     }
     node_.clock.check(std::move(bases));
   }
-  step_phase();
+  node_.phases.advance();
   step_arrival();
   step_departure();
-  if (node_.state.get().phase != Phase::Starting) {
-    return;
-  }
-  const bool has_no_hope =
-      !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
-  const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
-  if (!is_overdue() && !(is_settled && has_no_hope)) {
-    return;
-  }
-  if (may_serve_without_versions()) {
-    enter(Phase::Waiting);
-  } else if (!std::exchange(was_undecided_, true)) {
-    const std::string cause = node_.state.is_ready() ? "finds no record of the ring in its store"
-                                                     : "cannot read its store";
-    node_.log(base::LogLevel::Notice,
-              "the node " + cause +
-                  ", and refuses requests until it has reached a serving member or all members",
-              {{"reason", obstacle()}});
-  }
-}
-
-/// The signs of a ring that has no versions yet are a member without convergence, and a persistent
-/// node that has seen such a sign. Keys without a state are none, because the state may have been
-/// lost. A volatile store is empty at every start, so a ring of caches needs no sign; otherwise it
-/// could not restart without one of its members.
-bool Membership::may_serve_without_versions() const {
-  if (node_.members.knows_of_ring_id()) {
-    return false;
-  }
-  if (was_waiting_ || has_link_in(LinkState::Incapable)) {
-    return true;
-  }
-  bool is_ring_of_caches = node_.state.opening().is_volatile;
-  for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.status(id);
-    if (status != nullptr && has_persistent_store(id, *status)) {
-      if (status->state.phase == Phase::Waiting) {
-        return true;
-      }
-      is_ring_of_caches = false;
-    }
-  }
-  return is_ring_of_caches;
-}
-
-bool Membership::is_undecided() const {
-  return was_undecided_ && node_.state.get().phase == Phase::Starting;
+  node_.phases.end_start();
 }
 
 /// Peers reconnect to a returning leader at different times, and the late ones would meanwhile use
@@ -471,104 +415,6 @@ void Membership::step_departure() {
     is_departure_known_ = true;
     node_.log(base::LogLevel::Notice, "this node has left the ring, and can be stopped");
   }
-}
-
-void Membership::step_phase() {
-  const NodeState& state = node_.state.get();
-  if (state.phase == Phase::Enforced && !state.is_solo) {
-    return;
-  }
-  if (state.is_solo && has_link_in(LinkState::Incapable)) {
-    // A gossip seed starts without knowing any member, and must not switch the ring by itself.
-    node_.state.lose_data("");
-    node_.state.edit().phase = Phase::Starting;
-    node_.state.edit().horizon = state.epoch;
-    has_announced_switch_ = false;
-    enter(Phase::Waiting);
-  }
-  if (is_ring_known_ && !node_.state.is_unknown() && are_all_peers_in(Phase::Starting)) {
-    enter(Phase::Switched);
-  }
-  if (has_announced_switch_ && are_all_peers_in(Phase::Switched)) {
-    enter(Phase::Enforced);
-    if (state.is_solo && !node_.roster.others().empty()) {
-      node_.state.edit().is_solo = false;
-      node_.announce();
-    }
-  }
-}
-
-/// Whether all other members are up, have this node's ring, and have reached `phase`.
-bool Membership::are_all_peers_in(Phase phase) const {
-  return std::ranges::all_of(node_.roster.others(), [&](NodeId id) {
-    const Status* const status = node_.peers.status(id);
-    return status != nullptr && status->ring_hash == node_.layout().hash() &&
-           status->state.phase >= phase;
-  });
-}
-
-bool Membership::has_link_in(LinkState link) const {
-  return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
-    const LinkState state = node_.peers.at(id).link;
-    const bool is_down = state == LinkState::Refused || state == LinkState::TlsFailed;
-    return (is_down ? LinkState::Down : state) == link;
-  });
-}
-
-void Membership::enter(Phase phase) {
-  if (phase <= node_.state.get().phase) {
-    return;
-  }
-  node_.state.edit().phase = phase;
-  node_.announce();
-  if (phase == Phase::Waiting) {
-    has_waited_ = true;
-  } else if (phase == Phase::Switched) {
-    node_.environment.after(has_waited_ ? node_.settings.switch_delay : base::Millis(0), [this] {
-      has_announced_switch_ = node_.state.get().phase >= Phase::Switched;
-      node_.announce();
-    });
-  } else {
-    has_announced_switch_ = true;
-    node_.log(base::LogLevel::Notice, "all members have convergence on; writes are versioned");
-  }
-}
-
-std::string Membership::disagreement() const {
-  const bool has_list = node_.members.list().exists();
-  if (!is_ring_known_ && !has_list) {
-    return "the seed provider has not named the ring's members yet";
-  }
-  for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.status(id);
-    if (status != nullptr && has_list && status->roster_hash != node_.roster.hash()) {
-      return node_.name(id) +
-             " has another list of members than this node; wait a moment, and if "
-             "that lasts, check that the two can connect to each other";
-    }
-    if (status != nullptr && status->ring_hash != node_.layout().hash()) {
-      return node_.name(id) +
-             " knows other members than this node; compare their seeds, and add a new node to "
-             "those of all members";
-    }
-  }
-  return {};
-}
-
-std::string Membership::obstacle() const {
-  if (std::string cause = disagreement(); !cause.empty()) {
-    return cause;
-  }
-  for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.status(id);
-    if (node_.peers.at(id).link == LinkState::Incapable) {
-      return node_.name(id) + " does not have convergence: on";
-    }
-    if (status == nullptr) {
-      return node_.name(id) + " cannot be reached, or has other ring settings";
-    }
-  }
-  return {};
 }
 
 void Membership::set_stopping(bool is_stopping) {

@@ -1,9 +1,8 @@
-// Membership: exchanges Status messages with the peers, and keeps the roster and the phase.
-// The roster lists the present and former members of the ring. The phase says how far the ring has
-// come in switching to versioned writes.
+// Membership: exchanges Status messages with the peers, and keeps the roster, which lists the
+// present and former members of the ring.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: SharedState owns it.
 #pragma once
 
 #include <cstdint>
@@ -11,12 +10,11 @@
 #include <optional>
 #include <set>
 #include <span>
-#include <string>
 
 #include "core/base/result.h"
-#include "ring/engine/engine.h"
 #include "ring/engine/state/peers.h"
 #include "ring/engine/state/roster.h"
+#include "ring/engine/state/surroundings.h"
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {
@@ -24,9 +22,11 @@ namespace kvferry::convergence {
 /// A node that has not learned the ring's phase after this time no longer holds requests back.
 inline constexpr base::Millis kStartingTimeMax{2'000};
 
+struct SharedState;
+
 class Membership {
  public:
-  explicit Membership(Node& node);
+  explicit Membership(SharedState& node);
 
   void configure(const RingDescription& description);
   void on_state_loaded(const NodeState& stored);
@@ -61,17 +61,6 @@ class Membership {
   bool has_announced_drain() const;
   /// Whether the other members know that this node has left, so that it may be stopped.
   bool is_departure_known() const noexcept { return is_departure_known_; }
-  /// Whether this node has ever passed requests to its store without versions.
-  bool has_waited() const noexcept { return has_waited_; }
-  /// Whether the node refuses requests because it cannot tell a new ring from one that has lost
-  /// stores. In the second case, its recovery would discard the writes that it had acknowledged.
-  bool is_undecided() const;
-  /// Makes an undecided node serve without versions, which its undecided peers then do too.
-  void assume_new_ring() { enter(Phase::Waiting); }
-  /// Explains why the ring does not use versions yet, or is empty.
-  std::string obstacle() const;
-  /// Explains why this node and the others do not agree on the members, or is empty.
-  std::string disagreement() const;
 
  private:
   void on_peer_changed();
@@ -84,23 +73,13 @@ class Membership {
 
   void step_arrival();
   void step_departure();
-  void step_phase();
-  bool are_all_peers_in(Phase phase) const;
-  bool has_link_in(LinkState link) const;
-  bool may_serve_without_versions() const;
-  void enter(Phase phase);
 
-  Node& node_;
+  SharedState& node_;
   base::SteadyTime started_at_;
   std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
   std::shared_ptr<const Directory> addressed_;      // The source of the roster's addresses.
   std::multiset<base::SteadyTime> open_exchanges_;  // When each began.
   std::uint64_t peer_changes_ = 0;
-  bool is_ring_known_ = true;
-  bool has_waited_ = false;
-  bool was_waiting_ = false;  // The stored state has the phase Waiting.
-  bool was_undecided_ = false;
-  bool has_announced_switch_ = false;
   bool has_checked_clock_ = false;
   bool is_arriving_ = true;
   bool is_stopping_ = false;

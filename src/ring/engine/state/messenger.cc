@@ -3,14 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "ring/engine/backup/ring_profile.h"
-#include "ring/engine/keyspace/browse_service.h"
-#include "ring/engine/keyspace/flush_path.h"
-#include "ring/engine/node.h"
-#include "ring/engine/paxos/follower.h"
-#include "ring/engine/ranges/pending_batch.h"
-#include "ring/engine/repair/fetch_service.h"
-#include "ring/engine/repair/round.h"
+#include "ring/engine/state/shared_state.h"
 #include "ring/engine/state/validation.h"
 
 namespace kvferry::convergence {
@@ -159,20 +152,20 @@ void Messenger::greet(NodeId link, const members::Hello& hello,
 }
 
 template <typename Request>
-void Messenger::dispatch(NodeId sender, std::string_view body, Engine::Responder respond) {
+void Messenger::dispatch(NodeId sender, std::string_view body, Responder respond) {
   Request request;
   if (!decode(body, request) || !is_valid(request, node_.settings.segment_bits)) {
     report_malformed(Request::kType);
     respond({});
     return;
   }
-  serve(sender, std::move(request),
-        [this, respond = std::move(respond)](typename Request::Reply* reply) mutable {
-          respond(reply == nullptr ? std::string_view() : compose(reply_bytes_, *reply));
-        });
+  handler_.serve(sender, std::move(request),
+                 [this, respond = std::move(respond)](typename Request::Reply* reply) mutable {
+                   respond(reply == nullptr ? std::string_view() : compose(reply_bytes_, *reply));
+                 });
 }
 
-void Messenger::on_request(MessageType type, std::string_view payload, Engine::Responder respond) {
+void Messenger::on_request(MessageType type, std::string_view payload, Responder respond) {
   Decoder decoder(payload);
   Envelope envelope;
   const bool has_envelope = decoder.get(envelope);
@@ -194,7 +187,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
     respond({});
     return;
   }
-  using Dispatch = void (Messenger::*)(NodeId, std::string_view, Engine::Responder);
+  using Dispatch = void (Messenger::*)(NodeId, std::string_view, Responder);
   static constexpr std::array<Dispatch, 20> kByType = {
       &Messenger::dispatch<Status>,   &Messenger::dispatch<Put>,
       &Messenger::dispatch<Read>,     &Messenger::dispatch<Submit>,
@@ -209,94 +202,6 @@ void Messenger::on_request(MessageType type, std::string_view payload, Engine::R
   const Dispatch handler =
       kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
   (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));
-}
-
-void Messenger::serve(NodeId sender, Status request, Respond<Status> respond) {
-  std::optional<Status> reply = node_.membership.on_status(sender, std::move(request));
-  respond(reply ? &*reply : nullptr);
-}
-
-void Messenger::serve(NodeId /*sender*/, Put request, Respond<PutReply> respond) {
-  serve_put(node_, std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, Read request, Respond<ReadReply> respond) {
-  serve_read(node_, std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, Submit request, Respond<SubmitReply> respond) {
-  node_.proposer.submit(std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, Prepare request, Respond<PrepareReply> respond) {
-  serve_prepare(node_, std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId sender, Accept request, Respond<AcceptReply> respond) {
-  serve_accept(node_, sender, std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, Fetch request, Respond<FetchReply> respond) {
-  serve_fetch(node_, std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId sender, Hint request, Respond<HintReply> respond) {
-  if (!node_.state.is_ready()) {
-    respond(nullptr);
-    return;
-  }
-  node_.puller.catch_up(std::move(request.records), sender, request.cause,
-                        [respond = std::move(respond)](bool has_all) mutable {
-                          HintReply reply{.has_all = has_all};
-                          respond(&reply);
-                        });
-}
-
-void Messenger::serve(NodeId /*sender*/, Purge request, Respond<PurgeReply> respond) {
-  node_.sweeper.serve(std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId sender, const Digests& request, Respond<DigestsReply> respond) {
-  serve_digests(node_, sender, request, std::move(respond));
-}
-
-void Messenger::serve(NodeId sender, const List& request, Respond<ListReply> respond) {
-  serve_list(node_, sender, request, std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, const Inspect& request, Respond<InspectReply> respond) {
-  node_.scrubber.serve(request, std::move(respond));
-}
-
-void Messenger::serve(NodeId sender, const Flush& request, Respond<FlushReply> respond) {
-  serve_flush(node_, sender, request, std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, Survey request, Respond<SurveyReply> respond) {
-  node_.logs.serve(std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, const Forward& request, Respond<ForwardReply> respond) {
-  serve_forward(node_, request, std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, Browse request, Respond<BrowseReply> respond) {
-  serve_browse(node_, std::move(request), std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, const Export& request, Respond<ExportReply> respond) {
-  node_.exports.serve(request, std::move(respond));
-}
-
-void Messenger::serve(NodeId /*sender*/, const Describe& /*request*/,
-                      Respond<MemberProfile> respond) {
-  MemberProfile reply = profile_store(node_);
-  respond(&reply);
-}
-
-void Messenger::serve(NodeId /*sender*/, const members::Proposal& request,
-                      Respond<members::ProposalReply> respond) {
-  node_.members.serve(request, std::move(respond));
 }
 
 }  // namespace kvferry::convergence

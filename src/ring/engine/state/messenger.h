@@ -1,7 +1,7 @@
 // Messenger: sends typed requests to ring members, this node included, and decodes theirs.
 //
 // Threads: one.
-// Lifetime: The Node owns it. Destroying the engine drops outstanding callbacks without calling
+// Lifetime: SharedState owns it. Destroying the engine drops outstanding callbacks without calling
 //           them.
 #pragma once
 
@@ -14,7 +14,8 @@
 
 #include "core/base/callback.h"
 #include "core/base/log.h"
-#include "ring/engine/engine.h"
+#include "ring/engine/state/ports.h"
+#include "ring/engine/state/surroundings.h"
 #include "ring/members/ports.h"
 #include "ring/model/backup.h"
 #include "ring/model/codec.h"
@@ -22,13 +23,12 @@
 
 namespace kvferry::convergence {
 
-/// Receives a reply, which it may move from, or null for a refusal.
-template <typename Reply>
-using Respond = base::Callback<void(Reply*)>;
+struct SharedState;
 
 class Messenger {
  public:
-  Messenger(Node& node, NodeId self) : node_(node), self_(self) {}
+  Messenger(SharedState& node, RequestHandler& handler, NodeId self)
+      : node_(node), handler_(handler), self_(self) {}
 
   /// Calls `on_reply(Reply*)` exactly once, possibly before this returns, with null if there is no
   /// reply. A second parameter, if it has one, tells whether the request may have been executed.
@@ -37,7 +37,7 @@ class Messenger {
   void call(NodeId peer, const Request& request, OnReply on_reply) {
     using Reply = typename Request::Reply;
     if (peer == self_) {
-      serve(self_, request, [on_reply = std::move(on_reply)](Reply* reply) mutable {
+      handler_.serve(self_, request, [on_reply = std::move(on_reply)](Reply* reply) mutable {
         deliver(on_reply, reply, false);
       });
     } else if (!may_send(peer, Request::kType)) {
@@ -60,7 +60,7 @@ class Messenger {
              base::Callback<void(members::HelloResult)> done);
 
   /// Decodes and serves a peer's request. `respond` runs once, possibly before this returns.
-  void on_request(MessageType type, std::string_view payload, Engine::Responder respond);
+  void on_request(MessageType type, std::string_view payload, Responder respond);
   void report_malformed(MessageType type, std::string_view problem = {});
   /// How long `peer` may take to reply to a request of this type.
   base::Millis timeout_of(NodeId peer, MessageType type) const;
@@ -95,7 +95,7 @@ class Messenger {
   }
 
   template <typename Request>
-  void dispatch(NodeId sender, std::string_view body, Engine::Responder respond);
+  void dispatch(NodeId sender, std::string_view body, Responder respond);
 
   std::string compose_hello(const members::Hello& hello) const;
   std::optional<members::Hello> take_hello(std::string_view body);
@@ -109,28 +109,8 @@ class Messenger {
   bool accepts_epoch(MessageType type, const Envelope& envelope);
   void count_bytes(MessageType type, std::size_t bytes);
 
-  void serve(NodeId sender, Status request, Respond<Status> respond);
-  void serve(NodeId sender, Put request, Respond<PutReply> respond);
-  void serve(NodeId sender, Read request, Respond<ReadReply> respond);
-  void serve(NodeId sender, Submit request, Respond<SubmitReply> respond);
-  void serve(NodeId sender, Prepare request, Respond<PrepareReply> respond);
-  void serve(NodeId sender, Accept request, Respond<AcceptReply> respond);
-  void serve(NodeId sender, Fetch request, Respond<FetchReply> respond);
-  void serve(NodeId sender, Hint request, Respond<HintReply> respond);
-  void serve(NodeId sender, Purge request, Respond<PurgeReply> respond);
-  void serve(NodeId sender, const Digests& request, Respond<DigestsReply> respond);
-  void serve(NodeId sender, const List& request, Respond<ListReply> respond);
-  void serve(NodeId sender, const Inspect& request, Respond<InspectReply> respond);
-  void serve(NodeId sender, const Flush& request, Respond<FlushReply> respond);
-  void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
-  void serve(NodeId sender, const Forward& request, Respond<ForwardReply> respond);
-  void serve(NodeId sender, Browse request, Respond<BrowseReply> respond);
-  void serve(NodeId sender, const Export& request, Respond<ExportReply> respond);
-  void serve(NodeId sender, const Describe& request, Respond<MemberProfile> respond);
-  void serve(NodeId sender, const members::Proposal& request,
-             Respond<members::ProposalReply> respond);
-
-  Node& node_;
+  SharedState& node_;
+  RequestHandler& handler_;
   NodeId self_;
   std::string request_bytes_;
   std::string reply_bytes_;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -63,7 +63,7 @@ bool Peers::is_responsive(NodeId id) const {
 
 bool Peers::refuses_writes(NodeId id) const {
   const Status* const known = status(id);
-  return id == node_.self() ? node_.replica.is_full() : known != nullptr && known->is_full;
+  return id == node_.self() ? node_.state.is_full() : known != nullptr && known->is_full;
 }
 
 bool Peers::can_reach(const Range& range, const Demand& demand) const {

@@ -3,7 +3,8 @@
 // lost data. A view is a hash of a key's owners in one datacenter and of their incarnations.
 //
 // Threads: one.
-// Lifetime: The Node owns it. A returned Status is valid until that peer's link or status changes.
+// Lifetime: SharedState owns it. A returned Status is valid until that peer's link or status
+// changes.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,7 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct SharedState;
 
 struct Peer {
   LinkState link = LinkState::Untried;
@@ -43,7 +44,7 @@ struct Peer {
 
 class Peers {
  public:
-  explicit Peers(Node& node) : node_(node) {}
+  explicit Peers(SharedState& node) : node_(node) {}
 
   /// at() adds an entry for an unknown peer, for which find() returns null.
   Peer& at(NodeId id);
@@ -87,7 +88,7 @@ class Peers {
  private:
   bool has_store(NodeId id) const;
 
-  Node& node_;
+  SharedState& node_;
   std::map<NodeId, Peer> peers_;
   std::unordered_map<NodeId, Peer*> index_;  // Into `peers_`, which gives a repeatable order.
   std::map<NodeId, Incarnation> incarnations_;

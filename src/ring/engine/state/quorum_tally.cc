@@ -43,18 +43,18 @@ bool QuorumTally::is_reached(bool counts_pending) const {
 }
 
 bool QuorumTally::has_majority(std::size_t first, std::size_t end, bool counts_pending) const {
-  const std::span<const Voter> seats = std::span(voters_).subspan(first, end - first);
-  const auto rack_count = static_cast<std::uint32_t>(seats.size());
-  const auto pending = counts_pending ? std::ranges::count_if(seats, &Voter::is_pending) : 0;
+  const std::span<const Voter> voters = std::span(voters_).subspan(first, end - first);
+  const auto rack_count = static_cast<std::uint32_t>(voters.size());
+  const auto pending = counts_pending ? std::ranges::count_if(voters, &Voter::is_pending) : 0;
   const auto is_majority = [&](const Voter& voter) {
-    const auto agreeing = std::ranges::count_if(seats, [&](const Voter& voter) {
-      return voter.vote.is_granted() && (voter.vote.view == voter.vote.view || !compares_views_);
+    const auto agreeing = std::ranges::count_if(voters, [&](const Voter& other) {
+      return other.vote.is_granted() && (other.vote.view == voter.vote.view || !compares_views_);
     });
     // The voters may know of more racks than this node does.
     const auto their_racks = static_cast<std::uint32_t>(voter.vote.view & kViewOwnersMask);
     return agreeing + pending >= demand_.votes_needed(std::max(rack_count, their_racks));
   };
-  return std::ranges::any_of(seats, is_majority);
+  return std::ranges::any_of(voters, is_majority);
 }
 
 bool QuorumTally::has_refusal() const {

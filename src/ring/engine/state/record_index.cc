@@ -5,8 +5,8 @@
 #include <numeric>
 #include <utility>
 
-#include "ring/engine/node.h"
 #include "ring/engine/state/join.h"
+#include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -21,7 +21,7 @@ std::uint64_t record_hash(std::uint64_t key_hash, const Version& version) {
 
 }  // namespace
 
-RecordIndex::RecordIndex(Node& node)
+RecordIndex::RecordIndex(SharedState& node)
     : node_(node), counts_(std::size_t{1} << node.settings.segment_bits) {}
 
 bool RecordIndex::is_valid() const noexcept {

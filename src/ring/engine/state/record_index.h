@@ -6,7 +6,8 @@
 // nodes own. A write updates the digests, and every listing recomputes those of its segment.
 //
 // Threads: one.
-// Lifetime: The Node owns it. The vector that a Listed callback receives is valid only during the
+// Lifetime: SharedState owns it. The vector that a Listed callback receives is valid only during
+// the
 //           call.
 #pragma once
 
@@ -25,7 +26,7 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct SharedState;
 
 /// Background jobs list this many segments in one step.
 inline constexpr std::uint32_t kSegmentsPerStep = 64;
@@ -35,7 +36,7 @@ class RecordIndex {
   /// Receives null if the store has failed.
   using Listed = base::Callback<void(std::vector<Record>*)>;
 
-  explicit RecordIndex(Node& node);
+  explicit RecordIndex(SharedState& node);
 
   /// Reads all records of a store that has just opened, in the background.
   void rebuild(bool may_have_records);
@@ -93,7 +94,7 @@ class RecordIndex {
   void finish_listing(Overlays::iterator overlay, std::vector<Record>& records);
   void toggle(std::uint32_t segment, std::string_view key, std::uint64_t hash);
 
-  Node& node_;
+  SharedState& node_;
   std::shared_ptr<const Layout> layout_;
   std::map<NodeId, std::vector<std::uint64_t>> digests_;
   std::vector<std::vector<std::uint64_t*>> digests_by_range_;

@@ -6,7 +6,7 @@
 // that a quorum has answered without it, or for kSilenceMax after any request in the datacenter.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: SharedState owns it.
 #pragma once
 
 #include <map>
@@ -20,7 +20,7 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct SharedState;
 
 inline constexpr base::Millis kSilenceMax{50};
 
@@ -28,7 +28,7 @@ class SilenceWatch {
  public:
   using Waiter = base::Callback<void(bool has_replied)>;
 
-  explicit SilenceWatch(Node& node) : node_(node) {}
+  explicit SilenceWatch(SharedState& node) : node_(node) {}
 
   /// Call this for each request to `peer`, and on_ended() when that request ends.
   void on_sent(NodeId peer);
@@ -52,7 +52,7 @@ class SilenceWatch {
   bool is_long(NodeId peer, const Silence& silence) const;
   void release(Silence& silence, bool has_replied);
 
-  Node& node_;
+  SharedState& node_;
   std::map<NodeId, Silence> silences_;
 };
 

@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "ring/engine/node.h"
+#include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
 namespace {

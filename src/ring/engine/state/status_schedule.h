@@ -11,7 +11,7 @@
 // `synced` holds the horizon back, which is safe.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: SharedState owns it.
 #pragma once
 
 #include <cstddef>
@@ -24,14 +24,14 @@
 
 namespace kvferry::convergence {
 
-struct Node;
+struct SharedState;
 
 /// A slower exchange says too little about the peer's clock.
 inline constexpr base::Millis kClockSampleTimeMax{500};
 
 class StatusSchedule {
  public:
-  explicit StatusSchedule(Node& node) : node_(node) {}
+  explicit StatusSchedule(SharedState& node) : node_(node) {}
 
   void follow_roster();
   /// Whether the ring has more members than one interval covers. Otherwise none counts as distant.
@@ -58,7 +58,7 @@ class StatusSchedule {
   void exchange_due();
   void follow_up(const std::vector<NodeId>& unreached);
 
-  Node& node_;
+  SharedState& node_;
   std::vector<NodeId> distant_;  // Sorted.
   std::size_t rotation_ = 0;     // The next index into `distant_`, modulo its size.
   std::set<NodeId> due_;

@@ -1,0 +1,1 @@
+kvferry_library(ring_keyspace DEPS base resp ring_ranges)

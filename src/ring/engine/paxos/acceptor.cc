@@ -1,0 +1,109 @@
+#include "ring/engine/paxos/acceptor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/paxos/paxos_parts.h"
+
+namespace kvferry::convergence {
+
+Acceptor::Acceptor(PaxosParts& parts) : parts_(parts), node_(parts.node) {}
+
+void Acceptor::admit(std::span<const std::string> keys, base::Callback<void(Admission)> done) {
+  const Range* const range = node_.layout().common_range(keys);
+  if (!node_.state.is_ready() || range == nullptr || !range->is_own) {
+    done(Admission::None);
+  } else if (std::ranges::all_of(keys, [&](const std::string& key) {
+               return parts_.repair.replica.is_complete(key);
+             })) {
+    done(Admission::Complete);
+  } else if (!node_.settings.has(Safeguard::NoVoteInRecovery)) {
+    done(Admission::Pulled);
+  } else {
+    parts_.repair.recovery.pull_before_use(keys, [done = std::move(done)](bool is_pulled) mutable {
+      done(is_pulled ? Admission::Pulled : Admission::Recovering);
+    });
+  }
+}
+
+Vote Acceptor::vote(std::span<const std::string> keys, Admission admission,
+                    std::uint64_t generation, bool is_granted, const Stamp& bound) {
+  const Range* const range = node_.layout().common_range(keys);
+  const auto is_fit = [&](const std::string& key) {
+    return (admission == Admission::Pulled || parts_.repair.replica.is_complete(key)) &&
+           (!parts_.repair.replica.is_suspect(key) ||
+            !node_.settings.has(Safeguard::NoVoteWhenSuspect));
+  };
+  if (admission < Admission::Pulled || !node_.state.is_current(generation) || range == nullptr ||
+      !range->is_own || !std::ranges::all_of(keys, is_fit)) {
+    return {.bound = bound};
+  }
+  return {.kind = is_granted ? Vote::Kind::Grants : Vote::Kind::Refuses,
+          .view = node_.peers.view(*range),
+          .bound = bound};
+}
+
+Stamp Acceptor::bound(const std::string& key, const Version& version) const {
+  Stamp bound = std::max(version.stamp, node_.state.floor());
+  if (node_.settings.has(Safeguard::Horizon)) {
+    bound = std::max(bound, node_.state.get().horizon);
+  }
+  const auto promise = promises_.find(key);
+  return promise == promises_.end() ? bound : std::max(bound, promise->second.ballot);
+}
+
+Stamp Acceptor::bound(std::span<const std::string> keys, std::span<const KeyState> states) const {
+  Stamp highest;
+  for (std::size_t i = 0; i < states.size(); ++i) {
+    highest = std::max(highest, bound(keys[i], states[i].version));
+  }
+  return highest;
+}
+
+bool Acceptor::permits_ballot(const Stamp& ballot, const Stamp& bound) const {
+  // A ballot that equals the horizon may be that of a tombstone which is about to be purged.
+  const bool is_fresh = parts_.repair.replica.is_above_horizon(ballot) ||
+                        !node_.settings.has(Safeguard::BallotAboveHorizon);
+  return (ballot >= bound && is_fresh) || !node_.settings.has(Safeguard::VoteBound);
+}
+
+Stamp Acceptor::promise(std::span<const std::string> keys, std::span<const KeyState> states,
+                        const Stamp& ballot) {
+  Stamp highest = node_.state.floor();
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    Promise& promised = promises_[keys[i]];
+    const Version& version = states[i].version;
+    const Stamp accepted = version.count == 0 ? Stamp{} : version.stamp;
+    Stamp rival;
+    for (const Stamp& earlier : {accepted, promised.ballot, promised.rival}) {
+      rival = earlier.origin == ballot.origin ? rival : std::max(rival, earlier);
+    }
+    promised = {.ballot = std::max(promised.ballot, ballot), .rival = rival};
+    highest = std::max(highest, rival);
+  }
+  return highest;
+}
+
+void Acceptor::on_written(const std::string& key, const Version& before, const Version& after) {
+  if (after.count != 0) {
+    const auto promise = promises_.find(key);
+    if (promise != promises_.end() && promise->second.ballot <= after.stamp) {
+      promises_.erase(promise);
+    }
+  } else if (before.count != 0 && !after.is_zero()) {
+    promises_.try_emplace(key, Promise{.ballot = before.stamp});
+  }
+}
+
+void Acceptor::tick() {
+  const Stamp oldest = Stamp::at(node_.clock.next().unix_ms() - kPromiseAgeMax.count());
+  std::erase_if(promises_, [&](const auto& promise) {
+    const Stamp& ballot = promise.second.ballot;
+    if (ballot < oldest) {
+      node_.state.raise_floor(ballot);
+    }
+    return ballot < oldest;
+  });
+}
+
+}  // namespace kvferry::convergence

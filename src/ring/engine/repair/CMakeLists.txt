@@ -1,0 +1,1 @@
+kvferry_library(ring_repair DEPS base ring_state)

@@ -1,0 +1,1 @@
+kvferry_library(ring_state DEPS base ring_topology ring_model ring_hints ring_log ring_members)

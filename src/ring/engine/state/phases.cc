@@ -1,0 +1,173 @@
+#include "ring/engine/state/phases.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/state/shared_state.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// It is false for a node that has never opened its store.
+bool has_persistent_store(NodeId id, const Status& status) {
+  return std::ranges::any_of(status.incarnations, [id](const Incarnation& incarnation) {
+    return incarnation.node == id && !incarnation.is_volatile;
+  });
+}
+
+}  // namespace
+
+void Phases::advance() {
+  const NodeState& state = node_.state.get();
+  if (state.phase == Phase::Enforced && !state.is_solo) {
+    return;
+  }
+  if (state.is_solo && has_link_in(LinkState::Incapable)) {
+    // A gossip seed starts without knowing any member, and must not switch the ring by itself.
+    node_.state.lose_data("");
+    node_.state.edit().phase = Phase::Starting;
+    node_.state.edit().horizon = state.epoch;
+    has_announced_switch_ = false;
+    enter(Phase::Waiting);
+  }
+  if (is_ring_known_ && !node_.state.is_unknown() && are_all_peers_in(Phase::Starting)) {
+    enter(Phase::Switched);
+  }
+  if (has_announced_switch_ && are_all_peers_in(Phase::Switched)) {
+    enter(Phase::Enforced);
+    if (state.is_solo && !node_.roster.others().empty()) {
+      node_.state.edit().is_solo = false;
+      node_.announce();
+    }
+  }
+}
+
+void Phases::end_start() {
+  if (node_.state.get().phase != Phase::Starting) {
+    return;
+  }
+  const bool has_no_hope =
+      !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
+  const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
+  if (!node_.membership.is_overdue() && !(is_settled && has_no_hope)) {
+    return;
+  }
+  if (may_serve_without_versions()) {
+    enter(Phase::Waiting);
+  } else if (!std::exchange(was_undecided_, true)) {
+    const std::string cause = node_.state.is_ready() ? "finds no record of the ring in its store"
+                                                     : "cannot read its store";
+    node_.log(base::LogLevel::Notice,
+              "the node " + cause +
+                  ", and refuses requests until it has reached a serving member or all members",
+              {{"reason", obstacle()}});
+  }
+}
+
+Phase Phases::announced() const {
+  const Phase phase = node_.state.get().phase;
+  return phase == Phase::Switched && !has_announced_switch_ ? Phase::Waiting : phase;
+}
+
+/// The signs of a ring that has no versions yet are a member without convergence, and a persistent
+/// node that has seen such a sign. Keys without a state are none, because the state may have been
+/// lost. A volatile store is empty at every start, so a ring of caches needs no sign; otherwise it
+/// could not restart without one of its members.
+bool Phases::may_serve_without_versions() const {
+  if (node_.members.knows_of_ring_id()) {
+    return false;
+  }
+  if (was_waiting_ || has_link_in(LinkState::Incapable)) {
+    return true;
+  }
+  bool is_ring_of_caches = node_.state.opening().is_volatile;
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (status != nullptr && has_persistent_store(id, *status)) {
+      if (status->state.phase == Phase::Waiting) {
+        return true;
+      }
+      is_ring_of_caches = false;
+    }
+  }
+  return is_ring_of_caches;
+}
+
+bool Phases::is_undecided() const {
+  return was_undecided_ && node_.state.get().phase == Phase::Starting;
+}
+
+/// Whether all other members are up, have this node's ring, and have reached `phase`.
+bool Phases::are_all_peers_in(Phase phase) const {
+  return std::ranges::all_of(node_.roster.others(), [&](NodeId id) {
+    const Status* const status = node_.peers.status(id);
+    return status != nullptr && status->ring_hash == node_.layout().hash() &&
+           status->state.phase >= phase;
+  });
+}
+
+bool Phases::has_link_in(LinkState link) const {
+  return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
+    const LinkState state = node_.peers.at(id).link;
+    const bool is_down = state == LinkState::Refused || state == LinkState::TlsFailed;
+    return (is_down ? LinkState::Down : state) == link;
+  });
+}
+
+void Phases::enter(Phase phase) {
+  if (phase <= node_.state.get().phase) {
+    return;
+  }
+  node_.state.edit().phase = phase;
+  node_.announce();
+  if (phase == Phase::Waiting) {
+    has_waited_ = true;
+  } else if (phase == Phase::Switched) {
+    node_.environment.after(has_waited_ ? node_.settings.switch_delay : base::Millis(0), [this] {
+      has_announced_switch_ = node_.state.get().phase >= Phase::Switched;
+      node_.announce();
+    });
+  } else {
+    has_announced_switch_ = true;
+    node_.log(base::LogLevel::Notice, "all members have convergence on; writes are versioned");
+  }
+}
+
+std::string Phases::disagreement() const {
+  const bool has_list = node_.members.list().exists();
+  if (!is_ring_known_ && !has_list) {
+    return "the seed provider has not named the ring's members yet";
+  }
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (status != nullptr && has_list && status->roster_hash != node_.roster.hash()) {
+      return node_.name(id) +
+             " has another list of members than this node; wait a moment, and if "
+             "that lasts, check that the two can connect to each other";
+    }
+    if (status != nullptr && status->ring_hash != node_.layout().hash()) {
+      return node_.name(id) +
+             " knows other members than this node; compare their seeds, and add a new node to "
+             "those of all members";
+    }
+  }
+  return {};
+}
+
+std::string Phases::obstacle() const {
+  if (std::string cause = disagreement(); !cause.empty()) {
+    return cause;
+  }
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (node_.peers.at(id).link == LinkState::Incapable) {
+      return node_.name(id) + " does not have convergence: on";
+    }
+    if (status == nullptr) {
+      return node_.name(id) + " cannot be reached, or has other ring settings";
+    }
+  }
+  return {};
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,73 @@
+// StateObserver and RequestHandler: all that the shared state needs from the parts above it.
+//
+// Threads: one.
+#pragma once
+
+#include <span>
+
+#include "core/base/callback.h"
+#include "ring/members/messages.h"
+#include "ring/model/backup.h"
+#include "ring/model/messages.h"
+#include "ring/model/report.h"
+#include "ring/model/store.h"
+
+namespace kvferry::convergence {
+
+class StateObserver {
+ public:
+  /// Lets the background jobs look for work. `is_full` is false if the members have not changed.
+  virtual void run_jobs(bool is_full) = 0;
+  virtual void on_store_opened(std::span<const StoredHardState> hard_states) = 0;
+  /// A flush has emptied the store.
+  virtual void on_store_wiped() = 0;
+
+  /// The peer has answered a Status for the first time on its present link.
+  virtual void on_peer_greeted(NodeId id) = 0;
+  /// The peer has answered a Status that this node sent at `asked_at`.
+  virtual void on_peer_replied(NodeId id, base::SteadyTime asked_at) = 0;
+  virtual void on_peer_down(NodeId id) = 0;
+
+  /// Returns the state that the node announces to its peers.
+  virtual Condition condition() const = 0;
+  /// These two add the state of the logs to an outgoing Status, and take it from an incoming one.
+  virtual void extend_status(NodeId receiver, Status& status) = 0;
+  virtual void absorb_status(NodeId sender, Status& status) = 0;
+
+ protected:
+  ~StateObserver() = default;
+};
+
+/// Receives a reply, which it may move from, or null for a refusal.
+template <typename Reply>
+using Respond = base::Callback<void(Reply*)>;
+
+/// Serves the requests of peers and of this node itself. Each function calls `respond` exactly
+/// once, possibly before it returns.
+class RequestHandler {
+ public:
+  virtual ~RequestHandler() = default;
+
+  virtual void serve(NodeId sender, Status request, Respond<Status> respond) = 0;
+  virtual void serve(NodeId sender, Put request, Respond<PutReply> respond) = 0;
+  virtual void serve(NodeId sender, Read request, Respond<ReadReply> respond) = 0;
+  virtual void serve(NodeId sender, Submit request, Respond<SubmitReply> respond) = 0;
+  virtual void serve(NodeId sender, Prepare request, Respond<PrepareReply> respond) = 0;
+  virtual void serve(NodeId sender, Accept request, Respond<AcceptReply> respond) = 0;
+  virtual void serve(NodeId sender, Fetch request, Respond<FetchReply> respond) = 0;
+  virtual void serve(NodeId sender, Hint request, Respond<HintReply> respond) = 0;
+  virtual void serve(NodeId sender, Purge request, Respond<PurgeReply> respond) = 0;
+  virtual void serve(NodeId sender, const Digests& request, Respond<DigestsReply> respond) = 0;
+  virtual void serve(NodeId sender, const List& request, Respond<ListReply> respond) = 0;
+  virtual void serve(NodeId sender, const Inspect& request, Respond<InspectReply> respond) = 0;
+  virtual void serve(NodeId sender, const Flush& request, Respond<FlushReply> respond) = 0;
+  virtual void serve(NodeId sender, Survey request, Respond<SurveyReply> respond) = 0;
+  virtual void serve(NodeId sender, const Forward& request, Respond<ForwardReply> respond) = 0;
+  virtual void serve(NodeId sender, Browse request, Respond<BrowseReply> respond) = 0;
+  virtual void serve(NodeId sender, const Export& request, Respond<ExportReply> respond) = 0;
+  virtual void serve(NodeId sender, const Describe& request, Respond<MemberProfile> respond) = 0;
+  virtual void serve(NodeId sender, const members::Proposal& request,
+                     Respond<members::ProposalReply> respond) = 0;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,99 @@
+#include "ring/engine/state/shared_state.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kvferry::convergence {
+namespace {
+
+/// Background work may run this far ahead of its rate, so that small steps need no timer.
+constexpr base::Millis kPaceBurst{50};
+
+std::uint64_t hash_placement(const ring::RingOptions& options) {
+  return hash_bytes(encode(options.hash) + encode(options.distribution) + options.hash_tag);
+}
+
+}  // namespace
+
+NodeId id_of(const ring::RingNode& node) {
+  return id_of(entry_of(node));
+}
+
+SharedState::SharedState(const Surroundings& surroundings, const StatePorts& ports,
+                         Settings settings_in, const RingDescription& ring)
+    : observer(ports.observer),
+      environment(surroundings.environment),
+      network(surroundings.network),
+      store(surroundings.store),
+      hints(surroundings.hints),
+      settings(std::move(settings_in)),
+      placement_hash(hash_placement(ring.ring->options())),
+      rules_hash(hash_bytes(settings.options.ordering_datacenter + encode(ring.buckets_hash),
+                            placement_hash)),
+      buckets(ring.buckets),
+      clock(environment),
+      roster(ring.ring->options(), ring.ring->nodes()[ring.self]),
+      state(*this, hash_bytes(encode(self()), placement_hash)),
+      messenger(*this, ports.handler, self()),
+      members(ports.members_host, environment, settings, roster.own().entry) {}
+
+bool SharedState::is_versioned(std::string_view key) const {
+  const ring::BucketType* const bucket = buckets.find(plain_key_of(key));
+  return bucket == nullptr || bucket->copies_max == 0;
+}
+
+std::string SharedState::name(NodeId id) const {
+  const Roster::Member* const member = roster.find(id);
+  if (member == nullptr) {
+    return "an unknown node";
+  }
+  return member->address.empty() ? member->name : member->name + " (" + member->address + ")";
+}
+
+void SharedState::wake() {
+  has_news_ = true;
+  wake_for_routine();
+}
+
+void SharedState::wake_for_routine() {
+  if (!std::exchange(is_awake_, true)) {
+    environment.after(base::Millis(0), [this] {
+      is_awake_ = false;
+      observer.run_jobs(std::exchange(has_news_, false) || !status_schedule.is_sparse());
+    });
+  }
+}
+
+void SharedState::wake_after(base::Millis delay) {
+  environment.after(delay, [this] { wake(); });
+}
+
+void SharedState::announce() {
+  wake();
+  if (std::exchange(is_announcing_, true)) {
+    return;
+  }
+  const bool is_early = environment.now() - announced_at_ < kAnnounceIntervalMin;
+  environment.after(is_early ? kAnnounceIntervalMin : base::Millis(0), [this] {
+    is_announcing_ = false;
+    announced_at_ = environment.now();
+    status_schedule.exchange_all();
+  });
+}
+
+void SharedState::pace(std::size_t bytes, base::Callback<void()> next) {
+  constexpr double kMicrosPerSecond = 1e6;
+  const base::SteadyTime now = environment.now();
+  const auto rate = static_cast<double>(settings.options.repair_bytes_per_second);
+  const base::Micros cost(static_cast<std::int64_t>(static_cast<double>(bytes) * kMicrosPerSecond /
+                                                    std::max(rate, 1.0)));
+  paced_until_ = std::max(paced_until_, now) + cost;
+  const auto delay = std::chrono::floor<base::Millis>(paced_until_ - now) - kPaceBurst;
+  if (delay.count() > 0) {
+    environment.after(delay, std::move(next));
+  } else {
+    next();
+  }
+}
+
+}  // namespace kvferry::convergence

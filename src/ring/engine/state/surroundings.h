@@ -1,0 +1,85 @@
+// What an engine receives from its owner, and what it tells the owner about routing.
+//
+// Threads: plain values.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/callback.h"
+#include "ring/hints/hint_queues.h"
+#include "ring/model/directory.h"
+#include "ring/model/environment.h"
+#include "ring/model/node_state.h"
+#include "ring/model/settings.h"
+#include "ring/model/store.h"
+#include "ring/topology/bucket_types.h"
+#include "ring/topology/ring.h"
+
+namespace kvferry::convergence {
+
+NodeId id_of(const ring::RingNode& node);
+
+/// What the workers need to know to route requests.
+struct Routing {
+  Phase phase = Phase::Starting;
+  /// In phase Starting, whether requests go to the engine, which fails them, instead of waiting.
+  bool refuses_requests = false;
+  /// Members whose stores must not answer unversioned reads, because they lack or no longer own
+  /// some of their keys.
+  std::vector<NodeId> incomplete{};
+  /// The members and the other addresses to connect to. It is null while discovery alone decides.
+  std::shared_ptr<const Directory> directory{};
+  bool is_excluded = false;     // The node is foreign or replaced, and must refuse every request.
+  bool is_store_ready = false;  // The store is open, and belongs to this ring.
+  /// The sum of the ids of all nodes that have not left. A worker learns its ring
+  /// separately, and `incomplete` says nothing about a ring with other members.
+  std::uint64_t members_sum = 0;
+  std::int64_t clock_correction_ms = 0;  // To add to the wall clock for expiry times.
+
+  /// The datacenter that leads the logs; empty while the ring has none. They serve the requests for
+  /// which needs_log() holds, unless a key's bucket type is among `unlogged_buckets`.
+  std::string log_datacenter{};
+  bool is_in_log_datacenter = false;
+  std::vector<std::string> unlogged_buckets{};  // Another datacenter orders their keys.
+  DatabaseLimits databases{};                   // What all members can hold. It needs protocol 2.
+
+  friend bool operator==(const Routing&, const Routing&) = default;
+};
+
+class EngineHost {
+ public:
+  virtual void on_routing(const Routing& routing) = 0;
+
+ protected:
+  ~EngineHost() = default;
+};
+
+struct Surroundings {
+  EngineHost& host;
+  Environment& environment;
+  Network& network;
+  Store& store;
+  HintQueues& hints;
+};
+
+/// The ring as the configuration, gossip or a seed provider describes it.
+struct RingDescription {
+  std::shared_ptr<const ring::Ring> ring{};  // The names of its nodes are their peer addresses.
+  std::uint32_t self = 0;
+  ring::BucketTypes buckets{};
+  /// Covers the ordering settings of the bucket types, which must be equal on all nodes.
+  std::uint64_t buckets_hash = 0;
+  bool is_known = true;       // False until a seed provider has answered.
+  std::string own_address{};  // Where peers can reach this node; empty if its file does not say.
+  /// The connections that the Network maintains. They follow Routing::directory with a delay.
+  std::vector<Destination> links{};
+};
+
+/// Receives the payload of a reply to a peer, which is valid during the call.
+using Responder = base::Callback<void(std::string_view)>;
+
+}  // namespace kvferry::convergence
