@@ -105,6 +105,15 @@ bool Node::is_copying(NodeId id) const {
   return convergence::is_copying(ranges, id);
 }
 
+bool Node::lags_behind_log(const Range& range) const {
+  if (!ranges.logs.is_on()) {
+    return false;
+  }
+  const RangeStatus* const status =
+      ranges.logs.status_of(shared.self(), ranges.logs.layout()->ranges[range.index]);
+  return status == nullptr || !status->is_current;
+}
+
 bool Node::belongs_in_log(const Submit& request, const Range& range) const {
   return convergence::belongs_in_log(ranges, request, range);
 }

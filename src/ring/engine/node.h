@@ -67,6 +67,7 @@ struct Node final : private StateObserver, private RepairHost, private PaxosHost
     return ranges.failover.ordering().datacenter;
   }
   bool is_copying(NodeId id) const override;
+  bool lags_behind_log(const Range& range) const override;
   bool belongs_in_log(const Submit& request, const Range& range) const override;
   void pass_to_log(const Submit& request, Respond<SubmitReply> respond) override;
 

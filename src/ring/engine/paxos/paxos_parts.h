@@ -21,6 +21,8 @@ class PaxosHost {
   virtual const std::string& ordering_datacenter() const = 0;
   /// Whether the member, or this node, is copying one of its ranges from a leader.
   virtual bool is_copying(NodeId id) const = 0;
+  /// Whether the ring has logs, and this node is no current replica of the one for `range`.
+  virtual bool lags_behind_log(const Range& range) const = 0;
   /// Whether an update that a peer has submitted must go to pass_to_log() instead of Paxos.
   virtual bool belongs_in_log(const Submit& request, const Range& range) const = 0;
   virtual void pass_to_log(const Submit& request, Respond<SubmitReply> respond) = 0;

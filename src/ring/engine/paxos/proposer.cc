@@ -9,13 +9,15 @@ namespace kvferry::convergence {
 namespace {
 
 /// Whether every half of the racks has all the data that the promises cover.
-bool is_half_safe(const PaxosParts& parts) {
+bool is_half_safe(const PaxosParts& parts, const Range& range) {
   // The horizon moves once adoption has ended. Until then, a replica that has recovered may lack
   // keys without a version.
   const bool has_adopted = !parts.node.state.get().horizon.is_zero();
   // A majority that included a former rack may have no replica in common with half of the others.
-  return has_adopted && (parts.repair.anti_entropy.has_compared_datacenter() ||
-                         !parts.node.roster.has_lost_rack());
+  // A comparison leaves out the versions that a log has given, so those need the range's new log.
+  const bool has_all_writes =
+      parts.repair.anti_entropy.has_compared_datacenter() && !parts.host.lags_behind_log(range);
+  return has_adopted && (has_all_writes || !parts.node.roster.has_lost_rack());
 }
 
 }  // namespace
@@ -35,7 +37,7 @@ void Proposer::submit(Submit request, Respond<SubmitReply> respond) {
   }
   Demand demand =
       demand_of(node_.layout(), request.level, range->local_datacenter(), home->datacenter);
-  demand.takes_half = demand.takes_half && is_half_safe(parts_);
+  demand.takes_half = demand.takes_half && is_half_safe(parts_, *range);
   const auto open = open_.find(request.keys.front());
   if (open != open_.end() && open->second->can_take(request, demand)) {
     open->second->take(std::move(request), std::move(respond));
