@@ -188,10 +188,15 @@ std::vector<SerialRequest> Clients::serial_requests(std::string_view tag) {
         request.outcome == OperationResult::Outcome::NotExecuted) {
       continue;
     }
+    std::vector<Execution>& executions = cluster_.ledger().executions[request.command.element];
+    // While too many stores refuse writes, reads bypass the log, and have a weaker promise.
+    if (request.kind == Operation::Kind::Read && cluster_.has_had_full_store &&
+        !std::ranges::all_of(executions, &Execution::is_logged)) {
+      continue;
+    }
     serial.push_back({.command = request.command,
                       .began = request.began,
                       .ended = request.has_succeeded() ? request.ended : History::kNever});
-    std::vector<Execution>& executions = cluster_.ledger().executions[request.command.element];
     if (!request.parts.empty()) {
       executions = join_executions(request.parts);
     }

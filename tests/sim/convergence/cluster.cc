@@ -224,18 +224,19 @@ bool Cluster::may_lose_data(const Machine& machine) {
                    return member->saved_state().value_or(NodeState()).has_adopted;
                  });
   const std::size_t datacenter = machine.address.datacenter;
+  const std::size_t racks = rack_count(datacenter);
   std::set<std::string_view> affected_racks = {machine.node.rack};
   for (const Machine& other : machines_) {
     // Recovery does not copy keys without a version, so a loss lasts until adoption has ended.
-    const bool is_affected = &other == changing_member || (other.has_lost_data && !has_adopted_) ||
-                             (!other.is_retired && !other.is_outsider && !other.is_whole()) ||
-                             (expires_keys_early(other) && expects_logs());
+    const bool is_affected =
+        &other == changing_member || (other.has_lost_data && !has_adopted_) ||
+        (!other.is_retired && !other.is_outsider && !other.has_all_writes(racks > 2)) ||
+        (expires_keys_early(other) && expects_logs());
     if (other.address.datacenter == datacenter && is_affected) {
       affected_racks.insert(other.node.rack);
     }
   }
   // Of two racks, both have every acknowledged write.
-  const std::size_t racks = rack_count(datacenter);
   return !forbids_data_loss && !machine.has_foreign_store &&
          affected_racks.size() <= (racks == 2 ? 1 : (racks - 1) / 2);
 }

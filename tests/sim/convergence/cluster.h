@@ -71,6 +71,7 @@ class Cluster {
   /// A node cannot tell that a restarted store has kept its data. If that concerns a majority, the
   /// next log merges the replicas, which may revive part of a failed write.
   bool has_restarted_majority = false;
+  bool has_had_full_store = false;
 
  private:
   RingDescription describe_ring(const Machine& self, const Machine* omitted) const;

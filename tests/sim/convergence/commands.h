@@ -90,6 +90,7 @@ struct Execution {
   std::vector<Entry> before{};
   std::vector<Entry> after{};
   std::string reply{};
+  bool is_logged = false;  // The leader of a log has run it.
 
   bool has_changed() const { return before != after; }
 };

@@ -357,7 +357,7 @@ Execution FakeStore::run_staged(const Command& command) {
   return execution;
 }
 
-Execution FakeStore::run_for_client(Command& command) {
+Execution FakeStore::run_for_client(Command& command, bool is_logged) {
   if (command.kind == Command::Kind::AppendRandom) {
     command.salt = static_cast<std::uint32_t>(run_.world().random()) | 1U;
   }
@@ -365,6 +365,7 @@ Execution FakeStore::run_for_client(Command& command) {
   if (run_.is_traced()) {
     run_.trace(server_.name + " EXECUTES <" + describe(command) + ">");
   }
+  execution.is_logged = is_logged;
   observer_.on_executed(command, execution);
   return execution;
 }

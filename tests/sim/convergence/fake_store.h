@@ -128,7 +128,7 @@ class FakeStore final : public Store {
   void store_staged();
   Execution run_staged(const Command& command);
   /// Also draws the command's salt, and reports to the observer.
-  Execution run_for_client(Command& command);
+  Execution run_for_client(Command& command, bool is_logged = false);
   Written write_now(const OwnedWrite& write);
 
   static bool changes_keys(const LogWork& work);

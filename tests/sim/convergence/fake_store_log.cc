@@ -94,7 +94,7 @@ void FakeStore::execute_request(const LogRequest& request, const Version& versio
     Encoder(step.replies).put(kErrorReply);
     return;
   }
-  const Execution execution = run_for_client(command);
+  const Execution execution = run_for_client(command, true);
   Encoder(step.replies).put(execution.reply);
   if (!execution.has_changed() && !command.is_overwrite()) {
     run_.count(command.is_read() ? "logged reads" : "updates without an effect");

@@ -62,7 +62,7 @@ void Faults::inject(Fault fault, Machine& machine, base::Micros duration) {
       break;
     case Fault::StoreFull:
       run_.trace("the store of " + machine.node.name + " is FULL");
-      machine.server.is_full = true;
+      machine.server.is_full = cluster_.has_had_full_store = true;
       machine.server.can_exceed_limit = run_.chance(0.5);
       at_end([&machine] { machine.server.is_full = false; });
       break;

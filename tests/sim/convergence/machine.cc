@@ -21,7 +21,7 @@ std::optional<NodeState> Machine::saved_state() const {
   return state ? std::optional(std::move(state).value()) : std::nullopt;
 }
 
-bool Machine::is_whole() const {
+bool Machine::has_all_writes(bool may_copy) const {
   std::optional<NodeState> state = saved_state();
   if (!state || state->complete.empty() || !state->complete.contains(state->owned)) {
     return false;
@@ -34,8 +34,8 @@ bool Machine::is_whole() const {
   PlaceSet witnessed;
   for (const Tenure& tenure : state->log.tenures) {
     // One of two voters confirms reads while it copies, so it may lack what they have shown.
-    const auto worst =
-        tenure.charter.voters.size() > 2 ? log::Standing::Copying : log::Standing::Current;
+    const auto worst = may_copy && tenure.charter.voters.size() > 2 ? log::Standing::Copying
+                                                                    : log::Standing::Current;
     if (parse_hard_state(tenure.hard_state).standing <= worst) {
       witnessed.add(tenure.places);
     }

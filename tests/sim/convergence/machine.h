@@ -50,7 +50,9 @@ struct Machine {
   /// What the store holds about the node, if the store has lost nothing since.
   std::optional<NodeState> saved_state() const;
   /// Whether the store has all data of the node's ranges.
-  bool is_whole() const;
+  bool is_whole() const { return has_all_writes(true); }
+  /// A replica that copies still has the writes that it has confirmed, which may suffice.
+  bool has_all_writes(bool may_copy) const;
 };
 
 /// Lifetime: the world refers to a process even after kill().
