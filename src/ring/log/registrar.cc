@@ -43,13 +43,18 @@ void Registrar::step() {
   if (!wanted_) {
     return;
   }
-  // These voters overlap every majority in which this replica took part before the loss, so their
-  // highest term is at least that of every leader that it helped.
-  if (replies_.witnesses() >= context_.group.witnesses()) {
+  // After a loss, the witnesses overlap every majority in which this replica took part, so their
+  // highest term is at least that of every leader that it helped. An intact replica only has to
+  // make its incarnation known to a majority, of which it is a part. If it needed more, it and a
+  // voter that has lost its store would wait for each other.
+  const bool is_lost = context_.hard_state().standing == Standing::Lost;
+  const bool is_part = !is_lost && context_.group.is_voter(context_.self);
+  if (replies_.witnesses() >=
+      (is_part ? context_.group.majority() - 1 : context_.group.witnesses())) {
     HardState& hard_state = context_.journal.edit();
     hard_state.incarnations[context_.self] = *wanted_;
     wanted_.reset();
-    if (hard_state.standing == Standing::Lost) {
+    if (is_lost) {
       // With a lower term, the replica could confirm the entries of a deposed leader. It may now
       // follow and vote in later terms, but it cannot lead or be a witness until it has copied.
       hard_state.standing = Standing::Emptied;

@@ -83,6 +83,17 @@ TEST(LogElector, AReplicaThatLostItsStoreVotesOnlyAfterTheTermThatItLearns) {
   EXPECT_TRUE(rig.last_sent<Vote>(3, 1).is_granted);
 }
 
+TEST(LogElector, AnIntactVoterThatRegistersAgainDoesNotWaitForALostOne) {
+  Rig rig({state_after(5), state_after(5), HardState{}});
+  rig.isolate(3);
+  // A late message names a higher incarnation of node 1 than the one that it has.
+  rig.deliver(2, 1, TermRequest{.incarnations = {9, 0, 0}});
+  rig.drops = nullptr;
+  rig.run(200);
+  EXPECT_GT(rig.node(1).stored.incarnations[0], 9U);
+  EXPECT_NE(rig.node(3).stored.standing, Standing::Lost);
+}
+
 TEST(LogElector, AnEmptiedReplicaIsNoWitness) {
   // Node 2 may have committed its fifth entry together with node 3, before that lost its store.
   Rig rig({state_after(4), state_after(5), state_after(0, Standing::Emptied)});
