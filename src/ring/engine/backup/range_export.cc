@@ -77,7 +77,7 @@ void RangeExport::start() {
     if (!has_caught_up) {
       fail("it cannot catch up with a leader of the range");
     }
-    // Inside the turnstile no work of the log is under way, so the data matches the marks.
+    // With the SideLock held, the log is not writing, so the data matches the hard state.
     node_.side_lock.enter(SideLock::Side::Keys, [this, self] {
       if (const log::HardState* const hard_state = check_replica()) {
         position_ = hard_state->position;

@@ -51,7 +51,7 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   using SavedKey = std::pair<std::uint32_t, std::string>;  // With its segment.
 
   bool is_walking() const noexcept { return has_position_ && error_.empty(); }
-  /// Returns the replica's marks if its data still continues the position, and otherwise fails.
+  /// Returns the replica's hard state if its data continues the position, and otherwise fails.
   const log::HardState* check_replica();
   void start();
   void walk();

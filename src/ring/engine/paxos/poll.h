@@ -2,7 +2,7 @@
 // Prepare and accept are the two phases of Paxos, and the owners are the replicas of the keys.
 //
 // Threads: one.
-// Lifetime: A shared_ptr must own the poll. The Node and the Range must be valid while it runs.
+// Lifetime: A shared_ptr must own the poll. `node` and the Range must be valid while it runs.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,5 @@
-// Proposer: orders the updates of a key with per-key Paxos, one batch at a time.
+// Proposer: orders the updates of a key with per-key Paxos, one batch at a time. Its node is then
+// called the key's leader.
 // A batch is the commands that run together, and a ballot is the Paxos proposal number.
 //
 //   prepare --> pull the highest version --> execute locally --> accept --> acknowledge

@@ -36,7 +36,7 @@ class Applier {
           std::function<void()> on_fetched);
 
   /// Sets the outcome of `work`, which has no jobs, and calls `done` after this has returned. The
-  /// outcome means nothing if the store has closed. The caller is inside the turnstile.
+  /// outcome means nothing if the store has closed. The caller holds the SideLock.
   /// Pending calls keep `owner` alive, which contains this object; `done` must not share it.
   void run(std::weak_ptr<void> owner, log::Work& work, bool is_forced, base::Callback<void()> done);
   void forget_fetched();
@@ -60,7 +60,7 @@ class Applier {
   void on_fetch_reply(const Fetch& request, FetchReply* reply, log::Sequence covers);
   void install(const LogApplied& marked);
   void apply_effects();
-  /// Applies `steps_`. With `is_exact` it advances the marks, and otherwise marks a copy.
+  /// Applies `steps_`. With `is_exact` it advances the position, and otherwise records a copy.
   void store(bool is_exact, Next next);
   void note_versions(const LogApplied& applied);
   void on_applied(const LogApplied& applied);

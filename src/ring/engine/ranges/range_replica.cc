@@ -260,7 +260,7 @@ void RangeReplica::continue_copy() {
       copy_retry_.on_failure(node_.environment.now());
     }
   };
-  // Once this has passed the turnstile, no install from before the copy is in flight.
+  // Once this holds the SideLock, no install from before the copy is in flight.
   node_.side_lock.enter(SideLock::Side::Logs,
                         [this, on_round, round = copy_, source = copy_source_] {
                           round->time_max = applied_time_;

@@ -60,7 +60,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   bool needs_full_stores() const;
   bool may_miss_unordered_writes() const;
   void fetch_needs(NodeId from, log::Submission submission);
-  /// Runs work that saves marks, inside the turnstile.
+  /// Runs work that saves the hard state, with the SideLock held.
   void store(log::Work& work);
   void execute(log::Work& work);
   void on_applied(log::Work& work);

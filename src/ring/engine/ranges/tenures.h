@@ -12,10 +12,10 @@
 
 namespace kvferry::convergence {
 
-/// Damaged marks are those of a replica that has lost its data.
+/// A damaged hard state is that of a replica that has lost its data.
 log::HardState parse_hard_state(std::string_view bytes);
 
-/// Takes in the marks that a store has found when it opened.
+/// Takes in the hard states that a store has found when it opened.
 void load_hard_states(LogState& state, std::span<const StoredHardState> stored);
 
 /// Returns the highest ballot of a fence at any of `places`.

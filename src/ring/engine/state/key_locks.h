@@ -24,7 +24,7 @@ namespace kvferry::convergence {
 
 class KeyLocks {
  public:
-  /// If there is a turnstile, the holders of keys are inside it.
+  /// If there is a SideLock, the holders of keys hold it too.
   explicit KeyLocks(SideLock* side_lock = nullptr) noexcept : side_lock_(side_lock) {}
 
   /// Runs `run` when the caller holds all `keys`, possibly before this returns.
