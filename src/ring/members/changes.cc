@@ -69,7 +69,8 @@ std::optional<Change> Changes::find_move() const {
       continue;
     }
     const Contact& contact = *contacts_.find(id);
-    if (contact.address == node.address && contact.answer->address == node.address) {
+    if (contact.address == node.address && contact.answer &&
+        contact.answer->address == node.address) {
       return Change{.kind = Change::Kind::Move, .entry = node.entry, .address = node.address};
     }
   }
@@ -87,7 +88,7 @@ std::string Changes::obstacle_of_newcomer(const Change& change) const {
                ? "it does not answer; start it, or correct its seed"
                : "";
   }
-  if (contact->is_earlier_release) {
+  if (contact->is_earlier_release || !contact->answer) {
     return "it runs an earlier release; upgrade it";
   }
   const Hello* const answer = contact->present_answer();
@@ -144,7 +145,7 @@ std::string Changes::obstacle_of_ring(const Change& change) const {
 }
 
 std::string Changes::obstacle(const Change& change) const {
-  const std::string cause = change.kind == Change::Kind::Add ? obstacle_of_newcomer(change) : "";
+  std::string cause = change.kind == Change::Kind::Add ? obstacle_of_newcomer(change) : "";
   if (!cause.empty() || !context_.list().exists() || is_applied(context_.list(), change)) {
     return cause;
   }

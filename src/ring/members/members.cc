@@ -148,10 +148,13 @@ void Members::serve(const Proposal& request, base::Callback<void(ProposalReply*)
 
 bool Members::on_status_reply(NodeId member, std::uint32_t process) {
   Contact* const contact = contacts_.find(member);
-  if (contact != nullptr && contact->is_open && contact->is_earlier_release) {
+  if (contact == nullptr || !contact->is_open) {
+    return false;
+  }
+  if (contact->is_earlier_release) {
     contact->process = process;
   }
-  return is_open(member) && contact->process == process;
+  return contact->process == process;
 }
 
 void Members::ask_again(NodeId member) {
@@ -290,7 +293,7 @@ void Members::review_contacts() {
     }
     contact.is_trusted = link == contact.node && identity_.trusts(contact);
     const bool is_open = contact.is_answered && contact.is_trusted &&
-                         (contact.is_earlier_release || contact.answer->admits);
+                         (contact.is_earlier_release || (contact.answer && contact.answer->admits));
     if (std::exchange(contact.is_open, is_open) != is_open) {
       context_.host.on_open_changed(link);
     }

@@ -85,16 +85,19 @@ void Proposer::ask(const std::vector<NodeId>& voters, const MemberList& list,
       (this->*next)();
     }
   };
+  const auto take = [this](NodeId voter, ProposalReply& reply) {
+    highest_ballot_ = std::max(highest_ballot_, reply.promised);
+    if (reply.is_granted &&
+        (!reply.accepted.exists() || is_successor(reply.accepted, round_->base.version))) {
+      round_->grants[voter] = std::move(reply);
+    }
+  };
   round_->grants.clear();
   round_->outstanding = voters.size() + 1;
   for (const NodeId voter : voters) {
-    context_.host.send(voter, request, [this, voter, count_down](ProposalReply* reply) {
+    context_.host.send(voter, request, [voter, take, count_down](ProposalReply* reply) {
       if (reply != nullptr) {
-        highest_ballot_ = std::max(highest_ballot_, reply->promised);
-        if (reply->is_granted &&
-            (!reply->accepted.exists() || is_successor(reply->accepted, round_->base.version))) {
-          round_->grants[voter] = std::move(*reply);
-        }
+        take(voter, *reply);
       }
       count_down();
     });
@@ -159,6 +162,7 @@ void Proposer::on_promises() {
   }
   // Only the voters whose promises were counted are asked; see Acceptor::promised_.
   std::vector<NodeId> asked;
+  asked.reserve(round.grants.size());
   for (const auto& [voter, promise] : round.grants) {
     asked.push_back(voter);
   }

@@ -70,6 +70,7 @@ bool MessageLink::send(MessageType type, std::string_view payload, base::Millis 
   }
   call::Call& call = calls_.acquire();
   call.sink = this;
+  // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): only the bounds have names.
   if (link_.send(call, static_cast<dnode::FrameType>(type), payload, timeout)) {
     calls_.release(call);
     return false;

@@ -37,8 +37,7 @@ Route::Route(RangeParts& parts, const LogRange& range, const Stamp& ballot_in)
     : ballot(ballot_in),
       submitter(range.group, parts.logs.tuning(), *this,
                 {parts.node.self(), parts.node.environment.random() / 2}),
-      parts_(parts),
-      node_(parts.node) {}
+      parts_(parts) {}
 
 void Route::send(NodeId to, const log::Message& message) {
   if (!ballot.is_zero()) {

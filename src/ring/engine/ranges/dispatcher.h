@@ -38,7 +38,6 @@ class Route final : private log::Outbox {
   void send(NodeId to, const log::Message& message) override;
 
   RangeParts& parts_;
-  SharedState& node_;
 };
 
 class Dispatcher {

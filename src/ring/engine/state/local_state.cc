@@ -6,6 +6,20 @@
 #include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// Whether a server that has restarted synced every write before, and has loaded its files.
+bool has_kept_all_writes(const NodeState& stored, const StoreOpening& opening) {
+  return stored.syncs_writes && opening.syncs_writes && opening.has_reloaded;
+}
+
+void report_unusable_state(const SharedState& node, bool is_of_another_node) {
+  node.log(base::LogLevel::Warning, is_of_another_node
+                                        ? "the store was used by another node, or with another hash"
+                                        : "the node's state in the store is damaged");
+}
+
+}  // namespace
 
 LocalState::LocalState(SharedState& node, std::uint64_t owner)
     : node_(node), state_{.owner = owner} {}
@@ -18,8 +32,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
   }
   const bool is_own = stored && stored->owner == state_.owner;
   const bool had_id = node_.members.list().version.ring_id != 0;
-  opening.is_intact = opening.is_intact || (is_own && stored->syncs_writes &&
-                                            opening.syncs_writes && opening.has_reloaded);
+  opening.is_intact = opening.is_intact || (is_own && has_kept_all_writes(*stored, opening));
   const bool is_intact = is_own && opening.is_intact;
   if (!node_.members.on_store_opened(stored ? &*stored : nullptr, is_own, is_intact,
                                      opening.has_records)) {
@@ -32,9 +45,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
   is_borrowed_ = stored && !is_own;
   const bool was_known = is_own || has_loaded_;
   if (!is_own && !opening.state.empty()) {
-    node_.log(base::LogLevel::Warning,
-              stored ? "the store was used by another node, or with another hash"
-                     : "the node's state in the store is damaged");
+    report_unusable_state(node_, is_borrowed_);
   }
   opening_ = std::move(opening);
   closed_reason_.clear();
@@ -51,7 +62,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
   }
   has_loaded_ = true;
   if (!is_intact) {
-    node_.counters.store_resets += was_known ? 1 : 0;
+    node_.counters.store_resets += static_cast<std::uint64_t>(was_known);
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
   state_.syncs_writes = opening_.syncs_writes;

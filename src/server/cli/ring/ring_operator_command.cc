@@ -116,7 +116,7 @@ base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
   if (kind) {
     request.command = {.kind = *kind, .node = expected == 2 ? operands.back() : ""};
   }
-  if (verb.kind == OperatorCommand::Kind::Add) {
+  if (request.command && verb.kind == OperatorCommand::Kind::Add) {
     const base::Result<ring::Seed> seed = ring::parse_seed(operands.back());
     if (!seed) {
       return seed.error();
