@@ -323,6 +323,9 @@ TEST_F(RedisScriptsTest, ARouterTakesTheLongestPrefixAndStripsIt) {
 }
 
 TEST_F(RedisScriptsTest, EveryAllocationMayFail) {
+  if (!kCanFailAllocations) {
+    GTEST_SKIP() << "only a debug build can make allocations fail; ./test --all has one";
+  }
   load(
       route("local t = { req:key(), req:raw_line() } local res = rctx:enqueue_and_wait(req, r) "
             "t[3] = res:value() return mcp.resp_bulk(t[3])"));

@@ -124,6 +124,9 @@ TEST_F(WorkerStateTest, AScriptThatTakesTooMuchMemoryIsStopped) {
 }
 
 TEST_F(WorkerStateTest, EachNthAllocationOfRequestsMayFailAndLoadsDoNot) {
+  if (!kCanFailAllocations) {
+    GTEST_SKIP() << "only a debug build can make allocations fail; ./test --all has one";
+  }
   rig_.state.vm().fail_allocation_for_test(16, Vm::Failing::Each);
   load(route("return 'HD s' .. #req:key() .. '\\r\\n'"));
   int failed = 0;
@@ -137,6 +140,9 @@ TEST_F(WorkerStateTest, EachNthAllocationOfRequestsMayFailAndLoadsDoNot) {
 }
 
 TEST_F(WorkerStateTest, EveryAllocationMayFail) {
+  if (!kCanFailAllocations) {
+    GTEST_SKIP() << "only a debug build can make allocations fail; ./test --all has one";
+  }
   load(
       route("local t = { req:key(), req:raw_line() } "
             "local res = rctx:enqueue_and_wait(req, a) t[3] = res:line() "

@@ -71,7 +71,8 @@ TEST(ConvergenceJson, ReadsTheReportOfANodeWithoutLogs) {
   json.replace(json.find(R"(,"protocol")"), std::string::npos, "}");
   const std::size_t counters = json.find(R"(,"elections_won")");
   json.erase(counters, json.find('}', counters) - counters);
-  EXPECT_THAT(rewritten(json), HasSubstr(R"("protocol":1,"ranges":[]})"));
+  EXPECT_THAT(rewritten(json),
+              HasSubstr(R"("protocol":1,"ranges":[],"ring_id":"","generation":0,"notices":[]})"));
 }
 
 TEST(ConvergenceJson, NamesTheMemberThatIsWrong) {
