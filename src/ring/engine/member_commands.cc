@@ -64,7 +64,9 @@ bool is_witness(const Node& node, NodeId id, const Range& range) {
 }
 
 /// An acknowledged write is on a majority of a range's replicas in some datacenter, so any half of
-/// them have it. Ranges that the member does not own count too, since it may be handing them over.
+/// them have it. Of more than two it takes a majority, because the other half may be alive and
+/// accept updates at DC_ONE. Ranges that the member does not own count too, since it may be handing
+/// them over.
 base::Result<void> check_witnesses(const Node& node, NodeId id, std::string_view verb) {
   const std::string& datacenter = node.shared.roster.find(id)->entry.datacenter;
   if (node.ranges.failover.ordering().omits(datacenter) ||
@@ -80,7 +82,7 @@ base::Result<void> check_witnesses(const Node& node, NodeId id, std::string_view
         witnesses += owner.id != id && is_witness(node, owner.id, range) ? 1 : 0;
       }
     }
-    if (2 * witnesses < owners) {
+    if (witnesses < (owners > 2 ? (owners / 2) + 1 : 1)) {
       return refused_change(
           node.shared.name(id) +
           " may have acknowledged writes that the reachable replicas lack, because " +
