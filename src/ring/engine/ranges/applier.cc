@@ -254,9 +254,11 @@ void Applier::repair(const Damage& damage) {
     join->close();
     return;
   }
-  // A version that no term has given makes the copy replace these keys.
+  // A version that no term has given makes the copy replace these keys. It differs between nodes,
+  // because their damaged values may.
   Version spoiled = steps_.front().version;
-  spoiled.stamp = {.time = spoiled.stamp.time - 1, .origin = ~spoiled.stamp.origin};
+  spoiled.stamp = {.time = spoiled.stamp.time - 1,
+                   .origin = ~spoiled.stamp.origin ^ static_cast<std::uint32_t>(node_.self())};
   plan_.effects.assign(1, {});
   for (const auto& [key, version] : damage.keys) {
     Encoder(plan_.effects.front())
