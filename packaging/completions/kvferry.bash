@@ -17,7 +17,7 @@ _kvferry() {
         --route-prefix --async-dir --asynclog-disable --big-value-split-threshold --server-timeout --log-path --admin'
       ;;
     memcached:*) options='--listen --port --unix-socket --user --memory-limit --conn-limit --threads --daemon --pidfile --extended' ;;
-    ring:) words='init backup restore status repair scrub leave join force remove failover' options='--add --remove' ;;
+    ring:) words='init backup restore status repair scrub leave join force add remove failover' options='--add --remove' ;;
     ring:init)
       options='--out --store --tls --passwords --home --ordering-datacenter --from --remove'
       [[ $previous != --store ]] || words='durable memory redis memcached'
@@ -25,8 +25,8 @@ _kvferry() {
     ring:backup) options='--token-file' ;;
     ring:restore) options='--token-file --replace --check' ;;
     ring:status) options='--json' ;;
-    ring:repair | ring:scrub | ring:leave | ring:join | ring:force | ring:remove) options='--no-wait' ;;
-    ring:failover) options='--force --no-wait' ;;
+    ring:repair | ring:scrub | ring:leave | ring:join | ring:force) options='--no-wait' ;;
+    ring:add | ring:remove | ring:failover) options='--force --no-wait' ;;
     ring:*) options='--add --remove' ;;
     upgrade:*) options='' ;;
     *)

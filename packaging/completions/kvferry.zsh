@@ -9,6 +9,7 @@ _kvferry_ring() {
     'repair:copy every newer version from the peers'
     'scrub:compare the content of the keys with the other replicas'
     'failover:move the ordering datacenter'
+    'add:make a running node a member, or let it replace one'
     'leave:hand the keys over and leave the ring'
     'join:become a member and wait until the node serves'
     'force:end a blocked recovery'
@@ -28,8 +29,8 @@ _kvferry_ring() {
         '(--replace)--check[only check the source]' '*:file:_files'
       ;;
     status) _arguments '--json[print JSON]' '*:address:' ;;
-    repair|scrub|leave|join|force|remove) _arguments '--no-wait[return without showing progress]' '*:address:' ;;
-    failover) _arguments '--force[go on without the unreachable datacenters]' '--no-wait[return without showing progress]' '*:address:' ;;
+    repair|scrub|leave|join|force) _arguments '--no-wait[return without showing progress]' '*:address:' ;;
+    add|remove|failover) _arguments '--force[go on without the unreachable nodes]' '--no-wait[return without showing progress]' '*:address:' ;;
     *) _arguments '*--add[add a node]:seed:' '*--remove[remove a node]:node:' '*:file:_files' ;;
   esac
 }

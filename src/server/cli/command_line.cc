@@ -31,7 +31,7 @@ constexpr const char* kUsage =
     "  ring init HOST:RACK:DC...      write the files of a new ring\n"
     "  ring FILE...                   show the ring that the files of its nodes describe\n"
     "  ring status ADDRESS            show whether a running ring is healthy\n"
-    "  ring repair|scrub|leave|join|force|remove|failover ADDRESS ...\n"
+    "  ring repair|scrub|leave|join|force|add|remove|failover ADDRESS ...\n"
     "                                 operate a running node of a ring\n"
     "  ring backup|restore ADDRESS FILE\n"
     "                                 save the data of a running ring, or bring data in\n"
