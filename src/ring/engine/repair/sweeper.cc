@@ -205,12 +205,15 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
         }
         PurgeReply reply;
         Stamp horizon = node_.state.get().horizon;
+        // A replica that has copied a tombstone may still have to replay older entries of the key.
+        // Only the tombstone's version makes it skip them, so it must keep that until it is done.
+        const bool may_replay = !parts_.host.are_logs_up_to_date();
         for (std::size_t i = 0; i < found.keys.size(); ++i) {
           const auto& [key, version] = request.tombstones[i];
           const KeyState& state = found.keys[i];
           const bool was_purged = state.version.is_zero() && !state.is_present() &&
                                   version.stamp <= node_.state.get().horizon;
-          if (!parts_.replica.is_complete(key) || parts_.replica.is_suspect(key) ||
+          if (may_replay || !parts_.replica.is_complete(key) || parts_.replica.is_suspect(key) ||
               (state.version != version && !was_purged)) {
             reply.answers.push_back(PurgeReply::Answer::Declines);
           } else if (state.is_present()) {
