@@ -34,7 +34,10 @@ Condition shown_condition_of(const Node& node) {
     case members::Role::Member:
       break;
   }
-  return condition_of(node);
+  // The node holds its clients' requests until it has verified its place.
+  const Condition condition = condition_of(node);
+  return condition == Condition::Serving && node.shared.members.is_verifying() ? Condition::Starting
+                                                                               : condition;
 }
 
 MemberReport report_member(const Node& node, NodeId id, const Roster::Member& member) {
