@@ -256,7 +256,10 @@ void Clients::choose_scope(Request& request) {
   } else if (request.level != Consistency::DcOne) {
     request.scope = 1U << home;
   }
-  if (request.kind == Operation::Kind::Update && cluster_.ordering_datacenter) {
+  // In a ring of two, each host accepts updates at DC_ONE alone, even one that has lost its place.
+  const bool may_be_cut_off = request.level == Consistency::DcOne &&
+                              request.machine->may_be_replaced && cluster_.rack_count(home) == 2;
+  if (request.kind == Operation::Kind::Update && cluster_.ordering_datacenter && !may_be_cut_off) {
     const bool is_local =
         cluster_.layout().settings.options.ordering_datacenter == ring::kLocalOrdering;
     const std::size_t ordering = is_local ? home : 0;

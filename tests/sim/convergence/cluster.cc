@@ -227,9 +227,14 @@ bool Cluster::may_lose_data(const Machine& machine) {
   const std::size_t racks = rack_count(datacenter);
   std::set<std::string_view> affected_racks = {machine.node.rack};
   for (const Machine& other : machines_) {
+    // A follower that has fetched keys ahead of its position copies next. With two racks, it is
+    // then no whole replica.
+    const bool may_copy_soon =
+        racks == 2 && other.fetched_at &&
+        run_.now() - *other.fetched_at < 2 * layout_.settings.log.election_timeout;
     // Recovery does not copy keys without a version, so a loss lasts until adoption has ended.
     const bool is_affected =
-        &other == changing_member || (other.has_lost_data && !has_adopted_) ||
+        &other == changing_member || may_copy_soon || (other.has_lost_data && !has_adopted_) ||
         (!other.is_retired && !other.is_outsider && !other.has_all_writes(racks > 2)) ||
         (expires_keys_early(other) && expects_logs());
     if (other.address.datacenter == datacenter && is_affected) {

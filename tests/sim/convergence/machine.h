@@ -41,7 +41,10 @@ struct Machine {
   bool has_foreign_store = false;
   bool has_store_without_id = false;  // It was restored from before the ring got its id.
   bool is_outsider = false;           // It may run, but the checks do not count it as a member.
+  bool may_be_replaced = false;       // The operator gives its place away while it runs.
   bool may_start = true;
+  /// When it last asked its leader for a key that it needs to apply an entry.
+  std::optional<base::SteadyTime> fetched_at{};
   bool is_retired = false;  // It has been shut down for good.
   Process* process = nullptr;
 

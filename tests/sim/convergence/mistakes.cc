@@ -172,6 +172,21 @@ void Mistakes::check_unchanged(const Machine& machine) {
   }
 }
 
+/// A member that has lost its store joins the other ring if the foreign store is the only one that
+/// it can reach. `status` then names it too, and the operator empties it.
+void Mistakes::empty_followers_of_foreign_store() {
+  const RingId id = parse_node_state(foreign_.state)->members.ring_id();
+  for (Machine* const member : cluster_.members()) {
+    const std::optional<NodeState> state = member->saved_state();
+    if (id != 0 && member->has_lost_data && state && state->members.ring_id() == id) {
+      run_.count("empty nodes that joined a foreign store");
+      cluster_.kill(*member);
+      cluster_.restart_store(*member, {});
+      cluster_.start(*member);
+    }
+  }
+}
+
 bool Mistakes::use_foreign_store(Machine& machine, bool restarts_node) {
   if (!cluster_.layout().keeps_records || !cluster_.may_lose_data(machine)) {
     return false;
@@ -191,6 +206,7 @@ bool Mistakes::use_foreign_store(Machine& machine, bool restarts_node) {
     cluster_.restart_store(machine, {});
     machine.has_foreign_store = false;
     cluster_.start(machine);
+    empty_followers_of_foreign_store();
   };
   return true;
 }
@@ -435,7 +451,7 @@ bool Mistakes::take_out(Machine& machine, bool leaves) {
 bool Mistakes::replace_any(Machine& machine) {
   Machine& successor = add_newcomer(machine, true);
   cluster_.changing_member = &machine;
-  cluster_.forbids_data_loss = true;
+  cluster_.forbids_data_loss = machine.may_be_replaced = true;
   cluster_.start(successor);
   send_requests_to(successor);
   if (run_.chance(0.8)) {
@@ -452,6 +468,7 @@ bool Mistakes::replace_any(Machine& machine) {
     const bool is_replaced = is_listed_at_own_address(successor);
     run_.count("live members replaced", is_replaced ? 1 : 0);
     successor.is_outsider = !is_replaced;
+    machine.may_be_replaced = false;
     retire(is_replaced ? machine : successor);
     if (is_replaced) {
       successor.is_listed = true;

@@ -53,6 +53,7 @@ class Mistakes {
 
  private:
   StoreImage foreign_store_for(const Machine& machine);
+  void empty_followers_of_foreign_store();
   bool use_foreign_store(Machine& machine, bool restarts_node);
   bool replace(Machine& machine, bool has_foreign_store);
   void start_outsider(const Machine& like, StoreImage image);

@@ -102,11 +102,16 @@ bool RingChanges::advance() {
   });
 }
 
-/// A removal loses a store's data, and is not over until the others have made up for that.
+/// A removal loses a store's data, and is not over until the others have made up for that. Until
+/// each range has its next log, the removed member also still counts as a voter.
 bool RingChanges::has_synced(const Machine& member) const {
   const std::chrono::duration<double> known_for = run_.now() - unknown_at_ - kOperatorPollInterval;
-  return member.engine() != nullptr &&
-         std::ranges::all_of(member.engine()->report().members, [&](const MemberReport& peer) {
+  if (member.engine() == nullptr) {
+    return false;
+  }
+  const Report report = member.engine()->report();
+  return std::ranges::count(report.ranges, std::string(), &RangeReport::leader) == 0 &&
+         std::ranges::all_of(report.members, [&](const MemberReport& peer) {
            return !peer.synced_age_seconds || *peer.synced_age_seconds <= known_for.count();
          });
 }

@@ -43,7 +43,22 @@ Simulation::Simulation(Run& run, Layout layout, const std::vector<std::string>& 
   for (const std::string& key : keys) {
     history_.restart(key, {Elements{}});
   }
-  cluster_.fabric().add_hook([this](const Transmission& message) { check_vote(message); });
+  cluster_.fabric().add_hook([this](const Transmission& message) {
+    check_vote(message);
+    note_fetch(message);
+  });
+}
+
+void Simulation::note_fetch(const Transmission& message) {
+  if (message.type != MessageType::Fetch || message.is_reply) {
+    return;
+  }
+  Decoder decoder(message.payload);
+  Envelope envelope;
+  Fetch fetch;
+  if (decoder.get(envelope) && decoder.get(fetch) && fetch.leader) {
+    cluster_.machine(message.from).fetched_at = run_.now();
+  }
 }
 
 /// In a ring of one range with three or more racks, a node that is recovering may vote for no key.

@@ -43,6 +43,7 @@ class Simulation {
   void await_purge();
 
  private:
+  void note_fetch(const Transmission& message);
   void check_vote(const Transmission& message);
   void empty_refused_snapshots();
   std::string find_disagreement();
