@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/paxos/paxos_parts.h"
 
 namespace kvferry::convergence {
@@ -26,6 +27,8 @@ void Acceptor::admit(std::span<const std::string> keys, base::Callback<void(Admi
   }
 }
 
+/// A majority is safe only if each of its members has the key's acknowledged writes. A replica that
+/// has lost data, or that doubts its copy, therefore abstains, even if that happened just now.
 Vote Acceptor::vote(std::span<const std::string> keys, Admission admission,
                     std::uint64_t generation, bool is_granted, const Stamp& bound) {
   const Range* const range = node_.layout().common_range(keys);
@@ -43,6 +46,8 @@ Vote Acceptor::vote(std::span<const std::string> keys, Admission admission,
           .bound = bound};
 }
 
+/// The bound covers every promise that this replica has made for the key. The floor stands in for
+/// the promises that it has forgotten, and the horizon for the tombstones that it has purged.
 Stamp Acceptor::bound(const std::string& key, const Version& version) const {
   Stamp bound = std::max(version.stamp, node_.state.floor());
   if (node_.settings.has(Safeguard::Horizon)) {
@@ -69,6 +74,8 @@ bool Acceptor::permits_ballot(const Stamp& ballot, const Stamp& bound) const {
 
 Stamp Acceptor::promise(std::span<const std::string> keys, std::span<const KeyState> states,
                         const Stamp& ballot) {
+  // Paxos forbids a promise below an earlier one, because a leader may already rely on that.
+  KVF_CHECK(keys.size() == states.size() && permits_ballot(ballot, bound(keys, states)));
   Stamp highest = node_.state.floor();
   for (std::size_t i = 0; i < keys.size(); ++i) {
     Promise& promised = promises_[keys[i]];
@@ -95,6 +102,8 @@ void Acceptor::on_written(const std::string& key, const Version& before, const V
   }
 }
 
+/// A promise may be forgotten only by raising the floor, which then refuses its rivals for all
+/// keys.
 void Acceptor::tick() {
   const Stamp oldest = Stamp::at(node_.clock.next().unix_ms() - kPromiseAgeMax.count());
   std::erase_if(promises_, [&](const auto& promise) {

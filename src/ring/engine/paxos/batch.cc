@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/paxos/client_request.h"
 #include "ring/engine/paxos/follower.h"
 #include "ring/engine/paxos/paxos_parts.h"
@@ -58,6 +59,8 @@ void Batch::start(base::Callback<void()> on_end) {
   }
 }
 
+/// As in Multi-Paxos, the promises for an earlier batch still hold, so the prepare phase is
+/// skipped. They are void if a promising replica has lost data since, which changes the view.
 bool Batch::take_held_ballot() {
   const HeldBallot* const held = ballots_.find(keys_.front());
   if (held == nullptr || wants_digests_ || layout_ != node_.roster.layout() ||
@@ -132,6 +135,8 @@ void Batch::on_prepared(Prepared prepared) {
     }
     return;
   }
+  // The commands have run once, but no majority has confirmed them. They may run again only if that
+  // run has left no trace, or if repeating them is harmless. Otherwise INCR could count twice.
   const Version own = *executed_as_;
   const Version& highest = base_.front().version;
   const bool may_have_successor =
@@ -266,6 +271,8 @@ void Batch::try_again() {
 }
 
 void Batch::finish(SubmitReply::Outcome outcome) {
+  // The client may safely repeat a request that was not executed, so that answer must be certain.
+  KVF_CHECK(outcome != SubmitReply::Outcome::NotExecuted || !executed_as_);
   const bool is_done = outcome == SubmitReply::Outcome::Done;
   for (const std::string& key : keys_) {
     if (is_done && executed_as_) {

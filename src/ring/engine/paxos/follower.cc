@@ -160,6 +160,7 @@ class PrepareOperation final : public LockedOperation {
     } else if (detail_ != Detail::WithDigest && std::ranges::any_of(states_, is_unversioned)) {
       inspect(Detail::WithDigest);
     } else {
+      // The promise must survive a restart before the leader learns of it.
       const Stamp rival = parts_.acceptor.promise(keys_, states_, request_.ballot);
       node_.state.secure_promise(request_.ballot,
                                  [this, self = shared_from_this(), rival](bool is_safe) {
@@ -220,6 +221,8 @@ class AcceptOperation final : public LockedOperation {
     return true;
   }
 
+  /// The commands give the leader's result only if they start from the leader's state, and if no
+  /// key expires meanwhile. Otherwise the follower pulls the keys.
   bool can_replay() const {
     if (request_.is_overwrite) {
       return states_.front().version < request_.version;

@@ -103,6 +103,7 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
         result_.promisers.push_back(range_.owners[owner].id);
       }
     }
+    // The best state of a majority includes every acknowledged write, so the leader builds on it.
     std::map<NodeId, std::vector<std::size_t>> by_source;
     for (std::size_t key = 0; key < request_.keys.size(); ++key) {
       const bool may_pull = node_.settings.has(Safeguard::PullAfterPrepare);

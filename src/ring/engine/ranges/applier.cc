@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/paxos/follower.h"
 #include "ring/engine/ranges/range_parts.h"
 
@@ -167,6 +168,8 @@ void Applier::on_fetch_reply(const Fetch& request, FetchReply* reply, log::Seque
 }
 
 void Applier::install(const LogApplied& /*marked*/) {
+  // A restart between two installs leaves a mixture, which the stored hard state must admit.
+  KVF_CHECK(hard_state_.standing != log::Standing::Current);
   has_installed_ = true;
   const auto join = Join::start([this, self = share()](bool is_done) {
     is_done&& node_.state.is_current(generation_) ? apply_effects() : on_rejected();

@@ -131,6 +131,8 @@ std::string Executor::fold(std::string_view requests, std::string_view replies) 
 
 void Executor::execute(base::Callback<void()> done) {
   log::Work& work = *work_;
+  // An entry's version must exceed those of all earlier entries and of every write outside the log.
+  // Otherwise repair would prefer the older value.
   node_.clock.observe({.time = node_.records.latest_unordered()});
   std::uint64_t time = work.hard_state.time;
   steps_.clear();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/ranges/tenures.h"
 #include "ring/engine/repair/round.h"
@@ -212,6 +213,8 @@ void Founder::on_trial(const Census& census) {
   }
 }
 
+/// Each replica that has answered has stopped its earlier logs for good, so none of those can
+/// commit another entry. The answers therefore show where the best data is.
 void Founder::on_fenced(const Census& census) {
   plan_ = plan_founding(census, node_.settings);
   const bool is_outbid = std::ranges::any_of(
@@ -223,6 +226,7 @@ void Founder::on_fenced(const Census& census) {
   } else if (plan_.sources.empty()) {
     finish();
   } else {
+    // The copy changes this replica's keys, so they no longer match its position in an earlier log.
     for (const FoundingPlan::Source& source : plan_.sources) {
       mark_inexact(node_.state.edit().log, source.places);
     }
@@ -260,6 +264,8 @@ void Founder::on_checked(const Census& census) {
 }
 
 void Founder::finish() {
+  // A log that begins without a voter's acknowledged writes would lose them.
+  KVF_CHECK(plan_.awaited == 0 && !ballot_.is_zero());
   parts_.logs.found(range_, {.ballot = std::exchange(ballot_, {}),
                              .shape = range_.shape,
                              .voters = range_.voters,

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/model/codec.h"
 
 namespace kvferry::convergence {
@@ -77,6 +78,8 @@ bool may_join(const LogState& state, const Charter& charter, const PlaceSet& pla
 /// an intact replica of an earlier log, cannot have forgotten a vote in this one.
 void join_log(LogState& state, NodeId self, Tenure tenure) {
   const Charter& charter = tenure.charter;
+  // A log below the fence has been promised never to commit again.
+  KVF_CHECK(charter.ballot >= fence_at(state, tenure.places));
   const bool has_promised = fence_at(state, tenure.places) == charter.ballot;
   const bool is_intact = std::ranges::any_of(state.tenures, [&](const Tenure& earlier) {
     return earlier.places.overlaps(tenure.places) &&

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/repair/repair_parts.h"
 #include "ring/engine/repair/round.h"
 
@@ -155,6 +156,9 @@ void AntiEntropy::advance_horizon() {
   }
   const Stamp horizon = Stamp::at(lowest.unix_ms() - node_.settings.horizon_lag.count());
   if (horizon > state.horizon) {
+    // Tombstones below the horizon are purged. A replica that had yet to receive one would keep the
+    // deleted value, so the horizon stays behind the point up to which every replica is in sync.
+    KVF_CHECK(horizon <= state.synced);
     node_.state.edit().horizon = horizon;
   }
 }

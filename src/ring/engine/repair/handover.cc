@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/repair/repair_parts.h"
 
 namespace kvferry::convergence {
@@ -126,6 +127,8 @@ void Handover::erase(const std::vector<Record>& records, StepDone done) {
     done(is_done && *is_unchanged);
   });
   for (const Record& record : records) {
+    // The new owners have confirmed exactly this version, so a key that has changed since stays.
+    KVF_CHECK(!parts_.replica.owns(record.key));
     parts_.replica.erase_if(
         record.key,
         [this, is_unchanged, version = record.version](const KeyState& state) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/repair/repair_parts.h"
 #include "ring/engine/repair/round.h"
 
@@ -229,6 +230,8 @@ void Recovery::pull_from_steps(const RunPtr& run, std::size_t step,
 }
 
 void Recovery::finish(const RunPtr& run) {
+  // The replica votes from now on, so its store must have kept everything since the run began.
+  KVF_CHECK(is_valid(*run));
   const RecoveryPlan& plan = run->plan;
   NodeState& state = node_.state.edit();
   const bool has_scanned_all = !plan.horizon.is_zero() && state.outgoing.empty();

@@ -138,6 +138,7 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
   votes->purge = std::move(purge);
   const auto join = Join::start([this, votes, &range, layout = node_.roster.layout(),
                                  done = std::move(done)](bool /*is_done*/) mutable {
+    // A majority is not enough, because the one replica without the tombstone would revive the key.
     Purge confirmed{.is_commit = true};
     for (std::size_t i = 0; is_valid() && i < votes->confirmations.size(); ++i) {
       if (votes->confirmations[i] == range.owners.size()) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/state/shared_state.h"
 
 namespace kvferry::convergence {
@@ -98,6 +99,8 @@ void LocalState::load(const NodeState& stored) {
 }
 
 void LocalState::become_ready() {
+  // A store from before the last flush would bring the flushed keys back.
+  KVF_CHECK(state_.epoch == epoch_);
   stage_ = Stage::Ready;
   saved_ceiling_ = {};
   follow_layout(node_.layout(), {});
@@ -196,6 +199,7 @@ void LocalState::write_state() {
                    });
 }
 
+/// The new incarnation voids this replica's earlier votes, which its store may no longer back up.
 void LocalState::lose_data(std::string_view reason) {
   if (!reason.empty()) {
     node_.log(base::LogLevel::Warning,
@@ -344,6 +348,8 @@ void LocalState::raise_floor(const Stamp& stamp) {
   node_.clock.observe(stamp);
 }
 
+/// The store keeps one ceiling above all promises, in place of each promise. After a restart, that
+/// becomes the floor. The ceiling runs ahead of the clock, so that few promises wait for the store.
 void LocalState::secure_promise(const Stamp& ballot, Done done) {
   promised_ = std::max(promised_, ballot);
   if (Stamp::at(ballot.unix_ms() + (kCeilingLead.count() / 2)) > state_.ceiling) {
