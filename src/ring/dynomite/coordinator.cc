@@ -201,17 +201,17 @@ Coordinator::Destination Coordinator::destination_of(std::string_view key, std::
   return {site.group, site.bucket, levels_of(client, site).with(wanted)};
 }
 
-LogUse Coordinator::log_use(const Request& request, const LevelOverride& wanted) {
+Path Coordinator::path_of(const Request& request, const LevelOverride& wanted) {
   if (versioned_ == nullptr || (request.command.flags & redis::kPubSub) != 0) {
-    return LogUse::Never;
+    return Path::Direct;
   }
-  const auto use_at = [&](std::size_t index) {
+  const auto path_at = [&](std::size_t index) {
     const Site site{.bucket = buckets_.find(request.args[index])};
-    return versioned_->log_use(request, plan(request, site, wanted).terms, site.bucket);
+    return versioned_->path_of(request, plan(request, site, wanted).terms, site.bucket);
   };
   const std::size_t sole_key = request.command.sole_key;
   if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
-    return use_at(sole_key);
+    return path_at(sole_key);
   }
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
@@ -219,37 +219,38 @@ LogUse Coordinator::log_use(const Request& request, const LevelOverride& wanted)
     // A script without declared keys may still write, so the empty key stands in for them.
     const bool is_script =
         outcome == redis::KeyOutcome::Found && request.command.key_rule == redis::KeyRule::Script;
-    return is_script ? versioned_->log_use(request, plan(request, {}, wanted).terms, nullptr)
-                     : LogUse::Never;
+    return is_script && versioned_->has_log(nullptr)
+               ? versioned_->path_of(request, plan(request, {}, wanted).terms, nullptr)
+               : Path::Direct;
   }
-  const LogUse use = use_at(keys_.all().front().index);
-  const auto differs = [&](const redis::KeyPlace& place) { return use_at(place.index) != use; };
-  return !buckets_.all().empty() && std::ranges::any_of(keys_.all(), differs) ? LogUse::Mixed : use;
+  const Path path = path_at(keys_.all().front().index);
+  const auto differs = [&](const redis::KeyPlace& place) { return path_at(place.index) != path; };
+  return !buckets_.all().empty() && std::ranges::any_of(keys_.all(), differs) ? Path::Mixed : path;
 }
 
-LogUse Coordinator::log_use(const memcache::Request& request, const LevelOverride& wanted) const {
+Path Coordinator::path_of(const memcache::Request& request, const LevelOverride& wanted) const {
   if (versioned_ == nullptr || request.key_count == 0) {
-    return LogUse::Never;
+    return Path::Direct;
   }
-  const auto use_of = [&](std::string_view key) {
+  const auto path_for = [&](std::string_view key) {
     const Site site{.bucket = buckets_.find(key)};
-    return versioned_->log_use(request, memcache_terms(request, levels_at(site).with(wanted)),
+    return versioned_->path_of(request, memcache_terms(request, levels_at(site).with(wanted)),
                                site.bucket);
   };
   if (request.base64_key) {
     std::array<char, memcache::kDecodedKeyBytesMax> plain{};
-    return use_of(memcache::decode_base64_key(request.key, plain).value_or(request.key));
+    return path_for(memcache::decode_base64_key(request.key, plain).value_or(request.key));
   }
-  const LogUse use = use_of(request.key);
+  const Path path = path_for(request.key);
   if (request.key_count > 1 && !buckets_.all().empty()) {
     memcache::KeyWalker keys(request.keys);
     for (std::string_view key = keys.next(); !key.empty(); key = keys.next()) {
-      if (use_of(key) != use) {
-        return LogUse::Mixed;
+      if (path_for(key) != path) {
+        return Path::Mixed;
       }
     }
   }
-  return use != LogUse::Never && request.key_count > call::kGetWindowKeys ? LogUse::Mixed : use;
+  return path != Path::Unversioned && request.key_count > call::kGetWindowKeys ? Path::Mixed : path;
 }
 
 void Coordinator::send_home(Call& call, const Request& request) {
@@ -265,7 +266,7 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOv
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
-    if (log_use(request, wanted) == LogUse::Never) {
+    if (path_of(request, wanted) == Path::Direct) {
       send_home(call, request);  // Without keys, or wrong in a way that any server tells.
     } else {
       send_to_site({.group = view_.ring().group_of("")}, call, request,
@@ -283,8 +284,7 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOv
   };
   // A log runs a command atomically, even if its keys have several bucket types.
   const auto shares_log = [&] {
-    return std::ranges::all_of(sites_, has_same_copies) &&
-           log_use(request, wanted) == LogUse::Always;
+    return std::ranges::all_of(sites_, has_same_copies) && path_of(request, wanted) == Path::Log;
   };
   if (std::ranges::all_of(sites_, [&](const Site& site) { return site == first; })) {
     send_to_site(first, call, request, plan(request, first, wanted).terms);
@@ -303,8 +303,7 @@ void Coordinator::send_together(Call& call, const Request& request, const LevelO
   Site decisive = sites_.front();
   for (const Site& site : sites_) {
     // One key that no log serves keeps the whole command out of the log.
-    if (versioned_ != nullptr &&
-        versioned_->log_use(request, terms, site.bucket) == LogUse::Never) {
+    if (versioned_ != nullptr && !versioned_->has_log(site.bucket)) {
       decisive = site;
     }
     terms.level = std::max(terms.level, plan(request, site, wanted).terms.level);

@@ -102,9 +102,9 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   /// `wanted` overrides the consistency levels of this request.
   void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   void send(call::Call& call, const memcache::Request& request, const LevelOverride& wanted);
-  /// Predicts the path on which send() would now send a complete request.
-  LogUse log_use(const redis::Request& request, const LevelOverride& wanted);
-  LogUse log_use(const memcache::Request& request, const LevelOverride& wanted) const;
+  /// Returns the path on which send() would now send a complete request.
+  Path path_of(const redis::Request& request, const LevelOverride& wanted);
+  Path path_of(const memcache::Request& request, const LevelOverride& wanted) const;
 
   /// Where a key belongs, and the levels that a client has for it.
   struct Destination {

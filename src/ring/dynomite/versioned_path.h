@@ -18,12 +18,14 @@
 
 namespace kvferry::ring {
 
-/// Whether a request travels through the log of its range, which keeps a client's order.
-enum class LogUse : std::uint8_t {
-  Never,
-  Optional,  // Only to follow the earlier requests of its client.
-  Always,
-  Mixed,  // Its parts differ, or are not all sent at once.
+/// The path of a request on a ring with versions.
+enum class Path : std::uint8_t {
+  Unversioned,  // Its keys have no versions, so it runs as with `convergence: off`.
+  Direct,       // It is in no batch, because it has no keys or must reach one particular store.
+  Nearest,      // A read at DC_ONE. It enters a batch to follow the earlier requests of its client.
+  Engine,       // It enters a batch, which needs no log for it.
+  Log,          // It enters a batch for its range's log.
+  Mixed,        // Its parts differ, or are not all sent at once.
 };
 
 class VersionedPath {
@@ -36,11 +38,13 @@ class VersionedPath {
     call::Target* ring = nullptr;         // Sending to it invalidates `replicas`.
   };
 
-  /// Predicts what take() would now do with the request's keys of `bucket`, which may be null.
-  virtual LogUse log_use(const redis::Request& request, const Quorum::Terms& terms,
-                         const BucketType* bucket) const = 0;
-  virtual LogUse log_use(const memcache::Request& request, const Quorum::Terms& terms,
-                         const BucketType* bucket) const = 0;
+  /// Returns the path that take() would now choose for keys of `bucket`, which may be null.
+  virtual Path path_of(const redis::Request& request, const Quorum::Terms& terms,
+                       const BucketType* bucket) const = 0;
+  virtual Path path_of(const memcache::Request& request, const Quorum::Terms& terms,
+                       const BucketType* bucket) const = 0;
+  /// Whether a log now serves the keys of `bucket`, which may be null.
+  virtual bool has_log(const BucketType* bucket) const = 0;
 
   virtual bool take(call::Call& call, const redis::Request& request, const Quorum::Terms& terms,
                     const Owners& owners) = 0;

@@ -53,10 +53,10 @@ void Engine::on_request(MessageType type, std::string_view payload, Responder re
   node_->shared.messenger.on_request(type, payload, std::move(respond));
 }
 
-void Engine::execute(Operation operation, OperationHandler done) {
+void Engine::run_keyless(Operation operation, OperationHandler done) {
   Node& node = *node_;
   const bool is_read = operation.kind == Operation::Kind::Read;
-  KVF_CHECK(is_read || operation.keys.empty() == (operation.kind == Operation::Kind::Flush));
+  KVF_CHECK(operation.keys.empty() && (is_read || operation.kind == Operation::Kind::Flush));
   OperationHandler counted = [&node, is_read,
                               done = std::move(done)](OperationResult&& result) mutable {
     count_outcome(node.shared.counters, is_read, result.outcome);
@@ -66,14 +66,11 @@ void Engine::execute(Operation operation, OperationHandler done) {
     counted({.outcome = OperationResult::Outcome::NotExecuted});
     return;
   }
-  node.shared.counters.reads += is_read ? 1 : 0;
-  node.shared.counters.updates += operation.kind == Operation::Kind::Update ? 1 : 0;
-  if (operation.kind == Operation::Kind::Flush) {
-    coordinate_flush(node.ranges, std::move(operation), std::move(counted));
-  } else if (operation.keys.empty()) {
+  if (is_read) {
+    ++node.shared.counters.reads;
     walk_ring(node.ranges, operation, std::move(counted));
   } else {
-    node.ranges.dispatcher.execute(std::move(operation), std::move(counted));
+    coordinate_flush(node.ranges, std::move(operation), std::move(counted));
   }
 }
 

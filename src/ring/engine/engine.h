@@ -54,11 +54,11 @@ class Engine {
   /// Handles a request of a peer. `respond` runs exactly once, possibly before this returns.
   void on_request(MessageType type, std::string_view payload, Responder respond);
 
-  /// `done` runs exactly once, possibly before this returns. It fails before phase Switched.
-  void execute(Operation operation, OperationHandler done);
-  /// The same for the requests that the logs serve (see Routing), at a much lower cost. Either
-  /// function is correct for every request with keys, so a stale routing does no harm.
+  /// Serves requests with keys, through their range's log or without it. `done` runs exactly once,
+  /// possibly before this returns. The requests fail before phase Switched.
   void submit(RequestBatch batch, BatchHandler done);
+  /// The same for a request that concerns all keys: a flush, or a KeyQuery such as SCAN.
+  void run_keyless(Operation operation, OperationHandler done);
   /// Makes a submitted Attempt stop waiting. Its result is a miss, unless it is just succeeding.
   void end_wait(std::uint64_t ticket);
   /// Serves WAIT; see ranges/replica_count.h.

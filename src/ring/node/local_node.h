@@ -212,11 +212,11 @@ class LocalNode final : private PeerNodeHost,
                     const LevelOverride& wanted) override {
     epochs_.back()->whole.coordinator.send(call, request, wanted);
   }
-  LogUse log_use(const redis::Request& request, const LevelOverride& wanted) override {
-    return epochs_.back()->whole.coordinator.log_use(request, wanted);
+  Path path_of(const redis::Request& request, const LevelOverride& wanted) override {
+    return epochs_.back()->whole.coordinator.path_of(request, wanted);
   }
-  LogUse log_use(const memcache::Request& request, const LevelOverride& wanted) override {
-    return epochs_.back()->whole.coordinator.log_use(request, wanted);
+  Path path_of(const memcache::Request& request, const LevelOverride& wanted) override {
+    return epochs_.back()->whole.coordinator.path_of(request, wanted);
   }
   // convergence::SessionHost
   Coordinator& coordinator() override { return epochs_.back()->whole.coordinator; }

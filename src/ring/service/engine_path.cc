@@ -83,13 +83,9 @@ EnginePath::EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher,
   }
 }
 
-bool EnginePath::needs_engine(const ring::Quorum::Terms& terms,
-                              std::span<const ring::Replica> replicas) const {
-  if (!is_versioned() || terms.is_cursor) {
-    return false;
-  }
-  if (terms.is_write || terms.level != ring::Consistency::DcOne ||
-      routing_.members_sum != members_sum_) {
+bool EnginePath::doubts_nearest(const ring::Quorum::Terms& terms,
+                                std::span<const ring::Replica> replicas) const {
+  if (routing_.members_sum != members_sum_) {
     return true;
   }
   if (routing_.incomplete.empty()) {
@@ -103,8 +99,8 @@ bool EnginePath::needs_engine(const ring::Quorum::Terms& terms,
   return std::ranges::count(routing_.incomplete, ids_[nearest->node]) != 0;
 }
 
-bool EnginePath::has_log(const ring::Quorum::Terms& terms, const ring::BucketType* bucket) const {
-  return !routing_.log_datacenter.empty() && is_versioned() && !terms.is_cursor && may_log(bucket);
+bool EnginePath::has_log(const ring::BucketType* bucket) const {
+  return !routing_.log_datacenter.empty() && is_versioned() && may_log(bucket);
 }
 
 bool EnginePath::may_log(const ring::BucketType* bucket) const {
@@ -112,34 +108,49 @@ bool EnginePath::may_log(const ring::BucketType* bucket) const {
                                std::ranges::count(routing_.unlogged_buckets, bucket->name) == 0);
 }
 
-ring::LogUse EnginePath::log_use(Operation::Kind kind, const ring::Quorum::Terms& terms,
-                                 const ring::BucketType* bucket) const {
-  if (!has_log(terms, bucket)) {
-    return ring::LogUse::Never;
+ring::Path EnginePath::path_of(Operation::Kind kind, const ring::Quorum::Terms& terms,
+                               const ring::BucketType* bucket) const {
+  if (!is_versioned() || (bucket != nullptr && bucket->copies_max != 0)) {
+    return ring::Path::Unversioned;
   }
-  return needs_log(kind, terms.level, routing_.is_in_log_datacenter) ? ring::LogUse::Always
-                                                                     : ring::LogUse::Optional;
+  if (terms.is_cursor) {
+    return ring::Path::Direct;
+  }
+  if (kind == Operation::Kind::Read && terms.level == ring::Consistency::DcOne) {
+    return ring::Path::Nearest;
+  }
+  return has_log(bucket) && needs_log(kind, terms.level, routing_.is_in_log_datacenter)
+             ? ring::Path::Log
+             : ring::Path::Engine;
 }
 
-ring::LogUse EnginePath::log_use(const redis::Request& request, const ring::Quorum::Terms& terms,
-                                 const ring::BucketType* bucket) const {
+ring::Path EnginePath::path_of(const redis::Request& request, const ring::Quorum::Terms& terms,
+                               const ring::BucketType* bucket) const {
   // In the log's datacenter all writes are alike, and elsewhere MSET and DEL become overwrites.
   const bool is_like_overwrite =
       terms.is_write &&
       (routing_.is_in_log_datacenter || request.command.routing == redis::Routing::SplitKeys);
-  return log_use(is_like_overwrite ? Operation::Kind::Overwrite : kind_of(request, terms), terms,
-                 bucket);
+  const ring::Path path = path_of(
+      is_like_overwrite ? Operation::Kind::Overwrite : kind_of(request, terms), terms, bucket);
+  // A store sorts by patterns, which a batch at DC_ONE would refuse.
+  return path == ring::Path::Nearest && request.command.key_rule == redis::KeyRule::Sort
+             ? ring::Path::Direct
+             : path;
 }
 
-ring::LogUse EnginePath::log_use(const memcache::Request& request, const ring::Quorum::Terms& terms,
-                                 const ring::BucketType* bucket) const {
-  return log_use(kind_of(request, terms), terms, bucket);
+ring::Path EnginePath::path_of(const memcache::Request& request, const ring::Quorum::Terms& terms,
+                               const ring::BucketType* bucket) const {
+  return path_of(kind_of(request, terms), terms, bucket);
 }
 
-bool EnginePath::is_batched(const call::Call& call, ring::LogUse use) const {
-  return use == ring::LogUse::Always ||
-         (use == ring::LogUse::Optional &&
-          batcher_.backlog_of(call.origin.client) == RequestBatcher::Backlog::Logged);
+bool EnginePath::is_batched(const call::Call& call, ring::Path path,
+                            const ring::Quorum::Terms& terms, const Owners& owners) const {
+  if (path == ring::Path::Unversioned || terms.is_cursor) {
+    return false;
+  }
+  return path == ring::Path::Log || path == ring::Path::Engine ||
+         RequestBatcher::is_leading(batcher_.backlog_of(call.origin.client)) ||
+         doubts_nearest(terms, owners.replicas);
 }
 
 std::int64_t EnginePath::unix_ms() const {
@@ -153,11 +164,14 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
     send_query(call, request, terms.level);
     return true;
   }
-  const bool is_logged = is_batched(call, log_use(request, terms, owners.bucket));
+  const ring::Path path = path_of(request, terms, owners.bucket);
   // A plain request to another node cannot name a database.
-  if (!is_logged && request.database == 0 && !needs_engine(terms, owners.replicas)) {
+  if (request.database == 0 && !is_batched(call, path, terms, owners)) {
     return false;
   }
+  const bool is_logged = path == ring::Path::Log ||
+                         (has_log(owners.bucket) && batcher_.backlog_of(call.origin.client) ==
+                                                        RequestBatcher::Backlog::Logged);
   const bool may_diverge = terms.is_nondeterministic && owners.replicas.size() > 1 && !is_logged;
   find_distinct_keys(request, places_, request_.keys);
   std::string_view refusal =
@@ -253,20 +267,15 @@ void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
 
 void EnginePath::send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
                       const Owners& owners, bool runs_alone) {
-  if (const ring::LogUse use = log_use(kind, terms, owners.bucket); is_batched(call, use)) {
-    request_.kind = logged_kind(kind);
-    batcher_.add(
-        call, request_,
-        {.range = owners.group, .level = terms.level, .needs_log = use == ring::LogUse::Always});
-  } else {
-    port_.execute(call,
-                  {.kind = kind,
-                   .level = terms.level,
-                   .keys = std::vector<std::string>(request_.keys.begin(), request_.keys.end()),
-                   .command = std::string(request_.command),
-                   .runs_alone = runs_alone || (kind != Operation::Kind::Read &&
-                                                has_absolute_expiry(request_.command))});
-  }
+  const ring::Path path = path_of(kind, terms, owners.bucket);
+  request_.kind = logged_kind(kind);
+  batcher_.add(call, request_,
+               {.range = owners.group,
+                .level = terms.level,
+                .path = path,
+                .may_log = path == ring::Path::Log || has_log(owners.bucket),
+                .runs_alone = runs_alone || path == ring::Path::Log ||
+                              (terms.is_write && has_absolute_expiry(request_.command))});
   if (command_.capacity() > kCommandBytesKept) {
     std::string().swap(command_);
   }
@@ -277,8 +286,7 @@ bool EnginePath::take(call::Call& call, const memcache::Request& request,
   const Operation::Kind kind = kind_of(request, terms);
   // A pool places a base64 key by its text, and the engine by the key itself.
   const bool is_special = is_versioned() && (returns_cas(request) || request.base64_key);
-  if (!is_special && !needs_engine(terms, owners.replicas) &&
-      !is_batched(call, log_use(kind, terms, owners.bucket))) {
+  if (!is_special && !is_batched(call, path_of(kind, terms, owners.bucket), terms, owners)) {
     return false;
   }
   if (const std::string_view refusal = refusal_of(request); !refusal.empty()) {
@@ -310,7 +318,7 @@ bool EnginePath::take_catalog_command(call::Call& call, const redis::Request& re
       (!changes_libraries(request) || scripts.forbids_listing)) {
     return false;
   }
-  port_.execute(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});
+  port_.run_keyless(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});
   return true;
 }
 
@@ -337,9 +345,9 @@ void EnginePath::send_query(call::Call& call, const redis::Request& request,
     return;
   }
   const bool is_read = query->kind != KeyQuery::Kind::Flush;
-  port_.execute(call, {.kind = is_read ? Operation::Kind::Read : Operation::Kind::Flush,
-                       .level = level,
-                       .command = encode(*query)});
+  port_.run_keyless(call, {.kind = is_read ? Operation::Kind::Read : Operation::Kind::Flush,
+                           .level = level,
+                           .command = encode(*query)});
 }
 
 bool EnginePath::take_flush(call::Call& call, const redis::Request& request) {
@@ -347,8 +355,8 @@ bool EnginePath::take_flush(call::Call& call, const redis::Request& request) {
   if (!is_versioned() || !is_flush(request)) {
     return false;
   }
-  port_.execute(call, {.kind = Operation::Kind::Flush,
-                       .is_flushall = request.command.id == redis::Id::Flushall});
+  port_.run_keyless(call, {.kind = Operation::Kind::Flush,
+                           .is_flushall = request.command.id == redis::Id::Flushall});
   return true;
 }
 
@@ -356,7 +364,7 @@ bool EnginePath::take_flush(call::Call& call, const memcache::Request& request) 
   if (!is_versioned() || !is_flush(request)) {
     return false;
   }
-  port_.execute(call, {.kind = Operation::Kind::Flush});
+  port_.run_keyless(call, {.kind = Operation::Kind::Flush});
   return true;
 }
 

@@ -28,10 +28,11 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher, ScriptMessages& messages,
              const Routing& routing, const ring::Ring& ring);
 
-  ring::LogUse log_use(const redis::Request& request, const ring::Quorum::Terms& terms,
-                       const ring::BucketType* bucket) const override;
-  ring::LogUse log_use(const memcache::Request& request, const ring::Quorum::Terms& terms,
-                       const ring::BucketType* bucket) const override;
+  ring::Path path_of(const redis::Request& request, const ring::Quorum::Terms& terms,
+                     const ring::BucketType* bucket) const override;
+  ring::Path path_of(const memcache::Request& request, const ring::Quorum::Terms& terms,
+                     const ring::BucketType* bucket) const override;
+  bool has_log(const ring::BucketType* bucket) const override;
   bool take(call::Call& call, const redis::Request& request, const ring::Quorum::Terms& terms,
             const Owners& owners) override;
   bool take(call::Call& call, const memcache::Request& request, const ring::Quorum::Terms& terms,
@@ -55,12 +56,14 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   bool is_versioned() const noexcept {
     return routing_.phase >= Phase::Switched || routing_.refuses_requests;
   }
-  bool needs_engine(const ring::Quorum::Terms& terms,
-                    std::span<const ring::Replica> replicas) const;
-  bool has_log(const ring::Quorum::Terms& terms, const ring::BucketType* bucket) const;
-  ring::LogUse log_use(Operation::Kind kind, const ring::Quorum::Terms& terms,
-                       const ring::BucketType* bucket) const;
-  bool is_batched(const call::Call& call, ring::LogUse use) const;
+  ring::Path path_of(Operation::Kind kind, const ring::Quorum::Terms& terms,
+                     const ring::BucketType* bucket) const;
+  /// Whether the request enters a batch, in its own right or behind its client's earlier ones.
+  bool is_batched(const call::Call& call, ring::Path path, const ring::Quorum::Terms& terms,
+                  const Owners& owners) const;
+  /// Whether the replica that a read at DC_ONE would reach may lack the key.
+  bool doubts_nearest(const ring::Quorum::Terms& terms,
+                      std::span<const ring::Replica> replicas) const;
   /// Completes request_, which has the plain keys of `request`.
   void compose(const redis::Request& request, Operation::Kind kind);
   /// Sends a request whose plain keys are in request_.

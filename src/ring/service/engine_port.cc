@@ -59,7 +59,7 @@ class EnginePort::Return : public std::enable_shared_from_this<Return> {
     };
   }
   void start(EngineRunner& runner, std::uint32_t slot, Operation& operation) {
-    runner.execute(std::move(operation), handler(runner, slot));
+    runner.run_keyless(std::move(operation), handler(runner, slot));
   }
   void start(EngineRunner& runner, std::uint32_t slot, RequestBatch& batch) {
     runner.engine().submit(std::move(batch), handler(runner, slot));
@@ -119,7 +119,7 @@ std::uint32_t EnginePort::admit(call::Call& call, std::optional<Operation::Kind>
   return waiting_.put({.call = &call, .kind = kind, .bytes = bytes});
 }
 
-void EnginePort::execute(call::Call& call, Operation operation) {
+void EnginePort::run_keyless(call::Call& call, Operation operation) {
   if (call.origin.trace != 0) [[unlikely]] {
     call::trace_call(call, call::Callee::ConvergenceEngine, {});
   }
@@ -128,7 +128,7 @@ void EnginePort::execute(call::Call& call, Operation operation) {
     enqueue({.slot = slot, .work = std::move(operation)});
     return;
   }
-  runner_->execute(std::move(operation), [this, slot](OperationResult&& result) {
+  runner_->run_keyless(std::move(operation), [this, slot](OperationResult&& result) {
     finish(slot, result.outcome, result.reply);
   });
 }

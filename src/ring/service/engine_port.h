@@ -1,6 +1,6 @@
 // EnginePort: one worker's way to the engine, for its clients' operations and its peers' messages.
 // The engine versions the ring's keys. A call is one request in flight, and must live until it is
-// answered, which may happen before execute() or send() returns.
+// answered, which may happen before run_keyless() or send() returns.
 //
 // The first worker calls the engine directly. Any other one collects its jobs until the end of the
 // event-loop iteration, and receives their results in the same way.
@@ -38,8 +38,9 @@ class EnginePort final : public ring::MessageTarget, public BatchTarget {
 
   /// The first worker sets its own engine, which must live until shut().
   void set_runner(EngineRunner* runner) noexcept { runner_ = runner; }
-  /// Answers `call` with the store's reply, or with the ring's error.
-  void execute(call::Call& call, Operation operation);
+  /// Works like EngineRunner::run_keyless(), and answers `call` with the store's reply, or with the
+  /// ring's error.
+  void run_keyless(call::Call& call, Operation operation);
   void send(call::Call& call, dnode::FrameType type, std::string_view payload) override;
   void post(std::string_view payload) override;
   /// Claims the connections of the peers' engines, so that their messages cross no thread.

@@ -76,11 +76,11 @@ EngineRunner::~EngineRunner() {
   hub_.set_drained(true);
 }
 
-void EngineRunner::execute(Operation operation, OperationHandler done) {
-  if (operation.kind == Operation::Kind::Update && operation.keys.empty()) {
+void EngineRunner::run_keyless(Operation operation, OperationHandler done) {
+  if (operation.kind == Operation::Kind::Update) {
     scripts_.execute(std::move(operation.command), std::move(done));
   } else {
-    engine_.execute(std::move(operation), std::move(done));
+    engine_.run_keyless(std::move(operation), std::move(done));
   }
 }
 

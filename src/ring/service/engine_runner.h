@@ -48,9 +48,9 @@ class EngineRunner final : private EngineHost {
   Engine& engine() noexcept { return engine_; }
   LoopEnvironment& environment() noexcept { return environment_; }
   ring::PeerService& peer_port() noexcept { return peer_port_; }
-  /// These two act like the engine's, and also serve the ScriptExchange. An update without keys is
+  /// These two act like the engine's, and also serve the ScriptExchange. A keyless update is
   /// one of its commands.
-  void execute(Operation operation, OperationHandler done);
+  void run_keyless(Operation operation, OperationHandler done);
   void on_request(MessageType type, std::string_view payload, Responder respond);
   /// Applies a new plan: its ring, its peers, and whether the store is suspended.
   void follow(const EnginePlan& plan);

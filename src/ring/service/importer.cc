@@ -182,10 +182,10 @@ void Importer::write(EngineRunner& runner, Import::Kind kind, std::string bytes,
   } else {
     Operation operation{.kind = Operation::Kind::Update};
     append_command(operation.command, {"FUNCTION", "LOAD", "REPLACE", bytes});
-    runner.execute(std::move(operation),
-                   [done = std::move(done)](const OperationResult& result) mutable {
-                     done(import_verdict(result, embedded_redis_dialect()));
-                   });
+    runner.run_keyless(std::move(operation),
+                       [done = std::move(done)](const OperationResult& result) mutable {
+                         done(import_verdict(result, embedded_redis_dialect()));
+                       });
   }
 }
 

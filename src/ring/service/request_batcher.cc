@@ -35,7 +35,8 @@ class RequestBatcher::PartAppender final : public call::Target {
     const LogRequest request{.kind = is_overwrite(part) ? LogRequest::Kind::Overwrite : whole_.kind,
                              .keys = {name},
                              .command = part.bytes};
-    batcher_.append(lane_, call, request, {.level = whole_.level, .needs_log = whole_.needs_log});
+    batcher_.append(lane_, call, request,
+                    {.level = whole_.level, .path = whole_.path, .may_log = whole_.may_log});
   }
 
  private:
@@ -49,9 +50,10 @@ bool RequestBatcher::Run::is_full() const noexcept {
          reply_bytes >= kBatchReplyBytesExpectedMax;
 }
 
-/// A write keeps its level, because a higher one could leave its outcome unknown.
+/// A write keeps its level and its path, because a harder one could leave its outcome unknown.
 bool RequestBatcher::Run::takes(const Item& item, bool has_large_reads) const noexcept {
-  if (is_full() || item.is_alone || (has_large_reads && item.is_read() == has_writes())) {
+  if (is_full() || item.is_alone || (item.needs_log() && !needs_log && has_writes()) ||
+      (has_large_reads && item.is_read() == has_writes())) {
     return false;
   }
   return item.level == level || (item.level < level ? item.is_read() : !has_writes());
@@ -92,7 +94,10 @@ RequestBatcher::Backlog RequestBatcher::backlog_of(call::ClientId id) {
   if (client.ring != ring_) {
     return Backlog::Stale;
   }
-  return client.logged != 0 ? Backlog::Logged : Backlog::Following;
+  if (client.logged != 0) {
+    return Backlog::Logged;
+  }
+  return client.unlogged != 0 ? Backlog::Unlogged : Backlog::Following;
 }
 
 void RequestBatcher::add(call::Call& call, const LogRequest& request, const Terms& terms) {
@@ -114,11 +119,14 @@ void RequestBatcher::append(Lane& lane, call::Call& call, const LogRequest& requ
                         .bytes = bytes,
                         .kind = traits.is_compound ? compound_kind : request.kind,
                         .level = terms.level,
-                        .needs_log = terms.needs_log,
+                        .path = terms.path,
+                        .may_log = terms.may_log,
+                        .runs_alone = terms.runs_alone,
                         .has_several_keys = request.keys.size() > 1 && !traits.is_compound,
                         .is_compound = traits.is_compound,
                         .is_alone = traits.is_alone});
-  lane.client->logged += terms.needs_log ? 1 : 0;
+  lane.client->logged += terms.path == ring::Path::Log ? 1 : 0;
+  lane.client->unlogged += terms.path == ring::Path::Engine ? 1 : 0;
   charge_.add(kCopiesPerRequest * bytes);
 }
 
@@ -151,12 +159,13 @@ RequestBatcher::Run RequestBatcher::next_run(const Lane& lane) {
   Run run;
   for (const Item& item : lane.items) {
     const bool is_apart =
-        first.is_repeated && (item.level != first.level || item.needs_log != first.needs_log);
+        item.may_log != first.may_log ||
+        (first.is_repeated && (item.level != first.level || item.needs_log() != first.needs_log()));
     if (run.size != 0 && (is_apart || !run.takes(item, read_bytes > kReplicatedReadBytesMax))) {
       break;
     }
     run.add({.level = item.level,
-             .needs_log = item.needs_log,
+             .needs_log = item.needs_log(),
              .size = 1,
              .reads = item.is_read() ? 1U : 0U,
              .updates = item.kind == LogRequest::Kind::Update ? 1U : 0U,
@@ -181,6 +190,10 @@ void RequestBatcher::submit_ready(bool may_gather) {
     std::ranges::sort(flushing_, {}, batch_key);
   }
   for (std::span<Lane* const> rest = flushing_; !rest.empty();) {
+    if (!rest.front()->run.needs_log) {
+      rest = rest.subspan(submit_first(rest.first(1)));
+      continue;
+    }
     const auto end = std::ranges::upper_bound(rest, batch_key(rest.front()), {}, batch_key);
     const std::span<Lane* const> alike(rest.begin(), end);
     rest = rest.subspan(may_gather && gathers(alike) ? alike.size() : submit_first(alike));
@@ -246,7 +259,13 @@ std::size_t RequestBatcher::submit_first(std::span<Lane* const> lanes) {
       batch.requests.append(lane->requests, lane->begin, lane->run.bytes);
     }
   }
-  latest_batch_like(first) = {.first = &first, .sent_at = loop_.now()};
+  if (sum.needs_log) {
+    latest_batch_like(first) = {.first = &first, .sent_at = loop_.now()};
+  } else {
+    for (const Item& item : std::span(first.items).first(sum.size)) {
+      batch.unordered.push_back({.level = item.level, .runs_alone = item.runs_alone});
+    }
+  }
   target_.submit(std::move(batch), [this, &first, size = sum.size](BatchResult&& result) {
     finish(&first, size, result);
   });
@@ -305,7 +324,7 @@ void RequestBatcher::finish_failed_run(Lane& lane, Decoder& replies, const Batch
     replies.get(reply);
     const std::string_view encoded = std::string_view(lane.requests).substr(at, item.bytes);
     const bool is_stop = position + i == stopped_at;
-    const bool may_succeed = item.level != run.level || item.needs_log != run.needs_log ||
+    const bool may_succeed = (run.needs_log && (item.level != run.level || !item.needs_log())) ||
                              (is_cut && item.is_read()) || position + i > stopped_at;
     if (i >= first_repeatable && is_stop && divide(again, item, encoded)) {
       forget(*lane.client, item);
@@ -338,7 +357,8 @@ bool RequestBatcher::divide(Lane& lane, const Item& item, std::string_view encod
 }
 
 void RequestBatcher::forget(Client& client, const Item& item) {
-  client.logged -= item.needs_log ? 1 : 0;
+  client.logged -= item.needs_log() ? 1U : 0U;
+  client.unlogged -= item.path == ring::Path::Engine ? 1U : 0U;
   charge_.remove(kCopiesPerRequest * item.bytes);
 }
 

@@ -1,14 +1,16 @@
-// RequestBatcher: collects a worker's requests for the ranges' logs into batches, and answers their
-// calls from the results.
+// RequestBatcher: collects a worker's requests for the engine into batches, and answers their calls
+// from the results.
 //
 //   add() --> the lane of the client and range --one run at a time--> batch --> BatchTarget
 //
 // Open batches may take effect in any order. A lane therefore has only one run of consecutive
 // requests in flight, and the others wait in it. At the end of an event-loop iteration, the runs of
-// one range and level form one batch, or two if some runs only read.
+// one range and level form one batch for its log, or two if some runs only read. A run that needs
+// no log is a batch of its own, so that no client waits for another client's keys.
 //
-// A batch costs each replica several system calls, however small it is. While a recent batch of the
-// same range and kind is open, a small one therefore waits for its end, and gathers more requests.
+// A logged batch costs each replica several system calls, however small it is. While a recent batch
+// of the same range and kind is open, a small one therefore waits for its end, and gathers more
+// requests.
 //
 // A run may demand more than one of its requests does: a leader, or for a read a higher level. If
 // that request fails without effect, it is sent again on its own terms, unless a later write of the
@@ -35,6 +37,7 @@
 #include "core/call/call.h"
 #include "core/net/loop.h"
 #include "core/net/timer.h"
+#include "ring/dynomite/versioned_path.h"
 #include "ring/engine/state/operation.h"
 #include "ring/model/compound.h"
 #include "ring/service/client_table.h"
@@ -66,16 +69,24 @@ class RequestBatcher {
   struct Terms {
     std::uint32_t range = 0;  // The number of the keys' owner group in the worker's ring.
     ring::Consistency level = ring::Consistency::DcQuorum;
-    bool needs_log = true;   // Otherwise the request only follows its client's earlier ones.
+    ring::Path path = ring::Path::Log;
+    bool may_log = true;     // A log serves its keys, even if the request needs none.
+    bool runs_alone = true;  // As in Operation.
     RequestTraits traits{};  // Only for a compound request, whose call gets the encoded reply.
   };
   /// Describes a client's unanswered requests.
   enum class Backlog : std::uint8_t {
     None,
     Logged,     // At least one needs a log.
-    Following,  // None needs a log.
+    Unlogged,   // None needs a log, but at least one is more than a read at DC_ONE.
+    Following,  // All are reads at DC_ONE.
     Stale,      // They were added before change_ring(), so new ones would not wait for them.
   };
+
+  /// Whether a read at DC_ONE must enter a batch to keep its place behind these requests.
+  static bool is_leading(Backlog backlog) noexcept {
+    return backlog == Backlog::Logged || backlog == Backlog::Unlogged;
+  }
 
   /// All references must outlive the batcher.
   RequestBatcher(net::Loop& loop, call::CallPool& calls, BatchTarget& target, bool is_redis);
@@ -104,12 +115,15 @@ class RequestBatcher {
     std::size_t bytes = 0;  // Of the encoded request.
     LogRequest::Kind kind = LogRequest::Kind::Read;
     ring::Consistency level = ring::Consistency::DcOne;
-    bool needs_log = false;
+    ring::Path path = ring::Path::Log;
+    bool may_log = true;
+    bool runs_alone = true;
     bool has_several_keys = false;
     bool is_compound = false;  // Its `kind` is then Read or Update.
     bool is_alone = false;
     bool is_repeated = false;  // It shares a run only with requests that have the same terms.
 
+    bool needs_log() const noexcept { return path == ring::Path::Log; }
     bool is_read() const noexcept { return kind == LogRequest::Kind::Read; }
   };
   /// The first unanswered requests of a lane, or the sum of the runs of a batch.
@@ -147,7 +161,8 @@ class RequestBatcher {
     call::ClientId id;
     Lane* lanes = nullptr;
     std::uint64_t ring = 0;
-    std::size_t logged = 0;                            // The requests that need a log.
+    std::size_t logged = 0;                            // The requests of Path::Log,
+    std::size_t unlogged = 0;                          // and those of Path::Engine.
     std::size_t read_bytes = kReplicatedReadBytesMax;  // The expected size of a read's reply.
   };
 

@@ -1,19 +1,14 @@
 // RequestOrder: makes the pipelined requests of one client take effect in their order, although
-// reads, overwrites and updates travel on different paths.
-// An overwrite is a write that does not depend on the old value, and an update is any other write.
+// they travel on different paths.
 //
-// The RequestBatcher orders the requests for the ranges' logs among themselves. A client has either
-// such requests in flight or others, and a request of the other kind is held, with all that follow
-// it, until those are answered. The remaining rules apply to the requests outside the logs.
-//
-// A request waits for the client's earlier ones that share a key with it, unless both are reads or
-// both are single-key updates. A request without a key waits for all of them. Reads of a client
-// that has no write in flight are only counted, which keeps reads at DC_ONE cheap.
-//
-// Consecutive PUBLISH and SPUBLISH requests run together, because their paths keep the order.
-//
-// A read also waits until all earlier requests have been sent. Otherwise its reply could pause the
-// store's connection before its turn, with an earlier read queued behind it.
+// Each path keeps the order of its own requests, so a client uses one path at a time. A request for
+// another path is held, with all that follow it, until the client's earlier ones are answered.
+// These requests run together:
+//   - those in batches, which the RequestBatcher orders;
+//   - reads outside batches, which are only counted, so that reads at DC_ONE stay cheap;
+//   - requests for keys without versions;
+//   - PUBLISH and SPUBLISH.
+// Any other request runs alone.
 //
 // Threads: one worker.
 // Lifetime: The arguments of the constructor must outlive this object, and a call must live until
@@ -22,16 +17,12 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <list>
 #include <memory>
-#include <memory_resource>
-#include <unordered_map>
+#include <optional>
 #include <vector>
 
 #include "core/base/object_pool.h"
 #include "core/call/call.h"
-#include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/redis_commands/request.h"
 #include "core/request/client_queue.h"
 #include "core/request/held_request.h"
@@ -49,11 +40,10 @@ class OrderedTarget {
                             const ring::LevelOverride& wanted) = 0;
   virtual void send_in_turn(call::Call& call, const memcache::Request& request,
                             const ring::LevelOverride& wanted) = 0;
-  /// Predicts the path on which send_in_turn() would now send the request.
-  virtual ring::LogUse log_use(const redis::Request& request,
-                               const ring::LevelOverride& wanted) = 0;
-  virtual ring::LogUse log_use(const memcache::Request& request,
-                               const ring::LevelOverride& wanted) = 0;
+  /// Returns the path on which send_in_turn() would now send the request.
+  virtual ring::Path path_of(const redis::Request& request, const ring::LevelOverride& wanted) = 0;
+  virtual ring::Path path_of(const memcache::Request& request,
+                             const ring::LevelOverride& wanted) = 0;
 
  protected:
   ~OrderedTarget() = default;
@@ -70,19 +60,15 @@ class RequestOrder final : private call::ReplySink {
   /// `request` must be complete.
   void send(call::Call& call, const redis::Request& request, const ring::LevelOverride& wanted);
   void send(call::Call& call, const memcache::Request& request, const ring::LevelOverride& wanted);
-  /// Runs `add`, which passes `call` to the batcher, when a request for a log would have its turn.
-  /// Until then `bytes` are charged to `memory_limit`.
-  void run_logged(call::Call& call, std::size_t bytes, base::Callback<void()> add);
-  bool is_idle() const noexcept {
-    return queues_.empty() && held_count_ == 0 && batcher_.is_idle();
-  }
+  /// Runs `add`, which passes `call` to the batcher, when a request for a batch would have its
+  /// turn. Until then `bytes` are charged to `memory_limit`.
+  void run_batched(call::Call& call, std::size_t bytes, base::Callback<void()> add);
+  bool is_idle() const noexcept { return relayed_ == 0 && held_count_ == 0 && batcher_.is_idle(); }
 
  private:
-  /// Requests of the same mode run together, except for Exclusive.
-  enum class Mode : std::uint8_t { Read, Update, Publish, Exclusive };
-  /// What happens to a request that has no held one before it.
-  enum class Step : std::uint8_t { Hold, Batch, OrderByKey, RunAlone };
-  class Entry;
+  /// Requests of the same mode run together, except for Alone.
+  enum class Mode : std::uint8_t { Batch, Read, Unversioned, Publish, Alone };
+  class Relayed;
 
   struct Held {
     template <typename Request>
@@ -95,61 +81,39 @@ class RequestOrder final : private call::ReplySink {
     call::Call& call;
     request::HeldRequest request;
     ring::LevelOverride wanted;
-    // Those of run_logged(), which take the place of the request.
+    // Those of run_batched(), which take the place of the request.
     std::size_t bytes = 0;
     base::Callback<void()> add;
   };
-  struct Unsent {
-    template <typename Request>
-    Unsent(Entry& entry_in, const Request& request_in) : entry(entry_in), request(request_in) {}
-    std::size_t memory_bytes() const { return sizeof(*this) + request.copied_bytes(); }
-
-    Entry& entry;
-    request::HeldRequest request;
-  };
-  /// The requests of one client for one key, or for all its keys.
-  struct Queue {
-    Mode mode = Mode::Read;
-    std::size_t running = 0;
-    std::list<std::pair<Entry*, Mode>> waiting{};
-  };
   struct Client {
-    explicit Client(base::MemoryBudget& budget) : held(budget), unsent(budget) {}
-    bool has_unlogged() const noexcept { return plain_reads != 0 || entries != 0; }
+    explicit Client(base::MemoryBudget& budget) : held(budget) {}
     bool is_holding() const noexcept { return !held.empty() || held.is_releasing(); }
-    bool is_idle() const noexcept { return !has_unlogged() && !is_holding(); }
+    bool is_idle() const noexcept { return running == 0 && !is_holding(); }
 
-    std::uint32_t plain_reads = 0;
-    std::uint32_t entries = 0;
+    std::uint32_t running = 0;  // The unanswered requests of any mode but Batch,
+    Mode mode = Mode::Read;     // which all have this one.
     request::ClientQueue<Held> held;
-    request::ClientQueue<Unsent> unsent;
-    std::vector<Entry*> behind_plain_reads;
   };
+
+  static Mode mode_of(const redis::Request& request);
+  static Mode mode_of(const memcache::Request& request);
 
   Client& client_of(call::ClientId id) { return clients_.of(id, calls_.budget()); }
   template <typename Request>
   void send_or_hold(call::Call& call, const Request& request, const ring::LevelOverride& wanted);
+  /// Returns the mode in which the request can run now, or nothing if it has to wait.
+  template <typename Request>
+  std::optional<Mode> admit(call::ClientId id, const Request& request,
+                            const ring::LevelOverride& wanted);
+  bool may_run(call::ClientId id, Mode mode, RequestBatcher::Backlog backlog);
+  template <typename Request>
+  void run(Mode mode, call::Call& call, const Request& request, const ring::LevelOverride& wanted);
   void hold(std::unique_ptr<Held> held);
-  Step next_step(call::ClientId id, ring::LogUse use);
-  template <typename Request>
-  void take_step(Step step, call::Call& call, const Request& request,
-                 const ring::LevelOverride& wanted);
   void release_held(call::ClientId id);
-  void order_by_key(call::Call& call, const redis::Request& request,
-                    const ring::LevelOverride& wanted);
-  void order_by_key(call::Call& call, const memcache::Request& request,
-                    const ring::LevelOverride& wanted);
-  bool count_plain_read(call::Call& call);
-  Entry& begin_entry(call::Call& call, const ring::LevelOverride& wanted);
-  template <typename Request>
-  void admit(Entry& entry, Mode mode, const Request& request);
-  void join(Entry& entry, std::uint64_t queue, Mode mode);
-  std::unique_ptr<Unsent> take_unsent(Entry& entry);
-  void leave(Entry& entry);
-  void unblock(Entry& entry);
-  void run_ready();
+  /// Passes the last part of a counted request's reply on, and runs what has waited for it.
+  call::Flow finish(call::Call& call, const call::ReplyPart& part);
 
-  // The replies of plain reads.
+  // The replies of counted reads.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void prefetch(const call::Call& call) const override { call.outer_sink->prefetch(call); }
   void on_blocked(call::Call& call) override { call.outer_sink->on_blocked(call); }
@@ -157,16 +121,12 @@ class RequestOrder final : private call::ReplySink {
   call::CallPool& calls_;
   OrderedTarget& target_;
   RequestBatcher& batcher_;
-  std::pmr::unsynchronized_pool_resource memory_;
-  std::pmr::unordered_map<std::uint64_t, Queue> queues_{&memory_};
   ClientTable<Client> clients_;
   std::size_t held_count_ = 0;
+  std::size_t relayed_ = 0;
   std::vector<call::ClientId> behind_gate_;  // The clients that wait for open().
-  std::deque<Entry*> ready_;
-  base::ObjectPool<Entry> entries_;
-  redis::KeyPlaces places_;
+  base::ObjectPool<Relayed> relays_;
   bool is_open_ = false;
-  bool is_running_ready_ = false;
 };
 
 }  // namespace kvferry::convergence

@@ -14,9 +14,6 @@ namespace {
 
 using ring::Consistency;
 
-/// The pipelines of machines have lower numbers.
-constexpr std::size_t kBatchPipelines = 1'000;
-
 /// By Operation::Kind and OperationResult::Outcome.
 constexpr std::array<std::array<std::string_view, 3>, 4> kOutcomeNames = {{
     {"reads done", "reads not executed", "reads unknown"},
@@ -48,13 +45,8 @@ bool Clients::takes_requests(const Machine& machine) {
 }
 
 const Clients::Request* Clients::send(Machine& machine, Command command, Consistency level) {
-  if (!takes_requests(machine)) {
-    return nullptr;
-  }
-  const Operation::Kind kind = classify(command);
-  Request& request = begin(machine, kind, level, std::move(command));
-  execute(request);
-  return &request;
+  const std::vector<const Request*> sent = send_batch(machine, {std::move(command)}, level);
+  return sent.empty() ? nullptr : sent.front();
 }
 
 std::vector<const Clients::Request*> Clients::send_batch(Machine& machine,
@@ -65,30 +57,20 @@ std::vector<const Clients::Request*> Clients::send_batch(Machine& machine,
   }
   const Routing& routing = machine.process->routing();
   const bool is_routing_stale = run_.chance(0.03);
-  RequestBatch batch{.level = level};
   std::vector<const Request*> all;
-  std::vector<Request*> batched;
+  std::array<std::vector<Request*>, 2> by_path;
   for (Command& command : commands) {
     const Operation::Kind kind = classify(command);
     Request& request = begin(machine, kind, level, std::move(command));
     all.push_back(&request);
-    if (is_routing_stale ||
-        (!routing.log_datacenter.empty() && needs_log(kind, level, routing.is_in_log_datacenter))) {
-      batched.push_back(&request);
-      request.pipeline = kBatchPipelines + batched.front()->command.element;
-      record(request);
-      const std::vector<std::string>& keys = request.command.keys;
-      add_request(batch, {static_cast<LogRequest::Kind>(kind),
-                          {keys.begin(), keys.end()},
-                          encode(request.command)});
-    } else {
-      execute(request);
-    }
+    const bool is_logged =
+        !routing.log_datacenter.empty() && needs_log(kind, level, routing.is_in_log_datacenter);
+    by_path.at(is_logged || is_routing_stale ? 1 : 0).push_back(&request);
   }
-  if (!batched.empty()) {
-    run_.count("batches");
-    machine.engine()->submit(
-        std::move(batch), [this, batched](BatchResult&& result) { finish_batch(batched, result); });
+  for (const std::vector<Request*>& requests : by_path) {
+    if (!requests.empty()) {
+      submit(requests);
+    }
   }
   return all;
 }
@@ -99,7 +81,10 @@ const Clients::Request* Clients::flush(Machine& machine) {
   }
   Request& request = begin(machine, Operation::Kind::Flush, Consistency::DcEachSafeQuorum,
                            {.kind = Command::Kind::Delete, .keys = keys_});
-  execute(request);
+  record(request);
+  machine.engine()->run_keyless(
+      {.kind = request.kind, .level = request.level},
+      [this, &request](OperationResult&& result) { finish(request, result); });
   return &request;
 }
 
@@ -120,20 +105,24 @@ Clients::Request& Clients::begin(Machine& machine, Operation::Kind kind, Consist
   return request;
 }
 
-void Clients::execute(Request& request) {
-  request.pipeline = request.machine->address.machine + 1;
-  record(request);
-  Operation operation{.kind = request.kind, .level = request.level};
-  if (request.kind != Operation::Kind::Flush) {
-    operation.keys = request.command.keys;
-    operation.command = encode(request.command);
-    operation.runs_alone = request.kind == Operation::Kind::Update && run_.chance(0.1);
-    // A worker does this for every absolute expiry time, even a distant one.
-    operation.runs_alone |= request.command.expiry > 0 && is_volatile(operation.keys.front());
+void Clients::submit(const std::vector<Request*>& requests) {
+  const Request& first = *requests.front();
+  RequestBatch batch{.level = first.level};
+  for (Request* const request : requests) {
+    request->pipeline = first.command.element;
+    record(*request);
+    const std::vector<std::string>& keys = request->command.keys;
+    add_request(batch, {static_cast<LogRequest::Kind>(request->kind),
+                        {keys.begin(), keys.end()},
+                        encode(request->command)});
+    // A worker lets a request with any absolute expiry time run alone, even with a distant one.
+    const bool runs_alone = (request->kind == Operation::Kind::Update && run_.chance(0.1)) ||
+                            (request->command.expiry > 0 && is_volatile(keys.front()));
+    batch.unordered.push_back({.level = first.level, .runs_alone = runs_alone});
   }
-  request.machine->engine()->execute(
-      std::move(operation),
-      [this, &request](OperationResult&& result) { finish(request, result); });
+  run_.count("batches", requests.size() > 1 ? 1 : 0);
+  first.machine->engine()->submit(
+      std::move(batch), [this, requests](BatchResult&& result) { finish_batch(requests, result); });
 }
 
 void Clients::finish_batch(const std::vector<Request*>& requests, const BatchResult& result) {

@@ -70,7 +70,7 @@ class Clients {
   static Operation::Kind classify(const Command& command);
   static bool takes_requests(const Machine& machine);
   Request& begin(Machine& machine, Operation::Kind kind, ring::Consistency level, Command command);
-  void execute(Request& request);
+  void submit(const std::vector<Request*>& requests);
   void finish_batch(const std::vector<Request*>& requests, const BatchResult& result);
   std::vector<SerialRequest> serial_requests(std::string_view tag);
   void review_order(Request& request);

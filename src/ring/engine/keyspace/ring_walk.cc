@@ -189,31 +189,21 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
   }
 
   void remove(const std::vector<std::string>& keys) {
-    const auto join = Join::start([this, self = shared_from_this()](bool is_done) {
-      is_done ? go_on() : fail(failure_.outcome, std::move(failure_.reply));
-    });
+    if (keys.empty()) {
+      go_on();
+      return;
+    }
     RequestBatch batch{.level = level_};
     for (const std::string& key : keys) {
-      const std::string name = key_name(query_.database, key);
       std::string command;
       resp::append_request(std::array<std::string_view, 2>{"UNLINK", key}, command);
-      const ring::BucketType* const bucket = node_.buckets.find(key);
-      if (bucket == nullptr || !parts_.dispatcher.is_unlogged(*bucket)) {
-        add_request(batch, {LogRequest::Kind::Overwrite, {name}, command});
-        continue;
-      }
-      parts_.dispatcher.execute({Operation::Kind::Overwrite, level_, {name}, command},
-                                [this, step = join->branch()](OperationResult&& result) {
-                                  step(are_removals({std::move(result)}));
-                                });
+      add_request(batch, {LogRequest::Kind::Overwrite, {key_name(query_.database, key)}, command});
     }
-    if (batch.size() != 0) {
-      parts_.dispatcher.submit(std::move(batch),
-                               [this, step = join->branch()](const BatchResult& result) {
-                                 step(are_removals(unpack_results(result)));
-                               });
-    }
-    join->close();
+    parts_.dispatcher.submit(
+        std::move(batch), [this, self = shared_from_this()](const BatchResult& result) {
+          are_removals(unpack_results(result)) ? go_on()
+                                               : fail(failure_.outcome, std::move(failure_.reply));
+        });
   }
 
   bool are_removals(const std::vector<OperationResult>& results) {

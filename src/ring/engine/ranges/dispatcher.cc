@@ -3,35 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/paxos/overwrite_path.h"
-#include "ring/engine/paxos/read_path.h"
 #include "ring/engine/ranges/pending_batch.h"
 #include "ring/engine/ranges/range_parts.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
-
-namespace {
-
-/// Calls `run(operation, done)` when the earlier operations of `scope` on its keys have ended.
-template <typename Run>
-void run_in_turn(KeyLocks& turns, const std::string& scope, Operation operation,
-                 OperationHandler done, Run run) {
-  std::vector<std::string> keys = operation.keys;
-  for (std::string& key : keys) {
-    key += scope;
-  }
-  OperationHandler releasing = [&turns, keys,
-                                done = std::move(done)](OperationResult&& result) mutable {
-    done(std::move(result));
-    turns.release(keys);
-  };
-  turns.acquire(keys, [run, held = std::move(operation), finish = std::move(releasing)]() mutable {
-    run(std::move(held), std::move(finish));
-  });
-}
-
-}  // namespace
 
 Route::Route(RangeParts& parts, const LogRange& range, const Stamp& ballot_in)
     : ballot(ballot_in),
@@ -54,29 +30,11 @@ bool Dispatcher::is_unlogged(const ring::BucketType& bucket) const {
          !(name == ring::kLocalOrdering && datacenters.size() == 1);
 }
 
-void Dispatcher::execute(Operation operation, OperationHandler done) {
-  const auto is_elsewhere = [this](const std::string& key) {
+bool Dispatcher::has_unlogged(std::span<const std::string_view> keys) const {
+  return std::ranges::any_of(keys, [this](std::string_view key) {
     const ring::BucketType* const bucket = node_.buckets.find(plain_key_of(key));
     return bucket != nullptr && is_unlogged(*bucket);
-  };
-
-  if (!parts_.logs.is_on() ||
-      !needs_log(operation.kind, operation.level, parts_.logs.layout()->is_local) ||
-      std::ranges::any_of(operation.keys, is_elsewhere)) {
-    run_protocol_1(std::move(operation), std::move(done));
-    return;
-  }
-  run_in_turn(turns_, {}, std::move(operation), std::move(done),
-              [this](const Operation& one, OperationHandler finish) {
-                RequestBatch batch{.level = one.level};
-                add_request(batch, {static_cast<LogRequest::Kind>(one.kind),
-                                    {one.keys.begin(), one.keys.end()},
-                                    one.command});
-                submit(std::move(batch),
-                       [finish = std::move(finish)](BatchResult&& result) mutable {
-                         finish(std::move(unpack_results(result).front()));
-                       });
-              });
+  });
 }
 
 void Dispatcher::submit(RequestBatch batch, BatchHandler done) {
@@ -86,27 +44,6 @@ void Dispatcher::submit(RequestBatch batch, BatchHandler done) {
     waits_.start(attempt.ticket, std::move(batch), std::move(done));
   } else {
     start_batch(parts_, std::move(batch), std::move(done));
-  }
-}
-
-void Dispatcher::execute_unordered(const std::string& scope, Operation operation,
-                                   OperationHandler done) {
-  run_in_turn(turns_, scope, std::move(operation), std::move(done),
-              [this](Operation one, OperationHandler finish) {
-                run_protocol_1(std::move(one), std::move(finish));
-              });
-}
-
-void Dispatcher::run_protocol_1(Operation operation, OperationHandler done) {
-  done = parts_.protocol.await(std::move(done));
-  if (node_.state.get().phase < Phase::Switched) {
-    done({.outcome = OperationResult::Outcome::NotExecuted});
-  } else if (operation.kind == Operation::Kind::Read) {
-    coordinate_read(parts_.paxos, std::move(operation), std::move(done));
-  } else if (operation.kind == Operation::Kind::Overwrite) {
-    coordinate_overwrite(parts_.paxos, std::move(operation), std::move(done));
-  } else {
-    parts_.paxos.update_sender.submit(std::move(operation), {}, std::move(done));
   }
 }
 

@@ -1,5 +1,5 @@
-// Dispatcher: the coordinator's side of all requests. It decides whether a log serves them, and
-// keeps one Submitter for each log that this node's clients use.
+// Dispatcher: the coordinator's side of the logs. It keeps one Submitter for each log that this
+// node's clients use.
 //
 // Lifetime: RangeParts owns it.
 // Threads:  one.
@@ -9,11 +9,11 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "ring/engine/ranges/log_layout.h"
 #include "ring/engine/ranges/waits.h"
-#include "ring/engine/state/key_locks.h"
 #include "ring/engine/state/operation.h"
 #include "ring/log/submitter.h"
 #include "ring/topology/bucket_types.h"
@@ -44,11 +44,8 @@ class Dispatcher {
  public:
   explicit Dispatcher(RangeParts& parts);
 
-  /// Both are as in Engine, but count nothing.
-  void execute(Operation operation, OperationHandler done);
+  /// Works like Engine::submit(), but counts nothing.
   void submit(RequestBatch batch, BatchHandler done);
-  /// Runs a request with protocol 1, after the earlier ones of its keys that have the same `scope`.
-  void execute_unordered(const std::string& scope, Operation operation, OperationHandler done);
 
   Waits& waits() noexcept { return waits_; }
 
@@ -60,6 +57,8 @@ class Dispatcher {
   bool has_majority(std::span<const NodeId> voters) const;
   /// Whether another datacenter than that of the logs orders the bucket's keys.
   bool is_unlogged(const ring::BucketType& bucket) const;
+  /// Whether one of `keys` is in such a bucket.
+  bool has_unlogged(std::span<const std::string_view> keys) const;
 
   /// `message` is an Answer or LeaderNews.
   void on_message(const Stamp& ballot, log::Message message);
@@ -71,7 +70,6 @@ class Dispatcher {
   bool is_idle() const noexcept { return routes_.empty() && retired_.empty(); }
 
  private:
-  void run_protocol_1(Operation operation, OperationHandler done);
   Stamp latest_ballot(const LogRange& range) const;
   void review(Route& route);
 
@@ -83,7 +81,6 @@ class Dispatcher {
   std::vector<Route*> touched_;
   Stamp epoch_;
   base::SteadyTime probe_at_{};
-  KeyLocks turns_;
   Waits waits_;
 };
 

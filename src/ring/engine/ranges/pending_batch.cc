@@ -6,18 +6,15 @@
 #include <set>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/ranges/barrier.h"
 #include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/unordered_batch.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
 
 namespace {
-
-static_assert(static_cast<int>(LogRequest::Kind::Update) ==
-                  static_cast<int>(Operation::Kind::Update) &&
-              static_cast<int>(LogRequest::Kind::Overwrite) ==
-                  static_cast<int>(Operation::Kind::Overwrite));
 
 /// A change of leader takes less than this many election timeouts.
 constexpr int kTimeoutsPerFailover = 2;
@@ -44,6 +41,9 @@ class PendingBatch final : public log::PendingSubmission,
         began_(parts.node.environment.now()) {}
 
   void run() {
+    // Only a log recognizes a retry, so a batch that may have run never starts anew, unless that is
+    // harmless.
+    KVF_CHECK(!may_have_run_ || may_repeat());
     layout_ = parts_.logs.layout();
     if (node_.members.is_excluded()) {
       results_.assign(batch_.size(),
@@ -55,15 +55,19 @@ class PendingBatch final : public log::PendingSubmission,
       await_logs();
       return;
     }
-    if (!parts_.logs.is_on() || !has_logged_request()) {
-      run_unordered();
+    const std::size_t unlogged = count_unlogged();
+    if (unlogged == batch_.size()) {
+      run_without_log();
       return;
     }
     range_ = find_common_range();
-    if (range_ == nullptr) {
+    if (range_ == nullptr || unlogged != 0) {
       split();
       return;
     }
+    // If these requests leave the log, each update runs alone. Only then can a replica that still
+    // reaches the log pass it back there; see belongs_in_log().
+    batch_.unordered.clear();
     demand_ = {demand_of(*layout_->layout, batch_.level, layout_->datacenter,
                          range_->range->local_datacenter())
                    .datacenters};
@@ -72,7 +76,7 @@ class PendingBatch final : public log::PendingSubmission,
       others &= ~only_datacenter(layout_->datacenter);
     }
     if (does_without_log(parts_.dispatcher.route_of(*range_))) {
-      run_unordered();
+      run_without_log();
     } else if (is_hopeless(false)) {
       fail(Outcome::NotExecuted);
     } else if (is_fenced()) {
@@ -96,11 +100,27 @@ class PendingBatch final : public log::PendingSubmission,
   bool is_dc_one() const { return batch_.level == ring::Consistency::DcOne; }
   bool is_fenced() const { return !batch_.is_read() && parts_.fence.is_fenced(); }
 
-  bool has_logged_request() const {
+  /// Counts the requests that the logs do not serve, even when they have leaders.
+  std::size_t count_unlogged() const {
     using Kind = Operation::Kind;
     const Kind write = batch_.updates != 0 ? Kind::Update : Kind::Overwrite;
-    return batch_.is_compound ||
-           needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local);
+    if (batch_.is_compound) {
+      return 0;
+    }
+    if (!parts_.logs.is_on() ||
+        !needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local)) {
+      return batch_.size();
+    }
+    std::size_t count = 0;
+    if (!node_.buckets.all().empty()) {
+      LogRequest request;
+      for_each_in(batch_.requests, request, [&] { count += is_unlogged(request) ? 1U : 0U; });
+    }
+    return count;
+  }
+
+  bool is_unlogged(const LogRequest& request) const {
+    return !batch_.is_compound && parts_.dispatcher.has_unlogged(request.keys);
   }
 
   /// A new ring needs a moment to switch to its logs.
@@ -329,35 +349,21 @@ class PendingBatch final : public log::PendingSubmission,
     done_(std::move(result));
   }
 
-  std::shared_ptr<Join> start_parts() {
-    results_.resize(batch_.size());
-    return Join::start([self = shared_from_this()](bool /*is_done*/) { self->answer(); });
+  void run_without_log() {
+    std::vector<Operation> operations = operations_of(batch_);
+    std::string().swap(batch_.requests);
+    run_unordered(parts_, std::move(operations),
+                  [self = shared_from_this()](std::vector<OperationResult>&& results) {
+                    self->results_ = std::move(results);
+                    self->answer();
+                  });
   }
 
-  void run_unordered() {
-    const std::string scope = encode(node_.environment.random());
-    const auto join = start_parts();
-    std::size_t index = 0;
-    LogRequest request;
-    for_each_in(batch_.requests, request, [&] {
-      parts_.dispatcher.execute_unordered(
-          scope,
-          {.kind = static_cast<Operation::Kind>(request.kind),
-           .level = batch_.level,
-           .keys = {request.keys.begin(), request.keys.end()},
-           .command = std::string(request.command),
-           .runs_alone = true},
-          [this, at = index++, step = join->branch()](OperationResult&& result) {
-            results_[at] = std::move(result);
-            step(true);
-          });
-    });
-    join->close();
-  }
-
-  /// The batch stops at a request whose own keys are now in several ranges.
+  /// Makes one batch for each range, and another for its keys that no log serves. The batch stops
+  /// at a request whose own keys are now in several ranges.
   void split() {
-    std::map<const LogRange*, std::pair<RequestBatch, std::vector<std::size_t>>> pieces;
+    std::map<std::pair<std::uint32_t, bool>, std::pair<RequestBatch, std::vector<std::size_t>>>
+        pieces;
     std::size_t index = 0;
     LogRequest request;
     for_each_in(batch_.requests, request, [&] {
@@ -366,13 +372,14 @@ class PendingBatch final : public log::PendingSubmission,
         stopped_at_ = index;
         return;
       }
-      auto& [part, indexes] = pieces[range];
+      auto& [part, indexes] = pieces[{range->range->index, is_unlogged(request)}];
       part.level = batch_.level;
       add_request(part, request);
       indexes.push_back(index++);
     });
-    const auto join = start_parts();
-    for (auto& [range, part] : pieces) {
+    results_.resize(batch_.size());
+    const auto join = Join::start([self = shared_from_this()](bool) { self->answer(); });
+    for (auto& [place, part] : pieces) {
       start_batch(
           parts_, std::move(part.first),
           [this, indexes = std::move(part.second), step = join->branch()](BatchResult&& result) {
@@ -451,10 +458,9 @@ bool belongs_in_log(const RangeParts& parts, const Submit& request, const Range&
       request.commands.size() != 1 || request.home == parts.node.self()) {
     return false;
   }
-  const ring::BucketType* const bucket =
-      parts.node.buckets.find(plain_key_of(request.keys.front()));
+  const std::string_view key = request.keys.front();
   const std::vector<NodeId>& voters = parts.logs.layout()->ranges[range.index].voters;
-  return (bucket == nullptr || !parts.dispatcher.is_unlogged(*bucket)) && voters.size() > 1 &&
+  return !parts.dispatcher.has_unlogged({&key, 1}) && voters.size() > 1 &&
          parts.dispatcher.has_majority(voters);
 }
 

@@ -1,5 +1,6 @@
-// Carries one batch of requests to its range's log, through changes of leader and of the ring. If
-// the level permits it, the requests run without the log while that has no leader.
+// Chooses the way for one batch of requests, and carries it to its range's log, through changes of
+// leader and of the ring. A batch that needs no log runs without one (unordered_batch.h). If the
+// level permits it, any batch does so while its log has no leader.
 //
 // Threads: one.
 #pragma once

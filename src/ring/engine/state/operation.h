@@ -24,11 +24,10 @@ struct Operation {
 
   Kind kind = Kind::Read;
   ring::Consistency level = ring::Consistency::DcOne;
-  /// Distinct, and all with the same owners. Single-key updates take effect in the order in which
-  /// they are given to the engine. The caller orders all other requests of a client.
+  /// Distinct, and all with the same owners.
   std::vector<std::string> keys{};
   std::string command{};     // The whole request, in the store's protocol.
-  bool runs_alone = false;   // The update must not share a batch, like memcached's `cas`.
+  bool runs_alone = false;   // The update must not share a Paxos round, like memcached's `cas`.
   bool is_flushall = false;  // The flush is Redis's FLUSHALL, which a store may forbid separately.
 };
 
@@ -49,9 +48,15 @@ using OperationHandler = base::Callback<void(OperationResult&&)>;
 inline constexpr std::size_t kBatchRequestsMax = 1024;
 inline constexpr std::size_t kBatchRequestBytesMax = std::size_t{256} << 10;
 
-/// Requests for a range's log. Those that share a range take effect in their order. Batches that
-/// are open at the same time may take effect in any order.
+/// Requests with keys. In a range's log they take effect in their order, and without a log those
+/// of each key do. Batches that are open at the same time may take effect in any order.
 struct RequestBatch {
+  /// How a request runs if the batch needs no log.
+  struct Unordered {
+    ring::Consistency level = ring::Consistency::DcOne;
+    bool runs_alone = true;  // As in Operation.
+  };
+
   ring::Consistency level = ring::Consistency::DcQuorum;
   std::string requests{};  // Encoded LogRequests (model/batch.h), normally of one range.
   // How many there are of each kind.
@@ -60,6 +65,8 @@ struct RequestBatch {
   std::uint32_t updates = 0;
   /// Some are compound (model/compound.h). Each of those counts as a read or as an update.
   bool is_compound = false;
+  /// One for each request, or none. Without them, each request runs alone at the batch's level.
+  std::vector<Unordered> unordered{};
 
   std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }
   bool is_read() const noexcept { return reads == size(); }

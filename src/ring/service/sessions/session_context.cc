@@ -37,7 +37,7 @@ void SessionContext::send(call::Call& call, const LogRequest& request,
                           const Requester& requester) const {
   std::string bytes = encode(request);
   const std::size_t size = bytes.size();
-  order.run_logged(call, size, [this, &call, requester, bytes = std::move(bytes)] {
+  order.run_batched(call, size, [this, &call, requester, bytes = std::move(bytes)] {
     LogRequest kept;
     decode(bytes, kept);
     RequestBatcher::Terms terms{.traits = examine(kept).value_or(RequestTraits{})};

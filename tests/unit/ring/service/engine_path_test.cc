@@ -37,6 +37,7 @@ class EnginePathTest : public testing::Test, public call::ReplySink, public Orde
     call::Call& call = calls_.acquire_child(call::Origin{}, *this);
     const bool is_taken = path.take(call, ring::RingRequest(ring::read_words("GET key")).request(),
                                     {}, {.replicas = replicas});
+    batcher_.flush();
     calls_.release(call);
     return is_taken;
   }
@@ -49,17 +50,17 @@ class EnginePathTest : public testing::Test, public call::ReplySink, public Orde
                     const ring::LevelOverride& /*wanted*/) override {
     ADD_FAILURE();
   }
-  ring::LogUse log_use(const redis::Request& /*request*/,
-                       const ring::LevelOverride& /*wanted*/) override {
-    return ring::LogUse::Never;
+  ring::Path path_of(const redis::Request& /*request*/,
+                     const ring::LevelOverride& /*wanted*/) override {
+    return ring::Path::Direct;
   }
   void send_in_turn(call::Call& /*call*/, const memcache::Request& /*request*/,
                     const ring::LevelOverride& /*wanted*/) override {
     ADD_FAILURE();
   }
-  ring::LogUse log_use(const memcache::Request& /*request*/,
-                       const ring::LevelOverride& /*wanted*/) override {
-    return ring::LogUse::Never;
+  ring::Path path_of(const memcache::Request& /*request*/,
+                     const ring::LevelOverride& /*wanted*/) override {
+    return ring::Path::Direct;
   }
 
   Routing routing_{.phase = Phase::Enforced, .members_sum = id_of(node_at(1)) + id_of(node_at(2))};

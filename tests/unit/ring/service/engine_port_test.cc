@@ -25,7 +25,7 @@ TEST(EnginePort, ChargesTheMemoryBudgetUntilARequestIsAnswered) {
   const test::Outcome& outcome = sink.make();
   const std::size_t before = rig.budget.used_bytes();
 
-  port.execute(*outcome.call, {.keys = {"key"}, .command = std::string(kCommandBytes, 'x')});
+  port.run_keyless(*outcome.call, {.command = std::string(kCommandBytes, 'x')});
   EXPECT_GE(rig.budget.used_bytes(), before + kCommandBytes);
   port.shut();
   EXPECT_TRUE(outcome.is_done);

@@ -29,7 +29,7 @@ using Answer = kvferry::test::Outcome;
 using Texts = std::vector<std::string>;
 
 /// A worker's whole path, in a ring with two ranges. Plain requests reach `store_`, and those for
-/// Engine::execute() fail at once.
+/// Engine::run_keyless() fail at once.
 class RequestBatcherTest : public testing::Test, public OrderedTarget, public ring::RingNodes {
  protected:
   RequestBatcherTest() {
@@ -86,12 +86,11 @@ class RequestBatcherTest : public testing::Test, public OrderedTarget, public ri
                     const ring::LevelOverride& wanted) override {
     coordinator_.send(call, request, wanted);
   }
-  ring::LogUse log_use(const redis::Request& request, const ring::LevelOverride& wanted) override {
-    return coordinator_.log_use(request, wanted);
+  ring::Path path_of(const redis::Request& request, const ring::LevelOverride& wanted) override {
+    return coordinator_.path_of(request, wanted);
   }
-  ring::LogUse log_use(const memcache::Request& request,
-                       const ring::LevelOverride& wanted) override {
-    return coordinator_.log_use(request, wanted);
+  ring::Path path_of(const memcache::Request& request, const ring::LevelOverride& wanted) override {
+    return coordinator_.path_of(request, wanted);
   }
   std::span<const ring::Failure> failures(bool /*is_write*/) const override { return failures_; }
   call::Target& target(std::uint32_t /*node*/, bool /*is_forward*/) override { return store_; }
@@ -198,8 +197,9 @@ TEST_F(RequestBatcherTest, RepeatsAReadAtItsOwnLevelUnlessItCouldSeeALaterWrite)
 
 TEST_F(RequestBatcherTest, RepeatsAnOverwriteOfAnotherDatacenterWithoutTheUpdates) {
   routing_.is_in_log_datacenter = false;
-  EXPECT_TRUE(send("SET k 0").is_done);
-  send_all({"INCR k", "SET k 1", "DECR k"});
+  send_all({"SET k 0", "INCR k", "SET k 1", "DECR k"});
+  ASSERT_EQ(batches(), Texts{"SET k 0"});
+  engine_.finish(0);
   ASSERT_EQ(batches(), Texts{"INCR k, SET k 1, DECR k"});
   engine_.finish(0, {NotExecuted, NotExecuted, NotExecuted});
   EXPECT_EQ(batches(), Texts{"SET k 1"});
@@ -224,10 +224,11 @@ TEST_F(RequestBatcherTest, WaitsForOpenBatchesWhenTheRingOrTheRoutingChanges) {
   engine_.finish(0);
   ASSERT_EQ(batches(), Texts{second});
   routing_.log_datacenter.clear();
-  const Answer& unlogged = send(first);
-  EXPECT_FALSE(unlogged.is_done);
+  const std::string unlogged = "DECR " + key_in(1, "b");
+  send(unlogged);
+  EXPECT_EQ(batches(), Texts{second});
   engine_.finish(0);
-  EXPECT_TRUE(unlogged.is_done);
+  EXPECT_EQ(batches(), Texts{unlogged});
 }
 
 TEST_F(RequestBatcherTest, KeepsMultiKeyWritesWholeOnlyAboveDcOne) {
@@ -260,14 +261,46 @@ TEST_F(RequestBatcherTest, DividesACommandWhoseKeysARingChangeHasSeparated) {
   EXPECT_EQ(divisible.bytes, ":2\r\n");
 }
 
-TEST_F(RequestBatcherTest, LeavesUnloggedKeysAndRefusedCommandsOut) {
-  EXPECT_TRUE(send("INCR far/k").is_done);
-  EXPECT_TRUE(send("RENAME " + key_in(0, "k") + " " + key_in(0, "far/k")).is_done);
+TEST_F(RequestBatcherTest, KeepsUnloggedKeysInBatchesOfTheirOwn) {
+  const std::string far = key_in(0, "far/k");
+  const std::string near = key_in(0, "k");
+  const Texts texts = {"INCR " + far, "INCR " + near, "RENAME " + near + " " + far, "DEL " + near,
+                       "DEL " + far};
+  send_all({texts[0], texts[1], texts[2], "DEL " + near + " " + far});
+  for (const std::string& text : texts) {
+    ASSERT_EQ(batches(), Texts{text});
+    EXPECT_EQ(engine_.open[0].batch.unordered.empty(), text == texts[1] || text == texts[3]);
+    engine_.finish(0, {}, ":1\r\n");
+  }
+}
+
+TEST_F(RequestBatcherTest, RefusesOrRewritesCommandsThatReplicasCouldNotRepeat) {
   EXPECT_NE(send("MOVE k 1").bytes.find("use RENAME"), std::string::npos);
-  send_all({"DEL k far/k", "SETEX k 10 v"});
-  ASSERT_EQ(batches(), Texts{"DEL k"});
-  engine_.finish(0);
+  send("SETEX k 10 v");
   EXPECT_TRUE(batches().at(0).starts_with("SET k v PXAT "));
+}
+
+TEST_F(RequestBatcherTest, GivesEachClientItsOwnBatchAndEachRequestItsOwnTermsWithoutALog) {
+  routing_.log_datacenter.clear();
+  levels_.read = DcOne;
+  send_all({"INCR k", "GET k", "PEXPIREAT k 99999999999999"});
+  send("DECR k", 2);
+  ASSERT_EQ(batches(), (Texts{"INCR k, GET k, PEXPIREAT k 99999999999999", "DECR k"}));
+  const std::vector<RequestBatch::Unordered>& terms = engine_.open[0].batch.unordered;
+  ASSERT_EQ(terms.size(), 3U);
+  EXPECT_EQ(terms[0].level, DcQuorum);
+  EXPECT_FALSE(terms[0].runs_alone);
+  EXPECT_EQ(terms[1].level, DcOne);
+  EXPECT_TRUE(terms[2].runs_alone);
+}
+
+TEST_F(RequestBatcherTest, PipelinesReadsThatTheNearestReplicaCannotServe) {
+  levels_.read = DcOne;
+  routing_.members_sum = 0;
+  send_all({"GET k", "STRLEN k", "SET k 1"});
+  ASSERT_EQ(batches(), Texts{"GET k, STRLEN k"});
+  engine_.finish(0);
+  EXPECT_EQ(batches(), Texts{"SET k 1"});
 }
 
 TEST_F(RequestBatcherTest, SendsTheReadsOfACutBatchAgainInSmallerOnes) {

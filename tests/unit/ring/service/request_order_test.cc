@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <random>
 #include <string>
 #include <utility>
 #include <vector>
@@ -67,13 +66,15 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
                     const ring::LevelOverride& /*wanted*/) override {
     FAIL();
   }
-  ring::LogUse log_use(const redis::Request& /*request*/,
-                       const ring::LevelOverride& /*wanted*/) override {
-    return ring::LogUse::Never;
+  /// The keys that begin with `plain` have no versions, and all other requests are direct.
+  ring::Path path_of(const redis::Request& request,
+                     const ring::LevelOverride& /*wanted*/) override {
+    return request.args.size() > 1 && request.args[1].starts_with("plain") ? ring::Path::Unversioned
+                                                                           : ring::Path::Direct;
   }
-  ring::LogUse log_use(const memcache::Request& /*request*/,
-                       const ring::LevelOverride& /*wanted*/) override {
-    return ring::LogUse::Never;
+  ring::Path path_of(const memcache::Request& /*request*/,
+                     const ring::LevelOverride& /*wanted*/) override {
+    return ring::Path::Direct;
   }
   call::Flow on_reply(call::Call& call, const call::ReplyPart& /*part*/) override {
     calls_.release(call);
@@ -98,28 +99,23 @@ TEST_F(RequestOrderTest, HoldsEverythingUntilItIsOpened) {
   EXPECT_EQ(running(), (Texts{"GET a", "SET b 1"}));
 }
 
-TEST_F(RequestOrderTest, RunsDifferentKeysAndDifferentClientsTogether) {
+TEST_F(RequestOrderTest, RunsOnlyRequestsOfOneKindTogether) {
   order_.open();
-  send("SET a 1");
-  send("SET b 1");
-  send("GET c");
-  send("SET a 2", 2);
-  EXPECT_EQ(running(), (Texts{"SET a 1", "SET b 1", "GET c", "SET a 2"}));
-}
-
-TEST_F(RequestOrderTest, RunsOnlyReadsOrUpdatesOfOneKeyTogether) {
-  order_.open();
-  for (const char* const text : {"SET a 1", "SET a 2", "INCR a", "DECR a", "GET a", "TTL a"}) {
-    send(text);
+  const std::vector<Texts> groups = {{"GET a", "HSCAN b 0", "DBSIZE"},
+                                     {"PUBLISH c 1", "SPUBLISH d 2"},
+                                     {"SET plain 1", "GET plain", "INCR plain2"},
+                                     {"TTL a"}};
+  for (const Texts& group : groups) {
+    for (const std::string& text : group) {
+      send(text);
+    }
   }
-  EXPECT_EQ(running(), Texts{"SET a 1"});
-  finish("SET a 1");
-  EXPECT_EQ(running(), Texts{"SET a 2"});
-  finish("SET a 2");
-  EXPECT_EQ(running(), (Texts{"INCR a", "DECR a"}));
-  finish("DECR a");
-  finish("INCR a");
-  EXPECT_EQ(running(), (Texts{"GET a", "TTL a"}));
+  for (const Texts& group : groups) {
+    EXPECT_EQ(running(), group);
+    for (const std::string& text : group) {
+      finish(text);
+    }
+  }
 }
 
 TEST_F(RequestOrderTest, LetsNoWriteOvertakeAPlainRead) {
@@ -133,12 +129,10 @@ TEST_F(RequestOrderTest, LetsNoWriteOvertakeAPlainRead) {
 
 TEST_F(RequestOrderTest, LetsNoReadOvertakeARequestThatWaits) {
   order_.open();
-  for (const char* const text : {"SET a 1", "GET a", "GET big", "SET c 1"}) {
+  for (const char* const text : {"GET a", "FLUSHALL", "GET big"}) {
     send(text);
   }
-  EXPECT_EQ(running(), (Texts{"SET a 1", "SET c 1"}));
-  finish("SET a 1");
-  EXPECT_EQ(running(), (Texts{"SET c 1", "GET a", "GET big"}));
+  EXPECT_EQ(running(), Texts{"GET a"});
 }
 
 TEST_F(RequestOrderTest, LetsNoSlowReaderHoldUpAnotherClient) {
@@ -172,30 +166,6 @@ TEST_F(RequestOrderTest, SurvivesALongQueueThatIsAnsweredAtOnce) {
   answers_at_once_ = true;
   finish("DEL a");
   EXPECT_EQ(started_.size(), kCount);
-}
-
-// The last word of each request is its position in the pipeline.
-TEST_F(RequestOrderTest, StartsTheWritesOfAKeyInOrderWhateverOrderRepliesComeIn) {
-  constexpr std::uint32_t kSeed = 7;
-  std::mt19937 random(kSeed);
-  const Texts forms = {"SET a ", "INCRBY a ", "APPEND a ", "HGET a ", "SET b ", "SMOVE b a "};
-  order_.open();
-  for (int position = 0; position < 2'000; ++position) {
-    send(forms[random() % forms.size()] + std::to_string(position));
-    while (!running_.empty() && random() % 2 == 0) {
-      finish(std::string(running_[random() % running_.size()].first));
-    }
-  }
-  TearDown();
-  int last = -1;
-  for (const std::string& text : started_) {
-    const int position = std::stoi(text.substr(text.rfind(' ')));
-    if (text.find(" a ") != std::string::npos) {
-      ASSERT_GT(position, last) << "seed " << kSeed << ": " << text;
-      last = text.starts_with("HGET") ? last : position;
-    }
-  }
-  EXPECT_EQ(started_.size(), 2'000U);
 }
 
 }  // namespace
