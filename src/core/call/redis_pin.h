@@ -45,10 +45,13 @@ class RedisPin {
   virtual void unblock(Call& asker, Unblocking how) = 0;
   /// Undoes WATCH and MULTI. A blocked command fails at once, and other requests are answered as
   /// usual. RedisPinPtr calls this exactly once, as the last call, possibly from within a reply.
-  virtual void release() = 0;
+  /// A pin that the heap does not own, or that must outlive its client, overrides this.
+  virtual void release() {
+    delete this;  // NOLINT(cppcoreguidelines-owning-memory): its RedisPinPtr has owned it
+  }
 
  protected:
-  ~RedisPin() = default;
+  virtual ~RedisPin() = default;
 };
 
 struct RedisPinReleaser {

@@ -35,15 +35,11 @@ class RenamedPin final : public call::RedisPin {
     pass(call, request::RedisAsk(block));
   }
   void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }
-  void release() override {
-    // It may answer what waits, which may look at this.
-    pin_.reset();
-    // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): its RedisPinPtr owned it.
-    delete this;
-  }
 
  private:
-  ~RenamedPin() = default;
+  ~RenamedPin() override {
+    pin_.reset();  // It may answer a waiting call, whose sink may look at this pin.
+  }
 
   void pass(call::Call& call, const request::RedisAsk& ask) {
     request::RouteCommand renamed;

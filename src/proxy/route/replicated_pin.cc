@@ -169,15 +169,12 @@ class ReplicatedPin final : public call::RedisPin {
     // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its call holds it
   }
   void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }
-  void release() override {
-    pin_.reset();
-    RouteHost& host = setup_.host;
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): its RedisPinPtr owned it
-    host.let_go();
-  }
 
  private:
-  ~ReplicatedPin() = default;
+  ~ReplicatedPin() override {
+    pin_.reset();
+    setup_.host.let_go();
+  }
 
   const RouteSetup& setup_;
   const Replication& replication_;

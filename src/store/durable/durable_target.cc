@@ -292,12 +292,9 @@ class DurableTarget::Pin final : public call::RedisPin {
   void unblock(call::Call& asker, call::Unblocking /*how*/) override {
     call::answer(asker, ":0\r\n", memcache::ReplyCode::Number);
   }
-  void release() override {
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): RedisPinPtr has owned it
-  }
 
  private:
-  ~Pin() = default;
+  ~Pin() override = default;
 
   static void refuse(call::Call& call) {
     request::refuse_redis(call, "UNAVAIL kvferry: a reload has removed this durable store",

@@ -41,13 +41,9 @@ class StorePin final : public call::RedisPin {
   void unblock(call::Call& asker, call::Unblocking /*how*/) override {
     call::answer(asker, ":0\r\n", memcache::ReplyCode::Number);
   }
-  void release() override {
-    target_.unwatch(watches_);
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): RedisPinPtr has owned it
-  }
 
  private:
-  ~StorePin() = default;
+  ~StorePin() override { target_.unwatch(watches_); }
 
   RedisStoreTarget& target_;
   RedisStoreTarget::Watches watches_;

@@ -1,34 +1,9 @@
 #include "proxy/front/redis/resp_blocking.h"
 
+#include "core/call/reply_callbacks.h"
 #include "proxy/front/redis/resp_connection.h"
 
 namespace kvferry::front {
-
-namespace {
-
-/// Receives the backend's reply to CLIENT UNBLOCK, and then deletes itself.
-class UnblockQuestion final : public call::ReplySink {
- public:
-  UnblockQuestion(call::CallPool& calls, std::shared_ptr<UnblockAnswer> answer)
-      : calls_(calls), answer_(std::move(answer)) {}
-
-  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
-    if (part.is_last) {
-      answer_->has_unblocked = part.bytes == ":1\r\n";
-      calls_.release(call);
-      delete this;  // NOLINT(cppcoreguidelines-owning-memory): it belongs to its call
-    }
-    return call::Flow::Continue;
-  }
-
- private:
-  ~UnblockQuestion() = default;
-
-  call::CallPool& calls_;
-  std::shared_ptr<UnblockAnswer> answer_;
-};
-
-}  // namespace
 
 void RespBlocking::send(const redis::Request& request) {
   if (connection_.has_outstanding()) {
@@ -60,10 +35,11 @@ void RespBlocking::release() {
 
 void RespBlocking::unblock(call::Unblocking how, const std::shared_ptr<UnblockAnswer>& answer) {
   if (is_blocked()) {
-    call::CallPool& calls = connection_.worker().calls;
-    // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): it deletes itself after the reply
-    auto* const question = new UnblockQuestion(calls, answer);
-    pin_->unblock(calls.acquire_child(answer->reply->origin(), *question), how);
+    pin_->unblock(call::collect_reply(connection_.worker().calls, answer->reply->origin(),
+                                      [answer](const call::WholeReply& reply) {
+                                        answer->has_unblocked = reply.bytes == ":1\r\n";
+                                      }),
+                  how);
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/call/reply_callbacks.h"
 #include "proxy/backend/failure_text.h"
 #include "proxy/backend/request_bytes.h"
 #include "proxy/fanout/merge_failure.h"
@@ -9,84 +10,55 @@
 namespace kvferry::pool {
 
 using call::Call;
-using call::Flow;
-using call::ReplyPart;
 using memcache::Command;
 using memcache::ReplyCode;
 
 namespace {
 
-/// Sends flush_all to every backend, and returns the first failure, or else the first reply. It
-/// allocates, because it is not on the steady request path.
-class Broadcast final : public call::ReplySink {
- public:
-  /// Sends `bytes` to all `backends`, and answers `parent` after the last reply.
-  static void start(call::CallPool& calls, Call& parent,
-                    const std::vector<std::unique_ptr<backend::Backend>>& backends,
-                    std::string_view bytes);
+/// The replies of all backends to flush_all. The client gets the first failure, or else the first
+/// reply.
+struct PendingFlush {
+  void end_one() {
+    if (--open != 0) {
+      return;
+    }
+    if (chosen.code == ReplyCode::None) {
+      call::fail(client, "SERVER_ERROR kvferry: no backend\r\n",
+                 call::not_sent(call::FailureKind::Down));
+    } else if (const call::Failure failure =
+                   fanout::merged_failure(chosen.failure.kind, failures)) {
+      call::fail(client, chosen.bytes, failure);
+    } else {
+      call::answer(client, chosen.bytes, chosen.code);
+    }
+  }
 
-  Flow on_reply(Call& call, const ReplyPart& part) override;
-
- private:
-  Broadcast(call::CallPool& calls, Call& parent, std::size_t count)
-      : calls_(calls), parent_(parent), left_(count) {}
-
-  void finish_if_done();
-
-  call::CallPool& calls_;
-  Call& parent_;
-  std::size_t left_;
-  std::string answer_;  // The first failure, or else the first reply.
-  ReplyCode code_ = ReplyCode::None;
-  call::FailureKind kind_ = call::FailureKind::None;  // The failure kind of answer_.
-  std::vector<call::Failure> failures_;               // One for each reply so far.
+  Call& client;
+  std::size_t open;  // Unanswered calls, plus one while sending.
+  call::WholeReply chosen{};
+  std::vector<call::Failure> failures{};
 };
 
-void Broadcast::start(call::CallPool& calls, Call& parent,
-                      const std::vector<std::unique_ptr<backend::Backend>>& backends,
-                      std::string_view bytes) {
-  // The object deletes itself after the last reply, which may arrive inside the loop below. The
-  // extra count keeps it alive until the loop ends.
-  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself
-  auto* const broadcast = new Broadcast(calls, parent, backends.size() + 1);
+/// It allocates, because it is not on the steady request path.
+void broadcast_flush(call::CallPool& calls, Call& client,
+                     const std::vector<std::unique_ptr<backend::Backend>>& backends,
+                     std::string_view bytes) {
+  const auto flush = std::make_shared<PendingFlush>(PendingFlush{client, backends.size() + 1});
   for (const auto& backend : backends) {
-    Call& call = calls.acquire_child(parent, *broadcast);
-    call.command = parent.command;
+    Call& call = call::collect_reply(calls, client.origin, [flush](call::WholeReply&& reply) {
+      flush->failures.push_back(reply.failure);
+      const ReplyCode chosen = flush->chosen.code;
+      if (chosen == ReplyCode::None ||
+          (memcache::is_error(reply.code) && !memcache::is_error(chosen))) {
+        flush->chosen = std::move(reply);
+      }
+      flush->end_one();
+    });
+    call.command = client.command;
     call.reply_kind = memcache::ReplyKind::Line;
     backend->forward(call, bytes);
   }
-  broadcast->finish_if_done();
-  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the calls that wait hold it
-}
-
-Flow Broadcast::on_reply(Call& call, const ReplyPart& part) {
-  const bool is_worse = memcache::is_error(part.code) && !memcache::is_error(code_);
-  if (part.is_first && (code_ == ReplyCode::None || is_worse)) {
-    answer_ = part.bytes;
-    code_ = part.code;
-    kind_ = part.failure.kind;
-  }
-  if (part.is_last) {
-    failures_.push_back(part.failure);
-    calls_.release(call);
-    finish_if_done();
-  }
-  return Flow::Continue;
-}
-
-void Broadcast::finish_if_done() {
-  if (--left_ != 0) {
-    return;
-  }
-  if (code_ == ReplyCode::None) {
-    call::fail(parent_, "SERVER_ERROR kvferry: no backend\r\n",
-               call::not_sent(call::FailureKind::Down));
-  } else if (const call::Failure failure = fanout::merged_failure(kind_, failures_)) {
-    call::fail(parent_, answer_, failure);
-  } else {
-    call::answer(parent_, answer_, code_);
-  }
-  delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
+  flush->end_one();
 }
 
 }  // namespace
@@ -159,7 +131,7 @@ void Pool::broadcast(Call& call, const memcache::Request& request) {
   }
   const std::string_view bytes =
       backend::must_unmute(request) ? backend::unmute(request, scratch_) : request.line;
-  Broadcast::start(context_.calls, call, backends(), bytes);
+  broadcast_flush(context_.calls, call, backends(), bytes);
 }
 
 void Pool::forget_dump(PoolDump& dump) {

@@ -5,14 +5,12 @@
 #include <vector>
 
 #include "core/base/number_text.h"
+#include "core/call/reply_callbacks.h"
+#include "core/net/timer.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "proxy/pool/redis/fleet/spares.h"
 
 namespace kvferry::pool {
-
-using call::Call;
-using call::Flow;
-using call::ReplyPart;
 
 namespace {
 
@@ -24,6 +22,32 @@ std::uint64_t number_after(std::string_view line, std::string_view name) {
   const std::size_t at = line.find(name);
   return at == std::string_view::npos ? 0 : base::leading_number(line.substr(at + name.size()));
 }
+
+/// The calls to the servers share it, and it reports at the latest when the last has ended.
+struct KeyspaceCount {
+  void tell() {
+    std::string lines = keyspace_lines(sums, db_base, databases);
+    if (missing != 0) {
+      lines += "servers_missing:" + std::to_string(missing) + "\r\n";
+    }
+    if (done != nullptr) {
+      std::exchange(done, nullptr)(lines);
+    }
+  }
+  void end_one() {
+    if (--open == 0) {
+      tell();
+    }
+  }
+
+  std::uint32_t db_base = 0;
+  std::uint32_t databases = 0;
+  std::function<void(std::string_view lines)> done;  // Empty once it has been called.
+  KeyspaceSums sums;
+  std::size_t missing = 0;  // Servers that are not in the sums.
+  std::size_t open = 1;     // Unanswered calls, plus one while sending.
+  net::Timer timer{net::Timer::Callback::to<&KeyspaceCount::tell>(this)};
+};
 
 }  // namespace
 
@@ -55,65 +79,31 @@ std::string keyspace_lines(const KeyspaceSums& sums, std::uint32_t db_base, std:
   return lines;
 }
 
-RedisKeyspace::RedisKeyspace(const PoolContext& context, const backend::PoolOptions& options,
-                             std::size_t backends, Done done)
-    : context_(context),
-      db_base_(options.redis.db_base),
-      databases_(options.redis.databases),
-      done_(std::move(done)),
-      timer_(net::Timer::Callback::to<&RedisKeyspace::tell>(this)),
-      missing_(backends) {}
-
-void RedisKeyspace::start(const PoolContext& context, const Kept& kept, Done done) {
+void sum_keyspaces(const PoolContext& context, const KeptBackends<RedisBackend>& kept,
+                   std::function<void(std::string_view lines)> done) {
   const backend::PoolOptions& options = kept.options();
   const std::vector<std::uint32_t> servers = key_holders(kept.snapshot());
-  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself, see leave_if_over()
-  auto* const asker = new RedisKeyspace(context, options, servers.size(), std::move(done));
-  net::Loop& loop = context.loop;
-  loop.timers().arm(asker->timer_, loop.now() + options.redis.broadcast_timeout);
+  const auto count = std::make_shared<KeyspaceCount>();
+  count->db_base = options.redis.db_base;
+  count->databases = options.redis.databases;
+  count->done = std::move(done);
+  count->missing = servers.size();
+  count->open += servers.size();
+  const base::SteadyTime now = context.loop.now();
+  context.loop.timers().arm(count->timer, now + options.redis.broadcast_timeout);
   for (const std::uint32_t index : servers) {
-    Call& call = context.calls.acquire();
-    call.sink = asker;
-    call.origin.started = loop.now();
+    call::Call& call = call::collect_reply(
+        context.calls, {.started = now}, [count](const call::WholeReply& reply) {
+          if (!memcache::is_error(reply.code) && !reply.is_broken) {
+            add_keyspace(reply.bytes, count->sums);
+            --count->missing;
+          }
+          count->end_one();
+        });
     call.redis_command = redis::Id::Info;
-    ++asker->left_;
     kept.list()[index]->control_lane(resp::Version::Two).forward(call, kInfoKeyspaceRequest);
   }
-  asker->leave_if_over();
-}
-
-Flow RedisKeyspace::on_reply(Call& call, const ReplyPart& part) {
-  std::string& reply = replies_[&call];
-  reply += part.bytes;
-  if (!part.is_last) {
-    return Flow::Continue;
-  }
-  if (!memcache::is_error(part.code) && !part.is_broken) {
-    add_keyspace(reply, sums_);
-    --missing_;
-  }
-  replies_.erase(&call);
-  context_.calls.release(call);
-  leave_if_over();
-  return Flow::Continue;
-}
-
-void RedisKeyspace::tell() {
-  if (done_ == nullptr) {
-    return;
-  }
-  std::string lines = keyspace_lines(sums_, db_base_, databases_);
-  if (missing_ != 0) {
-    lines += "servers_missing:" + std::to_string(missing_) + "\r\n";
-  }
-  std::exchange(done_, nullptr)(lines);
-}
-
-void RedisKeyspace::leave_if_over() {
-  if (--left_ == 0) {
-    tell();
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
-  }
+  count->end_one();
 }
 
 }  // namespace kvferry::pool

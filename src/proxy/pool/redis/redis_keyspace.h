@@ -1,9 +1,8 @@
-// RedisKeyspace adds up INFO keyspace over all servers of a pool (`info_keyspace: sum`).
+// Adds up INFO keyspace over all servers of a pool (`info_keyspace: sum`).
 //
 // It sums lines such as "db3:keys=5,expires=1,avg_ttl=900" by database, and reports them under the
-// clients' database numbers. The class allocates, because it is not on the steady request path.
+// clients' database numbers. It allocates, because it is not on the steady request path.
 //
-// Lifetime: the object owns itself until all backends have replied.
 // Threads: one worker.
 #pragma once
 
@@ -14,8 +13,6 @@
 #include <string>
 #include <string_view>
 
-#include "core/call/call.h"
-#include "core/net/timer.h"
 #include "proxy/pool/kept_backends.h"
 #include "proxy/pool/pool_context.h"
 #include "proxy/pool/redis/redis_backend.h"
@@ -35,34 +32,9 @@ void add_keyspace(std::string_view text, KeyspaceSums& sums);
 /// Formats `count` databases starting at `db_base`, and renumbers them from 0.
 std::string keyspace_lines(const KeyspaceSums& sums, std::uint32_t db_base, std::uint32_t count);
 
-class RedisKeyspace final : public call::ReplySink {
- public:
-  using Kept = KeptBackends<RedisBackend>;
-  using Done = std::function<void(std::string_view lines)>;
-
-  /// Calls `done` once, within broadcast_timeout and possibly before this returns. If servers are
-  /// missing from the sums, an extra line gives their number.
-  /// `lines` is valid only during `done`.
-  static void start(const PoolContext& context, const Kept& kept, Done done);
-
-  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
-
- private:
-  RedisKeyspace(const PoolContext& context, const backend::PoolOptions& options,
-                std::size_t backends, Done done);
-
-  void tell();
-  void leave_if_over();
-
-  PoolContext context_;
-  std::uint32_t db_base_;
-  std::uint32_t databases_;
-  Done done_;  // Empty once it has been called.
-  net::Timer timer_;
-  std::map<const call::Call*, std::string> replies_;  // Incomplete replies.
-  KeyspaceSums sums_;
-  std::size_t missing_;   // Servers that are not in the sums.
-  std::size_t left_ = 1;  // Unanswered calls, plus one while sending.
-};
+/// Calls `done` once, within broadcast_timeout and possibly before this returns. If servers are
+/// missing from the sums, an extra line gives their number. `lines` is valid only during `done`.
+void sum_keyspaces(const PoolContext& context, const KeptBackends<RedisBackend>& kept,
+                   std::function<void(std::string_view lines)> done);
 
 }  // namespace kvferry::pool

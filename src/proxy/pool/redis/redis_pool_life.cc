@@ -109,7 +109,7 @@ std::string_view RedisPool::list_sources(std::vector<call::ReachedSource>& sourc
 }
 
 void RedisPool::count_keys(std::function<void(std::string_view lines)> done) {
-  RedisKeyspace::start(context_, kept_, std::move(done));
+  sum_keyspaces(context_, kept_, std::move(done));
 }
 
 void RedisPool::retire() {

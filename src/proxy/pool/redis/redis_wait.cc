@@ -22,15 +22,12 @@
 namespace kvferry::pool {
 
 using call::Call;
-using call::Flow;
 using call::PinUse;
-using call::ReplyPart;
+using call::WholeReply;
 using redis::Request;
 
 namespace {
 
-/// The low bits of a call's `owner_index` hold its question, and the others its server.
-constexpr unsigned kWaitQuestionBits = 2;
 /// The number of slots of a node in which the marker is tried.
 constexpr std::uint32_t kMarkerAttemptsMax = 4;
 constexpr std::string_view kMarkerName = "__kvferry__:wait";
@@ -117,9 +114,9 @@ void RedisWait::ask_count(std::size_t index) {
     words.back() = time_left;
   }
   replies_[index].clear();
-  ask(index, Question::Ping, kPingWords);
+  ask(index, nullptr, kPingWords);
   send_marker(index);
-  ask(index, Question::Count, words);
+  ask(index, &RedisWait::on_count, words);
 }
 
 /// A cluster does not replicate messages, so there the marker is a key that expires at once.
@@ -129,19 +126,23 @@ void RedisWait::send_marker(std::size_t index) {
   ++marker.attempts;
   if (is_cluster()) {
     const std::string key = marker_key(*snapshot_->placement, index, marker.next_number);
-    ask(index, Question::Marker, std::array<std::string_view, 5>{"SET", key, "", "PX", "1"});
+    ask(index, &RedisWait::on_marker, std::array<std::string_view, 5>{"SET", key, "", "PX", "1"});
   } else {
-    ask(index, Question::Marker, std::array<std::string_view, 3>{"SPUBLISH", kMarkerName, ""});
+    ask(index, &RedisWait::on_marker, std::array<std::string_view, 3>{"SPUBLISH", kMarkerName, ""});
   }
 }
 
-void RedisWait::ask(std::size_t index, Question question, std::span<const std::string_view> words) {
+void RedisWait::ask(std::size_t index, Handler handler, std::span<const std::string_view> words) {
   std::string bytes;
   resp::append_request(words, bytes);
-  Call& call = context_.calls.acquire_child(*parent_, *this);
+  Call& call = call::collect_reply(context_.calls, parent_->origin,
+                                   [this, index, handler](const WholeReply& reply) {
+                                     if (handler != nullptr) {
+                                       (this->*handler)(index, reply);
+                                     }
+                                     end_one();
+                                   });
   call.redis_command = parent_->redis_command;
-  call.owner_index =
-      static_cast<std::uint32_t>(index << kWaitQuestionBits) | static_cast<std::uint32_t>(question);
   ++left_;
   pins_[index]->send(call, {.command = *redis::find_command(words.front()),
                             .args = words,
@@ -151,61 +152,34 @@ void RedisWait::ask(std::size_t index, Question question, std::span<const std::s
                             .database = database_});
 }
 
-Flow RedisWait::on_reply(Call& call, const ReplyPart& part) {
-  const std::size_t index = call.owner_index >> kWaitQuestionBits;
-  switch (static_cast<Question>(call.owner_index % (1U << kWaitQuestionBits))) {
-    case Question::Ping:
-      break;
-    case Question::Marker:
-      on_marker(index, part);
-      break;
-    case Question::Count:
-      on_count(index, part);
-      break;
-    case Question::Version:
-      on_version(index, part);
-      break;
-  }
-  if (part.is_last) {
-    context_.calls.release(call);
-    end_one();
-  }
-  return Flow::Continue;
-}
-
-void RedisWait::on_marker(std::size_t index, const ReplyPart& part) {
-  if (!part.is_first || !memcache::is_error(part.code)) {
+void RedisWait::on_marker(std::size_t index, const WholeReply& reply) {
+  if (!memcache::is_error(reply.code)) {
     return;
   }
-  markers_[index].refusal = part.bytes;
-  if (is_cluster() && backend::parse_redirect(part.bytes).kind == backend::Redirect::Kind::Moved) {
+  markers_[index].refusal = reply.bytes;
+  if (is_cluster() && backend::parse_redirect(reply.bytes).kind == backend::Redirect::Kind::Moved) {
     report_displacement(context_, snapshot_->options, snapshot_->options.servers[index],
-                        part.bytes);
+                        reply.bytes);
   }
 }
 
-void RedisWait::on_count(std::size_t index, const ReplyPart& part) {
-  std::string& reply = replies_[index];
-  failures_[index] = part.is_broken ? fanout::kLostPart : part.failure;
-  if (part.is_broken) {
-    reply = fanout::lost_part_line(snapshot_->options);
-  } else {
-    reply += part.bytes;
-  }
-  if (part.is_last && !markers_[index].refusal.empty() && !fanout::is_error_reply(reply) &&
-      !is_zero_count(reply)) {
+void RedisWait::on_count(std::size_t index, const WholeReply& reply) {
+  failures_[index] = reply.is_broken ? fanout::kLostPart : reply.failure;
+  replies_[index] = reply.is_broken ? fanout::lost_part_line(snapshot_->options) : reply.bytes;
+  if (!markers_[index].refusal.empty() && !fanout::is_error_reply(replies_[index]) &&
+      !is_zero_count(replies_[index])) {
     // The release that needs the marker also added WAITAOF. A server checks a command's name and
     // number of arguments before the user's permissions, so every user can ask this.
-    ask(index, Question::Version, std::array<std::string_view, 1>{"WAITAOF"});
+    ask(index, &RedisWait::on_version, std::array<std::string_view, 1>{"WAITAOF"});
   }
 }
 
-void RedisWait::on_version(std::size_t index, const ReplyPart& part) {
+void RedisWait::on_version(std::size_t index, const WholeReply& reply) {
   const Marker& marker = markers_[index];
-  if (part.failure) {
-    replies_[index] = part.is_broken ? fanout::lost_part_line(snapshot_->options) : part.bytes;
-    failures_[index] = part.failure;
-  } else if (!part.is_first || part.bytes.starts_with("-ERR unknown command")) {
+  if (reply.failure) {
+    replies_[index] = reply.is_broken ? fanout::lost_part_line(snapshot_->options) : reply.bytes;
+    failures_[index] = reply.failure;
+  } else if (reply.bytes.starts_with("-ERR unknown command")) {
     return;
   } else if (is_cluster() && backend::parse_redirect(marker.refusal).names_node() &&
              marker.attempts < kMarkerAttemptsMax) {
@@ -271,11 +245,6 @@ void RedisWait::execute(Call& call, const redis::Block& /*block*/) {
 
 void RedisWait::unblock(Call& asker, call::Unblocking /*how*/) {
   call::answer(asker, ":0\r\n", memcache::ReplyCode::Number);
-}
-
-void RedisWait::release() {
-  pins_.clear();  // Answers what is outstanding, and with that the client's call.
-  delete this;    // NOLINT(cppcoreguidelines-owning-memory): RedisPinPtr has owned it
 }
 
 }  // namespace kvferry::pool

@@ -26,6 +26,7 @@
 #include "core/base/clock.h"
 #include "core/call/call.h"
 #include "core/call/redis_pin.h"
+#include "core/call/reply_callbacks.h"
 #include "core/protocol/redis_commands/request.h"
 #include "proxy/pool/kept_backends.h"
 #include "proxy/pool/pool_context.h"
@@ -33,7 +34,7 @@
 
 namespace kvferry::pool {
 
-class RedisWait final : public call::RedisPin, public call::ReplySink {
+class RedisWait final : public call::RedisPin {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
@@ -49,12 +50,9 @@ class RedisWait final : public call::RedisPin, public call::ReplySink {
   void execute(call::Call& call, const redis::Block& block) override;
   /// Replies with 0, because the wait is bounded and ends soon by itself.
   void unblock(call::Call& asker, call::Unblocking how) override;
-  void release() override;
-
-  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
 
  private:
-  enum class Question : std::uint8_t { Ping, Marker, Count, Version };
+  using Handler = void (RedisWait::*)(std::size_t index, const call::WholeReply& reply);
 
   struct Marker {
     std::string refusal;            // The error with which the server has refused the last one.
@@ -64,14 +62,16 @@ class RedisWait final : public call::RedisPin, public call::ReplySink {
 
   RedisWait(const PoolContext& context, const Kept& kept)
       : context_(context), snapshot_(kept.shared_snapshot()) {}
-  ~RedisWait() = default;
+  /// Closing the pins answers what is outstanding, and with that the client's call.
+  ~RedisWait() override { pins_.clear(); }
 
-  void ask(std::size_t index, Question question, std::span<const std::string_view> words);
+  /// `handler` may be null.
+  void ask(std::size_t index, Handler handler, std::span<const std::string_view> words);
   void ask_count(std::size_t index);
   void send_marker(std::size_t index);
-  void on_marker(std::size_t index, const call::ReplyPart& part);
-  void on_count(std::size_t index, const call::ReplyPart& part);
-  void on_version(std::size_t index, const call::ReplyPart& part);
+  void on_marker(std::size_t index, const call::WholeReply& reply);
+  void on_count(std::size_t index, const call::WholeReply& reply);
+  void on_version(std::size_t index, const call::WholeReply& reply);
   void fail_for_marker(std::size_t index);
   bool is_cluster() const;
   void end_one();

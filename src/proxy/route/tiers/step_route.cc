@@ -170,15 +170,12 @@ class StepRoute::Pin final : public call::RedisPin {
     route_.begin(call, request::RedisAsk(block), pin_);
   }
   void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }
-  void release() override {
-    pin_.reset();
-    RouteHost& host = route_.host();
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): its RedisPinPtr owned it
-    host.let_go();
-  }
 
  private:
-  ~Pin() = default;
+  ~Pin() override {
+    pin_.reset();
+    route_.host().let_go();
+  }
 
   StepRoute& route_;
   std::shared_ptr<call::RedisPin> pin_;

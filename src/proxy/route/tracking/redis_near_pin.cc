@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/call/reply_callbacks.h"
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/key_places.h"
@@ -17,37 +18,6 @@ namespace {
 struct PinnedWrites {
   std::vector<std::string> keys;
   bool has_flush = false;
-};
-
-/// Replaces the sink of a call, and removes the entries of its writes when the reply begins. It
-/// deletes itself with the last part.
-class PinnedWriteSink final : public call::ReplySink {
- public:
-  PinnedWriteSink(std::shared_ptr<RedisNearEntries> entries, PinnedWrites writes,
-                  call::ReplySink& sink)
-      : entries_(std::move(entries)), writes_(std::move(writes)), sink_(sink) {}
-
-  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
-    const PinnedWrites writes = std::exchange(writes_, {});
-    if (writes.has_flush) {
-      entries_->forget_all();
-    }
-    for (const std::string& key : writes.keys) {
-      entries_->forget(key);
-    }
-    call::ReplySink& sink = sink_;
-    if (part.is_last) {
-      call.sink = &sink;
-      delete this;  // NOLINT(cppcoreguidelines-owning-memory): see NearPin::forget_at_reply()
-    }
-    return sink.on_reply(call, part);
-  }
-  void on_blocked(call::Call& call) override { sink_.on_blocked(call); }
-
- private:
-  std::shared_ptr<RedisNearEntries> entries_;
-  PinnedWrites writes_;
-  call::ReplySink& sink_;
 };
 
 class NearPin final : public call::RedisPin {
@@ -77,13 +47,9 @@ class NearPin final : public call::RedisPin {
     pin_->execute(call, block);
   }
   void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }
-  void release() override {
-    pin_.reset();
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): its RedisPinPtr owned it
-  }
 
  private:
-  ~NearPin() = default;
+  ~NearPin() override { pin_.reset(); }
 
   void note(const redis::Request& request) {
     if (!request::may_write(request.command)) {
@@ -97,10 +63,21 @@ class NearPin final : public call::RedisPin {
   }
 
   void forget_at_reply(call::Call& call) {
-    if (writes_.has_flush || !writes_.keys.empty()) {
-      // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): it deletes itself with the last part
-      call.sink = new PinnedWriteSink(entries_, std::exchange(writes_, {}), *call.sink);
+    if (!writes_.has_flush && writes_.keys.empty()) {
+      return;
     }
+    call::watch_reply(call, [entries = entries_,
+                             writes = std::exchange(writes_, {})](const call::ReplyPart& part) {
+      if (!part.is_first) {
+        return;
+      }
+      if (writes.has_flush) {
+        entries->forget_all();
+      }
+      for (const std::string& key : writes.keys) {
+        entries->forget(key);
+      }
+    });
   }
 
   std::shared_ptr<RedisNearEntries> entries_;

@@ -224,15 +224,12 @@ class WaitingPin final : public call::RedisPin {
     }
   }
 
-  void release() override {
+ private:
+  ~WaitingPin() override {
     if (command_ != nullptr) {
       command_->abandon();
     }
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): a released pin owns itself
   }
-
- private:
-  ~WaitingPin() = default;
 
   const SessionContext& context_;
   BlockedCommands& all_;

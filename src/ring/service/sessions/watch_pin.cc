@@ -53,7 +53,7 @@ class WatchPin final : public call::RedisPin, private call::ReplySink {
   }
 
  private:
-  ~WatchPin() = default;
+  ~WatchPin() override = default;
 
   void watch(call::Call& call, const redis::Request& request) {
     stand_in_ = request.args[1];
@@ -94,7 +94,7 @@ class WatchPin final : public call::RedisPin, private call::ReplySink {
     }
     --open_;
     if (open_ == 0 && is_released_) {
-      delete this;  // NOLINT(cppcoreguidelines-owning-memory): a released pin owns itself
+      RedisPin::release();
     }
   }
 

@@ -28,12 +28,9 @@ class FlashGate::Pin final : public call::RedisPin {
     gate_.send_redis(call, request::RedisAsk(block), pin_);
   }
   void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }
-  void release() override {
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): RedisPinPtr has owned it
-  }
 
  private:
-  ~Pin() = default;
+  ~Pin() override = default;
 
   FlashGate& gate_;
   SharedPin pin_;

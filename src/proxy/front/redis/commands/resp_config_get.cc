@@ -5,12 +5,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "core/call/reply_callbacks.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/glob.h"
@@ -60,75 +62,53 @@ void write_settings(const RedisHost::Settings& settings, resp::ReplyWriter& repl
   }
 }
 
-/// Adds the servers' settings to kvferry's own and answers the client. It then deletes itself.
-class ServerSettingsCall final : public call::ReplySink {
- public:
-  ServerSettingsCall(const CommandContext& context, RedisHost::Settings own,
-                     std::vector<std::string_view> names)
-      : calls_(context.worker.calls),
-        parent_(context.connection.defer_reply()),
-        version_(context.version),
-        settings_(std::move(own)),
-        names_(std::move(names)),
-        replies_(names_.size()) {}
-
-  /// Each name gets its own request, because servers before Redis 7.0 accept only one.
-  void start(RedisHost& host, const RespOptions& asker) {
-    for (std::uint32_t i = 0; i < names_.size(); ++i) {
-      const std::array<std::string_view, 3> words = {"CONFIG", "GET", names_[i]};
-      std::string bytes;
-      resp::append_request(words, bytes);
-      call::Call& call = calls_.acquire_child(parent_, *this);
-      call.redis_command = broadcast_config_get().id;
-      call.owner_index = i;
-      ++calls_left_;
-      const redis::Request request{.command = broadcast_config_get(),
-                                   .args = words,
-                                   .arg_count = words.size(),
-                                   .bytes = bytes};
-      if (!host.ask_pool(asker, call, request)) {
-        calls_.release(call);
-        --calls_left_;
-      }
-    }
-    on_call_done();
-  }
-
-  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
-    std::string& reply = replies_[call.owner_index];
-    reply += part.bytes;
-    if (!part.is_last) {
-      return call::Flow::Continue;
-    }
-    if (const auto value = part.is_broken ? std::nullopt : agreed_value(reply)) {
-      settings_.emplace_back(names_[call.owner_index], *value);
-    }
-    calls_.release(call);
-    on_call_done();
-    return call::Flow::Continue;
-  }
-
- private:
-  void on_call_done() {
-    if (--calls_left_ != 0) {
+/// kvferry's own settings and those of the servers, while the client waits for them.
+struct PendingSettings {
+  void end_one() {
+    if (--open != 0) {
       return;
     }
-    std::ranges::sort(settings_);
+    std::ranges::sort(settings);
     std::string text;
-    resp::ReplyWriter writer(version_, text);
-    write_settings(settings_, writer);
-    call::answer(parent_, text, memcache::ReplyCode::Value);
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): see answer_config_get()
+    resp::ReplyWriter writer(version, text);
+    write_settings(settings, writer);
+    call::answer(client, text, memcache::ReplyCode::Value);
   }
 
-  call::CallPool& calls_;
-  call::Call& parent_;
-  resp::Version version_;
-  RedisHost::Settings settings_;
-  std::vector<std::string_view> names_;  // They view kServerSettings.
-  std::vector<std::string> replies_;     // One per name.
-  std::size_t calls_left_ = 1;           // start() counts as one.
+  call::Call& client;
+  resp::Version version;
+  RedisHost::Settings settings;
+  std::size_t open;  // Unanswered calls, plus one while sending.
 };
+
+/// Each name gets its own request, because servers before Redis 7.0 accept only one. The names must
+/// view kServerSettings.
+void add_server_settings(const CommandContext& context, RedisHost& host, RedisHost::Settings own,
+                         const std::vector<std::string_view>& names) {
+  const auto pending = std::make_shared<PendingSettings>(PendingSettings{
+      context.connection.defer_reply(), context.version, std::move(own), names.size() + 1});
+  for (const std::string_view name : names) {
+    const std::array<std::string_view, 3> words = {"CONFIG", "GET", name};
+    std::string bytes;
+    resp::append_request(words, bytes);
+    call::Call& call = call::collect_reply(context.worker.calls, pending->client.origin,
+                                           [pending, name](const call::WholeReply& reply) {
+                                             if (const auto value = agreed_value(reply.bytes)) {
+                                               pending->settings.emplace_back(name, *value);
+                                             }
+                                             pending->end_one();
+                                           });
+    call.redis_command = broadcast_config_get().id;
+    const redis::Request request{.command = broadcast_config_get(),
+                                 .args = words,
+                                 .arg_count = words.size(),
+                                 .bytes = bytes};
+    if (!host.ask_pool(context.options, call, request)) {
+      call::fail(call, {}, call::not_sent(call::FailureKind::Draining));
+    }
+  }
+  pending->end_one();
+}
 
 }  // namespace
 
@@ -159,10 +139,7 @@ void answer_config_get(const CommandContext& context, CommandArgs args, resp::Re
     write_settings(own, reply);
     return;
   }
-  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): it deletes itself after the last reply
-  (new ServerSettingsCall(context, std::move(own), std::move(names)))
-      ->start(*host, context.options);
-  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its calls hold it
+  add_server_settings(context, *host, std::move(own), names);
 }
 
 }  // namespace kvferry::front

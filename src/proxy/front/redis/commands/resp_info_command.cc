@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/call/reply_callbacks.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/reply_cursor.h"
@@ -83,50 +84,25 @@ std::string with_own_blocked_clients(std::string_view store_text, std::string_vi
   return text;
 }
 
-/// Receives the store's reply to INFO and answers the client. It deletes itself afterwards.
-class StoreInfoCall final : public call::ReplySink {
- public:
-  /// The client receives `own_text` if the store fails or refuses the command.
-  static void start(const CommandContext& context, RedisHost& host, CommandArgs args,
-                    std::string own_text) {
-    // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): on_reply() deletes it
-    auto* const self = new StoreInfoCall(context, std::move(own_text));
-    call::Call& call = self->calls_.acquire_child(self->parent_, *self);
-    call.redis_command = redis::Id::Info;
-    std::string request;
-    resp::append_request(args, request);
-    host.ask_store_server(context.options, call, request);
-  }
-
-  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
-    reply_ += part.bytes;
-    if (!part.is_last) {
-      return call::Flow::Continue;
-    }
-    calls_.release(call);
-    std::string_view text;
-    const bool is_text = !part.is_broken && resp::ReplyCursor(reply_).text(text);
-    call::answer(
-        parent_,
-        info_reply(version_, is_text ? with_own_blocked_clients(text, own_text_) : own_text_),
-        memcache::ReplyCode::Value);
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
-    return call::Flow::Continue;
-  }
-
- private:
-  StoreInfoCall(const CommandContext& context, std::string own_text)
-      : calls_(context.worker.calls),
-        parent_(context.connection.defer_reply()),
-        version_(context.version),
-        own_text_(std::move(own_text)) {}
-
-  call::CallPool& calls_;
-  call::Call& parent_;
-  resp::Version version_;
-  std::string own_text_;
-  std::string reply_;
-};
+/// Answers with the store's reply to INFO, or with `own_text` if the store fails or refuses it.
+void ask_store_for_info(const CommandContext& context, RedisHost& host, CommandArgs args,
+                        std::string own_text) {
+  call::Call& client = context.connection.defer_reply();
+  call::Call& call = call::collect_reply(
+      context.worker.calls, client.origin,
+      [&client, version = context.version,
+       own = std::move(own_text)](const call::WholeReply& reply) {
+        std::string_view text;
+        const bool is_text = !reply.is_broken && resp::ReplyCursor(reply.bytes).text(text);
+        call::answer(client,
+                     info_reply(version, is_text ? with_own_blocked_clients(text, own) : own),
+                     memcache::ReplyCode::Value);
+      });
+  call.redis_command = redis::Id::Info;
+  std::string request;
+  resp::append_request(args, request);
+  host.ask_store_server(context.options, call, request);
+}
 
 /// Whether `name` is a section that kvferry has and Redis does not.
 bool is_proxy_section(std::string_view name) {
@@ -157,8 +133,8 @@ void answer_info(const CommandContext& context, CommandArgs args, resp::ReplyWri
   std::optional<KeyspaceGap> gap = cut_keyspace(text);
   if (host->has_sole_store_server(context.options) &&
       std::ranges::none_of(sections, is_proxy_section)) {
-    StoreInfoCall::start(context, *host, args,
-                         gap ? gap->filled_with("servers_missing:1\r\n") : text);
+    ask_store_for_info(context, *host, args,
+                       gap ? gap->filled_with("servers_missing:1\r\n") : text);
   } else if (context.options.sums_keyspace && gap) {
     defer_for_keyspace(context, *host, std::move(*gap));
   } else {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/call/reply_callbacks.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/request.h"
@@ -17,6 +18,8 @@ namespace {
 
 /// Places that a server looks at in one step.
 constexpr std::string_view kStepCount = "1000";
+/// Stands for a reply that was cut off, and is not a valid one.
+constexpr std::string_view kCutReply = "*";
 
 }  // namespace
 
@@ -31,25 +34,19 @@ void SlotScan::ask(call::Target& target) {
   const std::string_view words[] = {"scan", cursor_, "count", kStepCount};
   std::string bytes;
   resp::append_request(words, bytes);
-  call::Call& call = setup_.calls.acquire_child(call_, *this);
+  call::Call& call =
+      call::collect_reply(setup_.calls, call_.origin, [this](call::WholeReply&& reply) {
+        reply_ = reply.is_broken ? std::string(kCutReply) : std::move(reply.bytes);
+        failure_ = reply.failure;
+        setup_.loop.defer(task_);  // The reply may have come within ask().
+      });
   call.redis_command = redis::Id::Scan;
-  reply_.clear();
   target.send(call, redis::Request{.command = redis::command(redis::Id::Scan),
                                    .args = words,
                                    .arg_count = static_cast<std::uint32_t>(std::size(words)),
                                    .bytes = bytes,
                                    .version = resp::Version::Two,
                                    .database = setup_.database});
-}
-
-call::Flow SlotScan::on_reply(call::Call& call, const call::ReplyPart& part) {
-  reply_.append(part.bytes);
-  if (part.is_last) {
-    failure_ = part.failure;
-    setup_.calls.release(call);
-    setup_.loop.defer(task_);  // Not at once: this may be within ask().
-  }
-  return call::Flow::Continue;
 }
 
 bool SlotScan::take_keys() {

@@ -26,7 +26,7 @@ namespace kvferry::front {
 /// A slot with more keys than this yields an error.
 inline constexpr std::size_t kSlotKeysMax = 1'000'000;
 
-class SlotScan final : public call::ReplySink {
+class SlotScan {
  public:
   struct Setup {
     net::Loop& loop;
@@ -46,9 +46,6 @@ class SlotScan final : public call::ReplySink {
   /// Starts a scan that will answer `call`.
   /// The loop, the call pool and whatever the functions of `setup` use must live until then.
   static void start(Setup setup, call::Call& call);
-
-  // call::ReplySink
-  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
 
  private:
   SlotScan(Setup setup, call::Call& call)

@@ -34,7 +34,7 @@ class FleetPin : public call::RedisPin, public base::ListHook<FleetPinTag> {
   virtual void follow() = 0;
 
  protected:
-  ~FleetPin() = default;
+  ~FleetPin() override = default;
 };
 
 class FleetPins final : private call::ReplySink {

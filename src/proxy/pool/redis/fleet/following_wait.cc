@@ -421,7 +421,7 @@ void FollowingWait::release() {
     give_up(false);
   }
   unlink();
-  delete this;  // NOLINT(cppcoreguidelines-owning-memory): RedisPinPtr has owned it
+  call::RedisPin::release();  // NOLINT(bugprone-parent-virtual-call): it deletes the pin
 }
 
 }  // namespace kvferry::pool

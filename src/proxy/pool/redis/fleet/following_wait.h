@@ -65,7 +65,7 @@ class FollowingWait final : public FleetPin, public call::Relay {
  private:
   enum class State : std::uint8_t { Blocked, Leaving, Pausing, Probing, Replying };
 
-  ~FollowingWait() = default;
+  ~FollowingWait() override = default;
 
   // Each of these functions may answer the client, which ends this object.
   void on_timer();

@@ -183,7 +183,7 @@ void FollowingWatch::release() {
 void FollowingWatch::drop_user() {
   if (--users_ == 0) {
     unlink();
-    delete this;  // NOLINT(cppcoreguidelines-owning-memory): its users have owned it
+    call::RedisPin::release();  // NOLINT(bugprone-parent-virtual-call): it deletes the pin
   }
 }
 

@@ -42,7 +42,7 @@ class FollowingWatch final : public FleetPin {
  private:
   class Sent;
 
-  ~FollowingWatch() = default;
+  ~FollowingWatch() override = default;
 
   void note_moved();
   /// Returns true, and loses the pin, if `error` shows that the keys are elsewhere.

@@ -4,41 +4,11 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "core/call/reply_callbacks.h"
 
 namespace kvferry::pool {
 
 using call::Call;
-
-namespace {
-
-/// Sets a flag when a call is answered, after which the call must not be touched.
-class AnswerFlag final : public call::ReplySink {
- public:
-  static void attach(Call& call, std::shared_ptr<bool> flag) {
-    // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
-    call.sink = new AnswerFlag(*call.sink, std::move(flag));
-  }
-
-  call::Flow on_reply(Call& call, const call::ReplyPart& part) override {
-    call::ReplySink& sink = sink_;
-    if (part.is_last) {
-      *flag_ = true;
-      call.sink = &sink;
-      delete this;  // NOLINT(cppcoreguidelines-owning-memory): see attach()
-    }
-    return sink.on_reply(call, part);
-  }
-  void on_blocked(Call& call) override { sink_.on_blocked(call); }
-
- private:
-  AnswerFlag(call::ReplySink& sink, std::shared_ptr<bool> flag)
-      : sink_(sink), flag_(std::move(flag)) {}
-
-  call::ReplySink& sink_;
-  std::shared_ptr<bool> flag_;
-};
-
-}  // namespace
 
 UnroutedCall::UnroutedCall(Call& call, const request::RedisAsk& ask, base::SteadyTime now)
     : call_(&call),
@@ -61,7 +31,9 @@ void UnroutedCall::dispatch(Dispatcher& dispatcher) {
   call.body_sink = nullptr;
   call.body_waits = false;
   const auto is_answered = std::make_shared<bool>(false);
-  AnswerFlag::attach(call, is_answered);
+  // An answered call must not be touched.
+  call::watch_reply(call,
+                    [is_answered](const call::ReplyPart& part) { *is_answered = part.is_last; });
   visit(send);
   if (!*is_answered && !call.body_waits) {
     call.body_source->resume_body(call);
