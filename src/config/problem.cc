@@ -16,12 +16,6 @@ namespace {
 /// Longest part of a source line that is shown; a generated file may have one line of a megabyte.
 constexpr std::size_t kShownBytesMax = 200;
 
-std::string in_quotes(std::string_view text) {
-  std::string out;
-  base::append_json_string(out, text);
-  return out;
-}
-
 std::string marked_line(const Problem& problem) {
   const std::string line = printable(problem.source_line, kShownBytesMax);
   const std::size_t line_length = character_count(line);
@@ -120,14 +114,15 @@ std::string to_json(const std::vector<Problem>& problems) {
   std::string out = "[";
   for (const Problem& problem : problems) {
     out += out.size() == 1 ? "\n " : ",\n ";
-    out += fmt::format(R"({{"file": {}, "line": {}, "column": {}, )", in_quotes(problem.where.file),
-                       problem.where.line, problem.where.column);
+    out += fmt::format(R"({{"file": {}, "line": {}, "column": {}, )",
+                       base::json_string(problem.where.file), problem.where.line,
+                       problem.where.column);
     out += fmt::format(R"("severity": "{}", "code": {}, )", to_string(problem.severity),
-                       in_quotes(problem.code));
-    out +=
-        fmt::format(R"("pool": {}, "key": {}, )", in_quotes(problem.pool), in_quotes(problem.key));
-    out += fmt::format(R"("message": {}, "hint": {}}})", in_quotes(problem.message),
-                       in_quotes(problem.hint));
+                       base::json_string(problem.code));
+    out += fmt::format(R"("pool": {}, "key": {}, )", base::json_string(problem.pool),
+                       base::json_string(problem.key));
+    out += fmt::format(R"("message": {}, "hint": {}}})", base::json_string(problem.message),
+                       base::json_string(problem.hint));
   }
   out += problems.empty() ? "]\n" : "\n]\n";
   return out;

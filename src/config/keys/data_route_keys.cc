@@ -3,6 +3,7 @@
 
 #include "config/choices.h"
 #include "config/routes/route_arguments.h"
+#include "core/base/instant.h"
 #include "proxy/placement/mcrouter_hash.h"
 
 namespace kvferry::config {
@@ -106,7 +107,7 @@ constexpr Key<RouteDraft> kHashRouteKeys[] = {
 };
 constexpr Key<RouteDraft> kFillTtl = {{.name = "ttl",
                                        .type = ValueType::Int,
-                                       .most = route::kRelativeTtlMax,
+                                       .most = base::kRelativeSecondsMax,
                                        .default_text = "0",
                                        .doc = "Limit in seconds on the TTL of a copied item, which "
                                               "otherwise keeps its own; 0 is no limit."},
@@ -139,7 +140,7 @@ constexpr Key<RouteDraft> kLevelsKeys[] = {
      kRareField<&RouteSpec::fill, &route::FillOptions::invalidates>},
     {{.name = "miss_ttl",
       .type = ValueType::Int,
-      .most = route::kRelativeTtlMax,
+      .most = base::kRelativeSecondsMax,
       .doc = "Seconds for which `l1` caches a memcached miss; 0 is no limit."},
      kRareField<&RouteSpec::fill, &route::FillOptions::miss_ttl>},
     {{.name = "miss_refresh",

@@ -7,12 +7,11 @@
 #include "config/keys/key_table.h"
 #include "config/mcrouter/failover_routes.h"
 #include "config/mcrouter/hash_routes.h"
+#include "core/base/instant.h"
 #include "core/base/text.h"
 
 namespace kvferry::mcrouter {
 namespace {
-
-constexpr std::int64_t kRelativeExptimeMax = std::int64_t{30} * 24 * 3600;
 
 const Node* lower_group(Handles& handles, Fields& route, std::string_view kind) {
   Translation& out = handles.out();
@@ -103,7 +102,7 @@ const Node* lower_warm_up(Handles& handles, Fields& route) {
       at, "warmup",
       {{"cold", handles.child(route, "cold")},
        {"warm", handles.child(route, "warm")},
-       {"ttl", out.number(at, route.integer("exptime", 0, kRelativeExptimeMax).value_or(0))},
+       {"ttl", out.number(at, route.integer("exptime", 0, base::kRelativeSecondsMax).value_or(0))},
        {"invalidate", out.text(at, "false")}});
 }
 
@@ -115,7 +114,8 @@ const Node* lower_two_levels(Handles& handles, Fields& route) {
       {"l1", handles.child(route, "l1")},
       {"l2", handles.child(route, "l2")},
       {"ttl",
-       out.number(at, route.integer("upgradingL1Exptime", 0, kRelativeExptimeMax).value_or(0))},
+       out.number(at,
+                  route.integer("upgradingL1Exptime", 0, base::kRelativeSecondsMax).value_or(0))},
       {"invalidate", out.text(at, "false")}};
   // mcrouter caches misses only if it has a period.
   if (const std::int64_t period =
@@ -124,7 +124,7 @@ const Node* lower_two_levels(Handles& handles, Fields& route) {
     arguments.emplace_back("miss_refresh", out.number(at, period));
     arguments.emplace_back(
         "miss_ttl",
-        out.number(at, route.integer("ncacheExptime", 0, kRelativeExptimeMax).value_or(0)));
+        out.number(at, route.integer("ncacheExptime", 0, base::kRelativeSecondsMax).value_or(0)));
   }
   return out.route(at, "levels", arguments);
 }

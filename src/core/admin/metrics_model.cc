@@ -6,9 +6,9 @@
 #include <cstddef>
 #include <unordered_map>
 
-#include "core/admin/json_writer.h"
 #include "core/admin/metrics_writer.h"
 #include "core/base/check.h"
+#include "core/base/json_writer.h"
 
 namespace kvferry::admin {
 namespace {
@@ -44,7 +44,7 @@ constexpr auto kStateMembers = std::to_array<StateMember>({
     {.key = "ring_store", .is_optional = true},
 });
 
-void write_json_value(JsonWriter& out, std::string_view key, const MetricValue& value) {
+void write_json_value(base::JsonWriter& out, std::string_view key, const MetricValue& value) {
   if (const auto* const number = std::get_if<std::uint64_t>(&value)) {
     out.field(key, *number);
   } else if (const auto* const fraction = std::get_if<double>(&value)) {
@@ -73,7 +73,7 @@ void write_json_value(JsonWriter& out, std::string_view key, const MetricValue& 
   }
 }
 
-void write_member(JsonWriter& out, const StateMember& member,
+void write_member(base::JsonWriter& out, const StateMember& member,
                   const std::vector<const MetricRecord*>& records) {
   out.key(member.key);
   if (!member.is_array) {
@@ -240,7 +240,7 @@ std::string compose_metrics(const MetricsModel& model) {
   return out.take_text();
 }
 
-void write_record(JsonWriter& out, const MetricRecord& record) {
+void write_record(base::JsonWriter& out, const MetricRecord& record) {
   for (const auto& [metric, value] : record.values) {
     if (metric->key == kEachPart) {
       for (const MetricPart& part : record.parts(kEachPart)) {
@@ -253,7 +253,7 @@ void write_record(JsonWriter& out, const MetricRecord& record) {
 }
 
 std::string compose_state_json(const MetricsModel& model) {
-  JsonWriter out;
+  base::JsonWriter out;
   out.open('{');
   for (const StateMember& member : kStateMembers) {
     const std::vector<const MetricRecord*> records = model.all(member.key);

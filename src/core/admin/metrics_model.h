@@ -22,10 +22,10 @@
 #include <vector>
 
 #include "core/base/histogram.h"
+#include "core/base/json_writer.h"
 
 namespace kvferry::admin {
 
-class JsonWriter;
 struct MetricPart;
 
 /// A value that is broken down by a label. In JSON it is an object.
@@ -150,6 +150,6 @@ std::string compose_metrics(const MetricsModel& model);
 /// Returns /stats.json, which gives latencies as quantiles in microseconds.
 std::string compose_state_json(const MetricsModel& model);
 /// Writes the members of `record` into the JSON object that is open.
-void write_record(JsonWriter& out, const MetricRecord& record);
+void write_record(base::JsonWriter& out, const MetricRecord& record);
 
 }  // namespace kvferry::admin

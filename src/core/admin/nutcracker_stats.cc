@@ -7,7 +7,7 @@
 #include <map>
 #include <vector>
 
-#include "core/admin/json_writer.h"
+#include "core/base/json_writer.h"
 
 namespace kvferry::admin {
 namespace {
@@ -98,7 +98,7 @@ std::string compose_nutcracker_stats(const MetricsModel& model, std::string_view
   for (const MetricRecord* const server : servers) {
     pools[server->labels.at(0)].servers.push_back(server);
   }
-  JsonWriter out;
+  base::JsonWriter out;
   out.open('{');
   out.field("service", "nutcracker");
   out.field("source", host_name);

@@ -59,7 +59,7 @@ inline constexpr Instant kNever{0};
 /// An exptime that has passed whatever the clock says.
 inline constexpr Instant kLongAgo{1};
 
-/// Exptimes up to this are relative to now. Larger ones are Unix times.
+/// memcached takes an exptime of up to 30 days as relative to now, and a larger one as a Unix time.
 inline constexpr std::int64_t kRelativeSecondsMax = std::int64_t{60} * 60 * 24 * 30;
 
 /// How far the wall clock is ahead of the store's clock. It is 0 until the wall clock is stepped.

@@ -91,6 +91,12 @@ void append_hex_escape(std::string& out, char byte) {
   out += kHexDigits[static_cast<std::uint8_t>(byte) & 15];
 }
 
+std::string json_string(std::string_view text) {
+  std::string out;
+  append_json_string(out, text);
+  return out;
+}
+
 void append_json_string(std::string& out, std::string_view text) {
   out += '"';
   while (!text.empty()) {

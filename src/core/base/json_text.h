@@ -16,6 +16,8 @@ std::size_t utf8_character_bytes(std::string_view bytes) noexcept;
 
 /// Appends `text` as a JSON string, quotes included.
 void append_json_string(std::string& out, std::string_view text);
+/// Returns `text` as a JSON string, quotes included.
+std::string json_string(std::string_view text);
 
 /// Appends "\xNN" for one byte, as logs and JSON show bytes that have no character.
 void append_hex_escape(std::string& out, char byte);

@@ -15,5 +15,8 @@ bool is_control_character(std::string_view character) noexcept;
 /// Returns `text` with \xNN in place of each byte of a control character, and of each of the ASCII
 /// `separators`. The result can therefore neither end its line nor its field.
 std::string printable(std::string_view text, std::string_view separators = {});
+/// The same for a terminal. It also escapes the bytes that are not UTF-8, which a terminal with
+/// another encoding may take for control characters.
+std::string terminal_safe(std::string_view text);
 
 }  // namespace kvferry::base

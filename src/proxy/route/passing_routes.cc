@@ -3,6 +3,7 @@
 #include <ctime>
 #include <optional>
 
+#include "core/base/instant.h"
 #include "core/base/number_text.h"
 #include "core/request/redis_answers.h"
 
@@ -41,7 +42,7 @@ std::optional<std::int64_t> lifetime_of(std::string_view exptime) {
   if (number == 0) {
     return INT64_MAX;
   }
-  return number > kRelativeTtlMax ? number - std::time(nullptr) : number;
+  return number > base::kRelativeSecondsMax ? number - std::time(nullptr) : number;
 }
 
 }  // namespace

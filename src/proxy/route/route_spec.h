@@ -82,8 +82,6 @@ struct FillOptions {
   friend bool operator==(const FillOptions&, const FillOptions&) = default;
 };
 
-/// memcached takes a larger exptime for a Unix time.
-inline constexpr std::int64_t kRelativeTtlMax = std::int64_t{30} * 24 * 3600;
 /// The default size of the chunks of a large value.
 inline constexpr std::size_t kChunkBytesDefault = std::size_t{512} * 1024;
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "core/base/json_text.h"
+#include "core/base/json_writer.h"
 
 namespace kvferry::ring {
 namespace {
@@ -161,16 +162,14 @@ void visit_fields(Visitor& visit, Report& report) {
   visit.if_present("notices", report.notices);
 }
 
-/// Appends members to the JSON object that is open at the end of a string.
+/// Writes the members of the JSON object that is open in `out`.
 class ReportWriter {
  public:
-  explicit ReportWriter(std::string& out) : out_(out) {}
+  explicit ReportWriter(base::JsonWriter& out) : out_(out) {}
 
   template <typename Value>
   void operator()(std::string_view name, Value& value) {
-    out_ += out_.ends_with('{') ? "" : ",";
-    base::append_json_string(out_, name);
-    out_ += ':';
+    out_.key(name);
     write(value);
   }
   template <typename Value>
@@ -179,45 +178,40 @@ class ReportWriter {
   }
 
  private:
-  void write(bool& flag) { out_ += flag ? "true" : "false"; }
-  void write(std::uint64_t& count) { out_ += std::to_string(count); }
-  void write(std::uint32_t& number) { out_ += std::to_string(number); }
-  void write(std::string& text) { base::append_json_string(out_, text); }
-  void write(Condition& condition) { base::append_json_string(out_, name_of(condition)); }
+  void write(bool& flag) { out_.value(flag); }
+  void write(std::uint64_t& count) { out_.value(count); }
+  void write(std::uint32_t& number) { out_.value(std::uint64_t{number}); }
+  void write(std::string& text) { out_.value(std::string_view(text)); }
+  void write(Condition& condition) { out_.value(name_of(condition)); }
   void write(ReplicaRole& role) {
-    base::append_json_string(out_, convergence::kRoleNames.at(static_cast<std::size_t>(role)));
+    out_.value(convergence::kRoleNames.at(static_cast<std::size_t>(role)));
   }
   void write(convergence::Notice::Kind& kind) {
-    base::append_json_string(out_, convergence::kNoticeNames.at(static_cast<std::size_t>(kind)));
+    out_.value(convergence::kNoticeNames.at(static_cast<std::size_t>(kind)));
   }
   void write(double& seconds) {
-    out_ += fmt::format("{:.3f}", std::isfinite(seconds) ? seconds : 0.0);
+    out_.literal(fmt::format("{:.3f}", std::isfinite(seconds) ? seconds : 0.0));
   }
   template <typename Value>
   void write(std::optional<Value>& value) {
-    if (value) {
-      write(*value);
-    } else {
-      out_ += "null";
-    }
+    value ? write(*value) : out_.literal("null");
   }
   template <typename Object>
   void write(std::vector<Object>& objects) {
-    out_ += '[';
+    out_.open('[');
     for (Object& object : objects) {
-      out_ += out_.ends_with('[') ? "" : ",";
       write(object);
     }
-    out_ += ']';
+    out_.close(']');
   }
   template <typename Object>
   void write(Object& object) {
-    out_ += '{';
+    out_.open('{');
     visit_fields(*this, object);
-    out_ += '}';
+    out_.close('}');
   }
 
-  std::string& out_;
+  base::JsonWriter& out_;
 };
 
 /// Reads the members of one JSON object. The library throws on a value of the wrong type, so every
@@ -315,17 +309,18 @@ class ReportReader {
 }  // namespace
 
 std::string compose_report_json(const Report& report) {
-  std::string out = R"({"convergence":"on")";
+  base::JsonWriter out;
+  out.open('{');
+  out.field("convergence", "on");
   Report visited = report;  // The field lists are shared with the reader, so they are not const.
   ReportWriter writer(out);
   visit_fields(writer, visited);
-  return out + "}\n";
+  out.close('}');
+  return out.take() + '\n';
 }
 
 std::string compose_convergence_off_json() {
-  std::string out = R"({"convergence":"off","message":)";
-  base::append_json_string(out, kConvergenceOffText);
-  return out + "}\n";
+  return R"({"convergence":"off","message":)" + base::json_string(kConvergenceOffText) + "}\n";
 }
 
 base::Result<std::optional<Report>> parse_report_json(std::string_view body) {

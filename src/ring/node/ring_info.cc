@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/json_text.h"
 #include "core/protocol/redis_commands/command_table.h"
 
 namespace kvferry::ring {
@@ -127,17 +128,6 @@ std::string fields_text(const std::array<std::string_view, Count>& fields, const
   return text;
 }
 
-std::string in_quotes(std::string_view text) {
-  std::string out = "\"";
-  for (const char byte : text) {
-    if (byte == '"' || byte == '\\') {
-      out += '\\';
-    }
-    out += static_cast<unsigned char>(byte) < 0x20 ? ' ' : byte;
-  }
-  return out + '"';
-}
-
 std::uint64_t mean_us(const base::HistogramSum& latency) {
   return latency.total() == 0 ? 0 : latency.sum_us() / latency.total();
 }
@@ -168,7 +158,7 @@ std::string servers_of(const NodePlan& plan, std::uint32_t number) {
   for (std::uint32_t node = 0; node < ring.nodes().size(); ++node) {
     if (ring.rack_of(node) == number) {
       const PeerPlace& place = plan.places[node];
-      const std::string host = in_quotes(place.host);
+      const std::string host = base::json_string(place.host);
       servers.push_back(fmt::format("{{\"name\":{},\"host\":{},\"port\":{},\n\"token\":{}\n}}",
                                     host, host, place.port,
                                     ring.nodes()[node].tokens.front().magnitude));
@@ -310,8 +300,9 @@ std::string compose_ring_info(const NodeConfig& config, const admin::MetricsMode
   const auto* const version = std::get_if<std::string>(&process.value("version"));
   std::string text = fmt::format(
       R"({{"service":"dynomite","source":{},"version":{},"uptime":{},"timestamp":{},"rack":{},"dc":{},)",
-      in_quotes(host_name()), in_quotes(version == nullptr ? "" : *version),
-      process.number("uptime_seconds"), now, in_quotes(config.rack), in_quotes(config.datacenter));
+      base::json_string(host_name()), base::json_string(version == nullptr ? "" : *version),
+      process.number("uptime_seconds"), now, base::json_string(config.rack),
+      base::json_string(config.datacenter));
   text += fmt::format(R"("latency_max":{},"latency_999th":{},"latency_99th":{},"latency_95th":{},)",
                       latency.quantile_us(1), latency.quantile_us(0.999), latency.quantile_us(0.99),
                       latency.quantile_us(0.95));
@@ -320,10 +311,12 @@ std::string compose_ring_info(const NodeConfig& config, const admin::MetricsMode
   text += fmt::format(
       R"(,"alloc_msgs":0,"free_msgs":0,"alloc_mbufs":0,"free_mbufs":0,"dyn_memory":{},)",
       process.number("resident_memory_bytes") / 1024);
-  text += in_quotes(config.name) + ":{";
+  text += base::json_string(config.name) + ":{";
   text += fields_text(kPoolFields, pool_values(model));
-  text += "," + in_quotes(config.store.is_set() ? config.store.to_string() : config.store_name()) +
-          ":{";
+  text +=
+      "," +
+      base::json_string(config.store.is_set() ? config.store.to_string() : config.store_name()) +
+      ":{";
   text += fields_text(kServerFields, server_values(model));
   return text + "}}}\n";
 }
@@ -336,10 +329,11 @@ std::string describe_ring(const NodePlan& plan) {
     for (std::uint32_t rack = 0; rack < datacenter.rack_count; ++rack) {
       const std::uint32_t number = datacenter.first_rack + rack;
       racks.push_back(fmt::format(R"({{"name":{},"servers": [{}]}})",
-                                  in_quotes(ring.racks()[number].name), servers_of(plan, number)));
+                                  base::json_string(ring.racks()[number].name),
+                                  servers_of(plan, number)));
     }
-    datacenters.push_back(fmt::format(R"({{"name":{},"racks": [{}]}})", in_quotes(datacenter.name),
-                                      fmt::join(racks, ",")));
+    datacenters.push_back(fmt::format(R"({{"name":{},"racks": [{}]}})",
+                                      base::json_string(datacenter.name), fmt::join(racks, ",")));
   }
   return fmt::format("{{\"dcs\": [{}]}}\n", fmt::join(datacenters, ","));
 }

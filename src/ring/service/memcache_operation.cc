@@ -5,6 +5,7 @@
 #include <iterator>
 #include <string_view>
 
+#include "core/base/instant.h"
 #include "core/protocol/memcache/base64.h"
 #include "core/protocol/memcache/storage_args.h"
 #include "core/protocol/memcache/token_walker.h"
@@ -74,7 +75,7 @@ std::string_view store_command(const memcache::Request& request, std::int64_t un
   scratch.clear();
   if (request.command == Command::Set && is_overwrite(request)) {
     const memcache::StorageArgs args = memcache::parse_storage_args(request);
-    if (args.exptime > 0 && args.exptime <= kRelativeExptimeMax) {
+    if (args.exptime > 0 && args.exptime <= base::kRelativeSecondsMax) {
       fmt::format_to(std::back_inserter(scratch), "set {} {} {} {}\r\n{}\r\n", request.key,
                      args.client_flags, (unix_ms / 1000) + args.exptime, request.value.size(),
                      request.value);

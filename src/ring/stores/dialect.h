@@ -18,9 +18,6 @@
 
 namespace kvferry::convergence {
 
-/// memcached takes an exptime up to 30 days as relative.
-inline constexpr std::int64_t kRelativeExptimeMax = std::int64_t{30} * 24 * 3600;
-
 /// What a store has for a key.
 struct Probed {
   Expiry expiry = kAbsent;

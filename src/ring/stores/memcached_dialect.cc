@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "core/base/instant.h"
 #include "core/base/line_end.h"
 #include "core/protocol/memcache/base64.h"
 #include "core/protocol/memcache/meta_flags.h"
@@ -44,7 +45,7 @@ Decimal exptime_of(Expiry expiry) noexcept {
   }
   const std::int64_t seconds =
       std::min<std::int64_t>(expiry / kMillisPerSecond, std::numeric_limits<std::int32_t>::max());
-  return Decimal(seconds <= kRelativeExptimeMax ? -1 : seconds);
+  return Decimal(seconds <= base::kRelativeSecondsMax ? -1 : seconds);
 }
 
 std::string_view first_line_of(std::string_view reply) noexcept {

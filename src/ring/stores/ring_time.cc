@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/instant.h"
 #include "core/base/line_end.h"
 #include "core/protocol/memcache/number.h"
 #include "core/protocol/memcache/token_walker.h"
@@ -98,10 +99,11 @@ std::string shifted_memcached_command(std::string_view command, std::int64_t sec
   for (std::string_view word = words.next(); !word.empty(); word = words.next(), ++at) {
     const std::string_view exptime = exptime_in(name, at, word);
     std::int32_t time = 0;
-    if (!exptime.empty() && memcache::read_number(exptime, time) && time > kRelativeExptimeMax) {
+    if (!exptime.empty() && memcache::read_number(exptime, time) &&
+        time > base::kRelativeSecondsMax) {
       const auto begin = static_cast<std::size_t>(exptime.data() - command.data());
       out += command.substr(copied, begin - copied);
-      out += std::to_string(std::clamp<std::int64_t>(time + seconds, kRelativeExptimeMax + 1,
+      out += std::to_string(std::clamp<std::int64_t>(time + seconds, base::kRelativeSecondsMax + 1,
                                                      std::numeric_limits<std::int32_t>::max()));
       copied = begin + exptime.size();
     }

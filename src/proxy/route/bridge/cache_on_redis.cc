@@ -3,6 +3,7 @@
 #include <array>
 #include <charconv>
 
+#include "core/base/instant.h"
 #include "core/base/number_text.h"
 #include "core/protocol/memcache/reply_lines.h"
 #include "core/request/redis_type.h"
@@ -136,7 +137,7 @@ void CacheCommand::add_expiry(const MemcacheOp& op) {
     return;
   }
   number_ = std::to_string(op.exptime);
-  words_.emplace_back(op.exptime > kRelativeTimeMax ? "EXAT" : "EX");
+  words_.emplace_back(op.exptime > base::kRelativeSecondsMax ? "EXAT" : "EX");
   words_.push_back(number_);
 }
 
@@ -220,7 +221,7 @@ void CacheCommand::compose(const MemcacheOp& op, bool keeps_flags, bool is_whole
         begin_script(kPersistScript, op.key, is_whole);
       } else {
         number_ = std::to_string(op.exptime);
-        words_ = {op.exptime > kRelativeTimeMax ? "EXPIREAT" : "EXPIRE", op.key, number_};
+        words_ = {op.exptime > base::kRelativeSecondsMax ? "EXPIREAT" : "EXPIRE", op.key, number_};
       }
       return;
     case Verb::Increase:

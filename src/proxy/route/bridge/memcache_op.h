@@ -13,9 +13,6 @@
 
 namespace kvferry::route {
 
-/// memcached takes a larger exptime as a Unix time.
-inline constexpr std::int64_t kRelativeTimeMax = std::int64_t{30} * 86400;
-
 struct MemcacheOp {
   enum class Verb : std::uint8_t {
     Read,

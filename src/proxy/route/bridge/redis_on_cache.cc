@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "core/base/instant.h"
 #include "core/protocol/memcache/number.h"
 #include "core/protocol/memcache/request.h"
 #include "core/protocol/redis_commands/command_ids.h"
@@ -87,7 +88,7 @@ bool read_exptime(std::string_view text, bool is_millis, bool is_instant, base::
   if (is_instant) {
     exptime = seconds <= seconds_of(now) ? -1 : seconds;
   } else {
-    exptime = seconds <= kRelativeTimeMax ? seconds : seconds_of(now) + seconds;
+    exptime = seconds <= base::kRelativeSecondsMax ? seconds : seconds_of(now) + seconds;
   }
   return true;
 }

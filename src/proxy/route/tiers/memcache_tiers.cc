@@ -5,6 +5,7 @@
 #include <iterator>
 #include <string>
 
+#include "core/base/instant.h"
 #include "core/base/number_text.h"
 #include "core/protocol/memcache/meta_flags.h"
 #include "core/protocol/memcache/token_walker.h"
@@ -169,8 +170,9 @@ class MemcacheTierRun final : public TierRun {
     if (left <= 0) {
       return std::nullopt;
     }
-    return left > kRelativeTtlMax ? std::min<std::int64_t>(left, INT32_MAX) + std::time(nullptr)
-                                  : left;
+    return left > base::kRelativeSecondsMax
+               ? std::min<std::int64_t>(left, INT32_MAX) + std::time(nullptr)
+               : left;
   }
 
   void send_fetch(std::size_t child, std::size_t slot) {

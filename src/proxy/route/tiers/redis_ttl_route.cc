@@ -1,5 +1,6 @@
 #include "proxy/route/tiers/redis_ttl_route.h"
 
+#include "core/base/instant.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "proxy/route/route_spec.h"
 
@@ -12,7 +13,7 @@ class RedisTtlRun final : public StepRun {
  public:
   RedisTtlRun(StepRoute& route, std::int64_t ttl)
       : StepRun(route),
-        command_(ttl > kRelativeTtlMax ? "EXPIREAT" : "EXPIRE"),
+        command_(ttl > base::kRelativeSecondsMax ? "EXPIREAT" : "EXPIRE"),
         ttl_(std::to_string(ttl)) {}
 
  private:

@@ -107,7 +107,7 @@ std::int32_t plan_meta_change(const memcache::Request& request, CommandPlan& pla
     return flags.exptime;
   }
   // A relative N would creep forward with each request that finds the item.
-  return flags.vivify_exptime > kRelativeExptimeMax ? flags.vivify_exptime : 0;
+  return flags.vivify_exptime > base::kRelativeSecondsMax ? flags.vivify_exptime : 0;
 }
 
 /// Returns the exptime that the command names, or 0.
@@ -124,7 +124,7 @@ std::int32_t plan_memcached_change(const memcache::Request& request, CommandPlan
     plan.change = Edits;
   } else if (memcache::is_storage(name)) {
     const memcache::StorageArgs args = memcache::parse_storage_args(request);
-    const bool is_relative = args.exptime > 0 && args.exptime <= kRelativeExptimeMax;
+    const bool is_relative = args.exptime > 0 && args.exptime <= base::kRelativeSecondsMax;
     plan.change = name == memcache::Command::Set && !is_relative ? Repeats : Stores;
     plan.flags = args.client_flags;
     return args.exptime;
@@ -167,7 +167,8 @@ CommandPlan CommandPlanner::plan(std::string_view text, std::optional<std::uint6
     return plan;
   }
   if (const std::int32_t exptime = plan_memcached_change(parsed.value(), plan); exptime > 0) {
-    const std::int64_t from = exptime > kRelativeExptimeMax ? 0 : now_ms_ / base::kMillisPerSecond;
+    const std::int64_t from =
+        exptime > base::kRelativeSecondsMax ? 0 : now_ms_ / base::kMillisPerSecond;
     plan.expiry = (from + exptime) * base::kMillisPerSecond;
   }
   return plan;

@@ -8,6 +8,7 @@
 
 #include "config/syntax/address_text.h"
 #include "config/syntax/secret.h"
+#include "core/base/printable.h"
 #include "ring/node/convergence_json.h"
 #include "server/cli/backup/ring_backup.h"
 #include "server/cli/backup/ring_restore.h"
@@ -86,7 +87,7 @@ int run_transfer(std::string_view verb, const TransferRequest& request) {
   ProgressLine line(stdout, terminal_columns(stdout));
   const auto give_up = [&](int exit_status, std::string_view reason) {
     line.clear();
-    fmt::print(stderr, "kvferry ring {}: {}\n", verb, printable(reason));
+    fmt::print(stderr, "kvferry ring {}: {}\n", verb, base::terminal_safe(reason));
     return exit_status;
   };
   const auto token = config::read_secret(request.token);
@@ -131,7 +132,7 @@ int run_backup_command(const std::vector<std::string>& arguments) {
   }
   TransferRequest request;
   if (const std::string mistake = read_transfer_request(arguments, request); !mistake.empty()) {
-    fmt::print(stderr, "kvferry ring {}: {}\n{}", arguments.front(), printable(mistake),
+    fmt::print(stderr, "kvferry ring {}: {}\n{}", arguments.front(), base::terminal_safe(mistake),
                kRingBackupUsage);
     return kExitUsage;
   }

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/printable.h"
 #include "ring/model/codec.h"
 #include "ring/model/key_name.h"
 #include "ring/service/keyspace_requests.h"
@@ -64,8 +65,8 @@ std::string RestoreCheck::check_members(bool may_replace) const {
 }
 
 std::string RestoreCheck::check_library(std::string_view code) const {
-  const std::string subject =
-      fmt::format("the function library '{:.60}'", printable(code.substr(0, code.find('\n'))));
+  const std::string subject = fmt::format("the function library '{:.60}'",
+                                          base::terminal_safe(code.substr(0, code.find('\n'))));
   if (!string_store_.empty()) {
     return fmt::format("{} cannot run in {}; use a ring of Redis or Valkey servers", subject,
                        string_store_);

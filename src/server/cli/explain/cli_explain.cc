@@ -12,6 +12,7 @@
 #include "config/model.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/server_loader.h"
+#include "core/base/json_text.h"
 #include "core/base/number_text.h"
 #include "core/base/result.h"
 #include "server/cli/exit_status.h"
@@ -92,7 +93,7 @@ class KeyFeed {
     const std::string_view key = options_.hex ? std::string_view(decoded) : text;
     if (options_.spread_file.empty()) {
       if (!options_.tsv) {
-        fmt::print(out_, "key {}\n", shown(key));
+        fmt::print(out_, "key {}\n", base::json_string(key));
       }
       explainer_.show(key);
     } else {

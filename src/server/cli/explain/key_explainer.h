@@ -23,7 +23,4 @@ class KeyExplainer {
   virtual void print_counts() = 0;
 };
 
-/// Returns `bytes` in quotes, with unprintable bytes escaped.
-std::string shown(std::string_view bytes);
-
 }  // namespace kvferry::cli

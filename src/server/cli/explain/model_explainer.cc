@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/json_text.h"
 #include "core/base/number_text.h"
 #include "proxy/placement/key_hash.h"
 #include "proxy/placement/placement.h"
@@ -138,12 +139,13 @@ class PoolExplainer final : public KeyExplainer {
     const placement::Placement::Explained found = placement_->explain(key);
     const bool is_whole = found.hashed_part.size() == key.size();
     if (placement::is_mcrouter_distribution(options.distribution)) {
-      fmt::print(out_, "  hashed   {}{}\n", shown(found.hashed_part),
-                 options.salt.empty() ? "" : ", with the salt " + shown(options.salt));
+      fmt::print(out_, "  hashed   {}{}\n", base::json_string(found.hashed_part),
+                 options.salt.empty() ? "" : ", with the salt " + base::json_string(options.salt));
     } else {
-      fmt::print(out_, "  hashed   {}{}\n", shown(found.hashed_part),
-                 is_whole ? ", the whole key"
-                          : fmt::format(", the part inside {}", shown(options.hash_tag)));
+      fmt::print(out_, "  hashed   {}{}\n", base::json_string(found.hashed_part),
+                 is_whole
+                     ? ", the whole key"
+                     : fmt::format(", the part inside {}", base::json_string(options.hash_tag)));
       fmt::print(out_, "  hash     {} ({})\n", found.hash, placement::name_of(options.hash));
     }
     if (found.ring_point) {
@@ -179,7 +181,7 @@ class DiscoveredPoolExplainer final : public KeyExplainer {
       fmt::print(out_, "{}\t{}\t{}\t-\t-\n", base::to_hex(key), base::to_hex(part), hash);
       return;
     }
-    fmt::print(out_, "  hashed   {}\n", shown(part));
+    fmt::print(out_, "  hashed   {}\n", base::json_string(part));
     if (is_cluster_) {
       fmt::print(out_, "  slot     {}\n", hash);
     } else {
@@ -279,7 +281,7 @@ class ModelExplainer final : public KeyExplainer {
       return;
     }
     if (path.key != key) {
-      fmt::print(out_, "  renamed  {}\n", shown(path.key));
+      fmt::print(out_, "  renamed  {}\n", base::json_string(path.key));
     }
     show_in_pool(path.pool, path.key);
   }

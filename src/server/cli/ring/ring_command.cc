@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "core/base/json_text.h"
 #include "core/base/number_text.h"
 #include "core/base/printable.h"
 #include "ring/membership/ring_survey.h"
@@ -183,10 +184,11 @@ class RingExplainer final : public KeyExplainer {
       fmt::print(out_, "\n");
       return;
     }
-    fmt::print(out_, "  hashed   {}{}\n", shown(part),
-               part.size() == key.size()
-                   ? ", the whole key"
-                   : fmt::format(", the part inside {}", shown(ring_->options().hash_tag)));
+    fmt::print(
+        out_, "  hashed   {}{}\n", base::json_string(part),
+        part.size() == key.size()
+            ? ", the whole key"
+            : fmt::format(", the part inside {}", base::json_string(ring_->options().hash_tag)));
     fmt::print(out_, "  place    {}\n", place);
     for (const std::uint32_t owner : owners) {
       const RingNode& node = ring_->nodes()[owner];

@@ -12,6 +12,7 @@
 
 #include "config/syntax/address_text.h"
 #include "core/base/check.h"
+#include "core/base/printable.h"
 #include "ring/membership/node_config.h"
 #include "ring/node/convergence_json.h"
 #include "server/cli/exit_status.h"
@@ -220,7 +221,7 @@ class NodeSession {
 
   int give_up(int exit_status, std::string_view reason) {
     line_.clear();
-    fmt::print(stderr, "kvferry ring {}: {}\n", request_.verb, printable(reason));
+    fmt::print(stderr, "kvferry ring {}: {}\n", request_.verb, base::terminal_safe(reason));
     return exit_status;
   }
 
@@ -256,8 +257,8 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   }
   const auto request = parse_node_request(*verb, arguments);
   if (!request) {
-    fmt::print(stderr, "kvferry ring {}: {}\n{}", verb->word, printable(request.error().text()),
-               kRingOperatorUsage);
+    fmt::print(stderr, "kvferry ring {}: {}\n{}", verb->word,
+               base::terminal_safe(request.error().text()), kRingOperatorUsage);
     return kExitUsage;
   }
   const auto client = ConsoleClient::open(request->address);

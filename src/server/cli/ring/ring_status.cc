@@ -13,6 +13,7 @@
 #include <tuple>
 #include <vector>
 
+#include "core/base/printable.h"
 #include "server/cli/ring/terminal_text.h"
 
 namespace kvferry::cli {
@@ -44,8 +45,8 @@ std::string clock_cell(double offset_seconds) {
 TableRow row_of(const convergence::MemberReport& member) {
   // The records and the clock of a member come from its own reports.
   const bool reports = member.is_self || member.condition <= Condition::Left;
-  return {printable(member.name) + (member.is_self ? " *" : ""),
-          member.address.empty() ? "-" : printable(member.address),
+  return {base::terminal_safe(member.name) + (member.is_self ? " *" : ""),
+          member.address.empty() ? "-" : base::terminal_safe(member.address),
           std::string(name_of(member.condition)),
           age_cell(member.behind_seconds),
           age_cell(member.synced_age_seconds),
@@ -83,7 +84,7 @@ auto urgency_of(const RangeReport* range) {
 }
 
 std::string leader_cell(const RangeReport& range) {
-  return range.leader.empty() ? "none" : printable(range.leader);
+  return range.leader.empty() ? "none" : base::terminal_safe(range.leader);
 }
 
 std::string followers_cell(const RangeReport& range) {
@@ -92,7 +93,7 @@ std::string followers_cell(const RangeReport& range) {
     if (replica.role == RangeReplicaReport::Role::Leader) {
       continue;
     }
-    text += (text.empty() ? "" : ", ") + printable(replica.name);
+    text += (text.empty() ? "" : ", ") + base::terminal_safe(replica.name);
     if (replica.role != RangeReplicaReport::Role::Follower) {
       text +=
           fmt::format(" {}", convergence::kRoleNames.at(static_cast<std::size_t>(replica.role)));
@@ -134,7 +135,7 @@ std::string ranges_text(const convergence::Report& report) {
   }
   std::vector<TableRow> rows = {{"RANGE", "TERM", "LEADER", "FOLLOWERS (ENTRIES BEHIND)"}};
   for (const RangeReport* range : shown) {
-    rows.push_back({printable(range->name) + (range->is_own ? " *" : ""),
+    rows.push_back({base::terminal_safe(range->name) + (range->is_own ? " *" : ""),
                     std::to_string(range->term), leader_cell(*range), followers_cell(*range)});
   }
   return table_text(rows, "<><<") + omitted;
@@ -172,15 +173,15 @@ std::string ordering_text(const convergence::OrderingReport& ordering) {
     text += fmt::format("; this overrides 'ordering_datacenter: {}' in the node's file",
                         ordering.in_file);
   }
-  return printable(text) + "\n";
+  return base::terminal_safe(text) + "\n";
 }
 
 std::string store_problems_text(const convergence::Report& report) {
   std::string text;
   for (const convergence::MemberReport& member : report.members) {
     if (member.refuses_writes) {
-      text += fmt::format("the store of {} refuses writes: {}\n", printable(member.name),
-                          member.is_self ? printable(report.store.write_refusal)
+      text += fmt::format("the store of {} refuses writes: {}\n", base::terminal_safe(member.name),
+                          member.is_self ? base::terminal_safe(report.store.write_refusal)
                                          : "that node's status has the cause");
     }
   }
@@ -204,8 +205,9 @@ bool is_healthy(const convergence::Report& report) {
 
 std::string status_text(const convergence::Report& report) {
   std::string text = member_table(report) + "\n" + ranges_text(report);
-  text += fmt::format("\n{} (*) is in state {}; the ring is {}.\n", printable(report.name),
-                      name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
+  text +=
+      fmt::format("\n{} (*) is in state {}; the ring is {}.\n", base::terminal_safe(report.name),
+                  name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
   text += ordering_text(report.ordering);
   text += running_jobs_text(report);
   text += store_problems_text(report);
@@ -217,11 +219,11 @@ std::string status_text(const convergence::Report& report) {
   }
   for (const convergence::Notice& notice : report.notices) {
     if (notice.text != report.blocked_by) {
-      text += fmt::format("warning: {}\n", printable(notice.text));
+      text += fmt::format("warning: {}\n", base::terminal_safe(notice.text));
     }
   }
   if (!report.blocked_by.empty()) {
-    text += fmt::format("blocked: {}\n", printable(report.blocked_by));
+    text += fmt::format("blocked: {}\n", base::terminal_safe(report.blocked_by));
   }
   return text;
 }
@@ -236,11 +238,11 @@ std::string failover_loss_text(const std::string& previous, const convergence::R
                                    "datacenters, are kept.\n"
                                    "If {0} still runs without an ordering_lease, stop its nodes: "
                                    "its further writes are lost too.\n",
-                                   printable(name))
+                                   base::terminal_safe(name))
                              : fmt::format(
                                    "warning: if {} has been made the ordering datacenter "
                                    "meanwhile, one side's writes are lost.\n",
-                                   printable(name));
+                                   base::terminal_safe(name));
   }
   return text;
 }
@@ -278,7 +280,7 @@ std::string change_warning_text(const convergence::OperatorCommand& command,
     text += fmt::format(
         "warning: {} will have {} {} of each key and no spare replica, so the next failure stops "
         "its quorum requests; add a rack with 'kvferry ring add'\n",
-        printable(datacenter), racks.size(), racks.size() == 1 ? "replica" : "replicas");
+        base::terminal_safe(datacenter), racks.size(), racks.size() == 1 ? "replica" : "replicas");
   }
   return text;
 }

@@ -7,20 +7,13 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "core/base/json_text.h"
+#include "core/base/printable.h"
 
 namespace kvferry::cli {
 namespace {
 
 constexpr std::size_t kDefaultColumns = 80;
 constexpr std::string_view kEraseLine = "\r\x1b[K";
-
-/// Whether `character` is a C0 or C1 control character, or DEL.
-bool is_control_character(std::string_view character) {
-  const auto first = static_cast<unsigned char>(character.front());
-  return first < 0x20 || first == 0x7f ||
-         (first == 0xc2 && static_cast<unsigned char>(character.back()) < 0xa0);
-}
 
 /// A failed write is ignored, because the job continues on the node with or without its display.
 void write_now(std::FILE* out, std::string_view text) {
@@ -29,21 +22,6 @@ void write_now(std::FILE* out, std::string_view text) {
 }
 
 }  // namespace
-
-std::string printable(std::string_view text) {
-  std::string out;
-  while (!text.empty()) {
-    std::size_t size = base::utf8_character_bytes(text);
-    if (size == 0 || is_control_character(text.substr(0, size))) {
-      base::append_hex_escape(out, text.front());
-      size = 1;
-    } else {
-      out += text.substr(0, size);
-    }
-    text.remove_prefix(size);
-  }
-  return out;
-}
 
 std::string duration_text(double seconds) {
   constexpr double kMinute = 60;
@@ -105,13 +83,14 @@ void ProgressLine::update(std::string_view text, base::SteadyTime now) {
   shown_ = text;
   shown_at_ = now;
   // A line that reached the last column would wrap, and could not be erased.
-  write_now(out_, columns_ ? fmt::format("{}{:.{}}", kEraseLine, printable(text), *columns_ - 1)
-                           : printable(text) + "\n");
+  write_now(out_,
+            columns_ ? fmt::format("{}{:.{}}", kEraseLine, base::terminal_safe(text), *columns_ - 1)
+                     : base::terminal_safe(text) + "\n");
 }
 
 void ProgressLine::print(std::string_view text) {
   clear();
-  write_now(out_, printable(text) + "\n");
+  write_now(out_, base::terminal_safe(text) + "\n");
 }
 
 void ProgressLine::clear() {

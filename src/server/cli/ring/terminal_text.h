@@ -15,9 +15,6 @@
 
 namespace kvferry::cli {
 
-/// Replaces control characters and invalid UTF-8 by \xNN, so that text from another process cannot
-/// command the terminal.
-std::string printable(std::string_view text);
 /// For example "0.4 s", "59 s", "12 min", "5 h" or "3 d".
 std::string duration_text(double seconds);
 /// For example "512 B" or "1.5 MiB".

@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 #include <optional>
 
-#include "core/admin/json_writer.h"
+#include "core/base/json_writer.h"
 #include "proxy/placement/key_hash.h"
 #include "proxy/placement/placement.h"
 #include "server/runtime/management/ring_report.h"
@@ -14,7 +14,7 @@
 namespace kvferry::runtime {
 namespace {
 
-void write_placed_backend(admin::JsonWriter& out, const pool::PoolSnapshot& pool,
+void write_placed_backend(base::JsonWriter& out, const pool::PoolSnapshot& pool,
                           std::uint32_t index) {
   const placement::ServerOptions& server = pool.options.servers[index];
   const char* const failed_state =
@@ -29,7 +29,7 @@ void write_placed_backend(admin::JsonWriter& out, const pool::PoolSnapshot& pool
   out.close('}');
 }
 
-void write_placed_shard(admin::JsonWriter& out, const pool::PoolSnapshot& pool,
+void write_placed_shard(base::JsonWriter& out, const pool::PoolSnapshot& pool,
                         std::uint32_t index) {
   out.field("shard", shard_name(pool.layout->shards[index]));
   out.key("read_replicas");
@@ -41,7 +41,7 @@ void write_placed_shard(admin::JsonWriter& out, const pool::PoolSnapshot& pool,
 }
 
 /// Returns false if no backend of the pool takes the key.
-bool write_pool_placement(admin::JsonWriter& out, const pool::PoolSnapshot& pool,
+bool write_pool_placement(base::JsonWriter& out, const pool::PoolSnapshot& pool,
                           std::string_view key) {
   const placement::Placement::Explained found = pool.placement->explain(key);
   out.field("hashed", found.hashed_part);
@@ -62,8 +62,7 @@ bool write_pool_placement(admin::JsonWriter& out, const pool::PoolSnapshot& pool
   return is_random;
 }
 
-void write_ring_placement(admin::JsonWriter& out, const RingService& service,
-                          std::string_view key) {
+void write_ring_placement(base::JsonWriter& out, const RingService& service, std::string_view key) {
   const ring::NodePlan& plan = *service.plan();
   const std::optional<convergence::Report> report = service.convergence_report();
   const auto& members = *plan.whole.ring;
@@ -82,7 +81,7 @@ void write_ring_placement(admin::JsonWriter& out, const RingService& service,
 }
 
 /// Writes `path`, and returns the name of the gutter pool if requests continue there.
-std::string write_key_path(admin::JsonWriter& out, std::string_view listener, const RoutePath& path,
+std::string write_key_path(base::JsonWriter& out, std::string_view listener, const RoutePath& path,
                            const config::Model& model, const PoolSet& pools,
                            const RingService& service) {
   std::string gutter;
@@ -111,7 +110,7 @@ std::string write_key_path(admin::JsonWriter& out, std::string_view listener, co
 
 std::string compose_key_report(std::string_view key, const config::Model& model,
                                const PoolSet& pools, const RingService& service) {
-  admin::JsonWriter out;
+  base::JsonWriter out;
   const auto write = [&](std::string_view listener, RoutePath path) {
     path.pool = write_key_path(out, listener, path, model, pools, service);
     if (!path.pool.empty()) {  // A gutter pool has no gutter of its own.

@@ -38,7 +38,7 @@ std::uint64_t missed_writes_of(const ring::MissedWrites& missed, std::string_vie
 
 }  // namespace
 
-void write_ring_node(admin::JsonWriter& out, const ring::NodePlan& plan,
+void write_ring_node(base::JsonWriter& out, const ring::NodePlan& plan,
                      const std::optional<convergence::Report>& report, std::uint32_t index) {
   const ring::RingNode& node = plan.whole.ring->nodes()[index];
   out.field("address", node.name);
@@ -57,7 +57,7 @@ std::string compose_ring_report(const RingService& service) {
   const std::vector<double> shares = plan->whole.ring->shares();
   const ring::MissedWrites missed = service.details().missed;
 
-  admin::JsonWriter out;
+  base::JsonWriter out;
   out.open('{');
   out.field("read_consistency", name_of(plan->levels.read));
   out.field("write_consistency", name_of(plan->levels.write));

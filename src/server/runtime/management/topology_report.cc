@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "config/choices.h"
-#include "core/admin/json_writer.h"
+#include "core/base/json_writer.h"
 #include "server/runtime/pools/layout_text.h"
 
 namespace kvferry::runtime {
@@ -109,7 +109,7 @@ void add_topology(const PoolKeeper& keeper, const LayoutStatus& status, base::St
   model.add(kTopologyMetrics, view, {view.pool});
 }
 
-void write_topology_servers(admin::JsonWriter& out, const pool::PoolSnapshot& snapshot) {
+void write_topology_servers(base::JsonWriter& out, const pool::PoolSnapshot& snapshot) {
   const std::vector<LayoutMember> members = members_of(snapshot);
   out.key("servers");
   out.open('[');
@@ -146,7 +146,7 @@ void describe_topology_metrics(admin::MetricsModel& model) {
 }
 
 std::string compose_topology_report(const PoolSet& pools, base::SteadyTime now) {
-  admin::JsonWriter out;
+  base::JsonWriter out;
   out.open('{');
   out.key("pools");
   out.open('[');

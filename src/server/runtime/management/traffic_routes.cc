@@ -11,14 +11,14 @@
 #include <utility>
 #include <vector>
 
-#include "core/admin/json_writer.h"
+#include "core/base/json_writer.h"
 #include "core/protocol/http/query.h"
 #include "core/protocol/redis_commands/command_table.h"
 
 namespace kvferry::runtime {
 namespace {
 
-using admin::JsonWriter;
+using base::JsonWriter;
 
 /// Writes the fields of a report that has at most `count` entries.
 using TrafficReport = std::function<void(std::size_t count, JsonWriter& json)>;

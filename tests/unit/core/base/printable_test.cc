@@ -17,5 +17,10 @@ TEST(Printable, KeepsAllOtherBytes) {
   }
 }
 
+TEST(Printable, EscapesInvalidUtf8TooForATerminal) {
+  EXPECT_EQ(terminal_safe("z\xc3\xbcrich/a/0"), "z\xc3\xbcrich/a/0");
+  EXPECT_EQ(terminal_safe("\x1b[2J\n\x7f\xc2\x9b\xff"), R"(\x1b[2J\x0a\x7f\xc2\x9b\xff)");
+}
+
 }  // namespace
 }  // namespace kvferry::base::printable_test

@@ -13,6 +13,7 @@
 #include "config/server_loader.h"
 #include "config/syntax/source.h"
 #include "core/base/number_text.h"
+#include "core/base/printable.h"
 #include "core/base/text.h"
 #include "core/base/text_file.h"
 #include "ring/membership/seeds.h"
@@ -298,8 +299,8 @@ void print_setup_table(const ring::Ring& ring, const std::string& out) {
   const std::vector<double> shares = ring.shares();
   for (std::size_t at = 0; at < shares.size(); ++at) {
     const ring::RingNode& node = ring.nodes()[at];
-    rows.push_back({out + "/" + peer_address_of(node).host, printable(node.datacenter),
-                    printable(node.rack), token_list(node),
+    rows.push_back({out + "/" + peer_address_of(node).host, base::terminal_safe(node.datacenter),
+                    base::terminal_safe(node.rack), token_list(node),
                     fmt::format("{:.1f} %", shares[at] * 100),
                     client_address_of(node).to_string()});
   }
@@ -312,7 +313,7 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
                setup.store == SetupStore::Redis ? "Redis" : "memcached",
                setup.is_trial() ? "HOST" : "127.0.0.1", setup.store_port);
   }
-  const std::string home = printable(setup.home);
+  const std::string home = base::terminal_safe(setup.home);
   if (setup.home.empty()) {
     fmt::print(
         "Copy each host's files to its /etc/kvferry for the user kvferry, and restart the "
@@ -371,16 +372,16 @@ int run_ring_init(std::span<const std::string> arguments) {
   }
   const base::Result<InitRequest> request = parse_init_request(arguments);
   if (!request) {
-    fmt::print(stderr, "kvferry ring init: {}\n{}", printable(request.error().text()),
+    fmt::print(stderr, "kvferry ring init: {}\n{}", base::terminal_safe(request.error().text()),
                kRingInitUsage);
     return kExitUsage;
   }
   RingInit init(*request);
   if (const base::Result<void> written = init.write(); !written) {
-    fmt::print(stderr, "kvferry ring init: {}\n", printable(written.error().text()));
+    fmt::print(stderr, "kvferry ring init: {}\n", base::terminal_safe(written.error().text()));
     return 1;
   }
-  const std::string out = printable(request->out);
+  const std::string out = base::terminal_safe(request->out);
   print_setup_table(init.layout(), out);
   if (request->from.empty()) {
     print_next_steps(init.setup(), out);
@@ -392,7 +393,7 @@ int run_ring_init(std::span<const std::string> arguments) {
   static_cast<void>(std::fflush(stdout));
   for (const auto& warnings : {init.warnings(), find_setup_risks(init.setup(), init.layout())}) {
     for (const std::string& warning : warnings) {
-      fmt::print(stderr, "warning: {}\n", printable(warning));
+      fmt::print(stderr, "warning: {}\n", base::terminal_safe(warning));
     }
   }
   return 0;

@@ -21,11 +21,6 @@ std::string output_of(std::optional<std::size_t> columns, Script script) {
 
 constexpr base::SteadyTime kStart{};
 
-TEST(TerminalText, EscapesWhatCouldCommandATerminal) {
-  EXPECT_EQ(printable("z\xc3\xbcrich/a/0"), "z\xc3\xbcrich/a/0");
-  EXPECT_EQ(printable("\x1b[2J\n\x7f\xc2\x9b\xff"), R"(\x1b[2J\x0a\x7f\xc2\x9b\xff)");
-}
-
 TEST(TerminalText, ChoosesAUnit) {
   EXPECT_EQ(duration_text(0.44), "0.4 s");
   EXPECT_EQ(duration_text(119), "119 s");

@@ -11,7 +11,7 @@
 
 #include "core/base/json_text.h"
 
-namespace kvferry::admin {
+namespace kvferry::base {
 
 class JsonWriter {
  public:
@@ -27,13 +27,13 @@ class JsonWriter {
   }
   void key(std::string_view name) {
     separate();
-    base::append_json_string(out_, name);
+    append_json_string(out_, name);
     out_ += ':';
     is_first_ = true;  // No comma before the value.
   }
   void value(std::string_view text) {
     separate();
-    base::append_json_string(out_, text);
+    append_json_string(out_, text);
   }
   void value(std::uint64_t number) {
     separate();
@@ -54,10 +54,13 @@ class JsonWriter {
     }
   }
   /// `json` is a whole value, such as "null" or "-0.5".
-  void literal_field(std::string_view name, std::string_view json) {
-    key(name);
+  void literal(std::string_view json) {
     separate();
     out_ += json;
+  }
+  void literal_field(std::string_view name, std::string_view json) {
+    key(name);
+    literal(json);
   }
   /// Moves the text out. Call it once, after the last close().
   std::string take() noexcept { return std::move(out_); }
@@ -74,4 +77,4 @@ class JsonWriter {
   bool is_first_ = true;
 };
 
-}  // namespace kvferry::admin
+}  // namespace kvferry::base
