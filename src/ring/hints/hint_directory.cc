@@ -4,13 +4,13 @@
 #include <cerrno>
 #include <fcntl.h>
 #include <filesystem>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <system_error>
 #include <unistd.h>
 #include <utility>
 
 #include "core/base/fd.h"
+#include "core/base/file.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -38,21 +38,6 @@ base::Error hint_dir_error(std::string_view action, const std::string& path, int
   return error;
 }
 
-/// Returns 0 or an errno value.
-int write_all_at(int descriptor, std::uint64_t offset, std::string_view bytes) noexcept {
-  while (!bytes.empty()) {
-    const ssize_t count =
-        pwrite(descriptor, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-    if (count > 0) {
-      offset += static_cast<std::uint64_t>(count);
-      bytes.remove_prefix(static_cast<std::size_t>(count));
-    } else if (count == 0 || errno != EINTR) {
-      return count == 0 ? EIO : errno;
-    }
-  }
-  return 0;
-}
-
 }  // namespace
 
 base::Result<std::unique_ptr<HintDirectory>> HintDirectory::open(const std::string& path) {
@@ -70,15 +55,16 @@ base::Result<std::unique_ptr<HintDirectory>> HintDirectory::open(const std::stri
     return hint_dir_error("open", path, errno);
   }
   auto directory = std::make_unique<HintDirectory>(path, descriptor);
-  if (flock(descriptor, LOCK_EX | LOCK_NB) == 0) {
+  const int error_number = base::try_lock(descriptor);
+  if (error_number == 0) {
     return directory;
   }
-  if (errno == EWOULDBLOCK) {
+  if (error_number == EWOULDBLOCK) {
     return base::Error(base::ErrorCode::Refused, "another running node has locked hint_dir " +
                                                      path +
                                                      "; give each node a directory of its own");
   }
-  return hint_dir_error("lock", path, errno);
+  return hint_dir_error("lock", path, error_number);
 }
 
 HintDirectory::HintDirectory(std::string path, int descriptor) noexcept
@@ -119,16 +105,10 @@ base::Result<std::string> HintDirectory::read(const std::string& name,
   if (!S_ISREG(status.st_mode)) {
     return base::Error(base::ErrorCode::InvalidInput, path_of(name) + " is not a regular file");
   }
-  std::string bytes(std::min(static_cast<std::size_t>(status.st_size), bytes_max), '\0');
-  for (std::size_t filled = 0; filled < bytes.size();) {
-    const ssize_t count = ::read(file.get(), &bytes[filled], bytes.size() - filled);
-    if (count > 0) {
-      filled += static_cast<std::size_t>(count);
-    } else if (count == 0) {
-      bytes.resize(filled);
-    } else if (const int error_number = errno; error_number != EINTR) {
-      return hint_io_error("read", path_of(name), error_number);
-    }
+  std::string bytes;
+  const std::size_t size = std::min(static_cast<std::size_t>(status.st_size), bytes_max);
+  if (const int error_number = base::read_at(file.get(), 0, size, bytes); error_number != 0) {
+    return hint_io_error("read", path_of(name), error_number);
   }
   return bytes;
 }
@@ -137,7 +117,7 @@ base::Result<void> HintDirectory::append(const std::string& name, std::uint64_t 
                                          std::string_view bytes) const {
   const base::Fd file =
       open_hint_file(descriptor_, name, size == 0 ? O_WRONLY | O_CREAT | O_EXCL : O_WRONLY);
-  const int error_number = file.is_set() ? write_all_at(file.get(), size, bytes) : errno;
+  const int error_number = file.is_set() ? base::write_at(file.get(), size, bytes) : errno;
   if (error_number == 0) {
     return {};
   }

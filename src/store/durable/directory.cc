@@ -9,13 +9,13 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <string_view>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <system_error>
 #include <unistd.h>
 #include <utility>
 
+#include "core/base/file.h"
 #include "core/base/text_file.h"
 #include "store/durable/engine/engine.h"
 #include "store/durable/layout.h"
@@ -70,15 +70,18 @@ base::Result<void> make_directory(const fs::path& path) {
   return base::Error::from_errno("cannot create " + path.string(), errno);
 }
 
+/// Returns 0 or an errno value. `file` must be the result of the last system call.
+int write_synced(const net::Fd& file, std::string_view text) {
+  const int error_number = file.is_set() ? base::write_at(file.get(), 0, text) : errno;
+  return error_number == 0 && ::fsync(file.get()) != 0 ? errno : error_number;
+}
+
 base::Result<void> write_marker(const fs::path& path, std::uint32_t version) {
   const std::string text = encode_marker(version);
   const net::Fd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode));
-  errno = ENOSPC;  // A short write sets none.
-  if (!file.is_set() ||
-      ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) ||
-      ::fsync(file.get()) != 0) {
-    return base::Error::from_errno("cannot write " + path.string(), errno);
+  if (const int error_number = write_synced(file, text); error_number != 0) {
+    return base::Error::from_errno("cannot write " + path.string(), error_number);
   }
   return sync_directory(path.parent_path());
 }
@@ -163,12 +166,12 @@ base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path
   if (!lock.is_set()) {
     return base::Error::from_errno("cannot open the directory", errno);
   }
-  if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
-    return errno == EWOULDBLOCK
+  if (const int error_number = base::try_lock(lock.get()); error_number != 0) {
+    return error_number == EWOULDBLOCK
                ? base::Error(
                      base::ErrorCode::Refused,
                      "is in use by another process or pool; stop that one, or choose another path")
-               : base::Error::from_errno("cannot lock the directory", errno);
+               : base::Error::from_errno("cannot lock the directory", error_number);
   }
   auto is_store = holds_store(absolute);
   if (!is_store) {
@@ -212,9 +215,9 @@ base::Result<void> Directory::finish_creation() {
 base::Result<void> Directory::mark(std::uint32_t version) const {
   const std::string text = encode_marker(version);
   const net::Fd file(::openat(lock_.get(), kMarkerName, O_WRONLY | O_CLOEXEC));
-  if (!file.is_set() || ::write(file.get(), text.data(), text.size()) != std::ssize(text) ||
-      ::fdatasync(file.get()) != 0) {
-    return base::Error::from_errno(std::string("IO error: cannot write ") + kMarkerName, errno);
+  if (const int error_number = write_synced(file, text); error_number != 0) {
+    return base::Error::from_errno(std::string("IO error: cannot write ") + kMarkerName,
+                                   error_number);
   }
   return {};
 }

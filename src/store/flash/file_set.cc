@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/base/file_sync.h"
+#include "core/base/file.h"
 #include "store/flash/format.h"
 
 namespace kvferry::flash {
@@ -184,10 +184,11 @@ base::Result<void> FileSet::check(const File& file) const {
 
 base::Result<bool> FileSet::try_prepare() {
   for (const File& file : files_) {
-    if (flock(file.descriptor, LOCK_EX | LOCK_NB) == 0) {
+    const int error = base::try_lock(file.descriptor);
+    if (error == 0) {
       continue;
     }
-    if (const int error = errno; error != EWOULDBLOCK) {
+    if (error != EWOULDBLOCK) {
       return base::Error::from_errno("cannot lock the flash file " + file.path, error);
     }
     locked_path_ = file.path;

@@ -1,7 +1,6 @@
 #include "store/local/snapshot_file.h"
 
 #include <cerrno>
-#include <csignal>
 #include <cstdio>
 #include <fcntl.h>
 #include <string_view>
@@ -11,7 +10,7 @@
 #include <vector>
 
 #include "core/base/fd.h"
-#include "core/base/file_sync.h"
+#include "core/base/file.h"
 #include "store/cache/snapshot_reader.h"
 #include "store/cache/snapshot_saver.h"
 #include "store/flash/log.h"
@@ -56,16 +55,13 @@ class FileSink final : public store::SnapshotSink {
   FileSink(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
 
   bool write(std::string_view bytes) override {
-    while (!bytes.empty() && error_number_ == 0) {
-      const ssize_t written = ::write(descriptor_, bytes.data(), bytes.size());
-      if (written < 0) {
-        const int cause = errno;
-        error_number_ = cause == EINTR || make_room(path_, cause) ? 0 : cause;
-        continue;
-      }
-      bytes.remove_prefix(static_cast<std::size_t>(written));
-      bytes_ += static_cast<std::uint64_t>(written);
+    if (error_number_ != 0) {
+      return false;
     }
+    do {
+      error_number_ = base::write_at(descriptor_, bytes_, bytes);
+    } while (make_room(path_, error_number_));
+    bytes_ += error_number_ == 0 ? bytes.size() : 0;
     return error_number_ == 0;
   }
 
@@ -77,29 +73,6 @@ class FileSink final : public store::SnapshotSink {
   int descriptor_;
   int error_number_ = 0;
   std::uint64_t bytes_ = 0;
-};
-
-/// While this exists, a write beyond the file size limit fails instead of ending the process. It
-/// masks SIGXFSZ in this thread only, because the process's signal handlers are not ours to change.
-class WithoutSizeSignal {
- public:
-  WithoutSizeSignal() {
-    sigemptyset(&masked_);
-    sigaddset(&masked_, SIGXFSZ);
-    static_cast<void>(pthread_sigmask(SIG_BLOCK, &masked_, &before_));
-  }
-  WithoutSizeSignal(const WithoutSizeSignal&) = delete;
-  WithoutSizeSignal& operator=(const WithoutSizeSignal&) = delete;
-  ~WithoutSizeSignal() {
-    // A failed write leaves the signal pending, and restoring the mask would deliver it.
-    const timespec no_wait{};
-    static_cast<void>(sigtimedwait(&masked_, nullptr, &no_wait));
-    static_cast<void>(pthread_sigmask(SIG_SETMASK, &before_, nullptr));
-  }
-
- private:
-  sigset_t masked_{};
-  sigset_t before_{};
 };
 
 int open_new(const std::string& path) {
@@ -229,7 +202,6 @@ bool is_snapshot_being_written(const std::string& path) {
 base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Store& store,
                                              base::Instant now, const AskSnapshotStop& ask) {
   const std::string fresh = path + ".new";
-  const WithoutSizeSignal guard;
   base::Fd file(open_new(fresh));
   if (!file.is_set()) {
     return error_of(fresh, "cannot be created", errno);

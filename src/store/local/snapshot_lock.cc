@@ -2,9 +2,10 @@
 
 #include <cerrno>
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "core/base/file.h"
 
 namespace kvferry::local {
 namespace {
@@ -31,7 +32,7 @@ base::Result<std::unique_ptr<SnapshotLock>> SnapshotLock::try_take(const std::st
   }
   // On a file system without locks the process goes on unprotected. A file that has lost its name
   // was removed by a holder that has just ended.
-  const bool is_held = flock(descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  const bool is_held = base::try_lock(descriptor) == EWOULDBLOCK;
   if (is_held || !is_still_named(descriptor, file)) {
     close(descriptor);
     return std::unique_ptr<SnapshotLock>();

@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "config/loader.h"
-#include "config/syntax/text_file.h"
+#include "core/base/file.h"
 #include "core/base/text_file.h"
 #include "tests/support/temp_folder.h"
 
@@ -84,14 +84,14 @@ TEST_F(AccessReader, NamesTheLinesOfAFileThatAreWrong) {
 
 TEST_F(AccessReader, WritesFilesWhole) {
   const std::string path = folder_.file("users.acl");
-  ASSERT_TRUE(write_text_file(path, "one\n"));
+  ASSERT_TRUE(base::replace_file(path, "one\n"));
   EXPECT_EQ(std::filesystem::status(path).permissions(),
             std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
   ASSERT_EQ(::chmod(path.c_str(), 0640), 0);
-  ASSERT_TRUE(write_text_file(path, "two\n"));
+  ASSERT_TRUE(base::replace_file(path, "two\n"));
   EXPECT_EQ(*base::read_text_file(path, 100), "two\n");
   EXPECT_EQ(static_cast<int>(std::filesystem::status(path).permissions()), 0640);
-  EXPECT_FALSE(write_text_file(folder_.path() + "/none/users.acl", "x"));
+  EXPECT_FALSE(base::replace_file(folder_.path() + "/none/users.acl", "x"));
   EXPECT_EQ(std::distance(std::filesystem::directory_iterator(folder_.path()),
                           std::filesystem::directory_iterator()),
             1)

@@ -7,7 +7,6 @@
 
 #include <gtest/gtest.h>
 
-#include "config/syntax/text_file.h"
 #include "tests/support/temp_folder.h"
 #include "tests/support/tests_folder.h"
 

@@ -6,13 +6,12 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <fmt/format.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <system_error>
 #include <unistd.h>
 #include <utility>
 
-#include "core/base/file_sync.h"
+#include "core/base/file.h"
 #include "proxy/backend/deletes/delete_format.h"
 #include "proxy/placement/hash_crc.h"
 
@@ -54,25 +53,11 @@ std::uint64_t size_of_file(int file) noexcept {
   return fstat(file, &status) == 0 ? static_cast<std::uint64_t>(status.st_size) : 0;
 }
 
-std::string read_at(int file, std::uint64_t offset, std::size_t bytes_max) {
-  std::string bytes(bytes_max, '\0');
-  const ssize_t count = pread(file, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-  bytes.resize(static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
+/// An error shortens the result, which makes the log count as lost.
+std::string read_log_at(int file, std::uint64_t offset, std::size_t bytes_max) {
+  std::string bytes;
+  base::read_at(file, offset, bytes_max, bytes);
   return bytes;
-}
-
-/// Returns 0 or an errno value.
-int write_at(int file, std::uint64_t offset, std::string_view bytes) {
-  // A write beyond this limit would end the process with SIGXFSZ.
-  if (rlimit limit{};
-      getrlimit(RLIMIT_FSIZE, &limit) == 0 && offset + bytes.size() > limit.rlim_cur) {
-    return EFBIG;
-  }
-  const ssize_t count = pwrite(file, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-  if (count < 0) {
-    return errno;
-  }
-  return static_cast<std::size_t>(count) == bytes.size() ? 0 : ENOSPC;
 }
 
 base::Error log_file_error(std::string_view verb, const std::string& path, int error) {
@@ -92,7 +77,7 @@ int create_log_file(const std::string& path) {
   if (!file.is_set()) {
     return errno;
   }
-  int error = write_at(file.get(), 0, kDeleteLogHeader);
+  int error = base::write_at(file.get(), 0, kDeleteLogHeader);
   if (error == 0 && (fdatasync(file.get()) != 0 || link(staged.c_str(), path.c_str()) != 0)) {
     error = errno == EEXIST ? 0 : errno;
   }
@@ -110,7 +95,7 @@ base::Result<base::Fd> open_existing_log(const std::string& path) {
     return base::Error(base::ErrorCode::InvalidInput,
                        fmt::format("'{}' is not a regular file; remove it", path));
   }
-  if (is_later_delete_format(read_at(file.get(), 0, kEmptyLogBytes))) {
+  if (is_later_delete_format(read_log_at(file.get(), 0, kEmptyLogBytes))) {
     return base::Error(base::ErrorCode::Unsupported,
                        fmt::format("'{}' has the format of a later version; use that version, or "
                                    "flush the server and remove the file",
@@ -211,7 +196,7 @@ std::uint64_t DeleteLog::inspect() {
     return 0;
   }
   const std::uint64_t size = size_of_file(file_.get());
-  if (size < kEmptyLogBytes || read_at(file_.get(), 0, kEmptyLogBytes) != kDeleteLogHeader) {
+  if (size < kEmptyLogBytes || read_log_at(file_.get(), 0, kEmptyLogBytes) != kDeleteLogHeader) {
     if (!loss_) {
       discard(size == 0 ? "it was found marked as lost" : "its header is damaged");
     }
@@ -241,7 +226,7 @@ void DeleteLog::append(std::string_view records, std::size_t count, std::uint64_
   if (size != 0) {
     if (size + records.size() > bytes_max) {
       discard("it has reached delete_log_size");
-    } else if (const int error = write_at(file_.get(), size, records); error != 0) {
+    } else if (const int error = base::write_at(file_.get(), size, records); error != 0) {
       discard("a write has failed: " + std::generic_category().message(error));
     }
     needs_sync_ = true;
@@ -318,7 +303,7 @@ base::Result<void> DeleteLog::restart() {
   std::string bytes(kDeleteLogHeader);
   pack_delete({.kind = DeleteRecord::Kind::Flush}, bytes);
   const Guard guard(*this);
-  const int error = ftruncate(file_.get(), 0) != 0 ? errno : write_at(file_.get(), 0, bytes);
+  const int error = ftruncate(file_.get(), 0) != 0 ? errno : base::write_at(file_.get(), 0, bytes);
   if (error != 0) {
     return log_file_error("write", path_, error);
   }
@@ -338,7 +323,7 @@ std::optional<std::string> DeleteLog::read(std::uint64_t confirmed, std::size_t 
     needs_sync_ = true;
     return std::string();
   }
-  std::string bytes = size > offset ? read_at(file_.get(), offset, bytes_max) : std::string();
+  std::string bytes = size > offset ? read_log_at(file_.get(), offset, bytes_max) : std::string();
   if (bytes.empty()) {
     discard("it cannot be read or emptied");
     return std::nullopt;

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "core/base/fd.h"
-#include "core/base/file_sync.h"
+#include "core/base/file.h"
 
 namespace kvferry::cli {
 

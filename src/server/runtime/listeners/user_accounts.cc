@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "config/access_reader.h"
-#include "config/syntax/text_file.h"
+#include "core/base/file.h"
 #include "proxy/front/redis/resp_client.h"
 
 namespace kvferry::runtime {
@@ -47,7 +47,7 @@ std::string UserAccounts::save_file() {
   if (acl_file_.empty()) {
     return std::string(kNoFileReply);
   }
-  const auto written = config::write_text_file(acl_file_, users_.users()->text());
+  const auto written = base::replace_file(acl_file_, users_.users()->text());
   return written ? "+OK\r\n" : error_reply(written.error().text());
 }
 

@@ -11,6 +11,7 @@
 #include <system_error>
 #include <unistd.h>
 
+#include "core/base/file.h"
 #include "core/base/number_text.h"
 #include "store/durable/engine/batch.h"
 
@@ -39,13 +40,10 @@ base::Result<std::string> read_journal_file(const std::string& path) {
   if (!file.is_set() || ::fstat(file.get(), &status) != 0) {
     return journal_error("open", path);
   }
-  std::string bytes(static_cast<std::size_t>(status.st_size), '\0');
-  for (std::size_t at = 0; at < bytes.size();) {
-    const ssize_t count = ::read(file.get(), bytes.data() + at, bytes.size() - at);
-    if (count <= 0) {
-      return journal_error("read", path, count == 0 ? EIO : errno);
-    }
-    at += static_cast<std::size_t>(count);
+  std::string bytes;
+  const auto size = static_cast<std::size_t>(status.st_size);
+  if (const int number = base::read_at(file.get(), 0, size, bytes); bytes.size() != size) {
+    return journal_error("read", path, number == 0 ? EIO : number);
   }
   return bytes;
 }

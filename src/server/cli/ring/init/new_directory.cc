@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/base/fd.h"
+#include "core/base/file.h"
 
 namespace kvferry::cli {
 namespace {
@@ -33,12 +34,8 @@ base::Result<void> create_new_file(const std::filesystem::path& directory, const
     return base::Error::from_errno(failure, errno);
   }
   created.push_back(path);
-  for (std::string_view rest = file.content; !rest.empty();) {
-    const ssize_t written = write(fd.get(), rest.data(), rest.size());
-    if (written < 0) {
-      return base::Error::from_errno(failure, errno);
-    }
-    rest.remove_prefix(static_cast<std::size_t>(written));
+  if (const int error_number = base::write_at(fd.get(), 0, file.content); error_number != 0) {
+    return base::Error::from_errno(failure, error_number);
   }
   if (close(fd.release()) != 0) {
     return base::Error::from_errno(failure, errno);
