@@ -9,8 +9,8 @@
 #include "config/mcrouter/loader.h"
 #include "config/problem.h"
 #include "config/server_loader.h"
-#include "server/cli/exit_status.h"
 #include "server/cli/start_check.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -51,27 +51,8 @@ config::LoadedServer server_for_scripts(const CheckOptions& options) {
   return server;
 }
 
-/// Returns what is wrong with `arguments`, or an empty text.
-std::string read_check_arguments(const std::vector<std::string>& arguments, CheckOptions& options) {
-  bool words_are_paths = false;
-  for (auto word = arguments.begin(); word != arguments.end(); ++word) {
-    if (words_are_paths || !word->starts_with('-')) {
-      options.paths.push_back(*word);
-    } else if (*word == "--") {
-      words_are_paths = true;
-    } else if (*word == "--json") {
-      options.json = true;
-    } else if (*word == "--strict") {
-      options.is_strict = true;
-    } else if (*word == "--arg") {
-      if (++word == arguments.end()) {
-        return "--arg needs a value";
-      }
-      options.lua_argument = *word;
-    } else if (*word != "-c") {  // People who know `-t -c FILE` type `check -c FILE`.
-      return "unknown option '" + *word + "'";
-    }
-  }
+/// Decides whether the files are Lua scripts. Returns what is wrong with `options`, if anything.
+std::string settle_check_options(CheckOptions& options) {
   const auto is_script = [](const std::string& path) { return path.ends_with(".lua"); };
   // A valid configuration is one whatever its files are called.
   options.is_lua = options.lua_argument || (std::ranges::any_of(options.paths, is_script) &&
@@ -122,15 +103,21 @@ int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err) {
 }
 
 int run_check(const std::vector<std::string>& arguments) {
-  const auto is_help = [](const std::string& word) { return word == "-h" || word == "--help"; };
-  if (std::any_of(arguments.begin(), std::ranges::find(arguments, "--"), is_help)) {
-    fmt::print(stdout, "{}", kCheckUsage);
-    return 0;
-  }
   CheckOptions options;
-  if (const std::string problem = read_check_arguments(arguments, options); !problem.empty()) {
-    fmt::print(stderr, "kvferry check: {}\n{}", problem, kCheckUsage);
-    return kExitUsage;
+  std::vector<std::string> lua_arguments;
+  const Subcommand command{
+      "check", std::string(kCheckUsage),
+      with_config_options(
+          {{"--json", &options.json}, {"--strict", &options.is_strict}, {"--arg", &lua_arguments}},
+          options.paths)};
+  if (const std::optional<int> status = command.parse(arguments, options.paths)) {
+    return *status;
+  }
+  if (!lua_arguments.empty()) {
+    options.lua_argument = lua_arguments.back();
+  }
+  if (const std::string mistake = settle_check_options(options); !mistake.empty()) {
+    return command.refuse(mistake);
   }
   return run_check(options, stdout, stderr);
 }

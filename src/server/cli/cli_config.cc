@@ -8,8 +8,8 @@
 #include "config/ring/dynomite_writer.h"
 #include "config/server_loader.h"
 #include "config/show.h"
-#include "server/cli/exit_status.h"
 #include "server/cli/mcrouter_mode.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -18,11 +18,6 @@ constexpr std::string_view kConfigUsage =
     "usage: kvferry config show -c FILE      every setting, defaults included\n"
     "       kvferry config convert -c FILE   the file in kvferry's own form\n"
     "       kvferry config keys              the reference of all keys, in Markdown\n";
-
-int config_usage_error(std::string_view what) {
-  fmt::print(stderr, "kvferry config: {}\n{}", what, kConfigUsage);
-  return kExitUsage;
-}
 
 }  // namespace
 
@@ -64,30 +59,22 @@ int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, st
 }
 
 int run_config(const std::vector<std::string>& arguments) {
-  const std::string_view what = arguments.empty() ? std::string_view() : arguments.front();
-  if (what == "-h" || what == "--help") {
-    fmt::print(stdout, "{}", kConfigUsage);
-    return 0;
+  std::vector<std::string> paths;
+  const Subcommand command{"config", std::string(kConfigUsage), with_config_options({}, paths)};
+  if (const std::optional<int> status = command.parse(arguments, paths)) {
+    return *status;
   }
-  if (what == "keys" && arguments.size() == 1) {
+  const std::string what = paths.empty() ? "" : paths.front();
+  if (what == "keys" && paths.size() == 1) {
     fmt::print(stdout, "{}", config::configuration_document());
     return 0;
   }
   if (what != "show" && what != "convert") {
-    return config_usage_error("expected show, convert or keys");
+    return command.refuse("expected show, convert or keys");
   }
-  std::vector<std::string> paths;
-  for (std::size_t index = 1; index < arguments.size(); ++index) {
-    if (arguments[index] == "-c") {
-      continue;
-    }
-    if (arguments[index].starts_with('-')) {
-      return config_usage_error(fmt::format("unknown option '{}'", arguments[index]));
-    }
-    paths.push_back(arguments[index]);
-  }
+  paths.erase(paths.begin());
   if (paths.empty()) {
-    return config_usage_error("no configuration given; add -c FILE");
+    return command.refuse("no configuration given; add -c FILE");
   }
   return what == "show" ? run_config_show(paths, stdout, stderr)
                         : run_config_convert(paths, stdout, stderr);

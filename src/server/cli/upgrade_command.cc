@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "core/takeover/channel.h"
-#include "server/cli/exit_status.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -29,18 +29,20 @@ int report_failed_upgrade(const base::Error& error) {
 }  // namespace
 
 int run_upgrade(const std::vector<std::string>& arguments) {
-  if (arguments.size() != 1 || arguments[0].starts_with('-')) {
-    const bool wants_help =
-        arguments.size() == 1 && (arguments[0] == "--help" || arguments[0] == "-h");
-    fmt::print(wants_help ? stdout : stderr, "{}", kUpgradeUsage);
-    return wants_help ? 0 : kExitUsage;
+  const Subcommand command{"upgrade", std::string(kUpgradeUsage)};
+  std::vector<std::string> sockets;
+  if (const std::optional<int> status = command.parse(arguments, sockets)) {
+    return *status;
   }
-  auto channel = takeover::Channel::connect(arguments[0], kUpgradeWaitMax);
+  if (sockets.size() != 1) {
+    return command.refuse("give one socket");
+  }
+  auto channel = takeover::Channel::connect(sockets[0], kUpgradeWaitMax);
   if (!channel) {
     return report_failed_upgrade(channel.error());
   }
   if (!channel->is_open()) {
-    fmt::print(stderr, "kvferry upgrade: no process listens on {}\n", arguments[0]);
+    fmt::print(stderr, "kvferry upgrade: no process listens on {}\n", sockets[0]);
     return kExitNotRunning;
   }
   if (const auto sent = channel->send(takeover::Upgrade{}); !sent) {

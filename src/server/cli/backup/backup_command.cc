@@ -13,6 +13,7 @@
 #include "server/cli/backup/ring_backup.h"
 #include "server/cli/backup/ring_restore.h"
 #include "server/cli/exit_status.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -23,13 +24,16 @@ constexpr int kExitTransferWithoutNode = 3;
 struct TransferRequest {
   bool is_restore = false;
   config::Endpoint address{};
-  config::Secret token{};
-  RestoreOptions options{};  // A backup has only the path.
+  std::vector<std::string> token_files{};  // The last one counts.
+  RestoreOptions options{};                // A backup has only the path.
 };
 
 /// Returns the mistake in the operands, or an empty text.
 std::string read_transfer_operands(const std::vector<std::string>& operands,
                                    TransferRequest& request) {
+  if (request.options.may_replace && request.options.only_checks) {
+    return "--replace has no effect with --check, which restores nothing";
+  }
   if (operands.size() != 2 || operands[1].empty()) {
     return "give the stats_listen address of a node, such as 127.0.0.1:22222, and then one file";
   }
@@ -55,32 +59,16 @@ std::string read_transfer_operands(const std::vector<std::string>& operands,
   return {};
 }
 
-/// Returns the mistake in the arguments, or an empty text.
-std::string read_transfer_request(const std::vector<std::string>& arguments,
-                                  TransferRequest& request) {
-  request.is_restore = arguments.front() == "restore";
-  std::vector<std::string> operands;
-  for (std::size_t at = 1; at < arguments.size(); ++at) {
-    const std::string& word = arguments[at];
-    if (word == "--token-file") {
-      if (++at == arguments.size()) {
-        return "--token-file needs a file";
-      }
-      request.token = config::parse_secret("file:" + arguments[at]);
-    } else if (word == "--replace" && request.is_restore) {
-      request.options.may_replace = true;
-    } else if (word == "--check" && request.is_restore) {
-      request.options.only_checks = true;
-    } else if (word.starts_with('-')) {
-      return fmt::format("this command has no option '{}'", word);
-    } else {
-      operands.push_back(word);
-    }
+/// The options point into `request`.
+Subcommand transfer_command(const std::string& verb, TransferRequest& request) {
+  request.is_restore = verb == "restore";
+  Subcommand command{
+      "ring " + verb, std::string(kRingBackupUsage), {{"--token-file", &request.token_files}}};
+  if (request.is_restore) {
+    command.options.push_back({"--replace", &request.options.may_replace});
+    command.options.push_back({"--check", &request.options.only_checks});
   }
-  if (request.options.may_replace && request.options.only_checks) {
-    return "--replace has no effect with --check, which restores nothing";
-  }
-  return read_transfer_operands(operands, request);
+  return command;
 }
 
 int run_transfer(std::string_view verb, const TransferRequest& request) {
@@ -90,7 +78,9 @@ int run_transfer(std::string_view verb, const TransferRequest& request) {
     fmt::print(stderr, "kvferry ring {}: {}\n", verb, base::terminal_safe(reason));
     return exit_status;
   };
-  const auto token = config::read_secret(request.token);
+  const auto token = config::read_secret(
+      request.token_files.empty() ? config::Secret()
+                                  : config::parse_secret("file:" + request.token_files.back()));
   if (!token) {
     return give_up(kExitUsage, "--token-file: " + token.error().text());
   }
@@ -120,21 +110,22 @@ bool is_backup_command(const std::vector<std::string>& arguments) {
   }
   // A node's file may have the name of the command, but no address follows such a file.
   TransferRequest request;
-  return read_transfer_request(arguments, request).empty() &&
+  std::vector<std::string> operands;
+  const Subcommand::Reading reading =
+      transfer_command(arguments.front(), request).read(std::span(arguments).subspan(1), operands);
+  return reading.mistake.empty() && read_transfer_operands(operands, request).empty() &&
          (stat(request.address.path.c_str(), &file) != 0 || S_ISSOCK(file.st_mode));
 }
 
 int run_backup_command(const std::vector<std::string>& arguments) {
-  if (std::ranges::any_of(arguments,
-                          [](const auto& word) { return word == "-h" || word == "--help"; })) {
-    fmt::print("{}", kRingBackupUsage);
-    return 0;
-  }
   TransferRequest request;
-  if (const std::string mistake = read_transfer_request(arguments, request); !mistake.empty()) {
-    fmt::print(stderr, "kvferry ring {}: {}\n{}", arguments.front(), base::terminal_safe(mistake),
-               kRingBackupUsage);
-    return kExitUsage;
+  const Subcommand command = transfer_command(arguments.front(), request);
+  std::vector<std::string> operands;
+  if (const std::optional<int> status = command.parse(std::span(arguments).subspan(1), operands)) {
+    return *status;
+  }
+  if (const std::string mistake = read_transfer_operands(operands, request); !mistake.empty()) {
+    return command.refuse(mistake);
   }
   return run_transfer(arguments.front(), request);
 }

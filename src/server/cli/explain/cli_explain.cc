@@ -15,11 +15,11 @@
 #include "core/base/json_text.h"
 #include "core/base/number_text.h"
 #include "core/base/result.h"
-#include "server/cli/exit_status.h"
 #include "server/cli/explain/key_explainer.h"
 #include "server/cli/explain/model_explainer.h"
 #include "server/cli/mcrouter_mode.h"
 #include "server/cli/ring/ring_command.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -196,36 +196,6 @@ std::unique_ptr<KeyExplainer> make_explainer(const ExplainOptions& options, conf
   return std::move(made).value();
 }
 
-/// Options that take the next word.
-std::string* place_of_option(std::string_view option, ExplainOptions& options) {
-  if (option == "--pool") {
-    return &options.pool;
-  }
-  return option == "--keys" ? &options.spread_file : nullptr;
-}
-
-/// One word of the command line that is not an option's value. False when it is
-/// not understood.
-bool take_word(const std::string& word, ExplainOptions& options) {
-  if (word == "--tsv") {
-    options.tsv = true;
-  } else if (word == "--hex") {
-    options.hex = true;
-  } else if (word == "-") {
-    options.keys_from_input = true;
-  } else if (word.starts_with("--")) {
-    return false;
-  } else {
-    options.keys.push_back(word);
-  }
-  return true;
-}
-
-int explain_usage_error(std::string_view what) {
-  fmt::print(stderr, "kvferry explain: {}\n{}", what, kExplainUsage);
-  return kExitUsage;
-}
-
 }  // namespace
 
 int run_explain(const ExplainOptions& options, std::FILE* in, std::FILE* out, std::FILE* err) {
@@ -252,39 +222,24 @@ int run_explain(const ExplainOptions& options, std::FILE* in, std::FILE* out, st
 
 int run_explain(const std::vector<std::string>& arguments) {
   ExplainOptions options;
-  for (std::size_t index = 0; index < arguments.size(); ++index) {
-    const std::string& word = arguments[index];
-    if (word == "-h" || word == "--help") {
-      fmt::print(stdout, "{}", kExplainUsage);
-      return 0;
-    }
-    if (word == "--") {
-      options.keys.insert(options.keys.end(),
-                          arguments.begin() + static_cast<std::ptrdiff_t>(index) + 1,
-                          arguments.end());
-      break;
-    }
-    std::string* value = place_of_option(word, options);
-    if (value == nullptr && word != "-c") {
-      if (!take_word(word, options)) {
-        return explain_usage_error(fmt::format("unknown option '{}'", word));
-      }
-      continue;
-    }
-    if (++index == arguments.size()) {
-      return explain_usage_error(fmt::format("'{}' needs a value", word));
-    }
-    if (value == nullptr) {
-      options.paths.push_back(arguments[index]);
-    } else {
-      *value = arguments[index];
-    }
+  const Subcommand command{.name = "explain",
+                           .usage = std::string(kExplainUsage),
+                           .options = {{"-c", &options.paths},
+                                       {"--config", &options.paths},
+                                       {"--pool", &options.pool},
+                                       {"--keys", &options.spread_file},
+                                       {"--tsv", &options.tsv},
+                                       {"--hex", &options.hex},
+                                       {"-", &options.keys_from_input}},
+                           .allows_dashed_operands = true};
+  if (const std::optional<int> status = command.parse(arguments, options.keys)) {
+    return *status;
   }
   if (options.paths.empty()) {
-    return explain_usage_error("no configuration given; add -c FILE");
+    return command.refuse("no configuration given; add -c FILE");
   }
   if (options.keys.empty() && !options.keys_from_input && options.spread_file.empty()) {
-    return explain_usage_error("no keys given");
+    return command.refuse("no keys given");
   }
   if (!options.spread_file.empty() &&
       (!options.keys.empty() || options.keys_from_input || options.tsv)) {

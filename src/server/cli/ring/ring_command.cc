@@ -14,11 +14,11 @@
 #include "ring/topology/ring.h"
 #include "ring/topology/ring_changes.h"
 #include "server/cli/backup/backup_command.h"
-#include "server/cli/exit_status.h"
 #include "server/cli/ring/file_survey.h"
 #include "server/cli/ring/init/init_command.h"
 #include "server/cli/ring/node_plan.h"
 #include "server/cli/ring/ring_operator_command.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -225,11 +225,6 @@ class RingExplainer final : public KeyExplainer {
   std::FILE* out_;
 };
 
-int ring_usage_error(std::string_view what) {
-  fmt::print(stderr, "kvferry ring: {}\n{}\n{}", what, kRingUsage, kRingOperatorUsage);
-  return kExitUsage;
-}
-
 }  // namespace
 
 int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err) {
@@ -277,30 +272,17 @@ int run_ring(const std::vector<std::string>& arguments) {
     return run_ring_operator_command(arguments);
   }
   RingCommandOptions options;
-  for (std::size_t at = 0; at < arguments.size(); ++at) {
-    const std::string& word = arguments[at];
-    if (word == "-h" || word == "--help") {
-      fmt::print(stdout, "{}\n", kRingInitUsage);
-      fmt::print(stdout, "{}\n{}\n{}", kRingUsage, kRingOperatorUsage, kRingBackupUsage);
-      return 0;
-    }
-    if (word == "-c") {
-      continue;  // The file follows, as for other commands.
-    }
-    if (word != "--add" && word != "--remove") {
-      if (word.starts_with('-')) {
-        return ring_usage_error(fmt::format("unknown option '{}'", word));
-      }
-      options.paths.push_back(word);
-      continue;
-    }
-    if (++at == arguments.size()) {
-      return ring_usage_error(fmt::format("'{}' needs a value", word));
-    }
-    (word == "--add" ? options.added : options.removed).push_back(arguments[at]);
+  const Subcommand command{
+      "ring",
+      fmt::format("{}\n{}\n{}\n{}", kRingInitUsage, kRingUsage, kRingOperatorUsage,
+                  kRingBackupUsage),
+      with_config_options({{"--add", &options.added}, {"--remove", &options.removed}},
+                          options.paths)};
+  if (const std::optional<int> status = command.parse(arguments, options.paths)) {
+    return *status;
   }
   if (options.paths.empty()) {
-    return ring_usage_error("no file given");
+    return command.refuse("no file given");
   }
   return run_ring(options, stdout, stderr);
 }

@@ -15,11 +15,11 @@
 #include "core/base/printable.h"
 #include "ring/membership/node_config.h"
 #include "ring/node/convergence_json.h"
-#include "server/cli/exit_status.h"
 #include "server/cli/ring/console_client.h"
 #include "server/cli/ring/job_tracker.h"
 #include "server/cli/ring/ring_status.h"
 #include "server/cli/ring/terminal_text.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -74,32 +74,18 @@ struct NodeRequest {
   std::optional<OperatorCommand> command{};  // Not set for `status`.
   config::Endpoint address{};
   bool prints_json = false;
-  bool waits = true;
+  bool returns_at_once = false;
 };
 
 base::Error node_usage_error(std::string text) {
   return {base::ErrorCode::InvalidInput, std::move(text)};
 }
 
-base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
-                                             const std::vector<std::string>& arguments) {
-  NodeRequest request{.verb = verb.word};
-  std::optional<OperatorCommand::Kind> kind = verb.kind;
-  std::vector<std::string> operands;
-  for (std::size_t at = 1; at < arguments.size(); ++at) {
-    const std::string& word = arguments[at];
-    if (word == "--json" && !verb.kind) {
-      request.prints_json = true;
-    } else if (word == "--no-wait" && verb.kind) {
-      request.waits = false;
-    } else if (word == "--force" && verb.forced) {
-      kind = verb.forced;
-    } else if (word.starts_with('-')) {
-      return node_usage_error(fmt::format("this command has no option '{}'", word));
-    } else {
-      operands.push_back(word);
-    }
-  }
+/// Completes `request` from the operands.
+base::Result<void> read_node_operands(const RingVerb& verb, bool is_forced,
+                                      const std::vector<std::string>& operands,
+                                      NodeRequest& request) {
+  const std::optional<OperatorCommand::Kind> kind = is_forced ? verb.forced : verb.kind;
   const std::size_t expected = verb.operand.empty() ? 1 : 2;
   if (operands.empty()) {
     return node_usage_error("give the stats_listen address of a node, such as 127.0.0.1:22222");
@@ -124,7 +110,7 @@ base::Result<NodeRequest> parse_node_request(const RingVerb& verb,
     }
     request.command->seed = ring::node_of(*seed);
   }
-  return request;
+  return {};
 }
 
 /// Runs one request against its node.
@@ -166,7 +152,7 @@ class NodeSession {
       warn_of_loss(before);
     }
     fmt::print("{}", change_warning_text(command, before));
-    if (request_.waits) {
+    if (!request_.returns_at_once) {
       return follow(JobTracker(command, before));
     }
     line_.print(fmt::format("{}: {} {}; 'kvferry ring status {}' shows its progress", request_.verb,
@@ -250,23 +236,27 @@ bool is_ring_operator_command(const std::vector<std::string>& arguments) {
 int run_ring_operator_command(const std::vector<std::string>& arguments) {
   const RingVerb* const verb = find_ring_verb(arguments.front());
   KVF_CHECK(verb != nullptr);
-  if (std::ranges::any_of(arguments,
-                          [](const auto& word) { return word == "-h" || word == "--help"; })) {
-    fmt::print("{}", kRingOperatorUsage);
-    return 0;
+  NodeRequest request{.verb = verb->word};
+  bool is_forced = false;
+  Subcommand command{fmt::format("ring {}", verb->word), std::string(kRingOperatorUsage)};
+  command.options.push_back(verb->kind ? Option{"--no-wait", &request.returns_at_once}
+                                       : Option{"--json", &request.prints_json});
+  if (verb->forced) {
+    command.options.push_back({"--force", &is_forced});
   }
-  const auto request = parse_node_request(*verb, arguments);
-  if (!request) {
-    fmt::print(stderr, "kvferry ring {}: {}\n{}", verb->word,
-               base::terminal_safe(request.error().text()), kRingOperatorUsage);
-    return kExitUsage;
+  std::vector<std::string> operands;
+  if (const std::optional<int> status = command.parse(std::span(arguments).subspan(1), operands)) {
+    return *status;
   }
-  const auto client = ConsoleClient::open(request->address);
+  if (const auto read = read_node_operands(*verb, is_forced, operands, request); !read) {
+    return command.refuse(read.error().text());
+  }
+  const auto client = ConsoleClient::open(request.address);
   if (!client) {
     fmt::print(stderr, "kvferry ring {}: {}\n", verb->word, client.error().text());
     return kExitNoReport;
   }
-  return NodeSession(*request, **client).run();
+  return NodeSession(request, **client).run();
 }
 
 }  // namespace kvferry::cli

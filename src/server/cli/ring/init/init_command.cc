@@ -17,13 +17,13 @@
 #include "core/base/text.h"
 #include "core/base/text_file.h"
 #include "ring/membership/seeds.h"
-#include "server/cli/exit_status.h"
 #include "server/cli/ring/init/new_directory.h"
 #include "server/cli/ring/init/node_file.h"
 #include "server/cli/ring/init/ring_secrets.h"
 #include "server/cli/ring/init/ring_setup.h"
 #include "server/cli/ring/node_plan.h"
 #include "server/cli/ring/terminal_text.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -57,7 +57,7 @@ bool parse_setup_store(std::string_view text, RingSetup& setup) {
 }
 
 /// Checks the options against each other, and applies the defaults.
-base::Result<InitRequest> settle_init_request(InitRequest request, const std::string& store) {
+base::Result<void> settle_init_request(InitRequest& request, const std::string& store) {
   RingSetup& setup = request.setup;
   if (request.from.empty() && !request.removed.empty()) {
     return init_error("--remove needs --from, with the directory of the ring's files");
@@ -84,43 +84,43 @@ base::Result<InitRequest> settle_init_request(InitRequest request, const std::st
       path->pop_back();
     }
   }
-  return request;
+  return {};
 }
 
-base::Result<InitRequest> parse_init_request(std::span<const std::string> arguments) {
-  InitRequest request;
+/// Returns the exit status if `ring init` ends here.
+std::optional<int> parse_init_request(std::span<const std::string> arguments,
+                                      InitRequest& request) {
   std::string store;
-  const std::map<std::string_view, std::string*> options = {
+  const std::map<std::string_view, std::string*> targets = {
       {"--out", &request.out},
       {"--from", &request.from},
       {"--store", &store},
       {"--home", &request.setup.home},
       {"--ordering-datacenter", &request.setup.ordering_datacenter}};
-  for (std::size_t at = 0; at < arguments.size(); ++at) {
-    const std::string& word = arguments[at];
-    if (!word.starts_with('-')) {
-      request.added.push_back(word);
-      continue;
-    }
-    if (word == "--tls" || word == "--passwords") {
-      (word == "--tls" ? request.setup.has_tls : request.setup.has_passwords) = true;
-      continue;
-    }
-    std::string_view value = word;
-    const std::string_view name = base::take_until(value, "=");
-    if (name != "--remove" && !options.contains(name)) {
-      return init_error(fmt::format("unknown option '{}'", word));
-    }
-    if (name == word && ++at < arguments.size()) {
-      value = arguments[at];
-    }
-    std::string& target = name == "--remove" ? request.removed.emplace_back() : *options.at(name);
-    if (value.empty() || value.starts_with("--") || !target.empty()) {
-      return init_error(fmt::format("'{}' needs exactly one value", name));
-    }
-    target = value;
+  std::map<std::string_view, std::vector<std::string>> values;
+  Subcommand command{"ring init",
+                     std::string(kRingInitUsage),
+                     {{"--tls", &request.setup.has_tls},
+                      {"--passwords", &request.setup.has_passwords},
+                      {"--remove", &request.removed}}};
+  for (const auto& [name, target] : targets) {
+    command.options.push_back({name, &values[name]});
   }
-  return settle_init_request(std::move(request), store);
+  if (const std::optional<int> status = command.parse(arguments, request.added)) {
+    return status;
+  }
+  // A forgotten value would otherwise create a directory with the name of the next option.
+  for (const auto& [name, given] : values) {
+    if (given.empty()) {
+      continue;
+    }
+    if (given.size() > 1 || given.front().empty() || given.front().starts_with("--")) {
+      return command.refuse(fmt::format("'{}' needs exactly one value", name));
+    }
+    *targets.at(name) = given.front();
+  }
+  const base::Result<void> settled = settle_init_request(request, store);
+  return settled ? std::nullopt : std::optional(command.refuse(settled.error().text()));
 }
 
 std::string host_file_name(const ring::RingNode& node, std::string_view name) {
@@ -365,25 +365,18 @@ std::vector<std::string> find_setup_risks(const RingSetup& setup, const ring::Ri
 }  // namespace
 
 int run_ring_init(std::span<const std::string> arguments) {
-  if (std::ranges::any_of(arguments,
-                          [](const auto& word) { return word == "-h" || word == "--help"; })) {
-    fmt::print("{}", kRingInitUsage);
-    return 0;
+  InitRequest request;
+  if (const std::optional<int> status = parse_init_request(arguments, request)) {
+    return *status;
   }
-  const base::Result<InitRequest> request = parse_init_request(arguments);
-  if (!request) {
-    fmt::print(stderr, "kvferry ring init: {}\n{}", base::terminal_safe(request.error().text()),
-               kRingInitUsage);
-    return kExitUsage;
-  }
-  RingInit init(*request);
+  RingInit init(request);
   if (const base::Result<void> written = init.write(); !written) {
     fmt::print(stderr, "kvferry ring init: {}\n", base::terminal_safe(written.error().text()));
     return 1;
   }
-  const std::string out = base::terminal_safe(request->out);
+  const std::string out = base::terminal_safe(request.out);
   print_setup_table(init.layout(), out);
-  if (request->from.empty()) {
+  if (request.from.empty()) {
     print_next_steps(init.setup(), out);
   } else {
     fmt::print(
