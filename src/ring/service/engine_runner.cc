@@ -57,13 +57,12 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
       environment_(loop, hub.log()),
       store_(
           make_node_store(loop, calls, hub.log(), store_options_of(setup, plan, hub), setup.store)),
-      suspendable_(*store_, environment_),
       network_(loop, calls, stats,
                [this](NodeId peer, LinkState state) { engine_.on_link(peer, state); }),
       engine_({.host = *this,
                .environment = environment_,
                .network = network_,
-               .store = suspendable_,
+               .store = *store_,
                .hints = hub.hints()},
               settings_of(setup, loop.blocks().budget().limit_bytes()), plan.ring) {
   hub_.scripts().may_use_servers = false;
@@ -99,7 +98,7 @@ void EngineRunner::follow(const EnginePlan& plan) {
   // The engine learns that a connection has closed while it still knows that link.
   network_.set_peers(plan.peers, plan.timeout_factor);
   engine_.set_ring(plan.ring);
-  suspendable_.suspend(plan.suspended_because);
+  store_->suspend(plan.suspended_because);
 }
 
 void EngineRunner::on_routing(const Routing& routing) {

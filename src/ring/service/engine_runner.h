@@ -17,7 +17,6 @@
 #include "ring/service/loop_environment.h"
 #include "ring/service/peer_network.h"
 #include "ring/service/script_exchange.h"
-#include "ring/service/suspendable_store.h"
 #include "ring/stores/node_store.h"
 
 namespace kvferry::convergence {
@@ -70,7 +69,6 @@ class EngineRunner final : private EngineHost {
   ring::PeerService& peer_port_;
   LoopEnvironment environment_;
   std::unique_ptr<NodeStore> store_;
-  SuspendableStore suspendable_;
   PeerNetwork network_;
   Engine engine_;
   ScriptExchange scripts_{hub_.scripts(), engine_, environment_, network_};

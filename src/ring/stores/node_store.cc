@@ -1,5 +1,6 @@
 // PoolStore joins the stores of a node's servers into one, which is open only while all of them
-// are.
+// are, and the node is not suspended. This is the only place that refuses a closed store's
+// operations.
 #include "ring/stores/node_store.h"
 
 #include <algorithm>
@@ -42,20 +43,35 @@ class PoolStore final : public NodeStore {
     }
   }
 
-  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      group_->inspect(keys, detail, std::move(done));
+  void suspend(std::string_view reason) override {
+    if (std::exchange(suspension_, std::string(reason)) == reason) {
+      return;
     }
+    if (reason.empty()) {
+      was_suspended_ = true;
+      on_member_opened();
+      if (!is_open_) {
+        report_closed("the store has not opened yet");
+      }
+      return;
+    }
+    // The servers open again by themselves, and their openings wait for the end of the suspension.
+    const bool was_open = std::exchange(is_open_, false);
+    has_reported_closed_ = true;
+    listener_->on_store_closed(reason);
+    if (was_open) {
+      close_members(reason);
+    }
+  }
+
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
+    is_open_ ? group_->inspect(keys, detail, std::move(done)) : fail_later(std::move(done));
   }
   void read(std::span<const std::string> keys, std::string_view command,
             Done<Inspection> done) override {
     if (!is_open_) {
       fail_later(std::move(done));
-      return;
-    }
-    if (const std::optional<std::size_t> index = server_of_all(group_->layout(), keys)) {
+    } else if (const std::optional<std::size_t> index = server_of_all(group_->layout(), keys)) {
       group_->server(*index).read(keys, command, group_->in_turn(*index, std::move(done)));
     } else {
       answer_later(Inspection{.outcome = StoreOutcome::Rejected,
@@ -66,9 +82,7 @@ class PoolStore final : public NodeStore {
   void write(const Write& write, Done<Written> done) override {
     if (!is_open_) {
       fail_later(std::move(done));
-      return;
-    }
-    if (const std::optional<std::size_t> index = server_of_all(group_->layout(), write.keys)) {
+    } else if (const auto index = server_of_all(group_->layout(), write.keys)) {
       write_in_ring_time(group_->server(*index), write, group_->in_turn(*index, std::move(done)));
     } else {
       answer_later(Written{.outcome = StoreOutcome::Rejected,
@@ -80,61 +94,26 @@ class PoolStore final : public NodeStore {
                                          std::string_view reply) const override {
     return members_.empty() ? std::nullopt : group_->server(0).replay_form(command, reply);
   }
-
   void execute(const LogWork& work, Done<LogExecuted> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      group_->execute(work, std::move(done));
-    }
+    is_open_ ? group_->execute(work, std::move(done)) : fail_later(std::move(done));
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      group_->apply(work, std::move(done));
-    }
+    is_open_ ? group_->apply(work, std::move(done)) : fail_later(std::move(done));
   }
-
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      const std::size_t index = group_->layout().server_of(key);
-      load_in_ring_time(group_->server(index), key, terms, group_->in_turn(index, std::move(done)));
-    }
+    is_open_ ? group_->load(key, terms, std::move(done)) : fail_later(std::move(done));
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      const std::size_t index = group_->layout().server_of(key);
-      install_in_ring_time(group_->server(index), key, item,
-                           group_->in_turn(index, std::move(done)));
-    }
+    is_open_ ? group_->install(key, item, std::move(done)) : fail_later(std::move(done));
   }
   void erase(const std::string& key, Done<StoreOutcome> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      const std::size_t index = group_->layout().server_of(key);
-      group_->server(index).erase(key, group_->in_turn(index, std::move(done)));
-    }
+    install(key, Item{}, std::move(done));
   }
-
   void list(std::uint32_t segment, Done<Listing> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      group_->list(segment, std::move(done));
-    }
+    is_open_ ? group_->list(segment, std::move(done)) : fail_later(std::move(done));
   }
   void scan(const std::string& cursor, Done<ScanPage> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      group_->scan(cursor, std::move(done));
-    }
+    is_open_ ? group_->scan(cursor, std::move(done)) : fail_later(std::move(done));
   }
   void browse(const KeyQuery& query, Done<Browsed> done) override {
     if (!is_open_ || !context_.options.is_redis) {
@@ -144,16 +123,11 @@ class PoolStore final : public NodeStore {
       group_->browse(query, std::move(done));
     }
   }
-
   void save(std::string_view state, Done<StoreOutcome> done) override {
     store(state, false, std::move(done));
   }
   void check_wipe(Done<FlushRefusals> done) override {
-    if (!is_open_) {
-      fail_later(std::move(done));
-    } else {
-      group_->check_wipe(std::move(done));
-    }
+    is_open_ ? group_->check_wipe(std::move(done)) : fail_later(std::move(done));
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     store(state, true, std::move(done));
@@ -211,7 +185,9 @@ class PoolStore final : public NodeStore {
 
   void report_closed(std::string_view reason) {
     has_reported_closed_ = true;
-    listener_->on_store_closed(reason);
+    if (suspension_.empty()) {
+      listener_->on_store_closed(reason);
+    }
   }
 
   void apply_place() {
@@ -285,7 +261,8 @@ class PoolStore final : public NodeStore {
   }
 
   void on_member_opened() {
-    if (!std::ranges::all_of(members_, [](const auto& member) { return member->is_open; })) {
+    if (!suspension_.empty() || members_.empty() ||
+        !std::ranges::all_of(members_, [](const auto& member) { return member->is_open; })) {
       return;
     }
     // Operations that failed earlier must not appear to have failed after this opening.
@@ -317,7 +294,7 @@ class PoolStore final : public NodeStore {
   StoreOpening merge_openings() {
     StoreOpening merged{.is_intact = !has_moved_keys_,
                         .has_records = false,
-                        .has_data = false,
+                        .has_data = std::exchange(was_suspended_, false),
                         .format = members_.front()->opening.format,
                         .hard_states = merge_hard_states(),
                         .syncs_writes = true};
@@ -392,6 +369,8 @@ class PoolStore final : public NodeStore {
   std::vector<base::Callback<void()>> answers_;
   net::Task answer_task_;
   net::Task place_task_;
+  std::string suspension_;      // Its reason, or empty.
+  bool was_suspended_ = false;  // Keys may have arrived since the servers have opened.
   bool is_open_ = false;
   bool has_reported_closed_ = false;
   bool is_closing_members_ = false;

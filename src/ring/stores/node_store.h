@@ -56,6 +56,9 @@ class NodeStore : public Store {
   /// Applies a reloaded configuration or a newly resolved address. If that changes where any key
   /// is, the store closes and opens again.
   virtual void relocate(const StorePlace& place) = 0;
+  /// Keeps the store closed while an operator has taken the node out of service. The replica then
+  /// misses writes like one that is down. An empty `reason` ends that. Call it only after open().
+  virtual void suspend(std::string_view reason) = 0;
   /// Sets how far the ring's clock is ahead of this machine's.
   virtual void set_clock_correction(std::int64_t correction_ms) = 0;
 };

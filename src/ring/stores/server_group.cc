@@ -79,6 +79,16 @@ void ServerGroup::inspect(std::span<const std::string> keys, Detail detail, Done
   }
 }
 
+void ServerGroup::load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) {
+  const std::size_t index = layout_.server_of(key);
+  load_in_ring_time(*servers_[index], key, terms, in_turn(index, std::move(done)));
+}
+
+void ServerGroup::install(const std::string& key, const Item& item, Done<StoreOutcome> done) {
+  const std::size_t index = layout_.server_of(key);
+  install_in_ring_time(*servers_[index], key, item, in_turn(index, std::move(done)));
+}
+
 void ServerGroup::list(std::uint32_t segment, Done<Listing> done) {
   if (servers_.size() == 1) {
     servers_.front()->list(segment, std::move(done));

@@ -81,6 +81,8 @@ class ServerGroup {
   /// servers take it nevertheless, they close one.
   void execute(const LogWork& work, Done<LogExecuted> done);
   void apply(const LogWork& work, Done<LogApplied> done);
+  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done);
+  void install(const std::string& key, const Item& item, Done<StoreOutcome> done);
   void list(std::uint32_t segment, Done<Listing> done);
   void scan(const std::string& cursor, Done<ScanPage> done);
   void browse(const KeyQuery& query, Done<Browsed> done);

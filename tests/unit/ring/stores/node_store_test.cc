@@ -271,6 +271,24 @@ TEST_P(Contract, AWipeRemovesEarlierWritesAndKeepsLaterOnes) {
   EXPECT_TRUE(node.state_of("later").is_present());
 }
 
+TEST_P(Contract, ASuspendedStoreFailsEverythingAndThenOpensWithAllThatItHad) {
+  StoreRig node(GetParam());
+  node.start();
+  EXPECT_EQ(node.wipe("saved"), kDone);
+  node.install("k", string_item(version(1), "x"));
+  node.store->suspend("standby");
+  EXPECT_EQ(node.reason, "standby");
+  EXPECT_EQ(node.load("k").outcome, kFailed);
+  EXPECT_EQ(node.wipe("lost"), kFailed);
+  EXPECT_EQ(node.reason, "standby");
+  node.store->suspend("");
+  ASSERT_TRUE(node.run_until([&] { return node.is_open; })) << node.reason;
+  EXPECT_TRUE(node.opening.is_intact);
+  EXPECT_TRUE(node.opening.has_records);
+  EXPECT_EQ(node.opening.state, "saved");
+  EXPECT_EQ(node.state_of("k").version, version(1));
+}
+
 TEST_P(Contract, DestroyingTheStoreDropsItsCallbacks) {
   StoreRig node(GetParam());
   node.start();
