@@ -268,7 +268,7 @@ class Loading {
     };
     for (const RouteConfig& entry : model_.process.routes) {
       route::for_each_route(entry.spec, [&](const route::RouteSpec& spec) {
-        if (spec.is_near_tracked) {
+        if (spec.near.is_tracked) {
           route::for_each_route(spec, find_pool);
         }
       });

@@ -335,15 +335,15 @@ void read_counters(lua_State* lua, NativeHook& hook) {
 }
 
 void read_near(lua_State* lua, NativeHook& hook) {
-  hook.options.spec.near_ttl = base::Millis(read_count(lua, "ttl_ms"));
-  hook.options.spec.near_value_bytes_max = read_count(lua, "max_value");
+  hook.options.spec.near.ttl = base::Millis(read_count(lua, "ttl_ms"));
+  hook.options.spec.near.value_bytes_max = read_count(lua, "max_value");
   hook.options.near_space = {.owner = local::SpaceOwner::Lua, .number = read_count(lua, "space")};
-  hook.options.spec.near_memory_bytes = read_bytes(lua, "memory");
+  hook.options.spec.near.memory_bytes = read_bytes(lua, "memory");
 }
 
 void read_bucket(lua_State* lua, NativeHook& hook) {
   if (lua_getfield(lua, kFieldsPlace, "bucket") == LUA_TTABLE) {
-    hook.options.spec.bucket = read_bucket_options(lua, lua_gettop(lua));
+    hook.options.spec.rate_limit.bucket = read_bucket_options(lua, lua_gettop(lua));
   } else if (const ConfigValue::Limiter* limiter = shared_limiter_at(lua, -1)) {
     hook.options.shared_bucket = *limiter;
   }
@@ -370,14 +370,14 @@ void read_options(lua_State* lua, NativeHook& hook) {
   read_bucket(lua, hook);
   route::RouteSpec& spec = hook.options.spec;
   spec.goes_on_after_miss = read_flag(lua, "miss");
-  spec.shuffles = read_flag(lua, "shuffle");
-  spec.fails_until_limit = read_flag(lua, "fail_until_limit");
-  spec.tries_max = read_count(lua, "failover_count");
-  spec.fixed_children = read_count(lua, "fixed_children");
+  spec.failover.shuffles = read_flag(lua, "shuffle");
+  spec.rate_limit.fails_until_limit = read_flag(lua, "fail_until_limit");
+  spec.failover.tries_max = read_count(lua, "failover_count");
+  spec.failover.fixed_children = read_count(lua, "fixed_children");
   if (const std::uint32_t percent = read_count(lua, "percent"); percent != 0) {
-    spec.percent = percent;
+    spec.split.percent = percent;
   }
-  spec.writes_only = read_flag(lua, "writes_only");
+  spec.split.writes_only = read_flag(lua, "writes_only");
   read_counters(lua, hook);
   read_near(lua, hook);
   spec.keeps_flags = read_flag_policy(lua, kFieldsPlace);

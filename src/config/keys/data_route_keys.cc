@@ -32,9 +32,9 @@ constexpr Key<RouteDraft> kRenameKeys[] = {
       .doc = "For a memcached key with neither prefix, `prepend` puts `to` before it, and "
              "`overwrite` over its first bytes.",
       .choices = kOtherKeysWords},
-     kRareField<&RouteSpec::other_keys>},
+     kRareField<&RouteSpec::rename, &route::RenameSpec::other_keys>},
     {{.name = "suffix", .type = ValueType::Text, .doc = "Appended to every memcached key."},
-     kRareField<&RouteSpec::suffix>},
+     kRareField<&RouteSpec::rename, &route::RenameSpec::suffix>},
     {{.name = "routing_prefix",
       .type = ValueType::Text,
       .most = static_cast<std::int64_t>(kRoutePrefixBytesMax),
@@ -42,10 +42,10 @@ constexpr Key<RouteDraft> kRenameKeys[] = {
              "other arguments then apply to the rest of the key."},
      {[](RouteDraft& draft, const Value& value, Reader&) {
         draft.spec.knows_routing_prefix = true;
-        draft.spec.routing_prefix = value.text;
+        draft.spec.rename.routing_prefix = value.text;
       },
       [](const RouteSpec& spec, const Writer&) {
-        return spec.knows_routing_prefix ? yaml_scalar(spec.routing_prefix) : YamlValue();
+        return spec.knows_routing_prefix ? yaml_scalar(spec.rename.routing_prefix) : YamlValue();
       }}},
 };
 // The reader takes the routes of `map` and `default` as it does those of an entry.
@@ -161,13 +161,13 @@ constexpr Key<RouteDraft> kMigrateKeys[] = {
       .type = ValueType::Int,
       .most = 4 * kInt32Max,
       .doc = "Unix time at which the migration starts. Required."},
-     kField<RouteDraft, &RouteSpec::start>},
+     kField<RouteDraft, &RouteSpec::migrate, &route::MigrateSpec::start>},
     {{.name = "interval",
       .type = ValueType::Duration,
       .most = 365 * kDayMillis,
       .default_text = "1h",
       .doc = "Length of each of its two phases."},
-     kField<RouteDraft, &RouteSpec::interval>},
+     kField<RouteDraft, &RouteSpec::migrate, &route::MigrateSpec::interval>},
 };
 
 constexpr std::string_view kRenameNeeds[] = {"child", "to"};

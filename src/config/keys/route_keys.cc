@@ -129,7 +129,8 @@ constexpr Key<Draft> kZone = {
        draft.zone_node = value.node;
      },
      [](const RouteSpec& spec, const Writer&) {
-       const bool has_zone = spec.kind == RouteKind::ZoneFailover || spec.fixed_children != 0;
+       const bool has_zone =
+           spec.kind == RouteKind::ZoneFailover || spec.failover.fixed_children != 0;
        return has_zone ? yaml_scalar(spec.zones.front()) : YamlValue();
      }}};
 constexpr Key<Draft> kDirectKeys[] = {kChild};
@@ -155,19 +156,19 @@ constexpr Key<Draft> kFailoverKeys[] = {
       .least = 1,
       .most = static_cast<std::int64_t>(kRouteChildrenMax),
       .doc = "Maximum children tried; all by default."},
-     kNonZeroField<Draft, &RouteSpec::tries_max>},
+     kNonZeroField<Draft, &RouteSpec::failover, &route::FailoverSpec::tries_max>},
     {{.name = "shuffle",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Each request tries the children in random order, the local zone first."},
-     kField<Draft, &RouteSpec::shuffles>},
+     kField<Draft, &RouteSpec::failover, &route::FailoverSpec::shuffles>},
     {{.name = "sticky",
       .type = ValueType::Enum,
       .default_text = "none",
       .doc = "Each host, or each worker, draws one random order of the children by their "
              "`weights`, and keeps it.",
       .choices = kStickyWords},
-     kRareField<&RouteSpec::sticky>},
+     kRareField<&RouteSpec::failover, &route::FailoverSpec::sticky>},
     {{.name = "salt",
       .type = ValueType::Text,
       .doc = "Changes the order that `sticky: host` derives from the host name."},
@@ -177,7 +178,7 @@ constexpr Key<Draft> kFailoverKeys[] = {
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Whether a delete goes on until a child has the key."},
-     kRareField<&RouteSpec::deletes_until_found>},
+     kRareField<&RouteSpec::failover, &route::FailoverSpec::deletes_until_found>},
     {{.name = "errors",
       .type = ValueType::List,
       .doc = "The errors that fail over, of `reply` (from the server), `timeout` and `connection`; "
@@ -188,10 +189,11 @@ constexpr Key<Draft> kFailoverKeys[] = {
       .default_text = "1",
       .doc = "Fraction of the requests that may fail over."},
      {[](Draft& draft, const Value& value, Reader& reader) {
-        reader.read_fraction(value, draft.spec.budget);
+        reader.read_fraction(value, draft.spec.failover.budget);
       },
       [](const RouteSpec& spec, const Writer&) {
-        return spec.budget < 1 ? yaml_plain(fmt::format("{}", spec.budget)) : YamlValue();
+        return spec.failover.budget < 1 ? yaml_plain(fmt::format("{}", spec.failover.budget))
+                                        : YamlValue();
       }}},
     {{.name = "budget_burst",
       .type = ValueType::Int,
@@ -199,7 +201,7 @@ constexpr Key<Draft> kFailoverKeys[] = {
       .most = kInt32Max,
       .default_text = "1000",
       .doc = "Failovers that each worker can save from its `budget`."},
-     kRareField<&RouteSpec::budget_burst>},
+     kRareField<&RouteSpec::failover, &route::FailoverSpec::budget_burst>},
     kWait,
     kZone,
     kStats,
@@ -217,22 +219,23 @@ constexpr Key<Draft> kSplitKeys[] = {
       .most = 100,
       .default_text = "100",
       .doc = "Percentage of keys mirrored, always the same ones."},
-     kField<Draft, &RouteSpec::percent>},
+     kField<Draft, &RouteSpec::split, &route::SplitOptions::percent>},
     {{.name = "writes_only",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Whether only writes are mirrored."},
-     kField<Draft, &RouteSpec::writes_only>},
+     kField<Draft, &RouteSpec::split, &route::SplitOptions::writes_only>},
     {{.name = "key_range",
       .type = ValueType::List,
       .doc = "Mirrors only keys whose hash is between two fractions, such as `[0.1, 0.25]`."},
      {set_key_range,
       [](const RouteSpec& spec, const Writer&) {
-        const std::array range{spec.sample.from, spec.sample.to};
+        const std::array range{spec.split.sample.from, spec.split.sample.to};
         return range[0] > 0 || range[1] < 1 ? write_fractions(range) : YamlValue();
       }}},
     {{.name = "keys", .type = ValueType::List, .doc = "Mirrors only these keys."},
-     {set_sample_keys, write_field<Draft, &RouteSpec::sample, &route::KeySample::keys>}},
+     {set_sample_keys, write_field<Draft, &RouteSpec::split, &route::SplitOptions::sample,
+                                   &route::KeySample::keys>}},
 };
 constexpr Key<Draft> kReadWriteKeys[] = {
     {{.name = "read", .type = ValueType::Route, .doc = "Route for reads. Required."},
@@ -267,14 +270,16 @@ constexpr Key<Draft> kRateLimitKeys[] = {
       .least = 1,
       .most = kInt32Max,
       .doc = "Bucket size; the last token is never spent. Required."},
-     kField<Draft, &RouteSpec::bucket, &route::TokenBucketOptions::limit>},
+     kField<Draft, &RouteSpec::rate_limit, &route::RateLimitSpec::bucket,
+            &route::TokenBucketOptions::limit>},
     {{.name = "fillrate",
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
       .default_text = "1",
       .doc = "Tokens added per tick."},
-     kField<Draft, &RouteSpec::bucket, &route::TokenBucketOptions::fill_rate>},
+     kField<Draft, &RouteSpec::rate_limit, &route::RateLimitSpec::bucket,
+            &route::TokenBucketOptions::fill_rate>},
     {{.name = "tickrate",
       .type = ValueType::Millis,
       .least = 1,
@@ -282,21 +287,21 @@ constexpr Key<Draft> kRateLimitKeys[] = {
       .default_text = "1000",
       .doc = "Length of a tick."},
      {[](Draft& draft, const Value& value, Reader&) {
-        draft.spec.bucket.tick = base::Millis(value.number);
+        draft.spec.rate_limit.bucket.tick = base::Millis(value.number);
       },
       [](const RouteSpec& spec, const Writer&) {
-        return yaml_plain(std::to_string(spec.bucket.tick.count()));
+        return yaml_plain(std::to_string(spec.rate_limit.bucket.tick.count()));
       }}},
     {{.name = "global",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Whether all workers share one bucket, instead of one each."},
-     kField<Draft, &RouteSpec::is_bucket_shared>},
+     kField<Draft, &RouteSpec::rate_limit, &route::RateLimitSpec::is_bucket_shared>},
     {{.name = "fail_until_limit",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Whether only requests above the limit are forwarded."},
-     kField<Draft, &RouteSpec::fails_until_limit>},
+     kField<Draft, &RouteSpec::rate_limit, &route::RateLimitSpec::fails_until_limit>},
     kStats,
     kStatsName,
 };
@@ -308,21 +313,21 @@ constexpr Key<Draft> kNearKeys[] = {
       .least = 1,
       .most = kHourMillis,
       .doc = "Maximum age of a reply, counted from its request. Required."},
-     kField<Draft, &RouteSpec::near_ttl>},
+     kField<Draft, &RouteSpec::near, &route::NearSpec::ttl>},
     {{.name = "max_value",
       .type = ValueType::Bytes,
       .least = 1,
       .most = kGigabyte,
       .default_text = "64kb",
       .doc = "Largest cached value, within the store's own limit."},
-     kField<Draft, &RouteSpec::near_value_bytes_max>},
+     kField<Draft, &RouteSpec::near, &route::NearSpec::value_bytes_max>},
     {{.name = "memory",
       .type = ValueType::Bytes,
       .least = kMegabyte,
       .most = 1024 * kGigabyte,
       .default_text = "64mb",
       .doc = "Cache size, separate from the embedded store."},
-     kField<Draft, &RouteSpec::near_memory_bytes>},
+     kField<Draft, &RouteSpec::near, &route::NearSpec::memory_bytes>},
     {{.name = "mode",
       .type = ValueType::Enum,
       .default_text = "ttl",
@@ -333,7 +338,7 @@ constexpr Key<Draft> kNearKeys[] = {
              "reply outlives its key. If the server refuses `PTTL`, `tracked` caches nothing. A "
              "memcached reply can outlive its item by up to `ttl`.",
       .choices = kNearModeWords},
-     kField<Draft, &RouteSpec::is_near_tracked>},
+     kField<Draft, &RouteSpec::near, &route::NearSpec::is_tracked>},
     kStats,
     kStatsName,
 };

@@ -100,9 +100,9 @@ void set_weights(RouteDraft& draft, const Value& value, Reader& reader) {
 }
 
 void set_error_classes(RouteDraft& draft, const Value& value, Reader& reader) {
-  draft.spec.error_classes = 0;
+  draft.spec.failover.error_classes = 0;
   for_each_element(value, kErrorClassWords, reader, [&draft](const Value& element) {
-    draft.spec.error_classes |= static_cast<std::uint8_t>(1U << element.choice);
+    draft.spec.failover.error_classes |= static_cast<std::uint8_t>(1U << element.choice);
   });
 }
 
@@ -113,12 +113,12 @@ void set_key_range(RouteDraft& draft, const Value& value, Reader& reader) {
                       "'key_range' must have two fractions in rising order, such as [0, 0.1]");
     return;
   }
-  draft.spec.sample.from = range[0];
-  draft.spec.sample.to = range[1];
+  draft.spec.split.sample.from = range[0];
+  draft.spec.split.sample.to = range[1];
 }
 
 void set_sample_keys(RouteDraft& draft, const Value& value, Reader& reader) {
-  std::vector<std::string>& keys = draft.spec.sample.keys;
+  std::vector<std::string>& keys = draft.spec.split.sample.keys;
   if (reader.check_count(*value.node, "keys", kRouteNodesMax)) {
     for_each_element(value, {}, reader, [&keys](const Value& key) { keys.push_back(key.text); });
     std::ranges::sort(keys);
@@ -140,11 +140,12 @@ YamlValue write_children_by_prefix(const route::RouteSpec& spec, const Writer& w
 YamlValue write_error_classes(const route::RouteSpec& spec, const Writer& /*writer*/) {
   std::vector<YamlValue> words;
   for (std::size_t i = 0; i < kErrorClassWords.size(); ++i) {
-    if ((spec.error_classes & (1U << i)) != 0) {
+    if ((spec.failover.error_classes & (1U << i)) != 0) {
       words.push_back(yaml_plain(kErrorClassWords[i]));
     }
   }
-  return spec.error_classes == route::kAllErrorClasses ? YamlValue() : yaml_flow_list(words);
+  return spec.failover.error_classes == route::kAllErrorClasses ? YamlValue()
+                                                                : yaml_flow_list(words);
 }
 
 YamlValue write_fractions(std::span<const double> fractions) {

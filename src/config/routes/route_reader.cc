@@ -69,7 +69,7 @@ void put_zone_first(RouteDraft& draft, Reader& reader) {
   const auto child = draft.spec.children.begin() + (found - draft.spec.zones.begin());
   std::rotate(draft.spec.children.begin(), child, child + 1);
   std::rotate(draft.spec.zones.begin(), found, found + 1);
-  draft.spec.fixed_children = draft.spec.kind == RouteKind::Failover ? 1 : 0;
+  draft.spec.failover.fixed_children = draft.spec.kind == RouteKind::Failover ? 1 : 0;
 }
 
 void settle(RouteDraft& draft, Reader& reader) {
@@ -186,7 +186,7 @@ void settle_rename(RouteDraft& draft, const Node& node, Reader& reader) {
 }
 
 void check_near_mode(const RouteDraft& draft, const Node& node, Reader& reader) {
-  if (!draft.spec.is_near_tracked) {
+  if (!draft.spec.near.is_tracked) {
     return;
   }
   bool is_all_redis = draft.is_redis;
@@ -244,7 +244,7 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
                    .nodes_left = outer.nodes_left};
   draft.spec.kind = kind->kind;
   draft.spec.goes_on_after_miss = kind->kind == RouteKind::ZoneFailover;
-  draft.spec.bucket.tick = base::Millis(1000);
+  draft.spec.rate_limit.bucket.tick = base::Millis(1000);
   const std::size_t errors_before = reader.error_count();
   if (kind->kind == RouteKind::Commands) {
     read_commands(arguments, draft, reader);
@@ -254,7 +254,7 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
     check_required_of_route(*kind, *entry.key, arguments, reader);
   }
   if (kind->kind != RouteKind::RateLimit) {
-    draft.spec.bucket = {};
+    draft.spec.rate_limit.bucket = {};
   }
   settle(draft, reader);
   settle_rename(draft, *entry.key, reader);

@@ -18,13 +18,14 @@ class RouteRules {
       : draft_(draft), spec_(draft.spec), reader_(reader) {}
 
   void check_failover() {
-    const bool is_sticky = spec_.sticky != route::Sticky::Off;
+    const bool is_sticky = spec_.failover.sticky != route::Sticky::Off;
     check_weights();
-    require(!is_sticky || !spec_.shuffles, "shuffle", "contradicts 'sticky'; remove one of them");
+    require(!is_sticky || !spec_.failover.shuffles, "shuffle",
+            "contradicts 'sticky'; remove one of them");
     warn_unless(is_sticky, "weights", "'sticky'");
     warn_unless(is_sticky, "salt", "'sticky'");
-    warn_unless(spec_.budget < 1, "budget_burst", "a 'budget' below 1");
-    require_memcache(spec_.deletes_until_found, "miss_deletes");
+    warn_unless(spec_.failover.budget < 1, "budget_burst", "a 'budget' below 1");
+    require_memcache(spec_.failover.deletes_until_found, "miss_deletes");
   }
 
   void check_hash() {
@@ -55,15 +56,15 @@ class RouteRules {
   }
 
   void check_rename() {
-    require_memcache(spec_.other_keys != route::OtherKeys::Keep, "otherwise");
-    require_memcache(!spec_.suffix.empty(), "suffix");
+    require_memcache(spec_.rename.other_keys != route::OtherKeys::Keep, "otherwise");
+    require_memcache(!spec_.rename.suffix.empty(), "suffix");
     require_memcache(spec_.knows_routing_prefix, "routing_prefix");
-    const std::string& prefix = spec_.routing_prefix;
+    const std::string& prefix = spec_.rename.routing_prefix;
     require(
         prefix.empty() || prefix == route::kKeepRoutingPrefix || route::is_routing_prefix(prefix),
         "routing_prefix", R"(must be "", keep, or of the form /region/cluster/)");
     require_key_text(spec_.text, "to");
-    require_key_text(spec_.suffix, "suffix");
+    require_key_text(spec_.rename.suffix, "suffix");
     require_key_text(prefix, "routing_prefix");
   }
 

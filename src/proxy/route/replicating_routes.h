@@ -85,13 +85,6 @@ class AllAsyncRoute final : public ReplicatingRoute {
   void on_wait_over(RouteRun& run) override;
 };
 
-/// Selects the requests that a SplitRoute mirrors.
-struct SplitOptions {
-  std::uint32_t percent = 100;  // The share of keys; all requests for one key are treated alike.
-  bool writes_only = false;     // Only transactions and commands that may change an item.
-  KeySample sample{};
-};
-
 /// Returns the reply of its first child, and mirrors the request to the others. With one child it
 /// is a direct route that sees the replies.
 class SplitRoute final : public ReplicatingRoute {

@@ -30,30 +30,24 @@ namespace {
 
 FailoverOptions failover_options(const RouteSpec& spec, const RouteResources& resources) {
   return {.goes_on_after_miss = spec.goes_on_after_miss,
-          .tries_max = spec.tries_max,
-          .shuffles = spec.shuffles,
-          .fixed_children = spec.fixed_children,
+          .tries_max = spec.failover.tries_max,
+          .shuffles = spec.failover.shuffles,
+          .fixed_children = spec.failover.fixed_children,
           .wait = spec.wait,
           .seed = resources.seed,
           .final_errors = resources.final_errors,
-          .deletes_until_found = spec.deletes_until_found,
-          .error_classes = spec.error_classes,
-          .budget = spec.budget,
-          .budget_burst = static_cast<double>(spec.budget_burst)};
+          .deletes_until_found = spec.failover.deletes_until_found,
+          .error_classes = spec.failover.error_classes,
+          .budget = spec.failover.budget,
+          .budget_burst = static_cast<double>(spec.failover.budget_burst)};
 }
 
 std::unique_ptr<NativeRoute> make_failover(const RouteSpec& spec, RouteSetup setup,
                                            const RouteResources& resources) {
-  if (spec.sticky != Sticky::Off) {
+  if (spec.failover.sticky != Sticky::Off) {
     setup.children = in_sticky_order(setup.children, spec, resources.seed);
   }
   return std::make_unique<FailoverRoute>(setup, failover_options(spec, resources));
-}
-
-std::unique_ptr<NativeRoute> make_split(const RouteSpec& spec, const RouteSetup& setup) {
-  return std::make_unique<SplitRoute>(
-      setup, SplitOptions{
-                 .percent = spec.percent, .writes_only = spec.writes_only, .sample = spec.sample});
 }
 
 std::unique_ptr<NativeRoute> make_ttl(const RouteSpec& spec, const RouteSetup& setup,
@@ -88,11 +82,11 @@ std::unique_ptr<NativeRoute> make_hash(const RouteSpec& spec, const RouteSetup& 
 
 std::unique_ptr<NativeRoute> make_rate_limit(const RouteSpec& spec, const RouteSetup& setup,
                                              const SharedBucket& shared) {
-  return std::make_unique<RateLimitRoute>(setup,
-                                          shared != nullptr
-                                              ? RateLimitRoute::Bucket(shared)
-                                              : TokenBucket(spec.bucket, setup.loop.now()),
-                                          spec.fails_until_limit);
+  return std::make_unique<RateLimitRoute>(
+      setup,
+      shared != nullptr ? RateLimitRoute::Bucket(shared)
+                        : TokenBucket(spec.rate_limit.bucket, setup.loop.now()),
+      spec.rate_limit.fails_until_limit);
 }
 
 std::unique_ptr<NativeRoute> make_near_cache(const RouteSpec& spec, const RouteSetup& setup,
@@ -100,8 +94,8 @@ std::unique_ptr<NativeRoute> make_near_cache(const RouteSpec& spec, const RouteS
   if (resources.near_stores == nullptr || resources.clock == nullptr) {
     return nullptr;
   }
-  local::NearStore store = resources.near_stores->of(resources.near_space, spec.near_memory_bytes);
-  const NearOptions options{.ttl = spec.near_ttl, .value_bytes_max = spec.near_value_bytes_max};
+  local::NearStore store = resources.near_stores->of(resources.near_space, spec.near.memory_bytes);
+  const NearOptions options{.ttl = spec.near.ttl, .value_bytes_max = spec.near.value_bytes_max};
   if (resources.is_redis) {
     return std::make_unique<RedisNearRoute>(setup, std::move(store), *resources.clock, options,
                                             resources.sources);
@@ -134,7 +128,7 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup&
       return std::make_unique<AllAsyncRoute>(setup);
     case RouteKind::Split:
     case RouteKind::AllFirst:
-      return make_split(spec, setup);
+      return std::make_unique<SplitRoute>(setup, spec.split);
     case RouteKind::Random:
       return std::make_unique<RandomRoute>(setup, resources.seed);
     case RouteKind::Ttl:

@@ -90,6 +90,60 @@ inline constexpr std::size_t kNearValueBytesDefault = std::size_t{64} * 1024;
 /// The default memory limit of a near cache.
 inline constexpr std::uint64_t kNearMemoryBytesDefault = std::uint64_t{64} << 20;
 
+struct FailoverSpec {
+  bool shuffles = false;
+  std::uint32_t fixed_children = 0;  // The leading children that are not shuffled.
+  std::uint32_t tries_max = 0;       // 0 means all children.
+  Sticky sticky = Sticky::Off;
+  bool deletes_until_found = false;  // A delete that finds nothing goes on.
+  std::uint8_t error_classes = kAllErrorClasses;
+  double budget = 1;  // The share of requests that may fail over.
+  std::uint32_t budget_burst = 1000;
+
+  friend bool operator==(const FailoverSpec&, const FailoverSpec&) = default;
+};
+
+/// Selects the requests that a Split mirrors.
+struct SplitOptions {
+  std::uint32_t percent = 100;  // The share of keys; all requests for one key are treated alike.
+  bool writes_only = false;     // Only transactions and commands that may change an item.
+  KeySample sample{};
+
+  friend bool operator==(const SplitOptions&, const SplitOptions&) = default;
+};
+
+struct RateLimitSpec {
+  TokenBucketOptions bucket{};
+  bool is_bucket_shared = false;  // All workers share the bucket.
+  bool fails_until_limit = false;
+
+  friend bool operator==(const RateLimitSpec&, const RateLimitSpec&) = default;
+};
+
+struct NearSpec {
+  base::Millis ttl{0};  // The maximum age of a served entry.
+  std::size_t value_bytes_max = kNearValueBytesDefault;
+  std::uint64_t memory_bytes = kNearMemoryBytesDefault;  // For all its entries.
+  bool is_tracked = false;                               // The servers report changed keys.
+
+  friend bool operator==(const NearSpec&, const NearSpec&) = default;
+};
+
+struct RenameSpec {
+  OtherKeys other_keys = OtherKeys::Keep;
+  std::string suffix{};
+  std::string routing_prefix{};  // A routing prefix, "" to remove it, or "keep".
+
+  friend bool operator==(const RenameSpec&, const RenameSpec&) = default;
+};
+
+struct MigrateSpec {
+  std::int64_t start = 0;  // A Unix time in seconds.
+  base::Millis interval = std::chrono::hours(1);
+
+  friend bool operator==(const MigrateSpec&, const MigrateSpec&) = default;
+};
+
 struct RouteSpec {
   RouteKind kind = RouteKind::Pool;
   /// Pool: its name. Ttl: the TTL as a client would send it. Error: the message, without a line
@@ -106,43 +160,29 @@ struct RouteSpec {
   /// Like `commands`, for Redis clients. These are words for CommandChoice.
   std::vector<std::string> redis_commands;
 
-  std::uint32_t percent = 100;  // Split: the share of keys that is mirrored.
-  bool writes_only = false;     // Split: only writes are mirrored.
+  std::string counter;  // The name for its counters, or empty for none.
+
+  // Options that several kinds share.
   /// Failover, ZoneFailover, AllFastest: a miss does not end a read.
   bool goes_on_after_miss = false;
-  bool shuffles = false;             // Failover.
-  std::uint32_t fixed_children = 0;  // Failover: the leading children that are not shuffled.
-  std::uint32_t tries_max = 0;       // Failover: 0 means all children.
   std::optional<base::Micros> wait;  // Timeout. Failover: for each child. AllFastest: for all.
-  TokenBucketOptions bucket;         // RateLimit.
-  bool is_bucket_shared = false;     // RateLimit: all workers share the bucket.
-  bool fails_until_limit = false;    // RateLimit.
-  base::Millis near_ttl{0};          // NearCache: the maximum age of a served entry.
-  std::size_t near_value_bytes_max = kNearValueBytesDefault;  // NearCache.
-  std::uint64_t near_memory_bytes = kNearMemoryBytesDefault;  // NearCache: for all its entries.
-  bool is_near_tracked = false;  // NearCache: the servers report changed keys.
-  bool keeps_flags = false;      // Bridge.
-  std::string counter;           // The name for its counters, or empty for none.
-
   std::vector<double> weights;  // Hash and sticky Failover: empty, or a fraction for each child.
-  Sticky sticky = Sticky::Off;  // Failover.
-  bool deletes_until_found = false;               // Failover: a delete that finds nothing goes on.
-  std::uint8_t error_classes = kAllErrorClasses;  // Failover.
-  double budget = 1;                       // Failover: the share of requests that may fail over.
-  std::uint32_t budget_burst = 1000;       // Failover.
-  bool returns_worst = false;              // AllSync.
-  KeySample sample;                        // Split.
-  TtlMode ttl_mode = TtlMode::Strict;      // Ttl.
-  OtherKeys other_keys = OtherKeys::Keep;  // Rename.
-  std::string suffix;                      // Rename.
-  std::string routing_prefix;              // Rename: a routing prefix, "" to remove it, or "keep".
   bool knows_routing_prefix = false;  // Rename, Prefixes: key prefixes come after a routing prefix.
-  bool is_unknown_local = false;      // Regions: an unknown routing prefix is no error.
   FillOptions fill;                   // WarmUp, Levels.
-  std::int64_t start = 0;             // Migrate: a Unix time in seconds.
-  base::Millis interval = std::chrono::hours(1);  // Migrate.
-  placement::PlacementOptions placement;          // Hash.
-  std::size_t chunk_bytes = kChunkBytesDefault;   // Chunks.
+
+  // The options of one kind each.
+  FailoverSpec failover;
+  SplitOptions split;
+  RateLimitSpec rate_limit;
+  NearSpec near;
+  RenameSpec rename;
+  MigrateSpec migrate;
+  placement::PlacementOptions placement;         // Hash.
+  bool keeps_flags = false;                      // Bridge.
+  bool returns_worst = false;                    // AllSync.
+  TtlMode ttl_mode = TtlMode::Strict;            // Ttl.
+  bool is_unknown_local = false;                 // Regions: an unknown routing prefix is no error.
+  std::size_t chunk_bytes = kChunkBytesDefault;  // Chunks.
 
   friend bool operator==(const RouteSpec&, const RouteSpec&) = default;
 };

@@ -110,13 +110,13 @@ class RouteTree::Builder {
   RouteResources take_resources(const RouteSpec& spec, bool is_redis) {
     return {.seed = next_seed(),
             .is_redis = is_redis,
-            .bucket = spec.is_bucket_shared ? setup_.buckets[buckets_used_++] : nullptr,
+            .bucket = spec.rate_limit.is_bucket_shared ? setup_.buckets[buckets_used_++] : nullptr,
             .near_space = spec.kind == RouteKind::NearCache
                               ? setup_.near_spaces[near_spaces_used_++]
                               : local::NearSpace{},
             .near_stores = setup_.near_stores,
             .clock = setup_.clock,
-            .sources = spec.is_near_tracked
+            .sources = spec.near.is_tracked
                            ? std::make_shared<RouteSources>(spec.children.front(), setup_.pool)
                            : nullptr,
             .writes = setup_.writes,
@@ -136,8 +136,8 @@ class RouteTree::Builder {
 std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::SteadyTime now) {
   std::vector<SharedBucket> buckets;
   for_each_route(spec, [&](const RouteSpec& each) {
-    if (each.is_bucket_shared) {
-      buckets.push_back(std::make_shared<SharedTokenBucket>(each.bucket, now));
+    if (each.rate_limit.is_bucket_shared) {
+      buckets.push_back(std::make_shared<SharedTokenBucket>(each.rate_limit.bucket, now));
     }
   });
   return buckets;

@@ -13,7 +13,7 @@ namespace kvferry::route {
 
 std::vector<RouteChild> in_sticky_order(const std::vector<RouteChild>& children,
                                         const RouteSpec& spec, std::uint64_t seed) {
-  if (spec.sticky == Sticky::Host) {
+  if (spec.failover.sticky == Sticky::Host) {
     utsname system{};
     seed = ::uname(&system) == 0 ? placement::hash_xxh3(system.nodename, 0) : 0;
   }
@@ -27,7 +27,7 @@ std::vector<RouteChild> in_sticky_order(const std::vector<RouteChild>& children,
     times.emplace_back(
         weight > 0 ? -std::log(uniform) / weight : std::numeric_limits<double>::max(), i);
   }
-  std::sort(times.begin() + spec.fixed_children, times.end());
+  std::sort(times.begin() + spec.failover.fixed_children, times.end());
   std::vector<RouteChild> ordered(children.size());
   std::ranges::transform(times, ordered.begin(),
                          [&](const auto& time) { return children[time.second]; });

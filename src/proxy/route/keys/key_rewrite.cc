@@ -7,9 +7,9 @@ namespace kvferry::route {
 KeyRewrite::KeyRewrite(const RouteSpec& spec)
     : from_(spec.prefixes.empty() ? std::string() : spec.prefixes.front()),
       to_(spec.text),
-      suffix_(spec.suffix),
-      routing_prefix_(spec.routing_prefix),
-      other_keys_(spec.other_keys),
+      suffix_(spec.rename.suffix),
+      routing_prefix_(spec.rename.routing_prefix),
+      other_keys_(spec.rename.other_keys),
       knows_routing_prefix_(spec.knows_routing_prefix),
       edits_only_routing_prefix_(from_.empty() && to_.empty() && suffix_.empty() &&
                                  routing_prefix_.empty()) {}

@@ -23,8 +23,8 @@ RouteSetup with_children_reversed(RouteSetup setup) {
 MigrateRoute::MigrateRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_redis, Now now)
     : NativeRoute(setup),
       now_(now),
-      start_(spec.start),
-      interval_seconds_(std::chrono::ceil<std::chrono::seconds>(spec.interval).count()),
+      start_(spec.migrate.start),
+      interval_seconds_(std::chrono::ceil<std::chrono::seconds>(spec.migrate.interval).count()),
       both_before_move_(with_children_reversed(setup), !is_redis),
       both_after_move_(setup, !is_redis),
       both_{both_before_move_.as_child(), both_after_move_.as_child()},

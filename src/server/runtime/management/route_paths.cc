@@ -53,7 +53,7 @@ std::string role_of_child(const RouteSpec& spec, std::size_t at) {
     return at == 0 ? " reads" : " writes";
   }
   if (spec.kind == RouteKind::Split && at != 0) {
-    return spec.writes_only ? " copy of writes" : " copy";
+    return spec.split.writes_only ? " copy of writes" : " copy";
   }
   if (spec.kind == RouteKind::WarmUp) {
     return at == 0 ? " cold" : " warm";
@@ -74,7 +74,8 @@ std::vector<std::uint32_t> children_reached(const RouteSpec& spec, std::string_v
     route::RegionTable(spec).match(key, reached);
   } else if (spec.kind == RouteKind::Hash) {
     reached.assign(1, route::place_children(spec).value()->explain(key).index);
-  } else if (!route::Replication{.percent = spec.percent, .sample = spec.sample}.covers(key)) {
+  } else if (!route::Replication{.percent = spec.split.percent, .sample = spec.split.sample}.covers(
+                 key)) {
     reached.resize(1);
   }
   return reached;

@@ -48,12 +48,12 @@ void NearSpaces::begin() {
 local::NearSpace NearSpaces::of(const route::RouteSpec& cache) {
   const route::RouteSpec& child = cache.children.front();
   auto found = std::find_if(known_.begin(), known_.end(), [&](const Known& known) {
-    return known.memory_bytes == cache.near_memory_bytes && known.child == child;
+    return known.memory_bytes == cache.near.memory_bytes && known.child == child;
   });
   if (found == known_.end()) {
     found = known_.insert(
         known_.end(),
-        Known{.child = child, .memory_bytes = cache.near_memory_bytes, .number = ++last_number_});
+        Known{.child = child, .memory_bytes = cache.near.memory_bytes, .number = ++last_number_});
   }
   found->is_asked_for = true;
   return {.owner = local::SpaceOwner::Yaml, .number = found->number};

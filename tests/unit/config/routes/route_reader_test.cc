@@ -55,18 +55,18 @@ TEST(RouteReader, ReadsTheArgumentsOfEachKind) {
       " wait: 1500ms, local_zone: west, stats_name: x}}");
   EXPECT_EQ(failover.children[0].text, "b");
   EXPECT_EQ(failover.zones, (std::vector<std::string>{"west", "east"}));
-  EXPECT_TRUE(failover.goes_on_after_miss && failover.shuffles);
-  EXPECT_EQ(failover.tries_max, 2U);
-  EXPECT_EQ(failover.fixed_children, 1U);
+  EXPECT_TRUE(failover.goes_on_after_miss && failover.failover.shuffles);
+  EXPECT_EQ(failover.failover.tries_max, 2U);
+  EXPECT_EQ(failover.failover.fixed_children, 1U);
   EXPECT_EQ(failover.wait, base::Micros(1500000));
   EXPECT_EQ(failover.counter, "x");
 
   const RouteSpec limit = default_of(
       "{ratelim: {child: a, limit: 9, fillrate: 3, tickrate: 2s, global: true, stats: false,"
       " fail_until_limit: true}}");
-  EXPECT_EQ(limit.bucket,
+  EXPECT_EQ(limit.rate_limit.bucket,
             (route::TokenBucketOptions{.limit = 9, .fill_rate = 3, .tick = base::Millis(2000)}));
-  EXPECT_TRUE(limit.is_bucket_shared && limit.fails_until_limit);
+  EXPECT_TRUE(limit.rate_limit.is_bucket_shared && limit.rate_limit.fails_until_limit);
   EXPECT_EQ(limit.counter, "");
 
   const RouteSpec commands = default_of("{commands: {get: a, all: b, mg: c}}");
@@ -79,18 +79,19 @@ TEST(RouteReader, ReadsTheArgumentsOfEachKind) {
   EXPECT_EQ(default_of("{null: {}}").kind, RouteKind::Null);
   const RouteSpec near = default_of(
       "{nearcache: {child: {coalesce: {child: a}}, ttl: 1500ms, max_value: 2kb, memory: 3mb}}");
-  EXPECT_EQ(near.near_ttl, base::Millis(1500));
-  EXPECT_EQ(near.near_value_bytes_max, 2048U);
-  EXPECT_EQ(near.near_memory_bytes, 3U << 20U);
+  EXPECT_EQ(near.near.ttl, base::Millis(1500));
+  EXPECT_EQ(near.near.value_bytes_max, 2048U);
+  EXPECT_EQ(near.near.memory_bytes, 3U << 20U);
   EXPECT_EQ(near.counter, "routes/default");
   EXPECT_EQ(near.children.at(0).kind, RouteKind::Coalesce);
   EXPECT_EQ(near.children.at(0).counter, "routes/default");
-  EXPECT_EQ(default_of("{nearcache: {child: a, ttl: 1s}}").near_value_bytes_max, 65536U);
-  EXPECT_EQ(default_of("{nearcache: {child: a, ttl: 1s}}").near_memory_bytes, 64U << 20U);
+  EXPECT_EQ(default_of("{nearcache: {child: a, ttl: 1s}}").near.value_bytes_max, 65536U);
+  EXPECT_EQ(default_of("{nearcache: {child: a, ttl: 1s}}").near.memory_bytes, 64U << 20U);
   EXPECT_EQ(default_of("{split: {child_b: b, child_a: a}}").children[0].text, "a");
   EXPECT_TRUE(
       default_of("{zfailover: {children: {e: a, w: b}, local_zone: w}}").goes_on_after_miss);
-  EXPECT_EQ(default_of("{ratelim: {child: a, limit: 9}}").bucket.tick, base::Millis(1000));
+  EXPECT_EQ(default_of("{ratelim: {child: a, limit: 9}}").rate_limit.bucket.tick,
+            base::Millis(1000));
 }
 
 TEST(RouteReader, WarnsOfAFailoverWithOneChild) {
@@ -128,8 +129,8 @@ TEST(RouteReader, ReadsAnEntryForClientsOfRedis) {
   EXPECT_EQ(rename.kind, RouteKind::Rename);
   EXPECT_EQ(rename.prefixes, (std::vector<std::string>{"old:"}));
   EXPECT_EQ(rename.text, "");
-  EXPECT_EQ(entry.spec.children.at(1).percent, 5U);
-  EXPECT_TRUE(entry.spec.children.at(1).writes_only);
+  EXPECT_EQ(entry.spec.children.at(1).split.percent, 5U);
+  EXPECT_TRUE(entry.spec.children.at(1).split.writes_only);
   EXPECT_EQ(entry.spec.children.at(2).prefixes, (std::vector<std::string>{"b"}));
   const RouteSpec& commands = entry.spec.children.at(3);
   EXPECT_EQ(commands.redis_commands, (std::vector<std::string>{"@write", "get", "object"}));

@@ -127,7 +127,7 @@ TEST_F(RouteTreeTest, TheBudgetIsChargedForValuesWhileTheyAreKept) {
 TEST_F(RouteTreeTest, NearCachesHaveTheSpacesOfTheirPlaces) {
   const auto near = [](std::string name, std::string counter) {
     RouteSpec spec = route(RouteKind::NearCache, {route(RouteKind::Coalesce, {pool(name)})});
-    spec.near_ttl = base::Millis(600'000);
+    spec.near.ttl = base::Millis(600'000);
     spec.counter = spec.children[0].counter = std::move(counter);
     return spec;
   };
@@ -174,8 +174,8 @@ TEST_F(RouteTreeTest, IsIdleOnceAllSubRequestsHaveEnded) {
 
 TEST_F(RouteTreeTest, SharedBucketsAreThoseThatWereMadeForTheSpec) {
   RouteSpec limit = route(RouteKind::RateLimit, {pool("a")});
-  limit.bucket = {.limit = 2, .fill_rate = 1, .tick = base::Millis(3600000)};
-  limit.is_bucket_shared = true;
+  limit.rate_limit.bucket = {.limit = 2, .fill_rate = 1, .tick = base::Millis(3600000)};
+  limit.rate_limit.is_bucket_shared = true;
   const RouteSpec spec = prefixes({"x"}, {limit, pool("b")});
   const std::vector<SharedBucket> buckets = make_shared_buckets(spec, rig_.loop->now());
   ASSERT_EQ(buckets.size(), 1U);
@@ -191,7 +191,7 @@ TEST_F(RouteTreeTest, SharedBucketsAreThoseThatWereMadeForTheSpec) {
 TEST_F(RouteTreeTest, EveryKindCanBeMade) {
   for (int kind = 0; kind <= static_cast<int>(RouteKind::Prefixes); ++kind) {
     RouteSpec spec = route(static_cast<RouteKind>(kind), {pool("a"), pool("b")});
-    spec.bucket.limit = 1;
+    spec.rate_limit.bucket.limit = 1;
     if (spec.kind == RouteKind::Pool) {
       spec = pool("a");
     } else if (spec.kind == RouteKind::Ttl) {

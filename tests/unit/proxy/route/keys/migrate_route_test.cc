@@ -10,8 +10,8 @@ class Migration : public NativeRouteTest {
   /// Returns the children that get `request` so many seconds after the start.
   std::string reached(std::int64_t elapsed, std::string_view request) {
     RouteSpec spec;
-    spec.start = -elapsed;
-    spec.interval = std::chrono::seconds(10);
+    spec.migrate.start = -elapsed;
+    spec.migrate.interval = std::chrono::seconds(10);
     MigrateRoute route(setup({{&a_}, {&b_}}), spec, false,
                        [] { return std::chrono::system_clock::time_point(); });
     a_.answer_at_once = b_.answer_at_once = "HD\r\n";

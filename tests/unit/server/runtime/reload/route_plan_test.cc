@@ -9,8 +9,8 @@ config::RouteConfig entry(const std::string& name, const std::string& counter) {
   config::RouteConfig config;
   config.name = name;
   config.spec.kind = route::RouteKind::RateLimit;
-  config.spec.is_bucket_shared = true;
-  config.spec.bucket.limit = 5;
+  config.spec.rate_limit.is_bucket_shared = true;
+  config.spec.rate_limit.bucket.limit = 5;
   config.spec.counter = counter;
   config.spec.children.resize(1);
   return config;
@@ -44,7 +44,7 @@ std::vector<std::uint32_t> numbers_of(const RoutePlans& plans) {
 TEST(RoutePlan, WhatHasNotChangedKeepsItsPlan) {
   const RoutePlans before = plans_of({entry("a", "x"), entry("b", "y")});
   auto changed = entry("b", "y");
-  changed.spec.bucket.limit = 6;
+  changed.spec.rate_limit.bucket.limit = 6;
   const RoutePlans after = plans_of({changed, entry("a", "x")}, before);
   EXPECT_EQ(after[1], before[0]);
   EXPECT_NE(after[0], before[1]);
@@ -82,7 +82,7 @@ TEST(NearSpaces, BelongToWhatStandsBehindTheNearCache) {
       plans({near_entry("x", "a"), near_entry("y", "b"), near_entry("z", "a")}, {});
   EXPECT_EQ(numbers_of(first), (std::vector<std::uint32_t>{1, 2, 1}));
   auto longer = near_entry("x", "a");
-  longer.spec.near_ttl = base::Millis(5);
+  longer.spec.near.ttl = base::Millis(5);
   const RoutePlans second = plans({near_entry("y", "c"), longer}, first);
   EXPECT_EQ(numbers_of(second), (std::vector<std::uint32_t>{3, 1}));
   // b was not there for one configuration: what is in its copies is nobody's any more.
@@ -90,7 +90,7 @@ TEST(NearSpaces, BelongToWhatStandsBehindTheNearCache) {
   const RoutePlans fourth = plans({near_entry("x", "b")}, third);
   EXPECT_EQ(numbers_of(fourth), (std::vector<std::uint32_t>{4}));
   auto smaller = near_entry("x", "b");
-  smaller.spec.near_memory_bytes /= 2;
+  smaller.spec.near.memory_bytes /= 2;
   EXPECT_EQ(numbers_of(plans({smaller, near_entry("y", "b")}, fourth)),
             (std::vector<std::uint32_t>{5, 4}));
 }
