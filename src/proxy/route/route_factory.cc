@@ -1,16 +1,21 @@
 #include "proxy/route/route_factory.h"
 
+#include <algorithm>
 #include <chrono>
+#include <cmath>
+#include <limits>
+#include <string>
+#include <sys/utsname.h>
 #include <utility>
 
 #include "core/base/number_text.h"
 #include "core/base/printable.h"
+#include "proxy/placement/key_hash.h"
 #include "proxy/route/bridge/bridge_route.h"
 #include "proxy/route/chunks/chunks_route.h"
 #include "proxy/route/coalesce_route.h"
 #include "proxy/route/failover_routes.h"
 #include "proxy/route/keys/child_placement.h"
-#include "proxy/route/keys/hash_route.h"
 #include "proxy/route/keys/memcache_rename_route.h"
 #include "proxy/route/keys/migrate_route.h"
 #include "proxy/route/keys/regions_route.h"
@@ -19,7 +24,6 @@
 #include "proxy/route/rename_route.h"
 #include "proxy/route/replicating_routes.h"
 #include "proxy/route/selecting_routes.h"
-#include "proxy/route/sticky_order.h"
 #include "proxy/route/tiers/redis_ttl_route.h"
 #include "proxy/route/tiers/tier_route.h"
 #include "proxy/route/tracking/redis_near_route.h"
@@ -40,6 +44,31 @@ FailoverOptions failover_options(const RouteSpec& spec, const RouteResources& re
           .error_classes = spec.failover.error_classes,
           .budget = spec.failover.budget,
           .budget_burst = static_cast<double>(spec.failover.budget_burst)};
+}
+
+/// Returns `children` in a random order in which a child's chance to be first follows its weight.
+/// With Sticky::Host the order depends only on the host name and the salt, and not on `seed`.
+std::vector<RouteChild> in_sticky_order(const std::vector<RouteChild>& children,
+                                        const RouteSpec& spec, std::uint64_t seed) {
+  if (spec.failover.sticky == Sticky::Host) {
+    utsname system{};
+    seed = ::uname(&system) == 0 ? placement::hash_xxh3(system.nodename, 0) : 0;
+  }
+  // Each child draws an exponential waiting time with its weight as the rate, and the shortest
+  // wins.
+  std::vector<std::pair<double, std::size_t>> times;
+  for (std::size_t i = 0; i < children.size(); ++i) {
+    const std::uint64_t hash = placement::hash_xxh3(std::to_string(i) + " " + spec.text, seed);
+    const double uniform = std::ldexp(static_cast<double>(hash | 1U), -64);
+    const double weight = i < spec.weights.size() ? spec.weights[i] : 1;
+    times.emplace_back(
+        weight > 0 ? -std::log(uniform) / weight : std::numeric_limits<double>::max(), i);
+  }
+  std::sort(times.begin() + spec.failover.fixed_children, times.end());
+  std::vector<RouteChild> ordered(children.size());
+  std::ranges::transform(times, ordered.begin(),
+                         [&](const auto& time) { return children[time.second]; });
+  return ordered;
 }
 
 std::unique_ptr<NativeRoute> make_failover(const RouteSpec& spec, RouteSetup setup,

@@ -6,12 +6,15 @@
 
 #include <array>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "core/request/redis_answers.h"
+#include "proxy/placement/placement.h"
 #include "proxy/route/command_choice.h"
 #include "proxy/route/native_route.h"
 
@@ -143,6 +146,26 @@ class ErrorRoute final : public NativeRoute {
 
   std::string line_;
   std::string redis_line_;
+};
+
+/// Selects a child for a memcached key as a pool selects a server.
+class HashRoute final : public SelectingRoute {
+ public:
+  /// `placement` comes from place_children().
+  HashRoute(const RouteSetup& setup, std::shared_ptr<const placement::Placement> placement)
+      : SelectingRoute(setup), placement_(std::move(placement)) {}
+
+  const RouteChild* select(memcache::Command /*command*/, std::string_view key) const override {
+    std::uint64_t unused_random_state = 0;
+    return &children()[placement_->select(key, unused_random_state)];
+  }
+  const RouteChild* pick(const redis::Command& /*command*/, std::string_view /*key*/,
+                         const RouteChild& /*self*/) const override {
+    return nullptr;
+  }
+
+ private:
+  std::shared_ptr<const placement::Placement> placement_;
 };
 
 }  // namespace kvferry::route

@@ -1,17 +1,109 @@
 // The store of a node that keeps its data in the embedded store.
+#include <cstdint>
 #include <functional>
+#include <string>
 #include <utility>
 
 #include "ring/stores/embedded_channel.h"
-#include "ring/stores/embedded_items.h"
 #include "ring/stores/resp_text.h"
+#include "ring/stores/strings/items.h"
 #include "ring/stores/table_store.h"
+#include "store/cache/store_hold.h"
+#include "store/local/redis_store_target.h"
 
 namespace kvferry::convergence {
 namespace {
 
 constexpr base::Millis kEmbeddedReopenDelay{50};
 constexpr base::Seconds kEmbeddedCheckInterval{1};
+
+/// The embedded store in Redis's protocol, called directly.
+class EmbeddedItems final : public Items {
+ public:
+  /// Both arguments must outlive this object, and the store must have no flash tier.
+  EmbeddedItems(local::RedisStoreTarget& target, VersionTable& table) noexcept
+      : target_(target), table_(table) {}
+  virtual ~EmbeddedItems() = default;
+
+  /// Precedes each operation, during which the time stands still.
+  void begin();
+
+  std::string_view run(const StoreCommand& command) override {
+    return target_.run_now(command.words, now_ms_, reply_);
+  }
+  Probed probe(std::string_view key, bool with_value, Expiry expected) override;
+  std::optional<TableEntry> find_record(std::string_view key) override { return table_.find(key); }
+  std::optional<TableEntry> swap_record(std::string_view key, const TableEntry& entry) override {
+    return table_.put(key, entry);
+  }
+  void prefetch(std::span<const std::string_view> keys, bool with_records) override;
+  void set_isolated(bool is_isolated) override;
+
+ private:
+  local::RedisStoreTarget& target_;
+  VersionTable& table_;
+  std::int64_t now_ms_ = 0;
+  std::optional<store::StoreHold> hold_;
+  std::string reply_;
+  std::string value_;
+};
+
+static_assert(kLookaheadKeys <= store::kPrefetchKeysMax);
+
+struct ProbeVisit {
+  std::string* value = nullptr;  // Receives the bytes behind `pieces`, unless it is null.
+  base::Instant exptime{};
+  store::ItemRef pieces{};
+
+  void on_item(const store::ItemView& item) {
+    exptime = item.exptime;
+    if (value != nullptr) {
+      value->assign(item.value);
+      if (item.is_large) {
+        pieces = item.pin();
+      }
+    }
+  }
+};
+
+void EmbeddedItems::begin() {
+  now_ms_ = target_.now_ms();
+  recycle(reply_);
+  recycle(value_);
+}
+
+Probed EmbeddedItems::probe(std::string_view key, bool with_value, Expiry /*expected*/) {
+  store::Store& items = target_.store();
+  ProbeVisit visit{.value = with_value ? &value_ : nullptr};
+  const store::ReadResult result =
+      items.read(store::Key(key), {.is_use = false}, base::Instant::from_millis(now_ms_),
+                 store::ItemVisitor::to<&ProbeVisit::on_item>(&visit));
+  if (result.status != store::ReadStatus::Hit) {
+    return {};
+  }
+  for (const std::size_t rest_bytes = value_.size(); visit.pieces.has_more();) {
+    value_.insert(value_.size() - rest_bytes, visit.pieces.take());
+  }
+  return {.expiry = visit.exptime == base::kNever
+                        ? kPersistent
+                        : local::milliseconds_of(visit.exptime, items.wall_offset()),
+          .bytes = with_value ? value_ : std::string_view()};
+}
+
+void EmbeddedItems::set_isolated(bool is_isolated) {
+  if (!is_isolated) {
+    hold_.reset();
+  } else if (!hold_) {
+    hold_.emplace(target_.store());
+  }
+}
+
+void EmbeddedItems::prefetch(std::span<const std::string_view> keys, bool with_records) {
+  if (with_records) {
+    table_.prefetch(keys);
+  }
+  target_.store().prefetch(keys);
+}
 
 class EmbeddedTableStore final : public TableStore {
  public:
