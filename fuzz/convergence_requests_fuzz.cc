@@ -10,9 +10,11 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "fuzz/fuzz_support.h"
+#include "ring/engine/ranges/pending_batch.h"
 #include "ring/members/messages.h"
 #include "ring/model/codec.h"
 #include "ring/model/messages.h"
@@ -137,12 +139,13 @@ class Player {
       return;
     }
     const Command command{.kind = static_cast<Command::Kind>(choice % 4), .keys = {"key"}};
-    const auto kind = command.kind == Command::Kind::Get      ? Operation::Kind::Read
-                      : command.kind == Command::Kind::Append ? Operation::Kind::Update
-                                                              : Operation::Kind::Overwrite;
-    machine.engine()->execute(
-        {kind, static_cast<ring::Consistency>(choice / 4 % 4), command.keys, encode(command)},
-        [&answers = answers_.emplace_back(0)](OperationResult&&) { ++answers; });
+    const auto kind = command.kind == Command::Kind::Get      ? LogRequest::Kind::Read
+                      : command.kind == Command::Kind::Append ? LogRequest::Kind::Update
+                                                              : LogRequest::Kind::Overwrite;
+    RequestBatch batch{.level = static_cast<ring::Consistency>(choice / 4 % 4)};
+    add_request(batch, {kind, {command.keys.front()}, encode(command)});
+    machine.engine()->submit(std::move(batch),
+                             [&answers = answers_.emplace_back(0)](BatchResult&&) { ++answers; });
   }
 
   void damage(Transmission& message) {
