@@ -52,8 +52,9 @@ void Applier::run(std::weak_ptr<void> owner, log::Work& work, bool is_forced,
   }
 }
 
-/// Every complete replica has had the versions below the horizon since before the leader ran the
-/// entries, so only later unordered writes can make a current replica differ.
+/// Only unordered writes can make a current replica differ from its leader. An update that builds
+/// on one is always doubtful. Repair leaves a key alone once the log has written it, so the horizon
+/// may pass such a write although this replica has never received it.
 void Applier::find_doubtful_keys() {
   if (work_->entries.empty()) {
     return;
@@ -64,7 +65,8 @@ void Applier::find_doubtful_keys() {
   const Expiry soon = rules().soon;
   const auto is_doubtful = [&](const EffectKey& key) {
     const std::uint64_t time = key.version.stamp.time;
-    return (!key.version.is_logged() && time > horizon) ||
+    const bool is_overwrite = effect_.kind == Effect::Kind::Overwrite;
+    return (!key.version.is_logged() && time > (is_overwrite ? horizon : 0)) ||
            records.may_be_unordered(key.name, std::max(horizon + 1, time));
   };
   const auto check = [&] {
