@@ -168,22 +168,17 @@ const MemberList* Identity::find_better_list() const {
   return best;
 }
 
-/// A report stands while its member is down, because a twin must not serve just by being cut off.
-/// It ends when a member reports otherwise, or when the reporting member leaves the list.
+/// The result stands until a member reports otherwise, because the members may go away.
 void Identity::review_displacement() {
-  if (displaced_by_ && context_.list().find_present(*displaced_by_) == nullptr) {
-    displaced_by_.reset();
-  }
   const std::uint32_t own = context_.host.next_stamp({}).origin;
   for (const auto& [link, contact] : contacts_.all()) {
     const Hello* const answer = contact.present_answer();
     if (answer != nullptr && answer->list.version == context_.list().version &&
         answer->seen_process != 0) {
-      if (answer->seen_process == own) {
-        displaced_by_.reset();
+      is_displaced_ = answer->seen_process != own;
+      if (!is_displaced_) {
         return;
       }
-      displaced_by_ = contact.node;
     }
   }
 }
@@ -207,7 +202,7 @@ Role Identity::find_role() {
   std::string& held = context_.state.held_address;
   if (held != listed->address && contacts_.was_dialed_at(listed->address)) {
     held = listed->address;
-    displaced_by_.reset();
+    is_displaced_ = false;
     context_.host.save({});
   }
   if (!context_.settings.has(Safeguard::ProcessAtAddress)) {
@@ -215,7 +210,7 @@ Role Identity::find_role() {
   }
   if (held == listed->address) {
     // After a power failure, the members need a moment to notice that the last process has ended.
-    return context_.facts.is_overdue && is_displaced() ? Role::Replaced : Role::Member;
+    return context_.facts.is_overdue && is_displaced_ ? Role::Replaced : Role::Member;
   }
   const bool was_here = std::ranges::count(listed->former_addresses, context_.own_address) != 0;
   return was_here || !held.empty() ? Role::Replaced : Role::Unconfirmed;

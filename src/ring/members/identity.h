@@ -49,7 +49,10 @@ class Identity {
   bool may_merge_with(const Contact& contact) const;
   /// Whether the members reach another process under this node's name, as when a DNS name has
   /// moved on, or the host was cloned.
-  bool is_displaced() const noexcept { return displaced_by_.has_value(); }
+  bool is_displaced() const noexcept { return is_displaced_; }
+  /// An operator's `--force` on this node declares that it is the member. The members that have
+  /// reported otherwise may be gone for good.
+  void end_displacement() noexcept { is_displaced_ = false; }
   /// Whether some member has been found at the address that discovery gives.
   bool is_confirmed() const noexcept { return is_confirmed_; }
 
@@ -68,9 +71,9 @@ class Identity {
   Stamp stored_incarnation_;  // What the store had when this process first read it.
   std::optional<RingId> ring_to_join_;
   bool has_loaded_ = false;
-  bool began_empty_ = false;            // The store had no records then.
-  bool had_versions_ = false;           // The store had versions when it was last opened.
-  std::optional<NodeId> displaced_by_;  // The member that reaches another process.
+  bool began_empty_ = false;   // The store had no records then.
+  bool had_versions_ = false;  // The store had versions when it was last opened.
+  bool is_displaced_ = false;
   bool has_foreign_store_ = false;
   bool is_confirmed_ = false;
 };

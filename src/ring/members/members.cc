@@ -169,6 +169,9 @@ base::Result<void> Members::request(const Change& change) {
   const bool is_repeated = known != changes_.requests().end() && known->second.change == change;
   context_.facts = context_.host.facts();
   base::Result<void> taken = changes_.request(change);
+  if (taken && change.is_forced) {
+    identity_.end_displacement();
+  }
   if (taken && !is_repeated) {
     touch();
   }

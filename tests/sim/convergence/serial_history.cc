@@ -10,7 +10,7 @@
 namespace kvferry::convergence::sim {
 namespace {
 
-constexpr std::size_t kSerialStatesMax = 200'000;
+constexpr std::size_t kSerialStatesMax = 2'000'000;
 constexpr Expiry kBaselineExpiry = 0;  // It is unknown, and no run reaches it.
 
 bool is_seen_as(const Entry& actual, const Entry& seen, std::int64_t unix_ms) {
