@@ -32,6 +32,15 @@ std::string take_option(const Option& option, std::span<const std::string>& word
   return {};
 }
 
+/// Commands that share a usage text do not share all its options. A user who has just read an
+/// option there must not be told that it is unknown.
+std::string refusal_of_option(std::string_view word, std::string_view usage) {
+  const bool is_listed = std::ranges::any_of(std::string_view(" ],\n"), [&](char after) {
+    return usage.find(fmt::format("{}{}", word, after)) != std::string_view::npos;
+  });
+  return fmt::format("{} option '{}'", is_listed ? "this command has no" : "unknown", word);
+}
+
 }  // namespace
 
 Subcommand::Reading Subcommand::read(std::span<const std::string> words,
@@ -50,7 +59,7 @@ Subcommand::Reading Subcommand::read(std::span<const std::string> words,
       if (word == "-h" || word == "--help") {
         reading.wants_help = true;
       } else if (is_long || (word.starts_with('-') && !allows_dashed_operands)) {
-        mistake = fmt::format("unknown option '{}'", word);
+        mistake = refusal_of_option(word, usage);
       } else {
         operands.emplace_back(word);
       }

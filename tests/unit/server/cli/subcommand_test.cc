@@ -41,6 +41,12 @@ TEST_F(SubcommandTest, NamesTheFirstMistake) {
   EXPECT_EQ(mistake_in({"--on=no"}), "'--on' takes no value");
 }
 
+TEST_F(SubcommandTest, TellsAnotherCommandsOptionFromAnUnknownOne) {
+  command_.usage = "usage: test [--on]\n       other [--add]\n";
+  EXPECT_EQ(mistake_in({"--add"}), "this command has no option '--add'");
+  EXPECT_EQ(mistake_in({"--ad"}), "unknown option '--ad'");
+}
+
 TEST_F(SubcommandTest, FindsTheRequestForHelpBehindAMistake) {
   EXPECT_TRUE(command_.read(Words{"--of", "-h"}, operands_).wants_help);
   EXPECT_FALSE(command_.read(Words{"--", "--help"}, operands_).wants_help);
