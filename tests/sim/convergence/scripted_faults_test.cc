@@ -6,6 +6,7 @@
 
 #include <gtest/gtest.h>
 
+#include "ring/engine/repair/sweeper.h"
 #include "ring/members/messages.h"
 #include "ring/model/codec.h"
 #include "ring/model/messages.h"
@@ -65,6 +66,42 @@ TEST_P(EitherProtocol, TombstonesArePurgedAfterAllClocksWereAhead) {
   }
   stage.complete(*stage.second, Kind::Delete);
   stage.simulation.await_purge();
+  EXPECT_EQ(stage.finish(), "");
+}
+
+bool commits_purge(std::string_view request, Purge& purge) {
+  Decoder decoder(request);
+  Envelope envelope;
+  return decoder.get(envelope) && decoder.get(purge) && purge.is_commit;
+}
+
+TEST_P(EitherProtocol, APurgeSendsSmallCommitsAndWaitsForEach) {
+  Stage stage(GetParam(), Safeguard::None, settings());
+  std::map<std::pair<std::size_t, std::size_t>, int> in_flight;
+  int commits = 0;
+  stage.hook = [&](Transmission& message) {
+    Purge purge;
+    if (message.type != MessageType::Purge ||
+        !commits_purge(message.is_reply ? message.request : message.payload, purge)) {
+      return;
+    }
+    if (message.is_reply) {
+      --in_flight[std::pair(message.to, message.from)];
+      return;
+    }
+    message.delay += Millis(30);
+    ++commits;
+    EXPECT_EQ(++in_flight[std::pair(message.from, message.to)], 1);
+    EXPECT_LE(purge.tombstones.size(), kPurgeCommitKeysMax);
+  };
+  for (std::size_t i = 0; i < 4 * kPurgeCommitKeysMax; ++i) {
+    stage.simulation.clients().send(*stage.leader,
+                                    {.kind = Kind::Delete, .keys = {"k" + std::to_string(i)}},
+                                    ring::Consistency::DcQuorum);
+  }
+  stage.complete(*stage.leader, Kind::Delete);
+  stage.simulation.await_purge();
+  EXPECT_GE(commits, 8);
   EXPECT_EQ(stage.finish(), "");
 }
 

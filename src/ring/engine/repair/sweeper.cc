@@ -139,13 +139,13 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
   const auto join = Join::start([this, votes, &range, layout = node_.roster.layout(),
                                  done = std::move(done)](bool /*is_done*/) mutable {
     // A majority is not enough, because the one replica without the tombstone would revive the key.
-    Purge confirmed{.is_commit = true};
+    std::vector<Record> confirmed;
     for (std::size_t i = 0; is_valid() && i < votes->confirmations.size(); ++i) {
       if (votes->confirmations[i] == range.owners.size()) {
-        confirmed.tombstones.push_back(votes->purge.tombstones[i]);
+        confirmed.push_back(votes->purge.tombstones[i]);
       }
     }
-    if (!confirmed.tombstones.empty()) {
+    if (!confirmed.empty()) {
       commit_later(range, std::move(confirmed));
     }
     refill(parts_, std::move(votes->with_data), std::move(done));
@@ -160,20 +160,44 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
   join->close();
 }
 
-void Sweeper::commit_later(const Range& range, Purge purge) {
-  pending_ += purge.tombstones.size();
+void Sweeper::commit_later(const Range& range, std::vector<Record> tombstones) {
+  pending_ += tombstones.size();
   const base::Millis delay =
       node_.settings.has(Safeguard::PurgeDelay) ? node_.settings.purge_delay : base::Millis(0);
-  node_.environment.after(delay, [this, owners = range.owners, purge = std::move(purge),
-                                  generation = generation_, ring_hash = ring_hash_] {
-    pending_ -= purge.tombstones.size();
-    if (!node_.state.is_current(generation) || node_.layout().hash() != ring_hash) {
-      return;
-    }
-    for (const Owner& owner : owners) {
-      node_.messenger.call(owner.id, purge, [](const PurgeReply* /*reply*/) {});
-    }
+  node_.environment.after(delay, [this, due = DuePurge{range.owners, std::move(tombstones),
+                                                       generation_, ring_hash_}]() mutable {
+    due_purges_.push_back(std::move(due));
+    commit_next();
   });
+}
+
+// The next commit waits for the slowest owner, so the purge never outruns a store.
+void Sweeper::commit_next() {
+  while (!is_committing_ && !due_purges_.empty()) {
+    DuePurge& due = due_purges_.front();
+    if (due.tombstones.empty() || !node_.state.is_current(due.generation) ||
+        node_.layout().hash() != due.ring_hash) {
+      pending_ -= due.tombstones.size();
+      due_purges_.pop_front();
+      continue;
+    }
+    Purge purge{.is_commit = true};
+    while (!due.tombstones.empty() && purge.tombstones.size() < kPurgeCommitKeysMax) {
+      purge.tombstones.push_back(std::move(due.tombstones.back()));
+      due.tombstones.pop_back();
+    }
+    pending_ -= purge.tombstones.size();
+    is_committing_ = true;
+    const auto join = Join::start([this](bool /*is_done*/) {
+      is_committing_ = false;
+      node_.environment.after(base::Millis(0), [this] { commit_next(); });
+    });
+    for (const Owner& owner : due.owners) {
+      node_.messenger.call(owner.id, purge,
+                           [step = join->branch()](const PurgeReply* /*reply*/) { step(true); });
+    }
+    join->close();
+  }
 }
 
 void Sweeper::serve(Purge request, Respond<PurgeReply> respond) {

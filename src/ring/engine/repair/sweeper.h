@@ -2,8 +2,7 @@
 // A record is a key with its version, and a tombstone is a record without a value. The horizon is a
 // time up to which all members have been repaired.
 //
-//   find tombstones below the horizon --> every replica confirms --> purge delay --> all remove
-//   them
+//   find tombstones below the horizon -> every replica confirms -> purge delay -> all remove them
 //
 // A replica that confirms raises its horizon to the tombstone, so it accepts no older version
 // afterwards. The delay outlasts every reply that was composed before the confirmation.
@@ -14,6 +13,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <vector>
 
 #include "ring/engine/state/join.h"
@@ -27,6 +27,8 @@ struct SharedState;
 
 /// Confirmed tombstones that wait for the purge delay. Further ones wait for the next sweep.
 inline constexpr std::size_t kPendingPurgesMax = 2'000'000;
+/// A node has one commit of this size in flight, so a client's write waits for no more than that.
+inline constexpr std::size_t kPurgeCommitKeysMax = 256;
 /// What one record counts toward `repair_rate`.
 inline constexpr std::size_t kSweepBytesPerRecord = 256;
 
@@ -41,11 +43,20 @@ class Sweeper {
   std::uint64_t tombstone_count() const noexcept { return last_count_; }
 
  private:
+  /// Tombstones whose purge delay is over.
+  struct DuePurge {
+    std::vector<Owner> owners;
+    std::vector<Record> tombstones;
+    std::uint64_t generation = 0;
+    std::uint64_t ring_hash = 0;
+  };
+
   bool is_valid() const;
   void sweep_from(std::uint32_t first);
   void examine(std::vector<Record> records, StepDone done);
   void propose(const Range& range, Purge purge, StepDone done);
-  void commit_later(const Range& range, Purge purge);
+  void commit_later(const Range& range, std::vector<Record> tombstones);
+  void commit_next();
   void confirm(Purge request, Respond<PurgeReply> respond);
   void commit(const Purge& request, Respond<PurgeReply> respond);
 
@@ -56,7 +67,9 @@ class Sweeper {
   std::uint64_t ring_hash_ = 0;
   std::uint64_t count_ = 0;
   std::uint64_t last_count_ = 0;
-  std::size_t pending_ = 0;
+  std::size_t pending_ = 0;  // Confirmed tombstones whose commit has not been sent.
+  std::deque<DuePurge> due_purges_;
+  bool is_committing_ = false;
   bool is_running_ = false;
 };
 
