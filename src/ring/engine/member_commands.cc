@@ -209,8 +209,14 @@ base::Result<void> check_change(const Node& node, const Change& change) {
 }
 
 base::Result<void> request_change(Node& node, const Change& change) {
-  return node.shared.members.list().exists() ? node.shared.members.request(change)
-                                             : amend_roster(node, change);
+  if (node.shared.members.list().exists()) {
+    return node.shared.members.request(change);
+  }
+  // An accepted first list may be decided, and would then name this node after it has stopped.
+  if (change.kind == Change::Kind::Depart && node.shared.members.state().accepted.exists()) {
+    return refused_change("the ring is deciding on its first list of members, which needs all");
+  }
+  return amend_roster(node, change);
 }
 
 base::Result<void> change_members(Node& node, const OperatorCommand& command) {

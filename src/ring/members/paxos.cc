@@ -11,8 +11,10 @@ void Acceptor::serve(const Proposal& request, base::Callback<void(ProposalReply*
   ListState& state = context_.state;
   const bool is_accept = request.list.exists();
   // The first list must name the members that the ring has had so far, or it would change a quorum.
-  const bool is_wrong_start =
-      is_accept && !state.list.exists() && request.list.entries() != context_.host.roster();
+  // One that this node has accepted may already be decided, so a later round may complete it.
+  const bool is_wrong_start = is_accept && !state.list.exists() &&
+                              request.list.entries() != context_.host.roster() &&
+                              request.list.entries() != state.accepted.entries();
   if (request.base != state.list.version || context_.role != Role::Member || is_wrong_start ||
       !context_.facts.is_store_ready) {
     respond(nullptr);

@@ -66,6 +66,7 @@ class Cluster {
   std::optional<std::size_t> ordering_datacenter = 0;
   /// Set while a node joins, leaves or is removed.
   const Machine* changing_member = nullptr;
+  bool has_planned_change = false;  // That member's change is no mistake, and ends by itself.
   /// Set while a mistake may have cost a replica that the other checks do not know of.
   bool forbids_data_loss = false;
   /// A node cannot tell that a restarted store has kept its data. If that concerns a majority, the

@@ -144,7 +144,9 @@ void Mistakes::correct() {
   if (correction_) {
     run_.trace("OPERATOR corrects the mistake");
     std::exchange(correction_, {})();
-    cluster_.changing_member = nullptr;
+    if (!cluster_.has_planned_change) {
+      cluster_.changing_member = nullptr;
+    }
   }
 }
 

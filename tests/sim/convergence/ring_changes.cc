@@ -40,6 +40,7 @@ void RingChanges::begin(Kind kind, Machine& machine) {
     retire();
   }
   cluster_.changing_member = subject_;
+  cluster_.has_planned_change = true;
   run_.trace("OPERATOR begins change " + std::to_string(static_cast<int>(kind)) + " of " +
              subject_->node.name);
   poll();
@@ -55,6 +56,7 @@ void RingChanges::poll() {
                                                       "nodes removed"};
   run_.count(kNames.at(static_cast<std::size_t>(kind_)));
   cluster_.changing_member = nullptr;
+  cluster_.has_planned_change = false;
   if (subject_->is_retired && subject_->is_listed) {
     subject_->is_listed = false;
     announce_soon();

@@ -96,10 +96,27 @@ void Membership::follow_list() {
   }
   node_.state.edit().is_solo = false;
   const bool was_member = node_.roster.own().entry.standing == Standing::Member;
+  const std::uint64_t old_hash = node_.roster.hash();
+  const std::size_t old_count = node_.roster.others().size();
   apply(node_.roster.assign(list));
+  if (node_.roster.others().size() < old_count) {
+    withhold_list_until_saved(old_hash);
+  }
   // A node that was removed learns it from the others.
   is_departure_known_ = is_departure_known_ || (was_member && node_.roster.has_left());
   check_own_incarnation();
+}
+
+/// A member that leaves stops as soon as all statuses show the new list. A node that then crashed
+/// without having saved that list could lack the majority to decide it again.
+void Membership::withhold_list_until_saved(std::uint64_t old_hash) {
+  if (unsaved_lists_++ == 0) {
+    saved_roster_hash_ = old_hash;
+  }
+  node_.state.save([this](bool /*is_saved*/) {
+    --unsaved_lists_;
+    node_.announce();
+  });
 }
 
 void Membership::merge_roster(std::span<const RosterEntry> entries) {
@@ -258,7 +275,7 @@ Status Membership::compose(NodeId receiver) {
   Status status{.clock = node_.clock.next(),
                 .unix_ms = node_.environment.unix_ms(),
                 .rules_hash = node_.rules_hash,
-                .roster_hash = node_.roster.hash(),
+                .roster_hash = unsaved_lists_ == 0 ? node_.roster.hash() : saved_roster_hash_,
                 .ring_hash = node_.layout().hash(),
                 .condition = node_.observer.condition(),
                 .is_store_ready = local.is_ready(),

@@ -70,6 +70,7 @@ class Membership {
   void apply(const base::Result<Roster::Change>& change);
   void review_addresses();
   void check_own_incarnation();
+  void withhold_list_until_saved(std::uint64_t old_hash);
 
   void step_arrival();
   void step_departure();
@@ -80,6 +81,8 @@ class Membership {
   std::shared_ptr<const Directory> addressed_;      // The source of the roster's addresses.
   std::multiset<base::SteadyTime> open_exchanges_;  // When each began.
   std::uint64_t peer_changes_ = 0;
+  std::size_t unsaved_lists_ = 0;  // While there are any, statuses show `saved_roster_hash_`.
+  std::uint64_t saved_roster_hash_ = 0;
   bool has_checked_clock_ = false;
   bool is_arriving_ = true;
   bool is_stopping_ = false;
