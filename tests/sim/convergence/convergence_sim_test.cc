@@ -24,7 +24,6 @@ constexpr std::array kRequiredEvents = {
     "direct overwrites",
     "flushes done",
     "keys adopted",
-    "keys repaired by a handover",
     "keys repaired by a hint",
     "keys repaired by anti-entropy",
     "keys repaired by recovery",

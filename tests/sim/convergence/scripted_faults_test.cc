@@ -56,6 +56,33 @@ TEST_P(EitherProtocol, ANodeHasLeftOnlyWhenTheOthersKnow) {
   EXPECT_TRUE(stage.second->is_retired);
 }
 
+// Only about one random schedule in 500 leaves a key for a handover to repair.
+TEST(ScriptedHandover, DeliversAWriteThatOnlyTheLeavingNodeHas) {
+  Stage stage(1);
+  const std::size_t leaver = stage.second->address.machine;
+  stage.hook = [leaver](Transmission& message) {
+    Decoder decoder(message.payload);
+    Envelope envelope;
+    Hint hint;
+    const bool is_hint = is_request(message, MessageType::Hint) && decoder.get(envelope) &&
+                         decoder.get(hint) && hint.cause != RepairCause::Handover;
+    message.is_dropped = message.from == leaver
+                             ? is_hint || is_request(message, MessageType::Put)
+                             : message.to == leaver && is_request(message, MessageType::List);
+  };
+  stage.complete(*stage.second, Kind::Set, Command::kKeepExpiry, ring::Consistency::DcOne);
+  const Entry written = stage.second->server.find(stage.key, stage.run.unix_ms());
+  stage.simulation.faults().inject(Fault::Leave, *stage.second, {});
+  stage.simulation.await("the departure", [&] { return stage.second->is_retired; });
+  EXPECT_EQ(stage.third->server.find(stage.key, stage.run.unix_ms()), written);
+  const auto handed_to = [](const Machine* machine) {
+    return machine->engine()->report().counters.repaired_keys.at(
+        static_cast<std::size_t>(RepairCause::Handover));
+  };
+  EXPECT_GT(handed_to(stage.leader) + handed_to(stage.third), 0U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(EitherProtocol, TombstonesArePurgedAfterAllClocksWereAhead) {
   Stage stage(GetParam(), Safeguard::None, settings());
   for (const std::int64_t offset_ms : {3'600'000, 0}) {
