@@ -2,6 +2,7 @@
 
 The reference is Redis 7.0, from which the recorded replies come. The modules in ON_CURRENT_SERVERS also run against each
 current server that is installed. KVFERRY_REDIS=redis8 or valkey9 runs every test against that server alone.
+As a program, this prints the path of the current server that its argument names, or fails.
 """
 
 import collections
@@ -9,6 +10,7 @@ import functools
 import os
 import re
 import subprocess
+import sys
 
 Server = collections.namedtuple("Server", "title product versions")
 
@@ -63,3 +65,7 @@ def setups(module: str, engines: list) -> list:
     if not names:
         return engines
     return engines[:1] + ["%s+%s" % (engines[(number + 1) % len(engines)], name) for number, name in enumerate(names)]
+
+
+if __name__ == "__main__":
+    print(program(sys.argv[1]) or sys.exit(1))
