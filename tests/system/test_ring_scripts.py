@@ -102,13 +102,12 @@ def test_script_exists_agrees_with_evalsha(ring):
     ring.wait_connected()
     for node in ring.nodes:
         ask_store(node, "SCRIPT", "LOAD", COUNT)
-    assert answers() == {(1, False)}
-    assert ring.wait_equal() == {"n": (b"3", -1)}
+    # A script that only the stores know could not be recorded, so it does not run.
+    assert answers() == {(0, True)}
+    assert ring.wait_equal() == {}
 
-    # A script that the nodes have seen must not run unrecorded after they have forgotten it.
     ask(ring, ring.nodes[0], "SCRIPT", "LOAD", COUNT)
-    marker = digest_of("-- kvferry has seen " + digest_of(COUNT))
-    ring.wait(lambda: all(ask_store(node, "SCRIPT", "EXISTS", marker) == [1] for node in ring.nodes), "the script is marked")
+    ring.wait(lambda: answers() == {(1, False)}, "all nodes know the script")
     for node in ring.nodes:
         ring.kill(node)
     ring.start_all().wait_connected()
@@ -118,6 +117,27 @@ def test_script_exists_agrees_with_evalsha(ring):
     ring.wait(lambda: answers() == {(1, False)}, "all nodes know the script")
     assert ask(ring, ring.nodes[1], "SCRIPT", "FLUSH") == b"OK"
     assert answers() == {(0, True)}
+
+
+def test_a_script_may_set_the_latest_expiry_time(ring):
+    never = 2**63 - 1
+    with ring.client(ring.leader()) as client:
+        assert client.value("SET", "k", 1) == b"OK"
+        assert client.value("EVAL", ANY_CALL, 1, "k", "PEXPIREAT", "k", never) == 1
+        assert client.value("EVAL", COUNT, 1, "k") == 2
+    ring.wait(lambda: all(ask_store(node, "GET", "k") == b"2" and ask_store(node, "PEXPIRETIME", "k") == never for node in ring.nodes),
+              "all stores have the key and its expiry time")
+
+
+def test_a_search_command_that_writes_unnamed_keys_is_refused(ring):
+    add = ("FT.ADD", "index", "document", 1, "FIELDS", "text", "hello")
+    with ring.client(ring.nodes[0]) as client:
+        assert "cannot replicate" in str(client.value(*add))
+        assert "cannot replicate" in str(client.value("EVAL", ANY_CALL, 1, "index", *add))
+        assert "cannot replicate" not in str(client.value("FT.SEARCH", "index", "hello"))
+        assert "cannot replicate" not in str(client.value("EVAL", ANY_CALL, 1, "words", "FT.SUGADD", "words", "hello", 1))
+        assert client.value("MULTI") == b"OK"
+        assert "cannot replicate" in str(client.value(*add))
 
 
 def test_a_large_script_is_not_sent_with_every_call(ring):

@@ -53,7 +53,7 @@ std::vector<std::unique_ptr<RedisParts>>& spare_parts() {
 }  // namespace
 
 RedisParts& RedisParts::acquire(call::CallPool& calls, Call& call, const redis::Command& command,
-                                bool says_first_error) {
+                                Errors errors) {
   std::vector<std::unique_ptr<RedisParts>>& spares = spare_parts();
   if (spares.empty()) {
     spares.push_back(std::make_unique<RedisParts>());
@@ -64,7 +64,7 @@ RedisParts& RedisParts::acquire(call::CallPool& calls, Call& call, const redis::
   parts.call_ = &call;
   parts.command_ = &command;
   parts.kept_bytes_ = 0;
-  parts.says_first_error_ = says_first_error;
+  parts.errors_ = errors;
   parts.failures_.clear();
   return parts;
 }
@@ -87,7 +87,7 @@ std::size_t RedisParts::buffer_bytes() const {
 }
 
 bool RedisParts::start_each_key(call::CallPool& calls, Call& call, const redis::Request& request,
-                                call::Target& target, bool says_first_error) {
+                                call::Target& target, Errors errors) {
   const auto stride = static_cast<std::size_t>(request.command.key_step);
   const bool is_divisible = request.command.routing == redis::Routing::SplitKeys && stride != 0 &&
                             request.args.size() > 1 + stride &&
@@ -95,7 +95,7 @@ bool RedisParts::start_each_key(call::CallPool& calls, Call& call, const redis::
   if (!is_divisible) {
     return false;
   }
-  RedisParts& parts = acquire(calls, call, request.command, says_first_error);
+  RedisParts& parts = acquire(calls, call, request.command, errors);
   parts.way_of_key_.resize((request.args.size() - 1) / stride);
   std::iota(parts.way_of_key_.begin(), parts.way_of_key_.end(), 0U);
   parts.send_all(request, parts.way_of_key_.size(),
@@ -246,6 +246,17 @@ bool RedisParts::merge_by_key(std::string& merged) {
   return true;
 }
 
+void RedisParts::note_outcome(std::string& error) const {
+  constexpr std::string_view kUnknownOutcome = "may or may not take effect";
+  const bool may_have_run = !std::ranges::all_of(replies(), is_error_reply) ||
+                            std::ranges::any_of(failures_, &call::Failure::may_have_run);
+  if (errors_ == Errors::FirstAndOutcome && command_->is_write() && may_have_run &&
+      error.find(kUnknownOutcome) == std::string::npos) {
+    error.resize(error.size() - 2);
+    error.append("; the write was divided, and each part ").append(kUnknownOutcome).append("\r\n");
+  }
+}
+
 FailureKind RedisParts::compose_error(std::string& error) const {
   const std::span<const std::string> all = replies();
   const auto first = std::ranges::find_if(all, is_error_reply);
@@ -255,8 +266,9 @@ FailureKind RedisParts::compose_error(std::string& error) const {
   }
   const call::Failure cause = failure_of(static_cast<std::size_t>(first - all.begin()));
   if (command_->merge == Merge::KeyedArray || command_->merge == Merge::FirstSuccess ||
-      says_first_error_) {
+      errors_ != Errors::Counted) {
     error = *first;
+    note_outcome(error);
     return cause.kind;
   }
   PartialResult result{.command = command_->name, .total = all.size()};

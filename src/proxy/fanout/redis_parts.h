@@ -31,13 +31,18 @@ inline constexpr std::size_t kPartsBytesMax = std::size_t{64} << 20;
 
 class RedisParts final : public call::ReplySink {
  public:
+  /// The reply if a part of a write has failed.
+  enum class Errors : std::uint8_t {
+    Counted,          // An error that says how many parts have succeeded.
+    First,            // The first error, as in Dynomite.
+    FirstAndOutcome,  // The same, with a note if another part may have run.
+  };
   /// How a request is divided. Ways are numbered from 0.
   struct Division {
     std::size_t way_count = 0;
     /// The way of each key; every way has a key. If it is empty, each way gets the whole request.
     std::span<const std::uint32_t> way_of_key{};
-    /// The first error is always the reply, as in a ring.
-    bool says_first_error = false;
+    Errors errors = Errors::Counted;
   };
 
   /// Passes each part of `request`, which is complete, to `send(way, child_call, part)`, and
@@ -46,7 +51,7 @@ class RedisParts final : public call::ReplySink {
   template <typename Send>
   static void start(call::CallPool& calls, call::Call& call, const redis::Request& request,
                     const Division& division, Send send) {
-    RedisParts& parts = acquire(calls, call, request.command, division.says_first_error);
+    RedisParts& parts = acquire(calls, call, request.command, division.errors);
     parts.way_of_key_.assign(division.way_of_key.begin(), division.way_of_key.end());
     parts.send_all(request, division.way_count, send);
   }
@@ -54,7 +59,7 @@ class RedisParts final : public call::ReplySink {
   /// Sends one request for each key of `request` to `target`. Returns false, and sends nothing, if
   /// it has fewer than two keys or pools do not divide its command.
   static bool start_each_key(call::CallPool& calls, call::Call& call, const redis::Request& request,
-                             call::Target& target, bool says_first_error = false);
+                             call::Target& target, Errors errors = Errors::Counted);
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -63,7 +68,7 @@ class RedisParts final : public call::ReplySink {
   static constexpr std::uint32_t kNoKey = ~std::uint32_t{0};
 
   static RedisParts& acquire(call::CallPool& calls, call::Call& call, const redis::Command& command,
-                             bool says_first_error);
+                             Errors errors);
   void release();
   std::size_t buffer_bytes() const;
 
@@ -88,6 +93,7 @@ class RedisParts final : public call::ReplySink {
   }
   bool merge(std::string& merged);
   bool merge_by_key(std::string& merged);
+  void note_outcome(std::string& error) const;
   /// Composes the error for replies that could not be merged, and returns its kind.
   call::FailureKind compose_error(std::string& error) const;
 
@@ -104,7 +110,7 @@ class RedisParts final : public call::ReplySink {
   std::string text_;
   std::size_t left_ = 0;  // Ways that have not answered; one more while sending.
   std::size_t kept_bytes_ = 0;
-  bool says_first_error_ = false;
+  Errors errors_ = Errors::Counted;
 };
 
 }  // namespace kvferry::fanout

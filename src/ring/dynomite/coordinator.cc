@@ -324,9 +324,12 @@ void Coordinator::send_apart(Call& call, const Request& request, const LevelOver
       sites.push_back(site);
     }
   }
+  using Errors = fanout::RedisParts::Errors;
   fanout::RedisParts::start(
       calls_, call, request,
-      {.way_count = sites.size(), .way_of_key = part_of_key_, .says_first_error = true},
+      {.way_count = sites.size(),
+       .way_of_key = part_of_key_,
+       .errors = versioned_ != nullptr ? Errors::FirstAndOutcome : Errors::First},
       [&](std::uint32_t way, Call& child, const Request& part) {
         send_to_site(sites[way], child, part, plan(part, sites[way], wanted).terms);
       });

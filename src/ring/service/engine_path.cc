@@ -199,7 +199,8 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
                     (routing_.is_in_log_datacenter && terms.level != ring::Consistency::DcOne));
   EachKey each_key(*this, terms, owners);
   if (!is_divisible || is_atomic ||
-      !fanout::RedisParts::start_each_key(calls_, call, request, each_key, true)) {
+      !fanout::RedisParts::start_each_key(calls_, call, request, each_key,
+                                          fanout::RedisParts::Errors::FirstAndOutcome)) {
     send_whole(call, request, terms, owners);
   }
   return true;
@@ -302,7 +303,8 @@ bool EnginePath::take(call::Call& call, const memcache::Request& request,
 }
 
 bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
-  const std::string_view refusal = script_refusal_of(request);
+  std::string_view refusal = script_refusal_of(request);
+  refusal = refusal.empty() ? module_refusal_of(request) : refusal;
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
   }
@@ -310,12 +312,15 @@ bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
 }
 
 bool EnginePath::take_catalog_command(call::Call& call, const redis::Request& request) {
-  const ScriptCatalog& scripts = hub_.scripts();
+  ScriptCatalog& scripts = hub_.scripts();
   if (!scripts.is_active || !scripts.has_servers) {
     return false;
   }
-  if (request.command.id != redis::Id::ScriptExists &&
-      (!changes_libraries(request) || scripts.forbids_listing)) {
+  if (request.command.id == redis::Id::ScriptExists) {
+    call::answer(call, script_exists_reply(request, scripts), call::redis_reply_code('*', '1'));
+    return true;
+  }
+  if (!changes_libraries(request) || scripts.forbids_listing) {
     return false;
   }
   port_.run_keyless(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});

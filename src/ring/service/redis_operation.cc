@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <iterator>
 #include <optional>
 #include <string_view>
 
@@ -11,6 +12,7 @@
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
+#include "ring/stores/redis_log/redis_effects.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -135,8 +137,24 @@ std::string_view overwrite_command(const redis::Request& request, std::int64_t u
   return scratch;
 }
 
+std::string_view module_refusal_of(const redis::Request& request) {
+  if (request.command.id < redis::Id::Unknown || !request.command.is_write()) {
+    return {};
+  }
+  std::string name = " ";
+  std::ranges::transform(request.args.front(), std::back_inserter(name), resp::small_letter);
+  const bool is_search = name.starts_with(" ft.") || name.starts_with(" _ft.");
+  const bool hides_keys = is_search
+                              ? kReplicableSearchCommands.find(name + " ") == std::string_view::npos
+                              : request.command.key_rule == redis::KeyRule::None;
+  return hides_keys ? kModuleWriteError : "";
+}
+
 std::string_view refusal_of(const redis::Request& request, bool needs_leader) {
   const redis::CommandId id = request.command.id;
+  if (id >= redis::Id::Unknown) [[unlikely]] {
+    return module_refusal_of(request);
+  }
   const auto is_db = [](std::string_view word) { return resp::is_word(word, "db"); };
   // Even DB 0 would name another database in a pool with a db_base.
   if (id == redis::Id::Move || (id == redis::Id::Copy && request.args.size() > 3 &&
@@ -189,6 +207,15 @@ bool note_scripts(const redis::Request& request, ScriptCatalog& scripts) {
     return scripts.add(request.args[id == redis::Id::ScriptLoad ? 2 : 1]);
   }
   return false;
+}
+
+std::string script_exists_reply(const redis::Request& request, ScriptCatalog& scripts) {
+  std::string reply = "*" + std::to_string(request.args.size() - 2) + "\r\n";
+  for (const std::string_view word : request.args.subspan(2)) {
+    const std::optional<pool::ScriptDigest> digest = pool::ScriptDigest::parse(word);
+    reply += digest && scripts.find(*digest) != nullptr ? ":1\r\n" : ":0\r\n";
+  }
+  return reply;
 }
 
 std::string_view self_contained_command(const redis::Request& request, ScriptCatalog& scripts,

@@ -35,6 +35,10 @@ std::string_view refusal_of(const redis::Request& request, bool needs_leader = f
 /// reach the version database, such as SELECT, and nothing otherwise.
 std::string_view script_refusal_of(const redis::Request& request);
 std::string_view script_refusal_of(std::string_view script);
+/// Returns the error for a module's write whose keys the ring cannot know, or "".
+std::string_view module_refusal_of(const redis::Request& request);
+/// Answers SCRIPT EXISTS with the scripts that EVALSHA would run.
+std::string script_exists_reply(const redis::Request& request, ScriptCatalog& scripts);
 
 /// Whether the request is FLUSHALL or FLUSHDB, with valid arguments.
 bool is_flush(const redis::Request& request);

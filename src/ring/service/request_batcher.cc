@@ -353,7 +353,8 @@ bool RequestBatcher::divide(Lane& lane, const Item& item, std::string_view encod
                                .bytes = whole.command,
                                .database = database_of(whole.keys.front())};
   PartAppender appender(*this, lane, item);
-  return fanout::RedisParts::start_each_key(calls_, *item.call, request, appender, true);
+  return fanout::RedisParts::start_each_key(calls_, *item.call, request, appender,
+                                            fanout::RedisParts::Errors::FirstAndOutcome);
 }
 
 void RequestBatcher::forget(Client& client, const Item& item) {

@@ -187,13 +187,6 @@ void ScriptExchange::ask_all(bool wants_storing, StepDone done) {
 }
 
 void ScriptExchange::execute(std::string command, OperationHandler done) {
-  if (has_command_name(command, "script") && !catalog_.servers.empty()) {
-    catalog_.servers.front()->find_scripts(
-        command, [finish = std::move(done)](std::string_view reply) mutable {
-          finish({OperationResult::Outcome::Done, std::string(reply)});
-        });
-    return;
-  }
   // The command must see the changes that this node has missed.
   ask_all(
       false, [this, held = std::move(command), finish = std::move(done)](bool has_enough) mutable {

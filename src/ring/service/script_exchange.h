@@ -32,7 +32,7 @@ class ScriptExchange {
   /// Sends what the peers and the own servers lack. It also runs by itself, on a timer.
   void review();
   void on_request(std::string_view payload, Responder respond);
-  /// Runs SCRIPT EXISTS, or FUNCTION LOAD, DELETE, FLUSH or RESTORE. A change succeeds once all
+  /// Runs FUNCTION LOAD, DELETE, FLUSH or RESTORE. A change succeeds once all
   /// responsive nodes have answered, if at least half of this datacenter's nodes have stored it.
   void execute(std::string command, OperationHandler done);
 

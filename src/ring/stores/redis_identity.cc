@@ -211,6 +211,7 @@ void RedisIdentity::on_identified(Replies replies) {
               .syncs_writes = syncs_writes_,
               // A restart erases a flush from the statistics, and only the missing keys show it.
               .has_reloaded = shows_no_loss && !found.is_intact && (keys_ != 0 || !has_records)};
+  link_.expires_fields = expires_fields(info);
   note_eviction(info);
   if (link_.write_ban.empty()) {
     settle(std::move(found), drops_records);

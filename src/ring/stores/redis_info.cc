@@ -43,6 +43,14 @@ bool syncs_writes_by(std::string_view config) {
          has({"no-appendfsync-on-rewrite", "no"});
 }
 
+bool expires_fields(std::string_view info) {
+  const std::string_view valkey = resp::info_field(info, "valkey_version");
+  const std::string_view redis = resp::info_field(info, "redis_version");
+  const std::pair version(base::leading_number(redis),
+                          base::leading_number(redis.substr(redis.find('.') + 1)));
+  return valkey.empty() ? version >= decltype(version)(7, 4) : base::leading_number(valkey) >= 9;
+}
+
 std::string format_in(std::string_view info) {
   const std::string_view valkey = resp::info_field(info, "valkey_version");
   return valkey.empty() ? "redis " + std::string(resp::info_field(info, "redis_version"))

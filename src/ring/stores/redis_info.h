@@ -21,6 +21,8 @@ std::uint64_t flushes_in(std::string_view info);
 bool evicts_by(std::string_view info);
 /// `config` is the reply to CONFIG GET for the settings of the append-only file.
 bool syncs_writes_by(std::string_view config);
+/// Whether the server is Redis 7.4 or Valkey 9, or later.
+bool expires_fields(std::string_view info);
 /// Returns StoreOpening::format.
 std::string format_in(std::string_view info);
 

@@ -107,6 +107,7 @@ struct RedisLink {
   bool has_seen_loss = false;  // The state key does not record it yet.
   bool evicts_persistent_keys = false;
   bool has_expiring_keys = false;  // Some check on this connection has found one.
+  bool expires_fields = false;     // The server can give the fields of a hash an expiry time.
   bool allows_evalsha = true;
   bool allows_mset = true;
   /// The most keys since a range's leader last made sure that the server has not been flushed.

@@ -11,6 +11,7 @@
 //   mark        kDatabaseMark.
 //   bytes_max   kScriptEffectBytesMax.
 //   key_max     kScriptKeyBytesMax.
+//   searches    kReplicableSearchCommands; `module_error` is kModuleWriteError.
 //   name        The function to call; nil for a script.
 #pragma once
 
@@ -84,6 +85,13 @@ local function copy(value)
   for i = 1, table.maxn(value) do result[i] = result[i] or copy end -- A function gives a null.
   return result
 end
+local exact_max = 2 ^ 53 -- Lua rounds larger integers.
+local function expiry_of(key)
+  local time = run('PEXPIRETIME', key)
+  return type(time) == 'number' and time >= exact_max and {err = 'ERR rounded'} or time
+end
+local expires_fields = redis.REDIS_VERSION_NUM >= 0x70400 or
+  (redis.VALKEY_VERSION_NUM or 0) >= 0x90000
 local sizes, copies, check_copy
 local function record(spec, words, ...)
   local first, last, step, probe, looks, guesses = unpack(spec or {2, -1, 1, -1, true, true})
@@ -98,18 +106,21 @@ local function record(spec, words, ...)
   local refusal = bytes + size > bytes_max and check_copy(words, first, last, step, size)
   if refusal then return refusal end
   for i = 1, looks and last or 0 do
-    before[i] = i >= first and (i - first) % step == 0 and run('PEXPIRETIME', words[i]) or -1
+    before[i] = i >= first and (i - first) % step == 0 and expiry_of(words[i]) or -1
   end
   local reply = run(...)
   if not words[2] or type(reply) == 'table' and reply.err then return reply end
   bytes = bytes + size
   copies = bytes > bytes_max
   if not copies then
-    calls[#calls + 1] = {words, copy(reply) or {}, before,
-      (probe == 1 or probe < 0) and run('PEXPIRETIME', words[2]) or 0,
+    local counts = probe == 4 or probe < 0 and words[1]:lower():sub(1, 7) == 'hincrby'
+    local is_rounded = counts and type(reply) == 'number' and math.abs(reply) >= exact_max
+    calls[#calls + 1] = {words, is_rounded and run('HGET', words[2], words[3]) or copy(reply) or {},
+      before, (probe == 1 or probe < 0) and expiry_of(words[2]) or 0,
       (probe == 2 or probe < 0) and trims and
         copy(run('XRANGE', words[2], '-', '+', 'COUNT', 1)) or 0,
-      (probe == 3 or probe < 0) and run('TIME') or 0}
+      (probe == 3 or probe < 0) and run('TIME') or 0,
+      counts and expires_fields and run('HPEXPIRETIME', words[2], 'FIELDS', 1, words[3]) or 0}
   end
   if guesses then
     guessed[#guessed + 1], strays = words, true
@@ -166,6 +177,9 @@ local special = {publish = publish, spublish = publish, swapdb = refuse, flushal
 local function try(...)
   local command = tostring((...)):lower()
   local spec, handler = specs[command], special[command]
+  if spec == nil and command:find('^_?ft%.') and not searches:find(' ' .. command .. ' ', 1, true) then
+    return {err = module_error}
+  end
   local reads = spec == true or spec == 0
   if not handler and (spec == false or reads and tags == '') then return run(...) end
   local words = {...}

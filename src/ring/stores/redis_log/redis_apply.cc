@@ -4,10 +4,21 @@
 #include <utility>
 
 #include "core/protocol/redis_commands/command_table.h"
+#include "ring/stores/redis_log/redis_words.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/strings/items.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// HPEXPIREAT answers 2 instead of 1 for a field whose time has passed. That is no difference,
+/// because the leader's field has then expired too.
+bool has_same_field_codes(std::string_view one, std::string_view other) noexcept {
+  const auto fold = [](char digit) { return digit == '2' ? '1' : digit; };
+  return std::ranges::equal(one, other, {}, fold, fold);
+}
+
+}  // namespace
 
 void RedisApply::start(const LogWork& work, Store::Done<LogApplied> done) {
   begin_work(work);
@@ -83,8 +94,8 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
       commands_.add() += effect_.command;
     }
     // The note of a store of strings is not a reply.
-    checks_.push_back(
-        {number, commands_.count - 1, effect_.note == kJoinedNote ? "" : effect_.note});
+    checks_.push_back({number, commands_.count - 1, effect_.note == kJoinedNote ? "" : effect_.note,
+                       !effect_.note.empty() && is_among(words_[0], {"hpexpireat", "hexpireat"})});
     const EffectKey& key = effect_.keys.front();
     if (effect_.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0) {
       append_expiry_change(add_command(number), plain_key_of(key.name), key.expiry);
@@ -130,7 +141,9 @@ void RedisApply::on_results(std::string_view reply) {
   std::vector<std::size_t>& missed = applied_.missed;
   for (const Check& check : checks_) {
     const std::string_view result = results_[1 + check.command];
-    if (check.reply.empty() ? is_redis_error(result) : result != check.reply) {
+    const bool is_expected = result == check.reply ||
+                             (check.expires_fields && has_same_field_codes(result, check.reply));
+    if (check.reply.empty() ? is_redis_error(result) : !is_expected) {
       missed.push_back(check.effect);
     }
   }

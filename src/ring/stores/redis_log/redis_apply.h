@@ -30,6 +30,7 @@ class RedisApply : public RedisWork {
     std::size_t effect = 0;
     std::size_t command = 0;  // An index in `commands_`.
     std::string_view reply{};
+    bool expires_fields = false;
   };
 
   void begin();

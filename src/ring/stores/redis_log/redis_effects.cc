@@ -64,6 +64,9 @@ RedisProbe probe_for(const redis::Command& command) noexcept {
       command.id == Id::Xclaim || command.id == Id::Xautoclaim) {
     return RedisProbe::Clock;
   }
+  if (command.id == Id::Hincrby || command.id == Id::Hincrbyfloat) {
+    return RedisProbe::FieldExpiry;
+  }
   return command.id == Id::Xadd || command.id == Id::Xtrim ? RedisProbe::FirstEntry
                                                            : RedisProbe::None;
 }
@@ -75,7 +78,8 @@ RedisProbe probe_for(const redis::Command& command, RedisWords words) noexcept {
   return is_needless ? RedisProbe::None : probe;
 }
 
-void append_probe(std::string& out, RedisProbe probe, std::string_view key) {
+void append_probe(std::string& out, RedisProbe probe, std::string_view key,
+                  std::string_view field) {
   if (probe == RedisProbe::ExpiryTime) {
     out += "*2\r\n$11\r\nPEXPIRETIME\r\n";
     append_bulk(out, key);
@@ -83,6 +87,8 @@ void append_probe(std::string& out, RedisProbe probe, std::string_view key) {
     append_command(out, {"XRANGE", key, "-", "+", "COUNT", "1"});
   } else if (probe == RedisProbe::Clock) {
     append_command(out, {"TIME"});
+  } else if (probe == RedisProbe::FieldExpiry) {
+    append_command(out, {"HPEXPIRETIME", key, "FIELDS", "1", field});
   }
 }
 
@@ -207,9 +213,11 @@ void RedisEffects::derive_by_name() {
       break;
     case Id::Hincrby:
     case Id::Hincrbyfloat:
+      derive_field_counter();
+      break;
     case Id::Hsetnx:
     case Id::Hpersist:
-      // The reply shows whether a field has expired on only one replica, or is rounded otherwise.
+      // The reply shows whether a field has expired on only one replica.
       report(Effect::Kind::KeepsExpiry, write_->bytes, write_->reply);
       break;
     case Id::Persist:
@@ -300,6 +308,25 @@ void RedisEffects::derive_counter() {
   }
 }
 
+// The field may expire before a follower applies the effect, which therefore cannot build on it.
+void RedisEffects::derive_field_counter() {
+  const RedisWords words = write_->words;
+  const std::string_view reply = write_->reply;
+  words_ = {"HSET", words[1], words[2],
+            resp::bulk_of(reply).value_or(reply.substr(1, reply.size() - 3))};
+  report_words(Effect::Kind::KeepsExpiry);
+
+  resp::ReplyCursor probe(write_->probe);
+  std::int64_t count = 0;
+  Expiry expiry = kPersistent;
+  if (probe.array(count) && probe.integer(expiry) && expiry != kPersistent) {
+    const Decimal time(std::max<Expiry>(expiry, 1));
+    effect_.keys.front().expiry = std::max(effect_.keys.front().expiry, kPersistent);
+    words_ = {"HPEXPIREAT", words[1], time.text(), "FIELDS", "1", words[2]};
+    report_words(Effect::Kind::KeepsExpiry);
+  }
+}
+
 void RedisEffects::derive_key_expiry() {
   const redis::Command& command = *write_->command;
   const RedisWords words = write_->words;
@@ -333,9 +360,9 @@ void RedisEffects::derive_field_expiry() {
     is_seconds = resp::is_word(words[at], "ex");
     words_[at] = "PXAT";
   }
-  // Some servers also accept options behind the fields.
+  // Some servers also accept options behind the fields. KEEPTTL needs times that may have passed.
   const std::size_t stride = id == Id::Hsetex ? 2 : 1;
-  if (fields_at + 1 >= words.size() ||
+  if (fields_at + 1 >= words.size() || index_among(words, 2, {"keepttl"}) < fields_at ||
       fields_at + 2 + (stride * base::leading_number(words[fields_at + 1])) != words.size()) {
     report(Effect::Kind::Opaque);
     return;

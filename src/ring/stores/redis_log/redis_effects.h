@@ -23,19 +23,30 @@
 namespace kvferry::convergence {
 
 /// What must be read after a command. The recorder of scripts uses the same numbers.
-enum class RedisProbe : std::uint8_t { None, ExpiryTime, FirstEntry, Clock };
+enum class RedisProbe : std::uint8_t { None, ExpiryTime, FirstEntry, Clock, FieldExpiry };
 
 /// Returns the probe that some forms of `command` need.
 RedisProbe probe_for(const redis::Command& command) noexcept;
 /// Returns the probe that this form needs.
 RedisProbe probe_for(const redis::Command& command, RedisWords words) noexcept;
-void append_probe(std::string& out, RedisProbe probe, std::string_view key);
+void append_probe(std::string& out, RedisProbe probe, std::string_view key,
+                  std::string_view field = {});
 /// Whether the effects of `command` depend on the expiry that its keys had before.
 bool needs_old_expiry(const redis::Command& command) noexcept;
 /// Whether `command` returns the new value of its string, so that its effect is a SET.
 bool is_counter(const redis::Command& command) noexcept;
 /// Whether this is a stream command whose effect each server would choose for itself.
 bool depends_on_replica(const redis::Command& command, RedisWords words) noexcept;
+
+/// The search module's commands that only read, or that write only the key that they name. Its
+/// other commands write keys that they do not name, so a ring refuses them.
+inline constexpr std::string_view kReplicableSearchCommands =
+    " ft._list ft.aggregate ft.cursor ft.dictdump ft.explain ft.explaincli ft.get ft.hybrid ft.info"
+    " ft.mget ft.profile ft.search ft.spellcheck ft.sugadd ft.sugdel ft.sugget ft.suglen ft.syndump"
+    " ft.tagvals ";
+inline constexpr std::string_view kModuleWriteError =
+    "ERR kvferry: a ring cannot replicate this module command, because it does not name the keys "
+    "that it writes; to manage a search index, send the command to each store directly";
 
 /// The expiry of a key whose probe has failed, or may have been out of date when the command ran.
 inline constexpr Expiry kUncertainExpiry = -3;
@@ -76,6 +87,7 @@ class RedisEffects {
   void derive_each_key(std::size_t stride);
   void derive_set();
   void derive_counter();
+  void derive_field_counter();
   void derive_key_expiry();
   void derive_field_expiry();
   void derive_pop();

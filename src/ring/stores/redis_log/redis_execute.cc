@@ -68,37 +68,16 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
 }
 
 void RedisExecute::begin() {
-  for (Request& request : requests_) {
-    if (request.is_script && is_call_by_digest(*request.command)) {
-      request.script = recorder_.wrap(*request.command, words_of(request)[1]);
-      request.is_checked = request.script == nullptr;
-    }
-    if (request.is_checked) {
-      append_foreign_check(commands_.add(), words_of(request)[1]);
-    }
-  }
   if (needs_libraries()) {
-    commands_.add() += kListLibraries;
-  }
-  if (commands_.count == 0) {
-    run();
+    send(kListLibraries, 1);
+    then<&RedisExecute::on_libraries>();
   } else {
-    send(commands_);
-    then<&RedisExecute::on_scripts_found>();
+    run();
   }
 }
 
-void RedisExecute::on_scripts_found(ReplyList replies) {
-  Replies rest{.all = replies};
-  for (Request& request : requests_) {
-    // No node has loaded a script into a server that forbids SCRIPT.
-    const std::string_view reply = request.is_checked ? rest.next() : "";
-    request.is_foreign =
-        reply == kForeignScriptReply || (is_redis_error(reply) && outage_advice(reply).empty());
-  }
-  if (!rest.all.empty()) {
-    recorder_.set_libraries(rest.next());
-  }
+void RedisExecute::on_libraries(ReplyList replies) {
+  recorder_.set_libraries(replies.front());
   run();
 }
 

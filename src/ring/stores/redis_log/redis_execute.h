@@ -5,7 +5,6 @@
 // only round trip. These cases add one:
 //
 // - FCALL needs the source of its library first, unless the recorder is known to have it.
-// - EVALSHA names a script that the node lacks. Only a foreign one runs, as an opaque effect.
 // - The server refuses the transaction, because it is full or forbids a command. A script then
 //   stores the records and the hard state, and the commands follow one by one. Clients'
 //   transactions that could stop halfway are left out, and without forbidden commands the others
@@ -61,8 +60,6 @@ class RedisExecute : public RedisWork {
     bool is_understood = false;  // It is a built-in command whose keys were found.
     bool is_script = false;
     bool is_wrapped = false;
-    bool is_checked = false;  // The server was asked for its script, which the node lacks.
-    bool is_foreign = false;  // See marker_script_of().
     bool selects = false;
     bool probes_keys = false;
     bool probes_groups = false;
@@ -100,7 +97,7 @@ class RedisExecute : public RedisWork {
   template <void (RedisExecute::*Next)(ReplyList)>
   void then();
   void begin();
-  void on_scripts_found(ReplyList replies);
+  void on_libraries(ReplyList replies);
   void run();
   void run_transaction();
   /// Takes in the replies to `records_`, and returns false if that closes the store.

@@ -18,8 +18,6 @@ constexpr std::string_view kUnframedCommandError =
 constexpr std::string_view kKeylessWriteError =
     "-ERR kvferry: a range's log cannot run a write without keys; send it outside a "
     "transaction\r\n";
-/// A server answers this command with NOSCRIPT.
-constexpr std::string_view kUnknownScriptCall = "*3\r\n$7\r\nEVALSHA\r\n$1\r\n0\r\n$1\r\n0\r\n";
 constexpr std::string_view kSortPatternError =
     "-ERR kvferry: the keys that BY and GET patterns read may be on other nodes or servers; sort "
     "without them\r\n";
@@ -95,6 +93,9 @@ void RedisExecute::add_write(Request& request) {
   request.is_understood = effects_.add_keys(*request.command, results_, {}, uses_);
   if (request.is_understood) {
     request.probe = probe_for(*request.command, results_);
+    if (request.probe == RedisProbe::FieldExpiry && !link_.expires_fields) {
+      request.probe = RedisProbe::None;
+    }
     request.probes_groups = request.command->id == redis::Id::Xreadgroup;
   } else if (request.command->key_rule == redis::KeyRule::Script) {
     return;  // Its only name is a stand-in.
@@ -234,9 +235,8 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
   if (request.is_wrapped) {
     add_script_call(request, texts_before);
   } else if (request.is_script && is_call_by_digest(*request.command)) {
-    // A script that a node has seen may rely on being recorded, so its client must send it again.
     if (request.script == nullptr) {
-      commands_.add() += request.is_foreign ? request.bytes : kUnknownScriptCall;
+      commands_.add() += kUnknownScriptCall;
     } else {
       append_script_call(commands_.add(), {"EVAL", request.script->body}, words_of(request), {});
     }
@@ -248,7 +248,8 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
   }
   request.command_index = commands_.count - 1;
   if (request.probe != RedisProbe::None) {
-    append_probe(commands_.add(), request.probe, words_of(request)[1]);
+    const RedisWords words = words_of(request);
+    append_probe(commands_.add(), request.probe, words[1], words.size() > 2 ? words[2] : "");
   }
   add_group_probes(request);
 }

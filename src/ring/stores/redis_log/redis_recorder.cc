@@ -133,17 +133,6 @@ bool is_call_by_digest(const redis::Command& command) noexcept {
   return command.id == redis::Id::Evalsha || command.id == redis::Id::EvalshaRo;
 }
 
-std::string marker_script_of(std::string_view digest) {
-  std::string marker = "-- kvferry has seen ";
-  std::ranges::transform(digest, std::back_inserter(marker), resp::small_letter);
-  return marker;
-}
-
-void append_foreign_check(std::string& out, std::string_view digest) {
-  append_command(
-      out, {"SCRIPT", "EXISTS", digest, pool::ScriptDigest::of(marker_script_of(digest)).text()});
-}
-
 void append_script_call(std::string& out, std::array<std::string_view, 2> head, RedisWords words,
                         const ScriptTerms& terms) {
   const Decimal database(terms.database);
@@ -191,10 +180,12 @@ void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
   std::string& text = script.text;
   text.append(shebang).append(survey.is_reflective ? kReflectiveBodyHeadLua : kBodyHeadLua);
   text.append(code).append("\nend local specs, last_line, tail_line, versions, mark, bytes_max, ");
-  text += "key_max, name = {" + survey.specs + "}," + line_at(code.size()) + "," +
-          line_at(code.find("return redis.call")) + "," + version_db_ + ",'" +
+  text += "key_max, searches, module_error, name = {" + survey.specs + "}," + line_at(code.size()) +
+          "," + line_at(code.find("return redis.call")) + "," + version_db_ + ",'" +
           std::string(kDatabaseMark) + "'," + std::to_string(kScriptEffectBytesMax) + "," +
-          std::to_string(kScriptKeyBytesMax) + (script.is_function ? ",'" + script.name + "'" : "");
+          std::to_string(kScriptKeyBytesMax) + ",'" + std::string(kReplicableSearchCommands) +
+          "','" + std::string(kModuleWriteError) + "'" +
+          (script.is_function ? ",'" + script.name + "'" : "");
   text.append(kKeyGuardLua).append(kRecorderLua);
   text.append(survey.is_reflective ? kReflectionLua : "").append(kRunnerLua);
   script.digest = pool::ScriptDigest::of(script.text).text();
@@ -254,7 +245,7 @@ std::string RedisRecorder::unordered_form(std::string_view bytes, std::uint32_t 
     append_script_call(out, {"EVAL", script->text}, words,
                        {.mode = "unordered", .database = database, .tags = kDeclaredKeysOnly});
   } else {
-    out = bytes;
+    out = script == nullptr && is_call_by_digest(*command) ? kUnknownScriptCall : bytes;
   }
   return out;
 }
@@ -353,7 +344,7 @@ std::string_view ScriptReport::read_failure(std::string_view reply, const Wrappe
 
 void ScriptReport::derive(RedisEffects& effects, std::span<const EffectKey> declared,
                           std::int64_t unix_ms) {
-  constexpr std::size_t kCallParts = 6;
+  constexpr std::size_t kCallParts = 7;
   std::set<std::string_view> reported;
   for (const Record& record : copied_) {
     if (reported.insert(record.key).second) {

@@ -33,6 +33,10 @@ inline constexpr std::size_t kWrappedScriptBytesMax = std::size_t{16} << 20;
 inline constexpr std::size_t kScriptEffectBytesMax = std::size_t{16} << 20;
 
 inline constexpr std::string_view kDeclaredKeysOnly = "-";
+/// A server answers this command with NOSCRIPT. It replaces an EVALSHA whose body the node lacks,
+/// because that script could not be recorded. The client then sends the script again.
+inline constexpr std::string_view kUnknownScriptCall =
+    "*3\r\n$7\r\nEVALSHA\r\n$1\r\n0\r\n$1\r\n0\r\n";
 inline constexpr std::string_view kListLibraries =
     "*3\r\n$8\r\nFUNCTION\r\n$4\r\nLIST\r\n$8\r\nWITHCODE\r\n";
 
@@ -53,12 +57,6 @@ struct ScriptTerms {
 bool is_script_call(const redis::Command& command, RedisWords words) noexcept;
 bool is_function_call(const redis::Command& command) noexcept;
 bool is_call_by_digest(const redis::Command& command) noexcept;
-/// Returns the empty script that a node loads beside each one whose body it has seen. It lasts as
-/// long as that script, also if the node restarts. A script without one is called foreign.
-std::string marker_script_of(std::string_view digest);
-/// Appends a command whose reply is kForeignScriptReply if the server has such a foreign script.
-void append_foreign_check(std::string& out, std::string_view digest);
-inline constexpr std::string_view kForeignScriptReply = "*2\r\n:1\r\n:0\r\n";
 /// Appends the call `words` with `head` in place of its first two words.
 void append_script_call(std::string& out, std::array<std::string_view, 2> head, RedisWords words,
                         const ScriptTerms& terms);

@@ -85,8 +85,6 @@ void ScriptInstaller::install_scripts() {
   }
   CommandList commands;
   for (const std::string& body : catalog_.page_after(script_cursor_)) {
-    append_command(commands.add(),
-                   {"SCRIPT", "LOAD", marker_script_of(pool::ScriptDigest::of(body).text())});
     append_command(commands.add(), {"SCRIPT", "LOAD", body});
   }
   link_.session.send(commands.bytes);
@@ -179,36 +177,6 @@ void ScriptInstaller::run(std::string_view command, base::Callback<void(std::str
                  static_cast<std::uint64_t>(link_.context.ring_unix_ms()));
     finish(replies.all[1]);
   });
-}
-
-void ScriptInstaller::find_scripts(std::string_view command,
-                                   base::Callback<void(std::string_view)> done) {
-  std::vector<std::string_view> words;
-  resp::split_words(command, words);
-  std::vector<bool> known;
-  CommandList checks;
-  for (std::size_t at = 2; at < words.size(); ++at) {
-    const std::optional<pool::ScriptDigest> digest = pool::ScriptDigest::parse(words[at]);
-    known.push_back(digest && catalog_.find(*digest) != nullptr);
-    if (!known.back()) {
-      append_foreign_check(checks.add(), words[at]);
-    }
-  }
-  auto answer = [known, finish = std::move(done)](Replies replies) mutable {
-    std::string reply;
-    append_array_header(reply, known.size());
-    for (const bool is_known : known) {
-      const bool exists = is_known || (!replies.is_lost && replies.next() == kForeignScriptReply);
-      reply += exists ? ":1\r\n" : ":0\r\n";
-    }
-    finish(reply);
-  };
-  if (checks.count == 0 || !link_.session.is_open()) {
-    answer({.is_lost = true});
-  } else {
-    link_.session.send(checks.bytes);
-    link_.session.expect(checks.count, {}, std::move(answer));
-  }
 }
 
 void ScriptInstaller::warn(std::string_view problem) {

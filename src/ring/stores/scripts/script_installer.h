@@ -40,8 +40,6 @@ class ScriptInstaller {
   /// Runs a client's FUNCTION command, and records its changes in the catalog. `done` receives the
   /// reply, or "" if the connection has ended.
   void run(std::string_view command, base::Callback<void(std::string_view)> done);
-  /// Answers a client's SCRIPT EXISTS with the scripts that EVALSHA would run.
-  void find_scripts(std::string_view command, base::Callback<void(std::string_view)> done);
 
  private:
   void install_scripts();

@@ -38,7 +38,8 @@ class RedisPartsTest : public testing::Test, public call::ReplySink {
     parent_.sink = this;
     children_.clear();
     sent_.clear();
-    RedisParts::start(calls_, parent_, request, {.way_count = way_count, .way_of_key = ways},
+    RedisParts::start(calls_, parent_, request,
+                      {.way_count = way_count, .way_of_key = ways, .errors = errors_},
                       [this](std::uint32_t /*way*/, call::Call& child, const redis::Request& part) {
                         children_.push_back(&child);
                         sent_.emplace_back(part.bytes);
@@ -55,6 +56,7 @@ class RedisPartsTest : public testing::Test, public call::ReplySink {
   std::vector<std::string> sent_;
   std::string merged_;
   call::Failure failure_;
+  RedisParts::Errors errors_ = RedisParts::Errors::Counted;
 };
 
 TEST_F(RedisPartsTest, ElementsReturnToThePlacesOfTheirKeys) {
@@ -63,6 +65,29 @@ TEST_F(RedisPartsTest, ElementsReturnToThePlacesOfTheirKeys) {
   answer(1, "*1\r\n$-1\r\n");
   answer(0, "*2\r\n$1\r\nA\r\n$1\r\nC\r\n");
   EXPECT_EQ(merged_, "*3\r\n$1\r\nA\r\n$-1\r\n$1\r\nC\r\n");
+}
+
+TEST_F(RedisPartsTest, TheErrorOfADividedWriteCanTellWhetherAPartMayHaveRun) {
+  const call::Failure refused = call::not_sent(call::FailureKind::Down);
+  const auto error_after = [&](std::string_view command, call::Failure second) {
+    start({command, "a", "b"}, 2, {0, 1});
+    call::fail(*children_.at(0), "-ERR no\r\n", refused);
+    if (second) {
+      call::fail(*children_.at(1), "-ERR other\r\n", second);
+    } else {
+      answer(1, ":1\r\n");
+    }
+    return merged_;
+  };
+  const std::string noted =
+      "-ERR no; the write was divided, and each part may or may not take effect\r\n";
+  errors_ = RedisParts::Errors::FirstAndOutcome;
+  EXPECT_EQ(error_after("del", {}), noted);
+  EXPECT_EQ(error_after("del", call::outcome_unknown(call::FailureKind::Timeout)), noted);
+  EXPECT_EQ(error_after("del", refused), "-ERR no\r\n");
+  EXPECT_EQ(error_after("exists", {}), "-ERR no\r\n");
+  errors_ = RedisParts::Errors::First;
+  EXPECT_EQ(error_after("del", {}), "-ERR no\r\n");
 }
 
 TEST_F(RedisPartsTest, AReusedObjectKeepsNothingOfTheCommandBefore) {

@@ -1,4 +1,7 @@
 // The effects of commands, scripts and functions make a second server equal to the first.
+#include <chrono>
+#include <thread>
+
 #include "core/protocol/resp/reply_cursor.h"
 #include "proxy/pool/redis/script_cache.h"
 #include "tests/unit/ring/stores/redis_log/redis_log_rig.h"
@@ -153,6 +156,37 @@ TEST_P(RedisEffectsOf, FieldExpiryHaveAbsoluteTimes) {
   }
 }
 
+TEST_P(RedisEffectsOf, AFieldThatHasExpiredBeforeAFollowerCountsInItStaysGone) {
+  if (LogNode().ask("HGETEX h FIELDS 1 a").starts_with('-')) {
+    GTEST_SKIP() << "this redis-server has no expiry of hash fields";
+  }
+  for (const Way way : kWays) {
+    LogNode leader;
+    LogNode follower;
+    leader.lead({"HSET h kept 1 a 0 b 0", called(way, "HPEXPIRE h 200 NX FIELDS 2 a b"),
+                 called(way, "HINCRBY h a 1"), called(way, "HINCRBYFLOAT h b 0.5")});
+    while (leader.ask("HLEN h") != ":1\r\n") {
+      std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    }
+    expect_to_follow(leader, follower);
+    EXPECT_EQ(follower.ask("HGETALL h"), leader.ask("HGETALL h"));
+  }
+}
+
+TEST_P(RedisEffectsOf, NumbersThatLuaWouldRoundStayExact) {
+  for (const Way way : kWays) {
+    LogNode leader;
+    LogNode follower;
+    leader.lead({"HSET h a 9007199254740992", called(way, "HINCRBY h a 1"), "SET a 1"});
+    expect_to_follow(leader, follower);
+    EXPECT_EQ(follower.ask("HGET h a"), "$16\r\n9007199254740993\r\n");
+    for (const char* const line : {"PEXPIREAT a 9223372036854775807", "INCR a", "APPEND a 1"}) {
+      leader.lead_one(called(way, line));
+      EXPECT_EQ(leader.effects.at(0).kind == Effect::Kind::Opaque, way != Way::Direct) << line;
+    }
+  }
+}
+
 TEST_P(RedisEffectsOf, AWriteThatChangesNothingAreNone) {
   LogNode node;
   node.lead({"SET a 1", "SADD s m", "ZADD z 1 m", "RPUSH l m"});
@@ -256,9 +290,6 @@ TEST_P(RedisEffectsOf, AScriptSurviveAFlushOfTheScriptCache) {
   EXPECT_EQ(node.lead_one(by_digest), ":8\r\n");
   node.ask({"SCRIPT", "LOAD", count[1]});
   node.start();
-  EXPECT_EQ(node.lead_one(by_digest), ":9\r\n");
-  EXPECT_EQ(node.effects.at(0).kind, Effect::Kind::Opaque);
-  node.ask({"SCRIPT", "LOAD", "-- kvferry has seen " + by_digest[1]});
   EXPECT_THAT(node.lead_one(by_digest), StartsWith("-NOSCRIPT"));
   EXPECT_TRUE(node.effects.empty());
 }
