@@ -266,3 +266,17 @@ def test_one_of_two_hosts_that_are_proposed_at_once_gets_the_place(tmp_path, kin
             assert ring.report(loser)["state"] != "serving"
             assert workload.clients[2 + ring.spares.index(loser)].successes == 0
         assert ring.wait_one_list(members) == (ring_id, generation + 1)
+
+
+def test_a_joining_node_does_not_fail_open_transactions(tmp_path):
+    with ChangingRing(tmp_path, "redis", [("c", SECOND_TOKEN)]) as ring, contextlib.ExitStack() as stack:
+        ring.found()
+        clients = {"key:%d" % number: stack.enter_context(ring.client(ring.founders[0])) for number in range(16)}
+        for key, client in clients.items():
+            assert [client.value("WATCH", key), client.value("MULTI"), client.value("SET", key, 1)] == [b"OK", b"OK", b"QUEUED"]
+        ring.start(ring.spares[0])
+        assert_succeeded(ring.add(ring.founders[0], ring.spares[0]))
+        ring.wait_one_list(ring.nodes)
+        for key, client in clients.items():
+            assert client.value("INCR", key) == b"QUEUED"
+            assert client.value("EXEC") in (None, [b"OK", 2])

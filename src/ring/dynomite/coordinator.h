@@ -114,7 +114,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   };
   Destination destination_of(std::string_view key, std::uint64_t client,
                              const LevelOverride& wanted) const;
-  std::uint32_t group_count() const noexcept { return view_.ring().group_count(); }
+  const Ring& ring() const noexcept { return view_.ring(); }
 
   /// Sets the levels and replica counts by key prefix. Call it before the first request.
   void set_bucket_types(BucketTypes types) noexcept { buckets_ = std::move(types); }

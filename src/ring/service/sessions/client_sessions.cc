@@ -24,7 +24,7 @@ std::string_view ClientSessions::join(const redis::Request& request, call::Block
     return "ERR kvferry: a ring cannot use a cursor inside a transaction; scan before MULTI";
   }
   const bool needs_all_keys = id == Id::Dbsize || id == Id::Keys || id == Id::Randomkey;
-  if (needs_all_keys && context_.host.coordinator().group_count() != 1) {
+  if (needs_all_keys && context_.host.coordinator().ring().group_count() != 1) {
     return "ERR kvferry: a transaction sees the keys of one node; send this command outside it";
   }
   place.is_sole_server = needs_all_keys || id == Id::Info || runs_after_commit(request.command);
@@ -35,11 +35,13 @@ std::string_view ClientSessions::join(const redis::Request& request, call::Block
   if (const std::string_view error = context_.place(keys_, {}, false, terms); !error.empty()) {
     return error;
   }
-  if (place.is_known && place.slot != terms.range) {
+  // The slot is a key's position on the ring, because a change of the members renumbers the ranges.
+  const ring::Ring& topology = context_.host.coordinator().ring();
+  if (place.is_known && topology.group_at(place.slot) != terms.range) {
     return ring::kApartRangesText;
   }
   place.is_known = true;
-  place.slot = terms.range;
+  place.slot = topology.place_of(keys_.front());
   return {};
 }
 
