@@ -431,8 +431,10 @@ Directory Members::make_directory() const {
     }
   }
   for (const auto& [id, node] : context_.discovered) {
+    // The roster also shows a node as departed if it has only been named before the list was known.
     const RosterEntry* const known = context_.host.find_in_roster(id);
-    if (known == nullptr || known->standing != Standing::Left) {
+    const bool was_never_listed = list().exists() && list().find(id) == nullptr;
+    if (known == nullptr || known->standing != Standing::Left || was_never_listed) {
       probe(node.entry, node.address);
     }
   }
