@@ -223,6 +223,10 @@ void RedisEffects::derive_by_name() {
     case Id::Persist:
       report(Effect::Kind::Update, write_->bytes);
       break;
+    case Id::Copy:
+      // The source may be a hash whose last field expires before a follower copies it.
+      report(Effect::Kind::Update, write_->bytes, write_->reply);
+      break;
     case Id::Spop:
       derive_pop();
       break;
