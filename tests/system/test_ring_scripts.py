@@ -125,7 +125,7 @@ def test_a_script_may_set_the_latest_expiry_time(ring):
         assert client.value("SET", "k", 1) == b"OK"
         assert client.value("EVAL", ANY_CALL, 1, "k", "PEXPIREAT", "k", never) == 1
         assert client.value("EVAL", COUNT, 1, "k") == 2
-    ring.wait(lambda: all(ask_store(node, "GET", "k") == b"2" and ask_store(node, "PEXPIRETIME", "k") == never for node in ring.nodes),
+    ring.wait(lambda: {(ask_store(n, "GET", "k"), ask_store(n, "PEXPIRETIME", "k")) for n in ring.nodes} == {(b"2", never)},
               "all stores have the key and its expiry time")
 
 
