@@ -210,7 +210,9 @@ Role Identity::find_role() {
   }
   if (held == listed->address) {
     // After a power failure, the members need a moment to notice that the last process has ended.
-    return context_.facts.is_overdue && is_displaced_ ? Role::Replaced : Role::Member;
+    // The node can wait for that only while it holds its clients' requests.
+    const bool may_wait = context_.is_verifying && !context_.facts.is_overdue;
+    return is_displaced_ && !may_wait ? Role::Replaced : Role::Member;
   }
   const bool was_here = std::ranges::count(listed->former_addresses, context_.own_address) != 0;
   return was_here || !held.empty() ? Role::Replaced : Role::Unconfirmed;

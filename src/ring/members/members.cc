@@ -243,8 +243,9 @@ void Members::step() {
   const auto is_pending = [](const auto& one) { return one.second.is_pending(); };
   const bool awaits_answers =
       !context_.facts.is_store_known || std::ranges::any_of(contacts_.all(), is_pending);
-  is_verifying_ = is_verifying_ && !context_.facts.is_overdue &&
-                  ((awaits_answers && !identity_.is_confirmed()) || identity_.is_displaced());
+  context_.is_verifying =
+      context_.is_verifying && !context_.facts.is_overdue &&
+      ((awaits_answers && !identity_.is_confirmed()) || identity_.is_displaced());
   is_at_rest_ = is_at_rest_ && is_at_rest();
 }
 

@@ -63,7 +63,7 @@ class Members {
   bool admits(const Claim& claim) const { return identity_.admits(claim); }
   /// Whether the first answers may still show that the node is foreign or replaced. Once false, it
   /// stays so.
-  bool is_verifying() const noexcept { return is_verifying_; }
+  bool is_verifying() const noexcept { return context_.is_verifying; }
   /// Whether an empty node has reached a ring that has an id.
   bool knows_of_ring_id() const;
   /// The address at which this node reaches the member; empty if it has none.
@@ -101,8 +101,7 @@ class Members {
   std::optional<base::SteadyTime> asks_to_join_until_;
   std::set<std::string> noticed_;  // The texts of the last tick(),
   std::set<std::string> logged_;   // and those of them that are in the log.
-  bool is_verifying_ = true;
-  bool is_at_rest_ = false;  // step() has nothing to do until the next event.
+  bool is_at_rest_ = false;        // step() has nothing to do until the next event.
 };
 
 }  // namespace kvferry::convergence::members

@@ -95,7 +95,8 @@ struct Context {
   std::map<NodeId, Discovered> discovered{};  // Without this node.
   ListState state{};
   Role role = Role::Member;
-  LocalFacts facts{};  // As of the latest event.
+  bool is_verifying = true;  // See Members::is_verifying().
+  LocalFacts facts{};        // As of the latest event.
 
   const MemberList& list() const noexcept { return state.list; }
   RingId ring_id() const noexcept { return state.list.version.ring_id; }
