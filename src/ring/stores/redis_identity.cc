@@ -211,8 +211,7 @@ void RedisIdentity::on_identified(Replies replies) {
               .syncs_writes = syncs_writes_,
               // A restart erases a flush from the statistics, and only the missing keys show it.
               .has_reloaded = shows_no_loss && !found.is_intact && (keys_ != 0 || !has_records)};
-  link_.expires_fields = expires_fields(info);
-  note_eviction(info);
+  note_abilities(info);
   if (link_.write_ban.empty()) {
     settle(std::move(found), drops_records);
   } else if (drops_records || !link_.spoiled_keys.empty() || !pending_.empty() || value.empty()) {
@@ -340,7 +339,8 @@ bool RedisIdentity::accept_role(std::string_view info) {
   return false;
 }
 
-void RedisIdentity::note_eviction(std::string_view info) {
+void RedisIdentity::note_abilities(std::string_view info) {
+  link_.expires_fields = expires_fields(info);
   opening_.evicts = evicts_by(info);
   const std::string_view policy = resp::info_field(info, "maxmemory_policy");
   if (link_.evicts_persistent_keys && !std::exchange(has_warned_of_policy_, true)) {

@@ -69,7 +69,7 @@ class RedisIdentity {
   bool measure(std::string_view info, std::string_view probe);
   /// Whether the statistics were reset, which erases a flush from them, and most keys are gone.
   bool may_hide_flush(std::string_view info) const;
-  void note_eviction(std::string_view info);
+  void note_abilities(std::string_view info);
   void settle(RedisState found, bool drops_records);
   void finish_opening(const RedisState& found, std::string value, bool is_settled);
   void resume_writes();

@@ -72,7 +72,10 @@ base::Result<void> make_directory(const fs::path& path) {
 
 /// Returns 0 or an errno value. `file` must be the result of the last system call.
 int write_synced(const net::Fd& file, std::string_view text) {
-  const int error_number = file.is_set() ? base::write_at(file.get(), 0, text) : errno;
+  if (!file.is_set()) {
+    return errno;
+  }
+  const int error_number = base::write_at(file.get(), 0, text);
   return error_number == 0 && ::fsync(file.get()) != 0 ? errno : error_number;
 }
 

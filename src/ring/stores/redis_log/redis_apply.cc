@@ -88,20 +88,24 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
     }
   }
   if (is_runnable()) {
-    if (merges_sets_) {
-      commands_.add_or_merge(effect_.command);
-    } else {
-      commands_.add() += effect_.command;
-    }
-    // The note of a store of strings is not a reply.
-    checks_.push_back({number, commands_.count - 1, effect_.note == kJoinedNote ? "" : effect_.note,
-                       !effect_.note.empty() && is_among(words_[0], {"hpexpireat", "hexpireat"})});
-    const EffectKey& key = effect_.keys.front();
-    if (effect_.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0) {
-      append_expiry_change(add_command(number), plain_key_of(key.name), key.expiry);
-    }
+    add_own_command(number);
   } else if (!effect_.command.empty() || effect_.kind == Effect::Kind::Opaque) {
     applied_.missed.push_back(number);
+  }
+}
+
+void RedisApply::add_own_command(std::size_t number) {
+  if (merges_sets_) {
+    commands_.add_or_merge(effect_.command);
+  } else {
+    commands_.add() += effect_.command;
+  }
+  // The note of a store of strings is not a reply.
+  checks_.push_back({number, commands_.count - 1, effect_.note == kJoinedNote ? "" : effect_.note,
+                     !effect_.note.empty() && is_among(words_[0], {"hpexpireat", "hexpireat"})});
+  const EffectKey& key = effect_.keys.front();
+  if (effect_.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0) {
+    append_expiry_change(add_command(number), plain_key_of(key.name), key.expiry);
   }
 }
 

@@ -36,6 +36,7 @@ class RedisApply : public RedisWork {
   void begin();
   void compose(bool merges_sets);
   void add_effect(std::size_t number, const Version& version);
+  void add_own_command(std::size_t number);
   std::string& add_command(std::size_t effect, std::string_view reply = {});
   bool is_runnable();
   void on_transaction(Replies replies);

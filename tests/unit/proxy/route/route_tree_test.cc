@@ -126,7 +126,8 @@ TEST_F(RouteTreeTest, TheBudgetIsChargedForValuesWhileTheyAreKept) {
 
 TEST_F(RouteTreeTest, NearCachesHaveTheSpacesOfTheirPlaces) {
   const auto near = [](std::string name, std::string counter) {
-    RouteSpec spec = route(RouteKind::NearCache, {route(RouteKind::Coalesce, {pool(name)})});
+    RouteSpec spec =
+        route(RouteKind::NearCache, {route(RouteKind::Coalesce, {pool(std::move(name))})});
     spec.near.ttl = base::Millis(600'000);
     spec.counter = spec.children[0].counter = std::move(counter);
     return spec;
