@@ -48,6 +48,7 @@ class FuzzedReplica final : private Storage, private Outbox {
       request_id_ = request->id;
     }
   }
+  const Grace& grace() const override { return grace_; }
   void begin(Work& work) override {
     fuzz::require(std::exchange(work_, &work) == nullptr);
     HardState hard_state = work.hard_state;
@@ -72,6 +73,7 @@ class FuzzedReplica final : private Storage, private Outbox {
 
   Group group_{.members = {{.id = 1}, {.id = 2}, {.id = 3}, {.id = 4, .datacenter = 1}}};
   base::SteadyTime now_;
+  Grace grace_{1};
   Counters counters_;
   Work* work_ = nullptr;
   std::uint64_t request_id_ = 0;

@@ -7,6 +7,7 @@ import contextlib
 import functools
 import os
 import subprocess
+import time
 from pathlib import Path
 from unittest import mock
 
@@ -14,6 +15,8 @@ from support import namespaces
 from support.converging_ring import PATIENCE_SECONDS, THREE_RACKS, ConvergingRing, name_of
 from support.redis import RedisServer
 from support.serial_history import LISTS, STRINGS, SerialClient
+
+HANDOVER_SECONDS = 2.5  # A little more than LogTuning::handover_delay.
 
 
 class Machine:
@@ -109,6 +112,14 @@ class FaultyRing(ConvergingRing):
         self.wait_serving()
         self.wait(lambda: all(is_healthy(self.report(node)) for node in self.running()), "all replicas follow a leader")
         return self
+
+    def wait_preferred_leaders(self):
+        """Waits until no handover is to come."""
+        leader = None
+        while leader is not self.leader():
+            leader = self.leader()
+            time.sleep(HANDOVER_SECONDS)
+        return self.wait_healthy()
 
     def _summary(self, node) -> str:
         try:

@@ -5,7 +5,9 @@ The prefix of a key says which commands it gets:
     counter   INCR
     log       LPUSH of unique elements
     queue     LPUSH of unique elements, and LPOP
-    hash      HSET of unique fields
+    bulk      LPUSH of unique elements that are padded, so that the list is copied in pieces
+    jobs      LPUSH and LPOP, and BLPOP by clients that close their connections while they wait
+    hash      HSET of unique fields, and with EXPIRING_FIELDS also writes to fields that expire at once
     register  SET of unique values, DEL and GET
     mixed     the same and INCR; every value that is set is a multiple of VALUE_STEP, so increments leave it recognizable
 
@@ -13,6 +15,7 @@ A request that ends with an error or without a reply may take effect at any late
 """
 
 import collections
+import contextlib
 import itertools
 import math
 import random
@@ -21,6 +24,7 @@ import time
 from dataclasses import dataclass
 
 from support.redis import ReplyError
+from support.redis import request as encoded
 
 VALUE_STEP = 1_000_000
 # Clients move on to new keys, so that later writes cannot hide the damage of an earlier fault.
@@ -31,6 +35,11 @@ PAUSE_AFTER_ERROR_SECONDS = 0.1
 COMMANDS = [("counter", "INCR"), ("counter", "INCR"), ("log", "LPUSH"), ("queue", "LPUSH"), ("queue", "LPOP"),
             ("hash", "HSET"), ("register", "SET"), ("register", "DEL"), ("register", "GET"),
             ("mixed", "SET"), ("mixed", "DEL"), ("mixed", "GET"), ("mixed", "INCR")]
+LARGE_VALUES = [("bulk", "LPUSH")] * 2
+CLOSING_WAITERS = [("jobs", "LPUSH"), ("jobs", "LPOP"), ("jobs", "BLPOP")]
+EXPIRING_FIELDS = [("hash", "HINCRBY"), ("hash", "HPEXPIRE"), ("hash", "HSETEX")]
+PADDING_BYTES = 200_000
+FIELD_MILLISECONDS = 150
 
 
 @dataclass
@@ -43,6 +52,7 @@ class Request:
     reply: object = None
     datacenters: frozenset = frozenset(["dc"])  # Those in which the request needs a quorum.
     node: object = None
+    closed: float = math.inf  # When the client of a BLPOP closed its connection.
 
     @property
     def is_acknowledged(self) -> bool:
@@ -58,6 +68,12 @@ class Request:
         return self.end < other.begin and bool(self.datacenters & other.datacenters)
 
     def words(self) -> list:
+        special = {"BLPOP": [0], "HINCRBY": ["brief", 1], "HPEXPIRE": [FIELD_MILLISECONDS, "FIELDS", 1, "brief"],
+                   "HSETEX": ["PX", FIELD_MILLISECONDS, "FIELDS", 1, "brief", 0]}
+        if self.command in special:
+            return [self.command, self.key, *special[self.command]]
+        if self.key.startswith("bulk"):
+            return [self.command, self.key, str(self.argument).ljust(PADDING_BYTES)]
         return [self.command, self.key] + [self.argument] * {"SET": 1, "LPUSH": 1, "HSET": 2}.get(self.command, 0)
 
 
@@ -101,6 +117,14 @@ class Workload:
 
     def _ask(self, client, request: Request) -> bool:
         """Returns whether the connection is still usable."""
+        if request.command == "BLPOP":
+            with contextlib.suppress(OSError):
+                client.send(encoded(*request.words()))
+            self._stopping.wait(PAUSE_SECONDS)
+            client.close()
+            request.closed = time.monotonic()
+            self.requests.append(request)
+            return False
         try:
             request.reply = client.value(*request.words())
         except (OSError, AssertionError) as failure:
@@ -143,7 +167,7 @@ def violations(requests, final: dict) -> list:
     for request in requests:
         by_key[request.key].append(request)
     checks = {"counter": _check_counter, "log": _check_list, "queue": _check_list, "hash": _check_hash,
-              "register": _check_register, "mixed": _check_register}
+              "bulk": _check_list, "jobs": _check_list, "register": _check_register, "mixed": _check_register}
     return ["%s: %s" % (key, text) for key, own in by_key.items() for text in checks[key.split(":")[0]](own, final.get(key))]
 
 
@@ -174,11 +198,16 @@ def _check_list(requests, final):
     if foreign := set(seen) - {push.argument for push in pushes}:
         yield "elements were never pushed: %s" % foreign
     missing = {push.argument for push in pushes if push.is_acknowledged} - set(seen)
-    if len(missing) > sum(not pop.is_acknowledged for pop in pops):
+    # A waiter can have taken only an element whose push began before it closed its connection.
+    unexplained = sorted(push.begin for push in pushes if push.argument in missing)
+    for closed in sorted(request.closed for request in requests if request.command == "BLPOP"):
+        unexplained = unexplained[bool(unexplained and unexplained[0] < closed):]
+    if len(unexplained) > sum(not pop.is_acknowledged for pop in pops):
         yield "elements were lost: %s" % missing
 
 
 def _check_hash(requests, final):
+    requests = [request for request in requests if request.command == "HSET"]
     fields = {int(field) for field, value in (final or {}).items() if field == value}
     if missing := {request.argument for request in requests if request.is_acknowledged} - fields:
         yield "fields were lost: %s" % missing

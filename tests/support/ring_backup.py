@@ -86,7 +86,7 @@ def interrupted_console(node, action, times: int = 1):
     class Relay(http.server.BaseHTTPRequestHandler):
         def relay(self):
             body = self.rfile.read(int(self.headers["Content-Length"]))
-            if self.path.endswith("/backup") and int.from_bytes(body[-8:], "little") == 1 and len(calls) < times:
+            if self.path.endswith("/backup") and int.from_bytes(body[24:32], "little") == 1 and len(calls) < times:
                 calls.append(action())
             url = "http://" + address_of(node) + self.path
             with contextlib.suppress(OSError), urllib.request.urlopen(url, body or None) as reply:

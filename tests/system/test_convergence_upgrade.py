@@ -161,7 +161,7 @@ def test_the_greeting_is_harmless_to_a_node_of_the_c_implementation(tmp_path, ki
             ring.wait_stored(ring.fill(ours, 10), ring.nodes)
             assert any(b"kvferry:hello:1" in frame.payload for frame in played.frames)
             assert {frame.type for frame in played.frames} == {REQUEST}
-            assert played.connection_count == WORKERS + 2  # The engine has two, and none was opened again.
+            assert played.connection_count == WORKERS + 3  # The engine has three, and none was opened again.
             assert ring.report(ours)["state"] == "waiting"
 
 

@@ -21,7 +21,7 @@ ENVELOPE_BYTES = 20
 
 @pytest.fixture(name="ring")
 def fixture_ring(tmp_path, request):
-    with FaultyRing(tmp_path, engine_in_turn(len(request.node.name)), **getattr(request, "param", {})) as ring:
+    with FaultyRing(tmp_path, engine_in_turn(len(request.node.name))) as ring:
         yield ring.start_all()
 
 
@@ -31,8 +31,6 @@ def wait_length(ring, length: int):
             ring.wait(lambda: store.value("LLEN", "list") == length, "each store has the whole list")
 
 
-@pytest.mark.parametrize("ring", [{"repair_value_max": "256mb"}, {"repair_value_max": "1mb"}], indirect=True,
-                         ids=["copyable", "too large to copy"])
 def test_missed_pushes_do_not_copy_the_list(ring):
     leader, chance = ring.leader(), random.Random(1)
     follower = ring.others(leader)[-1]
@@ -54,7 +52,6 @@ def test_missed_pushes_do_not_copy_the_list(ring):
         assert store.value("LRANGE", "list", -len(missed + later), -1) == missed + later
 
 
-@pytest.mark.parametrize("ring", [{"repair_value_max": "100kb"}], indirect=True, ids=["also above repair_value_max"])
 def test_a_follower_that_is_behind_the_tail_copies_the_keys(ring):
     leader = ring.leader()
     follower = ring.others(leader)[-1]

@@ -140,7 +140,7 @@ def test_a_damaged_or_cut_file_changes_nothing_and_format_1_restores(start, sour
     ring, sound = start(ONE_NODE), FIXTURE.read_bytes()
     node = ring.nodes[0]
     for content, words in [(sound[:-13], "cut short"), (b"", "cut short"), (sound + b"\n", "bytes follow"),
-                           (b"REDIS0010", "RDB file"), (b"KVFRINGB\2\0\0\0", "has format 2"),
+                           (b"REDIS0010", "RDB file"), (b"KVFRINGB\3\0\0\0", "has format 3"),
                            (sound[:-99] + bytes([sound[-99] ^ 1]) + sound[-98:], "checksum")]:
         file.write_bytes(content)
         error = fails("restore", node, file)
@@ -225,7 +225,8 @@ def test_expiring_hash_fields_survive_and_only_they_tie_a_hash_to_its_server_ver
             succeeds("restore", new.nodes[0], operand)
             assert reader.value("HPEXPIRETIME", "hash", "FIELDS", 2, "a", "b") == [4 * 10 ** 12, -1]
             assert reader.value("DEL", "hash") == 1
-            assert "DUMP format" in fails("restore", earlier.nodes[0], "--replace", operand)
+            error = fails("restore", earlier.nodes[0], "--replace", operand)
+            assert ("expiring fields" if operand is file else "'hash'") in error and "Nothing was restored" in error
 
 
 def test_undeclared_keys_of_scripts_are_saved_by_a_follower_and_fail_a_sole_replica(start, file):
@@ -273,8 +274,8 @@ def test_a_backup_fails_if_no_majority_confirms_its_position(start, file):
 def test_a_stalled_backup_gives_way_to_writes(start, file):
     ring = start(ONE_NODE)
     with ring.client(ring.nodes[0]) as client:
-        keys = range(48)
-        assert all(client.value("SETRANGE", key, 1 << 20, "x") > 0 for key in keys)
+        keys = range(480)
+        assert all(client.value("SETRANGE", key, 100_000, "x") > 0 for key in keys)
         with interrupted_console(ring.nodes[0], lambda: client.value("DEL", *keys)) as address:
             output = succeeds("backup", address, file)
     assert "read too slowly" in output and "wrote 0 keys" in output

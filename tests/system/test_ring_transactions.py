@@ -88,9 +88,9 @@ def test_optimistic_increments_lose_no_update_even_at_dc_one(ring):
 
 def test_a_transaction_above_the_limit_changes_nothing(ring):
     with ring.client(ring.nodes[0]) as client:
-        *_, last, result = pipeline(client, "MULTI", *["INCR many"] * 10_001, "EXEC")
+        *_, last, result = pipeline(client, "MULTI", "INCR many", *["SET large " + "x" * 1_000_000] * 68, "EXEC")
         assert b"exceeds this listener's limits" in last and result.startswith(b"-EXECABORT")
-        assert transact(client, *["INCR many"] * 10_000) == list(range(1, 10_001))
+        assert transact(client, *["INCR many"] * 20_000) == list(range(1, 20_001))
 
 
 def test_a_watch_outlasts_a_change_of_leader(tmp_path):

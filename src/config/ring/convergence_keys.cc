@@ -135,13 +135,21 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
     {{.name = "repair_value_max",
       .type = ValueType::Bytes,
       .least = 1,
-      .most = static_cast<std::int64_t>(ring::kRepairValueBytesLimit),
+      .most = kConvergenceBytesMax,
       .default_text = "64mb",
-      .hint = "a value must fit into one message between nodes; split larger values over several "
-              "keys",
-      .doc = "Largest value that is repaired; larger ones are only reported. Copying a large "
-             "collection blocks its Redis server."},
-     kConvergenceField<&ConvergenceOptions::repair_value_bytes_max>},
+      .hint = "remove the key",
+      .doc = "No effect: values of any size are copied in pieces."},
+     {ignore_key, kNotWritten}},
+    {{.name = "txn_max_bytes",
+      .type = ValueType::Bytes,
+      .least = 1,
+      .most = std::int64_t{512} << 20,
+      .default_text = "64mb",
+      .hint = "a transaction must fit into one message between nodes; divide larger ones",
+      .doc =
+          "Maximum size of a transaction, and of a client's watched keys. A transaction may take "
+          "a sixth of `memory_limit` at most."},
+     kConvergenceField<&ConvergenceOptions::transaction_bytes_max>},
 };
 
 }  // namespace

@@ -76,11 +76,6 @@ void read_distribution(const Value& value, Reader& reader, Member& member) {
                                           : ring::Distribution::RandomSlicing;
 }
 
-void ignore_key(NodeDraft& /*draft*/, const Value& value, Reader& reader) {
-  reader.note(Severity::Notice, *value.key_node, "N04", value.info->name,
-              "'" + std::string(value.info->name) + "' has no effect");
-}
-
 constexpr Binding<NodeDraft> kIgnored{ignore_key, kNotWritten};
 
 template <auto... Path>
@@ -519,6 +514,11 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
 };
 
 }  // namespace
+
+void ignore_key(NodeDraft& /*draft*/, const Value& value, Reader& reader) {
+  reader.note(Severity::Notice, *value.key_node, "N04", value.info->name,
+              "'" + std::string(value.info->name) + "' has no effect");
+}
 
 std::span<const Key<NodeDraft>> node_keys() {
   static const std::vector<Key<NodeDraft>> kAll = [] {

@@ -64,6 +64,8 @@ inline constexpr std::string_view kStoreServerKeys[] = {
 std::span<const Key<NodeDraft>> node_keys();
 /// Returns the part of node_keys() that configures `convergence: on`.
 std::span<const Key<NodeDraft>> convergence_keys();
+/// Reads a key that has no effect, and says so.
+void ignore_key(NodeDraft& draft, const Value& value, Reader& reader);
 
 /// Return the keys of an entry of `bucket_types`, and of `peer_tls_profiles`.
 std::span<const KeyInfo> bucket_type_keys();

@@ -2,6 +2,7 @@
 
 #include <cstdlib>
 
+#include "core/base/arrivals.h"
 #include "core/base/check.h"
 
 namespace kvferry::base {
@@ -23,6 +24,9 @@ void CarryBuffer::append(BlockPool& pool, std::string_view bytes) noexcept {
   }
   std::memcpy(memory_ + end_, bytes.data(), bytes.size());
   end_ += bytes.size();
+  if (size() >= kLargeMessageBytes) [[unlikely]] {
+    note_arrival(size());
+  }
 }
 
 void CarryBuffer::grow(BlockPool& pool, std::size_t bytes) noexcept {

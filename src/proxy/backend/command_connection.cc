@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <system_error>
 
+#include "core/base/arrivals.h"
 #include "core/base/check.h"
 #include "core/net/tls_context.h"
 #include "core/protocol/resp/short_reply.h"
@@ -161,6 +162,9 @@ void CommandConnection::on_data(std::string_view bytes) {
     has_forgiven_pause_ = false;
   }
   input_ += bytes;
+  if (input_.size() >= base::kLargeMessageBytes) [[unlikely]] {
+    base::note_arrival(input_.size());
+  }
   deliver();
 }
 

@@ -10,6 +10,7 @@
 #include "ring/engine/node.h"
 #include "ring/engine/ranges/replica_count.h"
 #include "ring/engine/reporting.h"
+#include "ring/engine/state/join.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -182,6 +183,23 @@ void Engine::profile(base::Callback<void(RingProfile&&)> done) {
 
 void Engine::export_page(const Export& request, base::Callback<void(ExportReply*)> done) {
   node_->shared.messenger.call(request.replica, request, std::move(done));
+}
+
+void Engine::stage(const Stage& request, base::Callback<void(StoreOutcome)> done) {
+  SharedState& node = node_->shared;
+  const auto is_refused = std::make_shared<bool>(false);
+  const auto join = Join::start([is_refused, finish = std::move(done)](bool is_answered) mutable {
+    const StoreOutcome otherwise = is_answered ? StoreOutcome::Done : StoreOutcome::Failed;
+    finish(*is_refused ? StoreOutcome::Rejected : otherwise);
+  });
+  for (const Owner& owner : node.layout().range_of(request.key).owners) {
+    node.messenger.call(owner.id, request,
+                        [is_refused, step = join->branch()](const StageReply* reply) {
+                          *is_refused = *is_refused || (reply != nullptr && !reply->is_staged);
+                          step(reply != nullptr);
+                        });
+  }
+  join->close();
 }
 
 void Engine::drain() {

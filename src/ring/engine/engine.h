@@ -38,6 +38,7 @@ struct ExportReply;
 struct Node;
 struct ReplicaCount;
 struct RingProfile;
+struct Stage;
 
 class Engine {
  public:
@@ -81,6 +82,10 @@ class Engine {
   void profile(base::Callback<void(RingProfile&&)> done);
   /// `done` receives null if the replica does not answer.
   void export_page(const Export& request, base::Callback<void(ExportReply*)> done);
+
+  /// Gives all owners of the key a piece. `done` receives Rejected if one refuses it, and Failed if
+  /// one does not answer.
+  void stage(const Stage& request, base::Callback<void(StoreOutcome)> done);
 
   /// Hands over the ranges that this node leads, and asks the peers to send no more updates here,
   /// because the process is about to stop. It still serves its own clients.

@@ -61,9 +61,10 @@ void Node::tick() {
   shared.environment.after(shared.settings.status_interval, [this] { tick(); });
 }
 
-void Node::on_store_opened(std::span<const StoredHardState> hard_states) {
+void Node::on_store_opened(std::span<const StoredHardState> hard_states,
+                           std::vector<Tenure> reloaded) {
   ranges.failover.on_store_opened();
-  ranges.logs.on_store_opened(hard_states);
+  ranges.logs.on_store_opened(hard_states, std::move(reloaded));
 }
 
 void Node::on_store_wiped() {

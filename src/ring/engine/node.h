@@ -36,7 +36,8 @@ struct Node final : private StateObserver, private RepairHost, private PaxosHost
 
  private:
   void run_jobs(bool is_full) override;
-  void on_store_opened(std::span<const StoredHardState> hard_states) override;
+  void on_store_opened(std::span<const StoredHardState> hard_states,
+                       std::vector<Tenure> reloaded) override;
   void on_store_wiped() override;
   void on_peer_greeted(NodeId id) override { repair.anti_entropy.schedule_now(id); }
   void on_peer_replied(NodeId id, base::SteadyTime asked_at) override {

@@ -10,6 +10,7 @@
 #include "ring/engine/paxos/follower.h"
 #include "ring/engine/ranges/pending_batch.h"
 #include "ring/engine/repair/fetch_service.h"
+#include "ring/engine/repair/fetcher.h"
 #include "ring/engine/repair/round.h"
 
 namespace kvferry::convergence {
@@ -77,7 +78,7 @@ class PeerRequests final : public RequestHandler {
   }
 
   void serve(NodeId sender, const Flush& request, Respond<FlushReply> respond) override {
-    serve_flush(node_.shared, sender, request, std::move(respond));
+    serve_flush(node_.ranges, sender, request, std::move(respond));
   }
 
   void serve(NodeId /*sender*/, Survey request, Respond<SurveyReply> respond) override {
@@ -96,6 +97,13 @@ class PeerRequests final : public RequestHandler {
     node_.exports.serve(request, std::move(respond));
   }
 
+  void serve(NodeId /*sender*/, const Stage& request, Respond<StageReply> respond) override {
+    stage_piece(node_.shared, request.key, request.piece,
+                [respond = std::move(respond)](StoreOutcome outcome) mutable {
+                  StageReply reply{.is_staged = outcome == StoreOutcome::Done};
+                  respond(outcome == StoreOutcome::Failed ? nullptr : &reply);
+                });
+  }
   void serve(NodeId /*sender*/, const Describe& /*request*/,
              Respond<MemberProfile> respond) override {
     MemberProfile reply = profile_store(node_.shared);

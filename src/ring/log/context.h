@@ -27,10 +27,26 @@ struct Context {
   const HardState& hard_state() const noexcept { return journal.hard_state(); }
   NodeId id() const noexcept { return group.members[self].id; }
   void send(MemberIndex to, const Message& message) { outbox.send(group.members[to].id, message); }
+  void send_ahead(MemberIndex to, const Message& message) {
+    outbox.send_ahead(group.members[to].id, message);
+  }
+  /// Returns how long the member may be silent before it counts as failed.
+  base::Millis silence_max(MemberIndex index) const {
+    return tuning.election_timeout + outbox.grace().pause_of(group.members[index].id, now);
+  }
+  /// No coordinator still waits for a submission from before this time. Time counts only while no
+  /// member is busy.
+  base::SteadyTime given_up_before() const {
+    const base::SteadyTime limit = now - tuning.submission_timeout;
+    const auto is_busy = [&](const Member& one) {
+      return outbox.grace().busy_until(one.id) > limit;
+    };
+    return std::ranges::any_of(group.members, is_busy) ? now - kBusyWaitMax : limit;
+  }
   void send_to_other_voters(const Message& message) {
     for (MemberIndex index = 0; index < group.members.size(); ++index) {
       if (index != self && group.is_voter(index)) {
-        send(index, message);
+        send_ahead(index, message);
       }
     }
   }

@@ -31,7 +31,13 @@ void Elector::restart_timer(base::Millis least) {
   }
 }
 
-void Elector::on_leader_heard() {
+base::Millis Elector::leaders_pause() const {
+  return leader_heard_at_ ? context_.silence_max(leader_) - context_.tuning.election_timeout
+                          : base::Millis(0);
+}
+
+void Elector::on_leader_heard(MemberIndex leader) {
+  leader_ = leader;
   elections_ = 0;
   stage_ = Stage::Idle;
   leader_heard_at_ = context_.now;
@@ -96,13 +102,13 @@ void Elector::on_message(MemberIndex from, const VoteRequest& request) {
             .incarnations = hard_state.incarnations};
   // The refusal carries this replica's term, so that a candidate with an old term catches up.
   if (request.term + (request.is_pre_vote ? 0 : 1) <= hard_state.term) {
-    context_.send(from, vote);
+    context_.send_ahead(from, vote);
     return;
   }
   KVF_CHECK(request.is_pre_vote ? request.term > hard_state.term : request.term == hard_state.term);
   const bool has_leader =
       leader_heard_at_ &&
-      context_.now - *leader_heard_at_ < tuning.election_timeout - tuning.heartbeat_interval;
+      context_.now - *leader_heard_at_ < context_.silence_max(leader_) - tuning.heartbeat_interval;
   // A replica has one vote per term. Any two majorities share a voter, so a term has at most one
   // leader. A pre-vote binds no voter, but a voter that has a live leader refuses it.
   const bool is_free = request.is_pre_vote
@@ -149,7 +155,7 @@ bool Elector::has_majority() const {
 bool Elector::step() {
   for (; !promises_.empty() && context_.journal.is_stored(promises_.front().ticket);
        promises_.pop_front()) {
-    context_.send(promises_.front().to, promises_.front().message);
+    context_.send_ahead(promises_.front().to, promises_.front().message);
   }
   const HardState& hard_state = context_.hard_state();
   // A campaign ends when the replica enters a later term or starts to copy.
@@ -158,7 +164,8 @@ bool Elector::step() {
   }
   // A replica that should not lead still does if no other one can.
   const base::Millis reluctance = context_.tuning.election_timeout * (context_.may_lead ? 0 : 2);
-  if (can_lead() && context_.journal.is_saved() && context_.now >= campaign_at_ + reluctance) {
+  if (can_lead() && context_.journal.is_saved() && context_.now >= campaign_at_ &&
+      context_.now >= campaign_at_ + reluctance + leaders_pause()) {
     begin(Stage::PreVote);
   }
   if (stage_ == Stage::PreVote && has_majority()) {
@@ -172,7 +179,7 @@ bool Elector::step() {
     KVF_CHECK(stage_ == Stage::Election && term_ == hard_state.term);
     KVF_CHECK(hard_state.voted_for == context_.id() ||
               !context_.tuning.has(Safeguard::OneVotePerTerm));
-    on_leader_heard();
+    on_leader_heard(context_.self);
     return true;
   }
   if (context_.now >= repeat_at_) {

@@ -22,7 +22,7 @@ class Elector {
   void on_message(MemberIndex from, const TermRequest& request);
 
   /// The term has a leader, which may be this replica. That ends a campaign.
-  void on_leader_heard();
+  void on_leader_heard(MemberIndex leader);
   /// The leader is known to be gone, so there is no reason to wait for the election timeout.
   void on_leader_lost();
   /// Starts an election without a pre-vote, if this replica may lead.
@@ -44,6 +44,8 @@ class Elector {
   void begin(Stage stage);
   void restart_timer(base::Millis least);
   bool has_majority() const;
+  /// Returns how much longer than usual the last leader may be silent.
+  base::Millis leaders_pause() const;
   /// Sends `message` once the hard state is stored.
   void promise(MemberIndex to, Message message);
 
@@ -55,6 +57,7 @@ class Elector {
   int elections_ = 0;
   Tally votes_;
   std::deque<Promise> promises_;
+  MemberIndex leader_ = 0;
   std::optional<base::SteadyTime> leader_heard_at_;
   base::SteadyTime campaign_at_;
   base::SteadyTime repeat_at_;

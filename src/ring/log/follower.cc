@@ -41,6 +41,7 @@ void Follower::on_message(Heartbeat&& heartbeat) {
   stable_ = std::max(stable_, heartbeat.stable);
   owes_reply_ = true;
   context_.outbox.send(context_.id(), news());
+  has_gap_ = has_gap_ || (stage_ != Stage::Joining && received_.sequence < heartbeat.sent);
   // A follower joins only a log that ends in the leader's own term. That log is later than any that
   // the follower may have to give up. An overtaken heartbeat describes an outdated log.
   if (heartbeat.last.term != heartbeat.term || (heartbeat_ && heartbeat.last < heartbeat_->last)) {
@@ -50,7 +51,7 @@ void Follower::on_message(Heartbeat&& heartbeat) {
   if (stage_ != Stage::Joining && received_.sequence < heartbeat.oldest) {
     leave_log();
   }
-  has_gap_ = has_gap_ || (stage_ != Stage::Joining && received_.sequence < heartbeat.sent);
+
   due_ = (heartbeat_ ? *heartbeat_ : heartbeat).last.sequence;
   heartbeat_ = std::move(heartbeat);
 }
@@ -59,7 +60,7 @@ void Follower::on_message(Append&& append) {
   heard_at_ = context_.now;
   round_ = std::max(round_, append.round);
   stable_ = std::max(stable_, append.stable);
-  // The next heartbeat reveals a gap. Reporting it for each Append would repeat entries many times.
+  // A later heartbeat reveals a gap. Reporting it for each Append would repeat entries many times.
   for (Entry& entry : append.entries) {
     // The follower accepts only the next entry of the leader's log. This is Raft's log matching:
     // two replicas with the same position have applied the same entries.
@@ -151,7 +152,7 @@ void Follower::step_copy(const Heartbeat& heartbeat) {
     journal.storage().copy(context_.group.members[leader_].id, time_);
   } else if (stage_ == Stage::Locating && context_.now >= repeat_at_) {
     repeat_at_ = context_.now + context_.tuning.repeat_interval;
-    context_.send(leader_, PositionRequest{.term = heartbeat.term, .id = request_id_});
+    context_.send_ahead(leader_, PositionRequest{.term = heartbeat.term, .id = request_id_});
   } else if (stage_ == Stage::Replaying && has_replayed && journal.is_idle() &&
              heartbeat.lineage.contains(journal.tail().last())) {
     KVF_CHECK(context_.hard_state().standing != Standing::Current);
@@ -181,10 +182,11 @@ void Follower::on_stored(Work& work) {
     leave_log();
     return;
   }
-  if (work.outcome == Work::Outcome::Ahead) {
+  if (work.outcome == Work::Outcome::Ahead ||
+      (work.outcome == Work::Outcome::Damaged && is_in_step())) {
     context_.journal.mark_copying();
     stage_ = Stage::Replaying;
-  } else if (arrived_.empty() || !is_in_step()) {
+  } else if (work.outcome != Work::Outcome::Damaged && (arrived_.empty() || !is_in_step())) {
     apply_at_ = context_.now + context_.tuning.repeat_interval;
   }
   put_off_ = is_in_step() ? 0 : work.entries.size();
@@ -232,7 +234,7 @@ void Follower::step() {
     journal.begin(context_.now);
   }
   if (stage_ != Stage::Joining) {
-    journal.tail().release(stable_, context_.now - context_.tuning.submission_timeout);
+    journal.tail().release(stable_, context_.given_up_before());
     journal.tail().trim(context_.tuning.tail_bytes_max, applied());
   }
   report();
@@ -263,11 +265,12 @@ void Follower::report() {
     return std::tie(one.round, one.stored, one.skipped, one.wants_entries, one.confirms,
                     one.may_lead);
   };
-  if (std::exchange(owes_reply_, false) || progress.has_gap ||
-      news_of(progress) != news_of(reported_)) {
+  const bool answers_heartbeat = std::exchange(owes_reply_, false);
+  if (answers_heartbeat || progress.has_gap || news_of(progress) != news_of(reported_)) {
     willing_since_ = reported_.may_lead ? willing_since_ : context_.now;
     reported_ = progress;
-    context_.send(leader_, progress);
+    // The other reports can share a packet with requests, which saves CPU time.
+    answers_heartbeat ? context_.send_ahead(leader_, progress) : context_.send(leader_, progress);
   }
 }
 

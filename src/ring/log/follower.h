@@ -46,7 +46,7 @@ class Follower {
  private:
   enum class Stage : std::uint8_t { Joining, Marking, Copying, Locating, Replaying, InStep };
 
-  bool hears_leader() const { return context_.now - heard_at_ <= context_.tuning.election_timeout; }
+  bool hears_leader() const { return context_.now - heard_at_ <= context_.silence_max(leader_); }
   Sequence applied() const { return context_.journal.tail().last().sequence; }
   void leave_log();
   void join(const Heartbeat& heartbeat);

@@ -48,6 +48,9 @@ struct Group {
   std::size_t witnesses() const noexcept { return voters() - majority() + 1; }
 };
 
+/// A request fails after this time, even if the nodes are still making progress.
+inline constexpr base::Millis kBusyWaitMax{600'000};
+
 struct Tuning : LogTuning {
   base::Millis submission_timeout{10'000};  // No coordinator waits longer.
   base::Millis home_grace{50};              // See Submission::home.

@@ -43,7 +43,7 @@ Work& Journal::end(base::SteadyTime now) {
   is_working_ = false;
   was_rejected_ = work_.outcome == Work::Outcome::Rejected &&
                   (work_.jobs.empty() || work_.jobs.front().entry.replies.empty());
-  if (work_.outcome == Work::Outcome::Diverged) {
+  if (work_.outcome >= Work::Outcome::Damaged) {
     mark_copying();
   }
   if (work_.outcome != Work::Outcome::Done) {

@@ -158,7 +158,8 @@ void Leader::on_stored(Work& work) {
 
 void Leader::on_position_request(MemberIndex from, const PositionRequest& request) {
   // The running work counts too, because a copied key may already contain its effects.
-  context_.send(from, PositionReply{.term = request.term, .id = request.id, .assigned = assigned_});
+  context_.send_ahead(from,
+                      PositionReply{.term = request.term, .id = request.id, .assigned = assigned_});
 }
 
 /// An entry of an earlier term can still be replaced although a majority has it, until an entry of
@@ -200,7 +201,7 @@ bool Leader::is_safe_to_answer(const Waiter& waiter, const Confirmed& confirmed)
 bool Leader::try_answer(Waiter& waiter, const Confirmed& confirmed) {
   if (!is_safe_to_answer(waiter, confirmed) || awaits_home(waiter)) {
     // After this time, the coordinator has given up.
-    return context_.now - waiter.began >= context_.tuning.submission_timeout;
+    return waiter.began <= context_.given_up_before();
   }
   // No write is acknowledged before an entry of this term is committed.
   KVF_CHECK(!waiter.is_write() || confirmed.sequence >= first_ ||
@@ -266,14 +267,18 @@ void Leader::step_pause() {
       (waiters_.empty() || pause_->end - now <= context_.tuning.pause_max / 2) &&
       !std::exchange(pause_->has_handed_over, true)) {
     ++context_.counters.leader_handovers;
-    context_.send(pause_->successor, Handover{.term = context_.hard_state().term});
+    context_.send_ahead(pause_->successor, Handover{.term = context_.hard_state().term});
   }
 }
 
-/// A slow command stalls the next leader too, but that one then lacks a majority without itself.
+/// Work that is known to be slow is no sign of a hung store, so its time does not count.
+base::SteadyTime::duration Leader::stall_since(base::SteadyTime began) const {
+  return context_.now - std::max(began, context_.outbox.grace().busy_until(context_.id()));
+}
+
 bool Leader::yields_to_stall() {
   const Journal& journal = context_.journal;
-  if (journal.is_idle() || context_.now - journal.began_at() < context_.tuning.stall_timeout) {
+  if (journal.is_idle() || stall_since(journal.began_at()) < context_.tuning.stall_timeout) {
     return false;
   }
   std::size_t fit = 0;
@@ -283,7 +288,7 @@ bool Leader::yields_to_stall() {
   }
   const std::optional<MemberIndex> successor = find_successor(true);
   if (successor && fit >= context_.group.majority()) {
-    context_.send(*successor, Handover{.term = context_.hard_state().term});
+    context_.send_ahead(*successor, Handover{.term = context_.hard_state().term});
     return true;
   }
   return false;
@@ -295,7 +300,7 @@ bool Leader::step() {
   const Sequence last = committed();
   const bool has_begun = context_.hard_state().position.sequence >= first_;
   if (!has_begun &&
-      context_.now - elected_at_ > context_.tuning.stall_timeout * kStallsBeforeFirstEntryMax) {
+      stall_since(elected_at_) > context_.tuning.stall_timeout * kStallsBeforeFirstEntryMax) {
     return false;
   }
   // Followers can join only with a heartbeat that names an entry of this term.
@@ -307,7 +312,7 @@ bool Leader::step() {
     step_pause();
   }
   Tail& tail = context_.journal.tail();
-  tail.release(tracker_.stable(), context_.now - context_.tuning.submission_timeout);
+  tail.release(tracker_.stable(), context_.given_up_before());
   // Uncommitted entries stay, because the followers still need them to form a majority.
   tail.trim(context_.tuning.tail_bytes_max, last);
   // A leader without a majority can commit nothing. It steps down, and the coordinators retry.

@@ -85,6 +85,7 @@ class Leader {
   void answer_waiters();
   std::optional<MemberIndex> find_successor(bool is_leaving) const;
   void step_pause();
+  base::SteadyTime::duration stall_since(base::SteadyTime began) const;
   bool yields_to_stall();
 
   Context& context_;

@@ -30,7 +30,7 @@ struct Heartbeat {
   Round round{};
   Lineage lineage{};
   Sequence oldest = 0;     // The leader can send the entries after this one.
-  Sequence sent = 0;       // The last entry that it has sent to this follower.
+  Sequence sent = 0;       // If it is set, the heartbeat travels behind the entries up to this one.
   Position last{};         // Its store contains this entry,
   std::uint64_t time = 0;  // and none up to it is later.
   Sequence stable = 0;     // All members have stored this entry.
@@ -208,10 +208,17 @@ struct Withdrawal {
   static auto fields(auto& self) { return std::tie(self.ticket); }
 };
 
+/// To all nodes that speak protocol 3, and for no log in particular; see Grace.
+struct Busy {
+  std::uint32_t pause_ms = 0;
+
+  static auto fields(auto& self) { return std::tie(self.pause_ms); }
+};
+
 /// The index of an alternative is the first byte of its encoding.
 using Message = std::variant<Heartbeat, Append, Progress, Handover, PositionRequest, PositionReply,
                              VoteRequest, Vote, TermRequest, TermReply, Submission, LeaderRequest,
-                             LeaderNews, Answer, Turn, Withdrawal>;
+                             LeaderNews, Answer, Turn, Withdrawal, Busy>;
 
 void append_message(std::string& out, const Message& message);
 /// Returns nothing for a malformed message. It does not look into requests, replies or effects.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "ring/log/messages.h"
+#include "ring/model/grace.h"
 
 namespace kvferry::convergence::log {
 
@@ -16,6 +17,9 @@ class Outbox {
  public:
   /// `to` may be the sender's own node.
   virtual void send(NodeId to, const Message& message) = 0;
+  /// Works like send(), but the message does not wait behind entries, requests or replies.
+  virtual void send_ahead(NodeId to, const Message& message) { send(to, message); }
+  virtual const Grace& grace() const = 0;
 
  protected:
   ~Outbox() = default;
@@ -37,7 +41,8 @@ struct Work {
     Later,     // The store is fetching keys that the entries need.
     Rejected,  // The store is full or read-only. The jobs have replies if that is final.
     Ahead,     // The fetched keys contain later entries, so only a copying replica may take them.
-    Diverged,  // The entries have had another result than on the leader.
+    Damaged,   // The entries have missed some keys. They must run again, which fetches those.
+    Diverged,  // The data no longer matches any position.
   };
 
   HardState hard_state{};         // From before the work.
@@ -45,6 +50,7 @@ struct Work {
   std::vector<Job> jobs{};
   std::vector<Entry> entries{};  // The store skips the effects that its keys already contain.
   NodeId leader = 0;             // It has sent the entries.
+  base::Millis extra_time{0};    // The Storage sets it, as in LogWork.
 
   Outcome outcome = Outcome::Done;
   std::uint64_t ahead_time = 0;  // No key that was fetched for the entries contains a later one.

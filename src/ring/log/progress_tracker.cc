@@ -78,12 +78,11 @@ void ProgressTracker::step(Sequence committed) {
 
 bool ProgressTracker::keeps_up(MemberIndex index) const {
   const FollowerProgress& follower = followers_[index];
-  return !follower.is_lagging &&
-         context_.now - follower.heard_at <= context_.tuning.election_timeout;
+  return !follower.is_lagging && context_.now - follower.heard_at <= context_.silence_max(index);
 }
 
 void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last) {
-  const Tail& tail = context_.journal.tail();
+  Tail& tail = context_.journal.tail();
   const Tuning& tuning = context_.tuning;
   const base::SteadyTime now = context_.now;
   if (!keeps_up(index)) {
@@ -93,28 +92,41 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
   const bool is_held = follower.awaited <= follower.sent && follower.sent < last &&
                        now - follower.sent_at < tuning.spare_interval;
   is_holding_back_ = is_holding_back_ || is_held;
-  while (!is_held && follower.wants_entries &&
-         std::min(follower.sent, follower.stored) >= tail.oldest() && follower.sent < last &&
+  const bool can_continue = follower.wants_entries && follower.sent >= tail.oldest();
+  while (!is_held && can_continue && follower.sent < last &&
          tail.bytes_after(follower.stored) - tail.bytes_after(follower.sent) <
              tuning.window_bytes_max) {
-    append.entries.push_back(tail.at(++follower.sent));
+    append.entries.push_back(tail.lend(++follower.sent));
     follower.sent_at = now;
   }
   const bool owes_round = std::exchange(follower.sent_round, round_) != round_;
   if (!append.entries.empty() || (owes_round && context_.group.is_voter(index))) {
-    context_.send(index, std::move(append));
+    Message message(std::move(append));
+    context_.send(index, message);
+    tail.take_back(std::get<Append>(message).entries);
   }
   if (now >= follower.heartbeat_at) {
     follower.heartbeat_at = now + tuning.heartbeat_interval;
     follower.is_lagging = follower.confirmed < std::exchange(follower.due, last);
-    context_.send(index, Heartbeat{.term = context_.hard_state().term,
-                                   .round = round_,
-                                   .lineage = context_.hard_state().lineage,
-                                   .oldest = tail.oldest(),
-                                   .sent = follower.sent,
-                                   .last = tail.last(),
-                                   .time = context_.hard_state().time,
-                                   .stable = stable()});
+    // The tail may have freed entries that are still on their way, and need no copy.
+    send_heartbeat(index, can_continue ? std::min(tail.oldest(), follower.stored) : tail.oldest());
+  }
+}
+
+void ProgressTracker::send_heartbeat(MemberIndex index, Sequence oldest) {
+  const FollowerProgress& follower = followers_[index];
+  Heartbeat heartbeat{.term = context_.hard_state().term,
+                      .round = round_,
+                      .lineage = context_.hard_state().lineage,
+                      .oldest = oldest,
+                      .last = context_.journal.tail().last(),
+                      .time = context_.hard_state().time,
+                      .stable = stable()};
+  context_.send_ahead(index, heartbeat);
+  // Only a heartbeat that travels behind the entries can show that some were lost.
+  if (follower.stored < follower.sent) {
+    heartbeat.sent = follower.sent;
+    context_.send(index, heartbeat);
   }
 }
 
@@ -165,8 +177,13 @@ Round ProgressTracker::confirmed_round() const {
 }
 
 bool ProgressTracker::has_majority() const {
-  const base::SteadyTime now = context_.now;
-  return now - majority_of(&FollowerProgress::heard_at, now) <= context_.tuning.election_timeout;
+  std::size_t heard = 0;
+  for (MemberIndex index = 0; index < followers_.size(); ++index) {
+    const bool is_heard = index == context_.self ||
+                          context_.now - followers_[index].heard_at <= context_.silence_max(index);
+    heard += is_heard && context_.group.is_voter(index) ? 1U : 0U;
+  }
+  return heard >= context_.group.majority();
 }
 
 }  // namespace kvferry::convergence::log

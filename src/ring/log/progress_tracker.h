@@ -60,11 +60,12 @@ class ProgressTracker {
   /// Whether the follower has answered lately, and is not behind by a heartbeat or more.
   bool keeps_up(MemberIndex index) const;
   Round confirmed_round() const;
-  /// Whether a majority has been heard from within the election timeout.
+  /// Whether a majority has been heard from within Context::silence_max().
   bool has_majority() const;
 
  private:
   void replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last);
+  void send_heartbeat(MemberIndex index, Sequence oldest);
   /// Returns the highest value that a majority of the voters has reached.
   template <typename Value>
   Value majority_of(Value FollowerProgress::* member, Value own) const;

@@ -106,7 +106,7 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
       refuse(submission->id);
     }
   } else if (std::holds_alternative<LeaderRequest>(message)) {
-    context_.outbox.send(from, news());
+    context_.outbox.send_ahead(from, news());
   } else if (sender && *sender != context_.self &&
              (!is_lost || std::holds_alternative<TermReply>(message))) {
     std::visit([&take, member = *sender](auto& body) { take(member, body); }, message);
@@ -118,12 +118,12 @@ void Replica::handle(MemberIndex from, Body& body) {
   if constexpr (requires { follower_->on_message(std::move(body)); }) {
     if (!observe(body.term)) {
       // The sender is a deposed leader. It gets no confirmation, and the term makes it step down.
-      context_.send(from, Progress{.term = hard_state().term});
+      context_.send_ahead(from, Progress{.term = hard_state().term});
     } else if (!leader_ && context_.group.is_voter(from)) {
       if (!follower_) {
         follower_.emplace(context_, from);
       }
-      elector_.on_leader_heard();
+      elector_.on_leader_heard(from);
       follower_->on_message(std::move(body));
     }
   } else if constexpr (requires { elector_.on_message(from, body); }) {
@@ -198,7 +198,7 @@ void Replica::on_node_down(NodeId node, base::SteadyTime now) {
 void Replica::step(base::SteadyTime now) {
   context_.now = now;
   if (leader_) {
-    elector_.on_leader_heard();
+    elector_.on_leader_heard(context_.self);
   }
   if (now < handover_end_ && context_.journal.is_stored(handover_probe_)) {
     drop_roles();

@@ -62,11 +62,19 @@ void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
   node.mapped().pending->finish(std::move(outcome));
 }
 
+/// Another attempt would only add to what delays the request or its reply.
+bool Submitter::may_be_under_way(const Open& open, base::SteadyTime now) const {
+  return open.attempts != 0 && !open.was_too_old && now < open.resend_at + kSlowWorkTimeMax &&
+         open.resend_at != base::SteadyTime{} &&
+         now < outbox_.grace().busy_until(news_.leader) + tuning_.resubmit_interval;
+}
+
 /// A retry has the id of the first attempt. By that id a leader finds an earlier attempt in its
 /// tail, and returns the stored replies instead of executing the requests again.
 void Submitter::send(Open& open, base::SteadyTime now, Term confirmed_term) {
   auto& submission = std::get<Submission>(open.message);
-  if (submission.term == news_.position.term && now < open.resend_at) {
+  if (submission.term == news_.position.term &&
+      (now < open.resend_at || may_be_under_way(open, now))) {
     return;
   }
   submission.term = news_.position.term;
@@ -114,7 +122,7 @@ void Submitter::step(base::SteadyTime now, Term confirmed_term) {
     ask_at_ = now + tuning_.repeat_interval;
     for (MemberIndex index = 0; index < group_.members.size(); ++index) {
       if (group_.is_voter(index)) {
-        outbox_.send(group_.members[index].id, LeaderRequest{});
+        outbox_.send_ahead(group_.members[index].id, LeaderRequest{});
       }
     }
   }

@@ -81,6 +81,7 @@ class Submitter {
   };
   using OpenMap = std::map<std::uint64_t, Open>;  // By the number of the submission.
 
+  bool may_be_under_way(const Open& open, base::SteadyTime now) const;
   void send(Open& open, base::SteadyTime now, Term confirmed_term);
   void finish(OpenMap::iterator open, Outcome outcome);
 

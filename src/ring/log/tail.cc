@@ -12,6 +12,17 @@ const Entry& Tail::at(Sequence sequence) const {
   return slots_[sequence - base_.sequence - 1].entry;
 }
 
+Entry Tail::lend(Sequence sequence) {
+  KVF_CHECK(sequence > oldest() && sequence <= last().sequence);
+  return std::move(slots_[sequence - base_.sequence - 1].entry);
+}
+
+void Tail::take_back(std::span<Entry> entries) {
+  for (Entry& entry : entries) {
+    slots_[entry.position.sequence - base_.sequence - 1].entry = std::move(entry);
+  }
+}
+
 const Entry* Tail::find(const SubmissionId& id) const {
   const auto found = sequences_.find(id);
   return found == sequences_.end() ? nullptr : &at(found->second);
@@ -28,6 +39,7 @@ void Tail::append(Entry entry, base::SteadyTime now) {
   const std::uint64_t bytes_before = bytes_appended_;
   bytes_appended_ += entry.bytes();
   bytes_held_ += entry.bytes();
+  effect_bytes_ += entry.effects.size();
   slots_.push_back({std::move(entry), bytes_before, now});
 }
 
@@ -35,15 +47,22 @@ void Tail::drop_oldest() {
   const Entry& entry = slots_.front().entry;
   base_ = entry.position;
   bytes_held_ -= entry.bytes();
+  effect_bytes_ -= entry.effects.size();
   sequences_.erase(entry.submission);
   slots_.pop_front();
 }
 
+void Tail::release_next() {
+  released_ = oldest() + 1;
+  std::string& effects = slots_[released_ - base_.sequence - 1].entry.effects;
+  bytes_held_ -= effects.size();
+  effect_bytes_ -= effects.size();
+  std::string().swap(effects);
+}
+
 void Tail::release(Sequence stable, base::SteadyTime expired) {
-  for (released_ = oldest(); released_ < std::min(stable, last().sequence); ++released_) {
-    std::string& effects = slots_[released_ - base_.sequence].entry.effects;
-    bytes_held_ -= effects.size();
-    std::string().swap(effects);
+  while (oldest() < std::min(stable, last().sequence)) {
+    release_next();
   }
   while (base_.sequence < released_ && slots_.front().appended_at < expired) {
     drop_oldest();
@@ -52,7 +71,8 @@ void Tail::release(Sequence stable, base::SteadyTime expired) {
 
 void Tail::trim(std::size_t bytes_max, Sequence last_dropped) {
   while (base_.sequence < last_dropped && bytes_held_ > bytes_max) {
-    drop_oldest();
+    // One large value must not push out the replies that retries still need.
+    effect_bytes_ > bytes_max / 2 && oldest() < last_dropped ? release_next() : drop_oldest();
   }
 }
 

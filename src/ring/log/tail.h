@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <span>
 #include <unordered_map>
 
 #include "core/base/clock.h"
@@ -26,6 +27,10 @@ class Tail {
   /// The entries after this one still have their effects.
   Sequence oldest() const noexcept { return std::max(base_.sequence, released_); }
   const Entry& at(Sequence sequence) const;
+  /// Moves an entry out, which saves a copy. The caller must take_back() all before any other
+  /// change.
+  Entry lend(Sequence sequence);
+  void take_back(std::span<Entry> entries);
   /// Returns null if no entry of the tail belongs to the submission.
   const Entry* find(const SubmissionId& id) const;
   /// Returns the size of the entries after `sequence`, as far as the tail has them.
@@ -36,7 +41,8 @@ class Tail {
   /// Frees the effects up to `stable`, which no member needs any more, and drops such entries
   /// wholly if they were appended before `expired`.
   void release(Sequence stable, base::SteadyTime expired);
-  /// Drops the oldest entries until at most `bytes_max` are left, but none after `last_dropped`.
+  /// Frees the oldest effects and entries until at most `bytes_max` are left, but none after
+  /// `last_dropped`.
   void trim(std::size_t bytes_max, Sequence last_dropped);
 
  private:
@@ -46,6 +52,7 @@ class Tail {
     base::SteadyTime appended_at{};
   };
 
+  void release_next();
   void drop_oldest();
 
   Position base_;
@@ -53,6 +60,7 @@ class Tail {
   std::unordered_map<SubmissionId, Sequence, SubmissionIdHash> sequences_;
   std::uint64_t bytes_appended_ = 0;
   std::size_t bytes_held_ = 0;
+  std::size_t effect_bytes_ = 0;  // A part of `bytes_held_`.
   Sequence released_ = 0;
 };
 

@@ -482,6 +482,13 @@ bool Members::is_open(NodeId member) const {
   return contact != nullptr && contact->is_open;
 }
 
+bool Members::is_of_this_release(NodeId member) const {
+  const Contact* const contact = contacts_.find(member);
+  return context_.settings.protocol >= kListProtocol &&
+         (member == context_.self ||
+          (contact != nullptr && contact->is_answered && !contact->is_earlier_release));
+}
+
 bool Members::is_opening(NodeId member) const {
   const Contact* const contact = contacts_.find(member);
   return contact != nullptr && contact->link == LinkState::Up &&

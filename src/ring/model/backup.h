@@ -22,7 +22,13 @@ inline constexpr std::string_view kBackupValueFormat = "backup";
 /// A chunk is a string of encoded BackupKeys. It takes no further key once it has this size.
 inline constexpr std::size_t kBackupChunkBytes = std::size_t{512} << 10;
 /// No message and no frame of a backup file is larger.
-inline constexpr std::size_t kBackupMessageBytesMax = kCopiedValueBytesMax + (std::size_t{8} << 20);
+inline constexpr std::size_t kBackupMessageBytesMax = kWholeValueBytesMax + (std::size_t{8} << 20);
+
+/// These bits of BackupKey::encoding mark the pieces of a large value. Other keys may come between
+/// them, and a value that begins again replaces its earlier pieces.
+inline constexpr std::uint8_t kContinuesValue = 0x40;
+inline constexpr std::uint8_t kValueGoesOn = 0x80;
+inline constexpr std::uint8_t kPieceMarks = kContinuesValue | kValueGoesOn;
 
 /// This is part of the file format. The texts are views into a chunk.
 struct BackupKey {
@@ -61,8 +67,11 @@ struct Export {
   std::uint64_t shape = 0;  // As in Charter.
   std::uint64_t id = 0;     // It is random, and the same for all pages.
   std::uint64_t page = 0;
+  std::optional<bool> takes_pieces{};  // It is set only with RingProfile::takes_pieces.
 
-  static auto fields(auto& self) { return std::tie(self.replica, self.shape, self.id, self.page); }
+  static auto fields(auto& self) {
+    return std::tie(self.replica, self.shape, self.id, self.page, self.takes_pieces);
+  }
 };
 
 struct MemberProfile {
@@ -107,6 +116,8 @@ struct BucketProfile {
   static auto fields(auto& self) { return std::tie(self.name, self.copies_max, self.is_default); }
 };
 
+inline constexpr std::string_view kProfileWithPieces = "pieces";
+
 struct RingProfile {
   std::string error{};  // Why the ring can be neither backed up nor restored now.
   bool is_redis = true;
@@ -117,11 +128,41 @@ struct RingProfile {
   std::vector<RangeProfile> ranges{};
   std::vector<BucketProfile> buckets{};
   std::vector<std::string> libraries{};  // The code of each function library.
+  /// Whether all members that are up can copy values in pieces. An earlier release would reject it,
+  /// so it is set only for a request whose body is kProfileWithPieces.
+  std::optional<bool> takes_pieces{};
 
   static auto fields(auto& self) {
     return std::tie(self.error, self.is_redis, self.unix_ms, self.ring_hash, self.databases,
-                    self.members, self.ranges, self.buckets, self.libraries);
+                    self.members, self.ranges, self.buckets, self.libraries, self.takes_pieces);
   }
+};
+
+struct StageReply {
+  bool is_staged = false;
+
+  static auto fields(auto& self) { return std::tie(self.is_staged); }
+};
+
+/// Gives a replica a piece of a value that an entry of the log will install. It needs protocol 3.
+struct Stage {
+  using Reply = StageReply;
+  static constexpr MessageType kType = MessageType::Stage;
+
+  std::string key{};
+  Piece piece{};
+
+  static auto fields(auto& self) { return std::tie(self.key, self.piece); }
+};
+
+/// The pieces of one value must be imported in order. The last one writes the key.
+struct ImportedPiece {
+  std::uint64_t id = 0;  // These two are as in Piece.
+  std::uint32_t index = 0;
+  bool is_trial = false;  // The value is discarded instead.
+  BackupKey key{};
+
+  static auto fields(auto& self) { return std::tie(self.id, self.index, self.is_trial, self.key); }
 };
 
 struct ImportReply {
@@ -132,16 +173,17 @@ struct ImportReply {
   static auto fields(auto& self) { return std::tie(self.error, self.may_retry, self.expired_keys); }
 };
 
-/// One piece of something that a node is to write to its ring. The node acts on the last piece.
+/// One part of something that a node is to write to its ring. The node acts on the last part.
 struct Import {
   enum class Kind : std::uint8_t {
     Keys,     // A chunk.
     Trial,    // A chunk whose keys are each deleted again in the same log entry.
     Library,  // The code of a function library.
+    Piece,    // An ImportedPiece.
   };
 
   Kind kind = Kind::Keys;
-  std::uint64_t id = 0;  // It is random, and the same for all pieces.
+  std::uint64_t id = 0;  // It is random, and the same for all parts.
   std::uint64_t offset = 0;
   bool is_last = true;
   std::string_view bytes{};

@@ -45,6 +45,11 @@ class Encoder {
   }
   void put(std::string_view text) {
     put_length(text.size());
+    // Without room for the fields that follow, a large text would be copied once more.
+    if (constexpr std::size_t kRoomBytes = std::size_t{1} << 20; text.size() > kRoomBytes)
+        [[unlikely]] {
+      out_.reserve(out_.size() + text.size() + kRoomBytes);
+    }
     out_ += text;
   }
   template <typename T>

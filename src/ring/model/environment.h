@@ -55,17 +55,21 @@ enum class MessageType : std::uint8_t {
   Describe = 82,
   Proposal = 83,
   Hello = 84,  // It travels as a Submit, which every release knows.
+  Stage = 85,
 };
 
-/// Each peer has one connection per channel, so that large copies do not delay requests.
-enum class Channel : std::uint8_t { Requests, Repair };
+/// Each peer has one connection per channel, so that large copies do not delay requests, and no
+/// data delays the messages that show a node to be alive.
+enum class Channel : std::uint8_t { Requests, Repair, Control };
+inline constexpr std::size_t kChannelCount = 3;
 
 constexpr Channel channel_of(MessageType type) noexcept {
-  if (type == MessageType::Export) {
-    return Channel::Repair;
+  if (type == MessageType::Status || type == MessageType::Hello || type == MessageType::Proposal) {
+    return Channel::Control;
   }
-  return type < MessageType::Fetch || type >= MessageType::Flush ? Channel::Requests
-                                                                 : Channel::Repair;
+  const bool is_repair = (type >= MessageType::Fetch && type < MessageType::Flush) ||
+                         type == MessageType::Export || type == MessageType::Stage;
+  return is_repair ? Channel::Repair : Channel::Requests;
 }
 
 enum class LinkState : std::uint8_t {
@@ -85,14 +89,18 @@ class Network {
   using ReplyHandler = base::Callback<void(std::optional<std::string_view>)>;
 
   /// Messages of one channel arrive in order, at most once. `on_reply` runs exactly once, never
-  /// before this returns, and receives no payload after `timeout`. Returns false, without ever
+  /// before this returns, and receives no payload after `timeout`, or after
+  /// kReplyExtensionMax more while replies keep arriving. Returns false, without ever
   /// calling `on_reply`, if the message certainly was not sent.
   /// `payload` needs to live only during the call.
   virtual bool send(NodeId peer, MessageType type, std::string_view payload, base::Millis timeout,
                     ReplyHandler& on_reply) = 0;
   /// Sends a message of the type Log, which the peer passes to Engine::on_post(). It arrives at
   /// most once, and in order with the requests of its channel. Returns false if it was not sent.
-  virtual bool post(NodeId peer, std::string_view payload) = 0;
+  virtual bool post(NodeId peer, Channel channel, std::string_view payload) = 0;
+  /// Returns the size so far of the largest message that is large or slow, and that has advanced
+  /// since the last call; otherwise 0.
+  virtual std::size_t take_arriving_bytes() = 0;
   /// Closes the connections to an unresponsive peer, which fails their requests, and reconnects.
   virtual void reset(NodeId peer) = 0;
   /// The peer is known to run, so the next connection attempt should not wait for its back-off.

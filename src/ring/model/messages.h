@@ -227,9 +227,11 @@ struct FetchReply {
   Stamp horizon{};
   Stamp synced{};
   std::vector<Fetched> items{};
+  /// If the request has a cursor, there is one for each item, as in Loaded.
+  std::optional<std::vector<std::string>> cursors{};
 
   static auto fields(auto& self) {
-    return std::tie(self.incarnation, self.horizon, self.synced, self.items);
+    return std::tie(self.incarnation, self.horizon, self.synced, self.items, self.cursors);
   }
 };
 
@@ -249,8 +251,12 @@ struct Fetch {
 
   /// Set for a log. The source must still lead that term, or with term 0 have the ballot's fence.
   std::optional<LeaderTerm> leader{};
+  /// As in LoadTerms, and only in protocol 3. It needs a `leader`, whose ballot may then be zero.
+  std::optional<std::string> cursor{};
 
-  static auto fields(auto& self) { return std::tie(self.format, self.wanted, self.leader); }
+  static auto fields(auto& self) {
+    return std::tie(self.format, self.wanted, self.leader, self.cursor);
+  }
 };
 
 struct HintReply {
@@ -361,8 +367,11 @@ struct Flush {
   static constexpr MessageType kType = MessageType::Flush;
 
   Stamp epoch{};
+  /// With the zero epoch and protocol 3: the flush is about to begin, so the receiver should let
+  /// its open requests end, and hold new ones back.
+  std::optional<bool> holds_requests{};
 
-  static auto fields(auto& self) { return std::tie(self.epoch); }
+  static auto fields(auto& self) { return std::tie(self.epoch, self.holds_requests); }
 };
 
 /// Begins a frame of the type Log, in place of the Envelope. A log::Message follows.

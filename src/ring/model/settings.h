@@ -55,6 +55,7 @@ enum class Safeguard : std::uint8_t {
   FoundingWitnesses,
   FoundFromBest,
   UnorderedBarrier,
+  PiecesOfOneVersion,
   // Of the members.
   EqualRingIds,
   ForeignStore,

@@ -33,6 +33,8 @@
 #include <vector>
 
 #include "core/base/callback.h"
+#include "core/base/clock.h"
+#include "ring/model/codec.h"
 #include "ring/model/key_query.h"
 #include "ring/model/store_figures.h"
 #include "ring/model/version.h"
@@ -119,20 +121,49 @@ struct Written {
   std::vector<Expiry> expiry{};  // Of each key afterwards, if the write asked for it.
 };
 
-/// The highest `repair_value_max`, which the peer protocol can still carry.
-inline constexpr std::uint64_t kCopiedValueBytesMax = std::uint64_t{256} << 20;
+/// A larger string or collection is copied in pieces of about this size.
+inline constexpr std::size_t kPieceBytes = std::size_t{512} << 10;
+/// A value that has to travel whole must fit into one message of the peer protocol.
+inline constexpr std::uint64_t kWholeValueBytesMax = std::uint64_t{512} << 20;
+/// As a cursor, it asks for the first piece of a snapshot, which later writes do not change. Taking
+/// one blocks a server, and doubles the value's memory until the last piece has been read.
+inline constexpr std::string_view kSnapshotCursor = "snapshot";
 
 struct LoadTerms {
   std::string_view format{};  // The receiver's StoreOpening::format.
-  /// The receiver can serve no key of the range without this one, so kCopiedValueBytesMax takes
-  /// the place of `repair_value_max`.
-  bool is_for_log = false;
+  /// The receiver takes pieces if it is set. It is empty for the first, and then Loaded::cursor.
+  std::optional<std::string_view> cursor{};
 };
 
 struct Loaded {
   StoreOutcome outcome = StoreOutcome::Failed;  // Rejected: the value is too large or unreadable.
   Item item{};                                  // With Rejected, only the version is set.
+  /// It names the next piece, or is empty after the last. The pieces form a value only if all have
+  /// the same version. With kSnapshotCursor this piece is void, and the value needs a snapshot.
+  std::string cursor{};
 };
+
+/// One step in building a value beside the keys, where no client sees it.
+struct Piece {
+  enum class Kind : std::uint8_t {
+    More,
+    Last,     // Afterwards the store takes staged_value() in install(), once.
+    Discard,  // It removes the earlier pieces or the finished value, and has no content itself.
+  };
+
+  std::uint64_t id = 0;     // It is random, and the same for all pieces.
+  std::uint32_t index = 0;  // It counts from 0. Repeating the latest piece does no harm.
+  Kind kind = Kind::More;
+  Value value{};
+
+  static auto fields(auto& self) { return std::tie(self.id, self.index, self.kind, self.value); }
+};
+
+/// The encoding of a Value that stands for the pieces with one id. It never leaves its node.
+inline constexpr std::uint8_t kStagedEncoding = 0xff;
+inline Value staged_value(std::uint64_t id) {
+  return {.encoding = kStagedEncoding, .bytes = encode(id)};
+}
 
 struct Listing {
   StoreOutcome outcome = StoreOutcome::Failed;
@@ -182,6 +213,10 @@ struct LogWork {
   /// requests that need memory, and apply() exceeds the store's limit if it can.
   bool is_forced = false;
   bool has_other_ranges = false;  // The ring has keys that a script of this range must not touch.
+  base::Millis extra_time{0};  // The work is known to be slow, so a server gets more time for it.
+  /// If it is set, the effects of apply() need a key that expires then. A store that has reached
+  /// this time should reject them as a whole, where it would otherwise miss some.
+  Expiry deadline = kPersistent;
 };
 
 struct LogExecuted {
@@ -206,6 +241,7 @@ struct LogApplied {
   /// The effects, numbered across all steps, that may have had another result than on the leader:
   /// a key that the leader had found was missing, or the command failed. Their versions are set.
   std::vector<std::size_t> missed{};
+  bool is_late = false;  // The store has rejected the work for its deadline.
 };
 
 struct StoredHardState {
@@ -234,6 +270,7 @@ struct StoreOpening {
   bool syncs_writes = false;  // It is a server that confirms a write only after an fsync.
   /// The store would be intact, except that a server has restarted with its files.
   bool has_reloaded = false;
+  bool takes_pieces = false;  // Otherwise it rejects stage().
 };
 
 class StoreListener {
@@ -281,6 +318,9 @@ class Store {
   virtual void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) = 0;
   /// Replaces the data and the record of a key. An item with the zero version leaves no record.
   virtual void install(const std::string& key, const Item& item, Done<StoreOutcome> done) = 0;
+  /// Adds to a value for `key`. The store rejects a piece if it is full, or if an earlier one is
+  /// missing. It drops a value that is left unused for some minutes.
+  virtual void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) = 0;
   /// Removes the data and the record of a key. It works in a full store too.
   virtual void erase(const std::string& key, Done<StoreOutcome> done) = 0;
 

@@ -59,16 +59,19 @@ http::Response run_on_engine(convergence::Hub& hub, const DataWork& work, std::s
 }
 
 DataWork profile_work(convergence::Hub& hub, bool is_redis) {
-  return [&hub, is_redis](convergence::EngineRunner& runner, std::string_view /*body*/,
+  return [&hub, is_redis](convergence::EngineRunner& runner, std::string_view body,
                           const DataAnswerPtr& answer) {
-    runner.engine().profile([&hub, is_redis, answer](convergence::RingProfile&& profile) {
-      profile.is_redis = is_redis;
-      for (const convergence::Library& library : hub.scripts().libraries.all()) {
-        profile.libraries.push_back(library.code);
-      }
-      std::erase(profile.libraries, "");  // Those are deleted.
-      answer->set_reply(profile);
-    });
+    const bool knows_pieces = body == convergence::kProfileWithPieces;
+    runner.engine().profile(
+        [&hub, is_redis, knows_pieces, answer](convergence::RingProfile&& profile) {
+          profile.takes_pieces = knows_pieces ? profile.takes_pieces : std::nullopt;
+          profile.is_redis = is_redis;
+          for (const convergence::Library& library : hub.scripts().libraries.all()) {
+            profile.libraries.push_back(library.code);
+          }
+          std::erase(profile.libraries, "");  // Those are deleted.
+          answer->set_reply(profile);
+        });
     return true;
   };
 }
@@ -91,7 +94,7 @@ DataWork import_work(bool is_redis) {
              convergence::EngineRunner& runner, std::string_view body,
              const DataAnswerPtr& answer) {
     convergence::Import piece;
-    if (!convergence::decode(body, piece) || piece.kind > convergence::Import::Kind::Library) {
+    if (!convergence::decode(body, piece) || piece.kind > convergence::Import::Kind::Piece) {
       return false;
     }
     importer->take(runner, piece,

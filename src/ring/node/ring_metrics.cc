@@ -290,7 +290,7 @@ constexpr auto kConvergenceMetrics = metric_table<Report>(
         {field<&Report::tombstones>, "tombstones", "kvferry_ring_tombstones",
          "Tombstones at the last sweep"},
         {field<&Report::unrepairable_keys>, "unrepairable_keys", "kvferry_ring_unrepairable_keys",
-         "Keys above `repair_value_max`, or not restorable"},
+         "Keys that the store has refused to take from a peer"},
         {[](const Report& report) { return if_known(report.horizon_age_seconds); }, "",
          "kvferry_ring_horizon_age_seconds", "Age from which tombstones may be purged, once known"},
         {field<&Report::repairs_reads>, "", "kvferry_ring_read_repairs_enabled",

@@ -255,6 +255,9 @@ void PeerLink::on_data(std::string_view bytes) {
   is_delivering_ = true;
   carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return deliver(view); });
   is_delivering_ = false;
+  if (options_.has_messages && wire_->end_input(loop_.now(), options_.reports_progress)) {
+    progress_at_ = loop_.now();
+  }
   gauge_.report(loop_.batcher(), loop_.now());
   if (std::exchange(is_cut_, false)) {
     carry_.clear();
@@ -387,6 +390,11 @@ void PeerLink::set_timeouts_in_row(std::uint32_t count) {
   }
 }
 
+base::SteadyTime PeerLink::extended(base::SteadyTime deadline) const noexcept {
+  constexpr base::Millis kProgressGapMax{1'000};
+  return std::clamp(progress_at_ + kProgressGapMax, deadline, deadline + kReplyExtensionMax);
+}
+
 /// Fails requests whose time is over, and finds out when to look again.
 void PeerLink::check_deadlines() {
   const base::SteadyTime now = loop_.now();
@@ -398,8 +406,8 @@ void PeerLink::check_deadlines() {
     if (waiting == nullptr || waiting->call == nullptr) {
       continue;
     }
-    if (waiting->deadline > now) {
-      next = std::min(next, waiting->deadline);
+    if (const base::SteadyTime deadline = extended(waiting->deadline); deadline > now) {
+      next = std::min(next, deadline);
       continue;
     }
     call::Call& call = *std::exchange(waiting->call, nullptr);

@@ -73,7 +73,12 @@ struct PeerLinkOptions {
   std::size_t output_bytes_max = std::size_t{64} * 1024 * 1024;  // The limit on unsent output.
   /// send() also takes frames of the convergence protocol. Their replies have the code Value.
   bool has_messages = false;
+  bool reports_progress = false;  // A reply that arrives slowly is passed to base::note_arrival().
 };
+
+/// A request of the convergence protocol waits this much longer at most while its reply, or an
+/// earlier one, keeps arriving.
+inline constexpr base::Millis kReplyExtensionMax{30'000};
 
 class PeerLink;
 
@@ -135,6 +140,8 @@ class PeerLink final : public net::StreamHandler {
   bool is_ejected() const noexcept {
     return options_.failure_limit != 0 && timeouts_in_row_ >= options_.failure_limit;
   }
+  /// Returns a deadline with the extension that it gets while a message is arriving slowly.
+  base::SteadyTime extended(base::SteadyTime deadline) const noexcept;
   std::size_t waiting_count() const noexcept { return waiting_.size(); }
   const PeerLinkOptions& options() const noexcept { return options_; }
 
@@ -188,6 +195,7 @@ class PeerLink final : public net::StreamHandler {
   base::SteadyTime wakes_at_{};
   base::SteadyTime attempted_at_{};
   base::SteadyTime connected_at_{};
+  base::SteadyTime progress_at_{};      // When a slow message last advanced.
   base::SteadyTime caught_up_at_{};     // When a post last found the backlog small.
   std::size_t post_ceiling_bytes_ = 0;  // Posts may fill the output up to this size in any case.
   /// The start of the peer's silence, set while a reply is overdue.

@@ -81,6 +81,7 @@ void PeerSession::on_data(std::string_view bytes) {
   is_consuming_ = true;
   carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return consume(view); });
   is_consuming_ = false;
+  wire_.end_input(loop_.now(), true);
   if (phase_ != Phase::Open) {
     carry_.clear();
   }

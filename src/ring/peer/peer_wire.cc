@@ -1,5 +1,6 @@
 #include "ring/peer/peer_wire.h"
 
+#include "core/base/arrivals.h"
 #include "core/base/check.h"
 #include "core/protocol/dnode/gossip.h"
 
@@ -93,6 +94,20 @@ PeerWire::Step PeerWire::next(std::string_view bytes) {
   return {.found = Found::More, .taken_bytes = taken};
 }
 
+bool PeerWire::end_input(base::SteadyTime now, bool reports) {
+  constexpr base::Millis kSlowMessageTime{20};
+  if (payload_ != Payload::Gathered) {
+    empty_out(gathered_);
+    return false;
+  }
+  gathering_since_ = gathering_since_.value_or(now);
+  const bool is_slow = now - *gathering_since_ >= kSlowMessageTime;
+  if ((is_slow && reports) || gathered_.size() >= base::kLargeMessageBytes) {
+    base::note_arrival(gathered_.size());
+  }
+  return is_slow;
+}
+
 /// Decides what becomes of the payload. False: problem_ says what is wrong.
 bool PeerWire::on_header() {
   const FrameHeader& header = frames_.header();
@@ -115,6 +130,7 @@ bool PeerWire::on_header() {
     return true;
   }
   payload_ = Payload::Gathered;
+  gathering_since_.reset();
   empty_out(gathered_);
   const bool is_own = header.type >= FrameType::FirstMessage;
   const std::uint64_t own_bytes_max =
@@ -152,6 +168,10 @@ bool PeerWire::take_key() {
 bool PeerWire::gather(const FrameParser::Step& step) {
   if (payload_ != Payload::Gathered) {
     return true;
+  }
+  // Doubling would copy a large message again and again. Its size is believed once a part has come.
+  if (gathered_.size() >= base::kLargeMessageBytes) {
+    gathered_.reserve(frames_.header().payload_bytes);
   }
   if (!frames_.header().is_encrypted) {
     gathered_ += step.payload;

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "core/base/byte_chain.h"
+#include "core/base/clock.h"
 #include "core/base/result.h"
 #include "core/protocol/dnode/frame_parser.h"
 #include "core/protocol/dnode/payload_cipher.h"
@@ -60,6 +61,10 @@ class PeerWire {
   };
   /// Parses `bytes`, which must start at the first byte that was not consumed.
   Step next(std::string_view bytes);
+  /// Follows the last next() for some input, and frees its message. Returns whether another one has
+  /// been arriving for a while. It tells base::note_arrival() of that if `reports` is set, and in
+  /// any case of a large one.
+  bool end_input(base::SteadyTime now, bool reports);
   const dnode::FrameHeader& header() const noexcept { return frames_.header(); }
   std::string_view problem() const noexcept { return problem_; }
   /// Whether the Bad request came in a valid frame, so that the session can reply with an error.
@@ -99,6 +104,7 @@ class PeerWire {
   std::optional<dnode::PayloadCipher> cipher_;  // If set, output is encrypted.
   std::string own_key_;                         // The session key, which the first frame carries.
   std::string gathered_;
+  std::optional<base::SteadyTime> gathering_since_;
   std::string encrypted_;  // Scratch space for the frame being written.
   std::string_view problem_;
   std::uint32_t key_count_ = 0;

@@ -209,6 +209,9 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
 /// Only the leader runs an EVAL, but its client may then send EVALSHA to any node.
 void EnginePath::spread_script(const call::Origin& origin, std::string_view body,
                                call::Target& ring) {
+  if (hub_.scripts().last_number() > hub_.scripts().last_loaded_number()) {
+    return;  // The ScriptExchange passes it on a little later.
+  }
   const std::array<std::string_view, 3> words = {"SCRIPT", "LOAD", body};
   std::string bytes;
   resp::append_request(words, bytes);

@@ -42,7 +42,7 @@ NodeStoreOptions store_options_of(const EngineSetup& setup, const EnginePlan& pl
   return {.is_redis = setup.is_redis,
           .version_db = options.version_db,
           .table_bytes_max = options.version_memory_limit_bytes,
-          .value_bytes_max = options.repair_value_bytes_max,
+
           .hash_tag = plan.ring.ring->options().hash_tag,
           .scripts = &hub.scripts()};
 }

@@ -9,6 +9,7 @@
 #include "ring/service/keyspace_requests.h"
 #include "ring/service/redis_operation.h"
 #include "ring/stores/dialect.h"
+#include "ring/stores/redis_copy.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
 
@@ -141,39 +142,96 @@ class ChunkImport : public std::enable_shared_from_this<ChunkImport> {
   std::uint64_t expired_keys_ = 0;
 };
 
-}  // namespace
-
-void Importer::take(EngineRunner& runner, const Import& piece, Done done) {
-  if (piece.offset == 0 && piece.is_last) {
-    write(runner, piece.kind, std::string(piece.bytes), std::move(done));
+/// Stages the piece on each replica. The log then only has to carry the name of the finished value.
+void import_piece(EngineRunner& runner, const ImportedPiece& imported, Importer::Done done) {
+  const BackupKey& key = imported.key;
+  const bool is_last = (key.encoding & kValueGoesOn) == 0;
+  const std::int64_t unix_ms =
+      runner.environment().unix_ms() + runner.engine().routing().clock_correction_ms;
+  Stage stage{.key = key_name(key.database, key.key),
+              .piece = {.id = imported.id, .index = imported.index, .kind = Piece::Kind::Discard}};
+  const bool has_expired = key.expiry != kPersistent && key.expiry <= unix_ms;
+  if (has_expired || key.key.starts_with(kDatabaseMark) ||
+      !database_refusal(runner.engine().routing().databases, key.database).empty()) {
+    done({.error = has_expired ? "" : "this ring cannot hold the key",
+          .expired_keys = is_last ? 1U : 0U});
     return;
   }
-  if (piece.offset == 0) {
-    id_ = piece.id;
-    pieces_.clear();
+  RequestBatch batch;
+  if (is_last && !imported.is_trial) {
+    std::string command;
+    append_staged_restore(command, key.key, imported.id, key.expiry);
+    add_request(batch, {LogRequest::Kind::Update, {stage.key}, command});
   }
-  if (piece.id != id_ || piece.offset != pieces_.size() ||
-      pieces_.size() + piece.bytes.size() > kBackupMessageBytesMax) {
+  auto on_staged = [&runner, discard = stage, is_last, batch = std::move(batch),
+                    finish = std::move(done)](StoreOutcome outcome) mutable {
+    const std::string subject =
+        "cannot write '" + std::string(plain_key_of(discard.key).substr(0, kImportShownKeyBytes)) +
+        "': ";
+    if (outcome == StoreOutcome::Rejected ||
+        (outcome == StoreOutcome::Done && is_last && batch.size() == 0)) {
+      runner.engine().stage(discard, [](StoreOutcome /*outcome*/) {});
+    }
+    if (outcome != StoreOutcome::Done) {
+      const bool is_refused = outcome == StoreOutcome::Rejected;
+      finish({.error =
+                  subject + (is_refused ? "a store is full, has restarted, or cannot read the value"
+                                        : "a replica does not answer"),
+              .may_retry = !is_refused});
+    } else if (batch.size() == 0) {
+      finish({});
+    } else {
+      runner.engine().submit(
+          std::move(batch), [subject, last = std::move(finish)](const BatchResult& result) mutable {
+            ImportReply reply =
+                import_verdict(unpack_results(result).front(), embedded_redis_dialect());
+            reply.error = reply.error.empty() ? "" : subject + reply.error;
+            last(std::move(reply));
+          });
+    }
+  };
+  stage.piece.kind = is_last ? Piece::Kind::Last : Piece::Kind::More;
+  stage.piece.value = {.encoding = static_cast<std::uint8_t>(key.encoding & ~unsigned{kPieceMarks}),
+                       .bytes = std::string(key.value)};
+  runner.engine().stage(stage, std::move(on_staged));
+}
+
+}  // namespace
+
+void Importer::take(EngineRunner& runner, const Import& part, Done done) {
+  if (part.offset == 0 && part.is_last) {
+    write(runner, part.kind, std::string(part.bytes), std::move(done));
+    return;
+  }
+  if (part.offset == 0) {
+    id_ = part.id;
+    parts_.clear();
+  }
+  if (part.id != id_ || part.offset != parts_.size() ||
+      parts_.size() + part.bytes.size() > kBackupMessageBytesMax) {
     done({.error = "the node has dropped a part of a large value; run one restore at a time",
           .may_retry = true});
     return;
   }
-  pieces_ += piece.bytes;
-  if (piece.is_last) {
-    write(runner, piece.kind, std::exchange(pieces_, {}), std::move(done));
+  parts_ += part.bytes;
+  if (part.is_last) {
+    write(runner, part.kind, std::exchange(parts_, {}), std::move(done));
     return;
   }
   runner.environment().after(kImportPauseMax,
-                             [self = shared_from_this(), id = id_, size = pieces_.size()] {
-                               if (self->id_ == id && self->pieces_.size() == size) {
-                                 std::string().swap(self->pieces_);
+                             [self = shared_from_this(), id = id_, size = parts_.size()] {
+                               if (self->id_ == id && self->parts_.size() == size) {
+                                 std::string().swap(self->parts_);
                                }
                              });
   done({});
 }
 
 void Importer::write(EngineRunner& runner, Import::Kind kind, std::string bytes, Done done) const {
-  if (kind != Import::Kind::Library) {
+  if (ImportedPiece piece; kind == Import::Kind::Piece) {
+    decode(bytes, piece) ? import_piece(runner, piece, std::move(done))
+                         : done({.error = "a piece of a value is malformed"});
+  } else if (kind != Import::Kind::Library) {
     std::make_shared<ChunkImport>(runner, is_redis_, kind == Import::Kind::Trial, std::move(bytes),
                                   std::move(done))
         ->run();

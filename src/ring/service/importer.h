@@ -16,7 +16,7 @@ namespace kvferry::convergence {
 
 class EngineRunner;
 
-/// The pieces of an import are dropped if the next one does not arrive within this time.
+/// The parts of an import are dropped if the next one does not arrive within this time.
 inline constexpr base::Millis kImportPauseMax{30'000};
 
 class Importer : public std::enable_shared_from_this<Importer> {
@@ -25,15 +25,15 @@ class Importer : public std::enable_shared_from_this<Importer> {
 
   explicit Importer(bool is_redis) : is_redis_(is_redis) {}
 
-  /// `done` runs once, possibly before this returns. Only one import can be in pieces at a time.
-  void take(EngineRunner& runner, const Import& piece, Done done);
+  /// `done` runs once, possibly before this returns. Only one import can be in parts at a time.
+  void take(EngineRunner& runner, const Import& part, Done done);
 
  private:
   void write(EngineRunner& runner, Import::Kind kind, std::string bytes, Done done) const;
 
   const bool is_redis_;
   std::uint64_t id_ = 0;
-  std::string pieces_;
+  std::string parts_;
 };
 
 }  // namespace kvferry::convergence

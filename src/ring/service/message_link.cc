@@ -93,7 +93,7 @@ call::Flow MessageLink::on_reply(call::Call& call, const call::ReplyPart& part) 
   }
   Request request = requests_.take(slot);
   // After this process was frozen, replies are read before their timers fire.
-  if (part.failure || part.bytes.empty() || loop_.now() > request.deadline) {
+  if (part.failure || part.bytes.empty() || loop_.now() > link_.extended(request.deadline)) {
     request.on_reply(std::nullopt);
   } else {
     request.on_reply(part.bytes == kRefusalPayload ? std::string_view() : part.bytes);

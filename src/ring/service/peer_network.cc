@@ -49,7 +49,8 @@ void PeerNetwork::add(const PeerAddress& address) {
   ring::PeerLinkOptions options = address.link;
   options.has_messages = true;
   options.unreachable_backoff_max = kUnreachableRetryDelayMax;
-  for (const Channel channel : {Channel::Requests, Channel::Repair}) {
+  for (const Channel channel : {Channel::Requests, Channel::Repair, Channel::Control}) {
+    options.reports_progress = channel == Channel::Requests;
     peer.links.at(static_cast<std::size_t>(channel)) = std::make_unique<MessageLink>(
         loop_, calls_, channel == Channel::Requests ? stats_ : repair_stats_, options,
         [this, &peer] { report(peer); });
@@ -75,7 +76,10 @@ void PeerNetwork::stop(Connections& peer) {
 }
 
 void PeerNetwork::report(Connections& peer) {
-  const LinkState state = combined(peer.links.front()->state(), peer.links.back()->state());
+  LinkState state = peer.links.front()->state();
+  for (const auto& link : peer.links) {
+    state = combined(state, link->state());
+  }
   if (std::exchange(peer.reported, state) != state) {
     on_link_(peer.address.id, state);
   }
@@ -88,14 +92,15 @@ bool PeerNetwork::send(NodeId peer, MessageType type, std::string_view payload,
   return connections != peers_.end() &&
          connections->second.links.at(static_cast<std::size_t>(channel))
              ->send(type == MessageType::Hello ? MessageType::Submit : type, payload,
-                    channel == Channel::Requests ? timeout * timeout_factor_ : timeout, on_reply);
+                    channel == Channel::Repair ? timeout : timeout * timeout_factor_, on_reply);
 }
 
-bool PeerNetwork::post(NodeId peer, std::string_view payload) {
+bool PeerNetwork::post(NodeId peer, Channel channel, std::string_view payload) {
   static_assert(static_cast<dnode::FrameType>(MessageType::Log) == dnode::FrameType::Post);
-  constexpr auto kChannel = static_cast<std::size_t>(channel_of(MessageType::Log));
+
   const auto connections = peers_.find(peer);
-  return connections != peers_.end() && connections->second.links[kChannel]->post(payload);
+  return connections != peers_.end() &&
+         connections->second.links.at(static_cast<std::size_t>(channel))->post(payload);
 }
 
 /// The engine asks from within a link's callback, where the link cannot be closed.

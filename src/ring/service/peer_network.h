@@ -1,5 +1,5 @@
 // PeerNetwork: the engine's Network, with one MessageLink per peer and channel.
-// The engine versions a ring's keys. Each peer has one connection for requests and one for repair.
+// The engine versions a ring's keys.
 //
 // Threads: the first worker.
 #pragma once
@@ -13,6 +13,7 @@
 #include <span>
 #include <string>
 
+#include "core/base/arrivals.h"
 #include "ring/service/message_link.h"
 
 namespace kvferry::convergence {
@@ -33,7 +34,7 @@ class PeerNetwork final : public Network {
   using OnLink = std::function<void(NodeId, LinkState)>;
 
   /// `loop`, `calls` and `stats` must outlive the network. `on_link` runs whenever the combined
-  /// state of a peer's two connections changes.
+  /// state of a peer's connections changes.
   PeerNetwork(net::Loop& loop, call::CallPool& calls, ring::PeerStats& stats, OnLink on_link);
 
   /// Connects to new peers, and disconnects from those that are missing.
@@ -41,7 +42,8 @@ class PeerNetwork final : public Network {
 
   bool send(NodeId peer, MessageType type, std::string_view payload, base::Millis timeout,
             ReplyHandler& on_reply) override;
-  bool post(NodeId peer, std::string_view payload) override;
+  bool post(NodeId peer, Channel channel, std::string_view payload) override;
+  std::size_t take_arriving_bytes() override { return base::take_largest_arrival(); }
   void reset(NodeId peer) override;
   void reconnect_now(NodeId peer) override;
   /// Calls reconnect_now() for every peer.
@@ -50,7 +52,7 @@ class PeerNetwork final : public Network {
  private:
   struct Connections {
     PeerAddress address{};
-    std::array<std::unique_ptr<MessageLink>, 2> links{};  // By Channel.
+    std::array<std::unique_ptr<MessageLink>, kChannelCount> links{};  // By Channel.
     LinkState reported = LinkState::Untried;
   };
 

@@ -106,6 +106,13 @@ class PoolStore final : public NodeStore {
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
     is_open_ ? group_->install(key, item, std::move(done)) : fail_later(std::move(done));
   }
+  void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) override {
+    if (is_open_ && takes_pieces_) {
+      group_->stage(key, piece, std::move(done));
+    } else {
+      answer_later(is_open_ ? StoreOutcome::Rejected : StoreOutcome::Failed, std::move(done));
+    }
+  }
   void erase(const std::string& key, Done<StoreOutcome> done) override {
     install(key, Item{}, std::move(done));
   }
@@ -268,6 +275,7 @@ class PoolStore final : public NodeStore {
     // Operations that failed earlier must not appear to have failed after this opening.
     run_answers();
     StoreOpening opening = merge_openings();
+    takes_pieces_ = opening.takes_pieces;
     is_open_ = true;
     listener_->on_store_opened(std::move(opening));
   }
@@ -297,7 +305,8 @@ class PoolStore final : public NodeStore {
                         .has_data = std::exchange(was_suspended_, false),
                         .format = members_.front()->opening.format,
                         .hard_states = merge_hard_states(),
-                        .syncs_writes = true};
+                        .syncs_writes = true,
+                        .takes_pieces = true};
     std::vector<PoolState> states;
     for (const std::unique_ptr<Member>& member : members_) {
       const StoreOpening& opening = member->opening;
@@ -308,6 +317,7 @@ class PoolStore final : public NodeStore {
       merged.syncs_writes = merged.syncs_writes && opening.syncs_writes;
       merged.is_intact = merged.is_intact && (opening.is_intact || has_reloaded) && state &&
                          state->placement == group_->layout().fingerprint(member->index);
+      merged.takes_pieces = merged.takes_pieces && opening.takes_pieces;
       merged.has_records = merged.has_records || opening.has_records;
       merged.has_data = merged.has_data || opening.has_data;
       merged.evicts = merged.evicts || opening.evicts;
@@ -372,6 +382,7 @@ class PoolStore final : public NodeStore {
   std::string suspension_;      // Its reason, or empty.
   bool was_suspended_ = false;  // Keys may have arrived since the servers have opened.
   bool is_open_ = false;
+  bool takes_pieces_ = false;
   bool has_reported_closed_ = false;
   bool is_closing_members_ = false;
   bool has_moved_keys_ = false;  // Since the last save.

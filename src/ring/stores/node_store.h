@@ -46,9 +46,9 @@ struct NodeStoreOptions {
   bool is_redis = true;  // The ring's protocol; otherwise memcached's.
   std::uint32_t version_db = 15;
   std::uint64_t table_bytes_max = 0;  // `version_memory_limit`; 0 means the store's own limit.
-  std::uint64_t value_bytes_max = 0;  // `repair_value_max`.
-  std::string hash_tag{};             // The ring's.
-  ScriptCatalog* scripts = nullptr;   // It outlives the store. Null gives the store its own.
+
+  std::string hash_tag{};            // The ring's.
+  ScriptCatalog* scripts = nullptr;  // It outlives the store. Null gives the store its own.
 };
 
 class NodeStore : public Store {

@@ -1,334 +1,208 @@
 #include "ring/stores/redis_copy.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 #include <vector>
 
+#include "core/protocol/resp/request_writer.h"
 #include "ring/model/backup.h"
-#include "ring/stores/redis_scripts.h"
+#include "ring/model/grace.h"
+#include "ring/stores/redis_copy_lua.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
 
 namespace kvferry::convergence {
 namespace {
 
-/// A key whose type keeps changing is given up after this many round trips.
-constexpr unsigned kReadRoundsMax = 8;
-/// A value is not read if it takes this many times the limit in the server's memory. Small elements
-/// take several times more there than in any encoding.
-constexpr std::uint64_t kMemoryPerValueByteMax = 8;
-/// A temporary key expires after this time if the node fails before renaming it.
+/// A snapshot or a staged value expires this long after its last use.
 constexpr std::string_view kStagingLifetimeMs = "600000";
+constexpr std::string_view kSnapshotPrefix = "kvf:snapshot:";
+constexpr std::string_view kStagingPrefix = "kvf:staging:";
+/// No key of a client has this name, and a field is as unlikely to.
+constexpr std::string_view kStagedField = kDatabaseMark;
 
-/// Reads keys in rounds until one round yields all of them. Every round reads all records again, so
-/// the result is that of a single moment.
-class ValueReading {
- public:
-  enum class Purpose : std::uint8_t { Digest, Elements, Dump };
+/// What Loaded::cursor encodes.
+struct PieceCursor {
+  std::string position{};
+  std::string
+      snapshot{};  // If it is set, the pieces come from that key, and the rest describes it.
+  Version version{};
+  Expiry expiry = kAbsent;
+  std::uint8_t encoding = 0;
 
-  ValueReading(RedisLink& link, RedisReads& reads, std::span<const std::string> keys,
-               Purpose purpose)
-      : link_(link), reads_(reads), keys_(keys.begin(), keys.end()), purpose_(purpose) {
-    // Most loads find a string, which then takes one round.
-    entries_.resize(keys.size(), {.step = purpose == Purpose::Digest ? Step::Size : Step::String});
+  static auto fields(auto& self) {
+    return std::tie(self.position, self.snapshot, self.version, self.expiry, self.encoding);
   }
-
-  static void run(std::unique_ptr<ValueReading> reading) {
-    ValueReading& self = *reading;
-    base::Millis extra_time{0};
-    for (std::size_t i = 0; i < self.keys_.size(); ++i) {
-      self.add_step(self.keys_[i], self.entries_[i]);
-      extra_time += backend::time_for_bytes(self.entries_[i].memory_bytes);
-    }
-    // A value may be far larger than its estimate.
-    if (self.purpose_ != Purpose::Digest && self.entries_.front().step == Step::Content) {
-      extra_time = std::max(
-          extra_time, backend::time_for_bytes(self.link_.context.value_limit(self.is_for_log)));
-    }
-    self.reads_.query(
-        self.keys_, extra_time,
-        [owned = std::move(reading)](std::span<const Version> versions, Replies replies) mutable {
-          if (!owned->take_round(versions, replies)) {
-            run(std::move(owned));
-          }
-        });
-  }
-
-  bool is_for_log = false;          // As in LoadTerms.
-  bool seeks_field_expiry = false;  // A hash is dumped first, and stays so if its fields expire.
-  Store::Done<Loaded> on_loaded;
-  Store::Done<Inspection> on_inspected;
-
- private:
-  /// Size is extrapolated from a few elements. ExactSize visits all of them.
-  enum class Step : std::uint8_t { String, Size, ExactSize, Content };
-  struct Entry {
-    Step step = Step::String;
-    std::string type{};
-    std::uint64_t memory_bytes = 0;
-    KeyState state{};
-  };
-
-  bool reads_stream_entries(const Entry& entry) const noexcept {
-    return purpose_ == Purpose::Digest && entry.type == "stream";
-  }
-  Encoding encoding_of(const Entry& entry) const noexcept {
-    return purpose_ == Purpose::Dump || (seeks_field_expiry && entry.type == "hash")
-               ? Encoding::Dump
-               : encoding_of_type(entry.type);
-  }
-
-  void add_step(std::string_view name, const Entry& entry) {
-    std::string& out = reads_.commands_in(database_of(name), entry.step == Step::String ? 2 : 3);
-    const std::string_view key = plain_key_of(name);
-    append_command(out, {"PEXPIRETIME", key});
-    if (entry.step == Step::String) {
-      append_value_read(out, key, Encoding::String);
-      return;
-    }
-    append_command(out, {"TYPE", key});
-    if (entry.step == Step::Size) {
-      append_command(out, {"MEMORY", "USAGE", key});
-    } else if (entry.step == Step::ExactSize) {
-      append_command(out, {"MEMORY", "USAGE", key, "SAMPLES", "0"});
-    } else if (reads_stream_entries(entry)) {
-      append_command(out, {"XRANGE", key, "-", "+"});
-    } else {
-      append_value_read(out, key, encoding_of(entry));
-    }
-  }
-
-  /// Returns whether the reading has ended.
-  bool take_round(std::span<const Version> versions, Replies replies) {
-    for (const std::string_view reply : replies.all) {
-      if (!outage_advice(reply).empty() || reply.starts_with("-NOPERM")) {
-        link_.close_for(reply);
-        replies.is_lost = true;
-      }
-    }
-    if (replies.is_lost) {
-      finish(StoreOutcome::Failed);
-      return true;
-    }
-    bool is_complete = true;
-    is_too_large_ = false;
-    for (std::size_t i = 0; i < entries_.size(); ++i) {
-      entries_[i].state = {.version = versions[i]};
-      is_complete = take_step(entries_[i], replies) && is_complete;
-    }
-    if (!is_complete && ++rounds_ < kReadRoundsMax) {
-      return false;
-    }
-    const bool is_usable = is_complete && (purpose_ == Purpose::Digest || !is_too_large_);
-    finish(is_usable ? StoreOutcome::Done : StoreOutcome::Rejected);
-    return true;
-  }
-
-  /// Returns whether this round has yielded the key. Otherwise it chooses the next step.
-  bool take_step(Entry& entry, Replies& replies) {
-    const std::optional<std::int64_t> expiry = resp::integer_of(replies.next());
-    std::string_view type = entry.step == Step::String ? "" : replies.next().substr(1);
-    type = type.substr(0, type.find('\r'));
-    const std::string_view reply = replies.next();
-    if (!expiry) {
-      return false;
-    }
-    entry.state.expiry = *expiry;
-    if (*expiry == kAbsent) {
-      entry.step = Step::String;
-      return true;
-    }
-    if (entry.step == Step::Size || entry.step == Step::ExactSize) {
-      return take_size(entry, type, reply);
-    }
-    if (seeks_field_expiry && type == "hash" && entry.type == type &&
-        !has_field_expiry(resp::bulk_of(reply).value_or(""))) {
-      seeks_field_expiry = false;
-      return false;
-    }
-    const bool is_taken = entry.step == Step::String
-                              ? take_string(entry, reply)
-                              : type == entry.type && take_content(entry, reply);
-    if (!is_taken) {
-      entry.step = Step::Size;
-    }
-    return is_taken;
-  }
-
-  bool take_size(Entry& entry, std::string_view type, std::string_view reply) {
-    const auto memory_bytes = static_cast<std::uint64_t>(resp::integer_of(reply).value_or(0));
-    entry.memory_bytes = memory_bytes;
-    if (link_.context.exceeds_value_limit(memory_bytes / kMemoryPerValueByteMax, is_for_log)) {
-      if (std::exchange(entry.step, Step::ExactSize) == Step::Size) {
-        return false;
-      }
-      is_too_large_ = true;
-      entry.state.digest = opaque_digest(type, {});
-      return true;
-    }
-    entry.type = type;
-    entry.step = type == "string" ? Step::String : Step::Content;
-    return false;
-  }
-
-  bool take_string(Entry& entry, std::string_view reply) {
-    constexpr std::string_view kOneElement = "*1\r\n";
-    const std::optional<std::string_view> bytes =
-        reply.starts_with(kOneElement) ? resp::bulk_of(reply.substr(kOneElement.size()))
-                                       : std::nullopt;
-    if (bytes && purpose_ == Purpose::Digest) {
-      entry.state.digest = string_digest(*bytes, 0);
-    } else if (bytes) {
-      keep(Encoding::String, *bytes);
-    }
-    return bytes.has_value();
-  }
-
-  bool take_content(Entry& entry, std::string_view reply) {
-    if (reads_stream_entries(entry)) {
-      entry.state.digest = opaque_digest(entry.type, reply);
-      return reply.starts_with('*');
-    }
-    const Encoding encoding = encoding_of(entry);
-    if (encoding == Encoding::Dump) {
-      const std::string_view payload = resp::bulk_of(reply).value_or("");
-      if (payload.size() < kDumpFooterBytes) {
-        return false;
-      }
-      if (purpose_ == Purpose::Digest) {
-        entry.state.digest =
-            opaque_digest(entry.type, payload.substr(0, payload.size() - kDumpFooterBytes));
-      } else {
-        keep(encoding, payload);
-      }
-      return true;
-    }
-    if (purpose_ == Purpose::Digest) {
-      entry.state.digest = collection_digest(encoding, reply).value_or(0);
-      return entry.state.digest != 0;
-    }
-    // An empty collection is a key that has just expired.
-    if (!reply.starts_with('*') || reply.starts_with("*0")) {
-      return false;
-    }
-    keep(encoding, reply);
-    return true;
-  }
-
-  void keep(Encoding encoding, std::string_view bytes) {
-    is_too_large_ = link_.context.exceeds_value_limit(bytes.size(), is_for_log);
-    if (!is_too_large_) {
-      value_ = {.encoding = static_cast<std::uint8_t>(encoding), .bytes = std::string(bytes)};
-    }
-  }
-
-  void finish(StoreOutcome outcome) {
-    if (purpose_ != Purpose::Digest) {
-      const KeyState& state = entries_.front().state;
-      Loaded loaded{.outcome = outcome, .item = {.version = state.version}};
-      if (outcome == StoreOutcome::Done) {
-        loaded.item.expiry = state.expiry;
-        loaded.item.value = std::move(value_);
-      }
-      on_loaded(std::move(loaded));
-      return;
-    }
-    Inspection inspection{.outcome = outcome};
-    if (outcome == StoreOutcome::Done) {
-      for (const Entry& entry : entries_) {
-        inspection.keys.push_back(entry.state);
-      }
-    } else if (outcome == StoreOutcome::Rejected) {
-      inspection.reply = "-TRYAGAIN kvferry: a key kept changing its type while it was read\r\n";
-    }
-    on_inspected(std::move(inspection));
-  }
-
-  RedisLink& link_;
-  RedisReads& reads_;
-  const std::vector<std::string> keys_;
-  const Purpose purpose_;
-  std::vector<Entry> entries_;
-  unsigned rounds_ = 0;
-  bool is_too_large_ = false;
-  Value value_;
 };
 
-struct Staging {
-  std::string name;
-  std::string commit;  // The command that moves the value into place.
-  std::uint64_t wipes = 0;
-  Store::Done<StoreOutcome> done;
+struct ValueLoad {
+  RedisLink& link;
+  RedisReads& reads;
+  std::string key;
+  PieceCursor cursor{};
+  std::size_t budget = 0;  // These two are as in kLoadScript.
+  std::string_view dumps{};
+  bool takes_field_times = false;
+  Store::Done<Loaded> done{};
 };
 
-std::string commit_command(const RedisLink& link, std::string_view staging, std::string_view key,
-                           const Item& item) {
-  const std::array<char, kVersionBytes> record = pack_version(item.version);
-  const Decimal expiry(item.expiry);
-  const Decimal database(link.server_database(database_of(key)));
-  std::string out;
-  append_array_header(out, 11);
-  for (const std::string_view word : std::initializer_list<std::string_view>{
-           "EVAL", kCommitScript, "0", database.text(), link.version_db_text, staging,
-           plain_key_of(key), item.expiry == kPersistent ? std::string_view() : expiry.text()}) {
-    append_bulk(out, word);
-  }
-  append_segment_name(out, segment_of(key));
-  append_bulk(out, {record.data(), item.version.is_zero() ? 0 : record.size()});
-  append_bulk(out, key);
-  return out;
+std::string snapshot_name(std::uint64_t id) {
+  return std::string(kSnapshotPrefix) + std::to_string(id);
 }
 
-/// Appends the commands that build `value` under the key `name`, and returns their number. The last
-/// reply is an array without errors if they succeed. It returns 0 for a malformed value.
-std::size_t append_staging(std::string& out, const RedisLink& link, std::string_view name,
-                           std::string_view key, const Value& value) {
-  const auto encoding = static_cast<Encoding>(value.encoding);
-  if (encoding == Encoding::String || (encoding == Encoding::Dump && link.is_full)) {
-    append_command(out, {"EVAL", kStageSmallerScript, "0",
-                         Decimal(link.server_database(database_of(key))).text(),
-                         link.version_db_text, name, kStagingLifetimeMs, plain_key_of(key),
-                         encoding == Encoding::String ? "SET" : "RESTORE", value.bytes});
-    return 1;
-  }
-  append_command(out, {"MULTI"});
-  out += link.select_versions;
-  append_command(out, {"UNLINK", name});
-  const std::size_t count = append_value_build(out, name, value);
-  append_command(out, {"PEXPIRE", name, kStagingLifetimeMs});
-  append_command(out, {"EXEC"});
-  return count == 0 ? 0 : count + 5;
-}
-
-void on_staged(RedisLink& link, Staging& staging, Replies replies) {
-  for (const std::string_view reply : replies.all) {
-    if (!outage_advice(reply).empty() || reply.starts_with("-NOPERM")) {
-      link.close_for(reply);
-    }
-  }
-  if (replies.is_lost || !link.session.is_open()) {
-    staging.done(StoreOutcome::Failed);
+/// Completes `loaded` from the reply to kLoadScript.
+void take_piece(const PieceCursor& asked, std::string_view reply, Loaded& loaded) {
+  std::vector<std::string_view> parts;
+  const bool is_later = !asked.snapshot.empty() && !asked.position.empty();
+  if (!resp::split_array(reply, parts) || (parts.size() != 3 && (is_later || !parts.empty()))) {
+    loaded = {.outcome = StoreOutcome::Rejected, .item = {.version = loaded.item.version}};
     return;
   }
-  std::vector<std::string_view> results;
-  const bool is_built = resp::split_array(replies.all.back(), results) &&
-                        std::ranges::none_of(results, is_redis_error) &&
-                        staging.wipes == link.wipes;
-  if (!is_built) {
-    staging.commit.clear();
-    append_command(staging.commit, {"UNLINK", staging.name});
+  if (is_later) {
+    loaded.item = {.version = asked.version, .expiry = asked.expiry};
+  } else if (parts.empty() || !loaded.item.is_present()) {
+    loaded.item.expiry = kAbsent;
+    return;
   }
-  link.session.send(staging.commit);
-  link.session.expect(1, {},
-                      [&link, is_built, done = std::move(staging.done)](Replies last) mutable {
-                        if (!link.accept(last)) {
-                          done(StoreOutcome::Failed);
-                        } else {
-                          const bool is_moved = is_built && last.next() == ":1\r\n";
-                          done(is_moved ? StoreOutcome::Done : StoreOutcome::Rejected);
-                        }
-                      });
+  const std::string_view position = resp::bulk_of(parts[1]).value_or("");
+  const std::string_view bytes = resp::bulk_of(parts[2]).value_or(parts[2]);
+  if (bytes.size() > kWholeValueBytesMax) {
+    loaded = {.outcome = StoreOutcome::Rejected, .item = {.version = loaded.item.version}};
+    return;
+  }
+  // A collection without elements is a hash whose last field has just expired.
+  if (bytes == "*0\r\n" && parts[2] == bytes && asked.position.empty()) {
+    loaded.item.expiry = kAbsent;
+    return;
+  }
+  const auto encoding =
+      is_later ? asked.encoding : static_cast<std::uint8_t>(resp::integer_of(parts[0]).value_or(0));
+  loaded.item.value = {.encoding = encoding, .bytes = std::string(bytes)};
+  loaded.cursor = position.empty() || position == kSnapshotCursor
+                      ? std::string(position)
+                      : encode(PieceCursor{std::string(position), asked.snapshot,
+                                           loaded.item.version, loaded.item.expiry, encoding});
+}
+
+/// Sends PEXPIRETIME behind the command that the caller has added, and passes that one's reply on.
+template <typename Next>
+void finish_round(ValueLoad load, base::Millis extra_time, Next next) {
+  append_command(load.reads.commands_in(database_of(load.key)),
+                 {"PEXPIRETIME", plain_key_of(load.key)});
+  RedisReads& reads = load.reads;
+  const std::string key = load.key;
+  reads.query(
+      {&key, 1}, extra_time,
+      [held = std::move(load), next](std::span<const Version> versions, Replies replies) mutable {
+        if (!held.link.accept_outages(replies)) {
+          held.done({});
+          return;
+        }
+        const Expiry expiry = resp::integer_of(replies.all.back()).value_or(kAbsent);
+        next(std::move(held), replies.all.front(),
+             Loaded{.outcome = StoreOutcome::Done,
+                    .item = {.version = versions.front(), .expiry = expiry}});
+      });
+}
+
+void load_by_script(ValueLoad load) {
+  const RedisLink& link = load.link;
+  const std::uint32_t database = database_of(load.key);
+  append_command(load.reads.commands_in(database),
+                 {"EVAL", kLoadScript, "0", Decimal(link.server_database(database)).text(),
+                  link.version_db_text, plain_key_of(load.key), load.cursor.snapshot,
+                  load.cursor.position, Decimal(load.budget).text(), load.dumps,
+                  load.takes_field_times && link.expires_fields ? "1" : "0", kStagingLifetimeMs});
+  const bool is_bounded =
+      load.budget != 0 && (load.cursor.snapshot.empty() || !load.cursor.position.empty());
+  finish_round(std::move(load), is_bounded ? base::Millis(0) : kSlowWorkTimeMax,
+               [](ValueLoad held, std::string_view reply, Loaded loaded) {
+                 take_piece(held.cursor, reply, loaded);
+                 held.done(std::move(loaded));
+               });
+}
+
+/// Most keys are short strings, for which kLoadScript would cost the server several times as much.
+void load_short_string(ValueLoad load) {
+  std::string& out = load.reads.commands_in(database_of(load.key));
+  const std::string_view key = plain_key_of(load.key);
+  load.budget == 0
+      ? append_value_read(out, key, Encoding::String)
+      : append_command(out, {"EVAL", kShortStringScript, "1", key, Decimal(load.budget).text()});
+  finish_round(std::move(load), {}, [](ValueLoad held, std::string_view reply, Loaded loaded) {
+    const std::optional<std::string_view> bytes = resp::bulk_of(reply.substr(reply.find('\n') + 1));
+    if (loaded.item.is_present() &&
+        (!bytes || bytes->size() > (held.budget == 0 ? kWholeValueBytesMax : held.budget))) {
+      load_by_script(std::move(held));
+      return;
+    }
+    loaded.item.value.bytes = loaded.item.is_present() ? bytes.value_or("") : "";
+    held.done(std::move(loaded));
+  });
+}
+
+std::string staging_name(std::uint64_t id) {
+  return std::string(kStagingPrefix) + std::to_string(id);
+}
+
+/// Appends kStageScript, or returns false for a malformed piece. A value has another name after
+/// each piece, so neither a gap nor an unfinished value can go unnoticed.
+bool append_stage(std::string& out, const RedisLink& link, const std::string& key,
+                  const Piece& piece, const Value& value) {
+  const auto encoding = static_cast<Encoding>(value.encoding);
+  const bool is_discard = piece.kind == Piece::Kind::Discard;
+  std::vector<std::string_view> words = {value.bytes};
+  std::string_view command = encoding == Encoding::String ? "SET" : "RESTORE";
+  if (encoding > Encoding::Dump) {
+    command = add_command_of(encoding);
+    if (command.empty() || !resp::split_words(value.bytes, words) ||
+        words.size() % element_width(encoding) != 0) {
+      return false;
+    }
+  }
+  const std::string name = staging_name(piece.id);
+  const std::string previous = piece.index == 0 ? "" : name + ":" + std::to_string(piece.index - 1);
+  const std::string next =
+      piece.kind == Piece::Kind::More ? name + ":" + std::to_string(piece.index) : name;
+  const Decimal database(link.server_database(database_of(key)));
+  const Decimal width(element_width(encoding));
+  words.insert(
+      words.begin(),
+      {"EVAL", kStageScript, "0", database.text(), link.version_db_text, plain_key_of(key),
+       previous, next, piece.kind == Piece::Kind::Last ? "1" : "0", is_discard ? "" : command,
+       width.text(), link.expires_fields ? "1" : "0", kStagingLifetimeMs, kStagedField});
+  resp::append_request(words, out);
+  return true;
+}
+
+/// Appends kCommitScript without the three arguments for the record.
+void append_commit(std::string& out, const RedisLink& link, std::uint32_t database,
+                   std::array<std::string_view, 3> key_name_and_expiry) {
+  const auto& [key, name, expiry] = key_name_and_expiry;
+  constexpr std::size_t kWords = 12;
+  const Decimal number(link.server_database(database));
+  append_array_header(out, kWords);
+  for (const std::string_view word : std::initializer_list<std::string_view>{
+           "EVAL", kCommitScript, "0", number.text(), link.version_db_text, key, name, expiry,
+           kStagedField}) {
+    append_bulk(out, word);
+  }
+}
+
+/// Sends `count` commands, and reports whether the last one has succeeded.
+void send_staging(RedisLink& link, std::string_view commands, std::size_t count,
+                  base::Millis extra_time, Store::Done<StoreOutcome> done) {
+  link.session.send(commands);
+  link.session.expect(
+      count, extra_time, [&link, finish = std::move(done)](Replies replies) mutable {
+        if (!link.accept_outages(replies)) {
+          finish(StoreOutcome::Failed);
+        } else {
+          const bool is_done = !replies.all.empty() &&
+                               (replies.all.back() == ":1\r\n" || replies.all.back() == "+OK\r\n");
+          finish(is_done ? StoreOutcome::Done : StoreOutcome::Rejected);
+        }
+      });
 }
 
 }  // namespace
@@ -336,44 +210,81 @@ void on_staged(RedisLink& link, Staging& staging, Replies replies) {
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
                      const LoadTerms& terms, std::string_view own_format,
                      Store::Done<Loaded> done) {
-  using Purpose = ValueReading::Purpose;
-  auto reading = std::make_unique<ValueReading>(
-      link, reads, std::span(&key, 1),
-      terms.format == own_format ? Purpose::Dump : Purpose::Elements);
-  reading->on_loaded = std::move(done);
-  reading->is_for_log = terms.is_for_log;
-  reading->seeks_field_expiry = terms.format == kBackupValueFormat;
-  ValueReading::run(std::move(reading));
+  const bool is_in_pieces = terms.cursor && link.copies_pieces;
+  const std::string_view cursor = is_in_pieces ? terms.cursor.value_or("") : "";
+  const std::string_view otherwise =
+      terms.format == kBackupValueFormat && !is_in_pieces ? "expiring" : "";
+  ValueLoad load{.link = link,
+                 .reads = reads,
+                 .key = key,
+                 .budget = is_in_pieces ? kPieceBytes : 0,
+                 .dumps = terms.format == own_format ? "all" : otherwise,
+                 .takes_field_times = is_in_pieces,
+                 .done = std::move(done)};
+  if (cursor == kSnapshotCursor) {
+    load.cursor.snapshot =
+        snapshot_name(hash_bytes(key, static_cast<std::uint64_t>(link.context.ring_unix_ms())) +
+                      ++link.snapshots);
+  } else if (cursor.empty()) {
+    load_short_string(std::move(load));
+    return;
+  } else if (!decode(cursor, load.cursor) || load.cursor.position.empty() ||
+             !(load.cursor.snapshot.empty() || load.cursor.snapshot.starts_with(kSnapshotPrefix))) {
+    load.cursor = {.position = "0", .snapshot = snapshot_name(0)};  // The server lacks that key.
+  }
+  load_by_script(std::move(load));
 }
 
-void digest_redis_keys(RedisLink& link, RedisReads& reads, std::span<const std::string> keys,
-                       Store::Done<Inspection> done) {
-  auto reading = std::make_unique<ValueReading>(link, reads, keys, ValueReading::Purpose::Digest);
-  reading->on_inspected = std::move(done);
-  ValueReading::run(std::move(reading));
+void stage_redis_piece(RedisLink& link, const std::string& key, const Piece& piece,
+                       Store::Done<StoreOutcome> done) {
+  std::string command;
+  const bool is_sound = append_stage(command, link, key, piece, piece.value);
+  send_staging(link, command, is_sound ? 1 : 0,
+               piece.kind == Piece::Kind::Last ? kSlowWorkTimeMax : base::Millis(0),
+               std::move(done));
 }
 
 void install_by_staging(RedisLink& link, const std::string& key, const Item& item,
                         Store::Done<StoreOutcome> done) {
-  std::string name = "kvf:staging:" + std::to_string(hash_bytes(key));
+  // A collection takes several times more of the server's memory, and time, than in any encoding.
+  constexpr std::uint64_t kMemoryPerValueByteMax = 8;
+  Piece whole{.id = hash_bytes(key), .kind = Piece::Kind::Last};
   std::string commands;
-  const std::size_t count = append_staging(commands, link, name, key, item.value);
-  if (count == 0) {
-    link.session.expect(0, {}, [refuse = std::move(done)](Replies replies) mutable {
-      refuse(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
-    });
+  const bool is_staged = item.value.encoding == kStagedEncoding;
+  if (is_staged ? !decode(item.value.bytes, whole.id)
+                : !append_stage(commands, link, key, whole, item.value)) {
+    send_staging(link, {}, 0, {}, std::move(done));
     return;
   }
-  std::string commit = commit_command(link, name, key, item);
-  Staging staging{.name = std::move(name),
-                  .commit = std::move(commit),
-                  .wipes = link.wipes,
-                  .done = std::move(done)};
-  link.session.send(commands);
-  link.session.expect(count, backend::time_for_bytes(kMemoryPerValueByteMax * commands.size()),
-                      [&link, staged = std::move(staging)](Replies replies) mutable {
-                        on_staged(link, staged, replies);
-                      });
+  const std::array<char, kVersionBytes> record = pack_version(item.version);
+  append_commit(commands, link, database_of(key),
+                {plain_key_of(key), staging_name(whole.id),
+                 Decimal(item.expiry == 0 ? 1 : item.expiry).text()});
+  append_segment_name(commands, segment_of(key));
+  append_bulk(commands, key);
+  append_bulk(commands, {record.data(), item.version.is_zero() ? 0 : record.size()});
+  send_staging(link, commands, is_staged ? 1 : 2,
+               backend::time_for_bytes(kMemoryPerValueByteMax * commands.size()), std::move(done));
+}
+
+void append_staged_restore(std::string& out, std::string_view key, std::uint64_t id,
+                           Expiry expiry) {
+  append_command(out, {"RESTORE", key, Decimal(std::max<Expiry>(expiry, 0)).text(),
+                       staging_name(id), "REPLACE", "ABSTTL"});
+}
+
+std::string staged_restore_command(const RedisLink& link, std::uint32_t database,
+                                   std::span<const std::string_view> words) {
+  constexpr std::size_t kWords = 6;
+  std::string out;
+  std::uint64_t number = 0;
+  if (words.size() == kWords && words[0] == "RESTORE" && words[3].starts_with(kStagingPrefix) &&
+      base::read_number(words[3].substr(kStagingPrefix.size()), number) &&
+      base::read_number(words[2], number)) {
+    append_commit(out, link, database, {words[1], words[3], words[2]});
+    out += "$0\r\n\r\n$0\r\n\r\n$0\r\n\r\n";
+  }
+  return out;
 }
 
 }  // namespace kvferry::convergence

@@ -1,4 +1,7 @@
-// Reads and writes whole Redis values of any type, which takes several round trips.
+// Reads and builds Redis values of any type, whole or in pieces.
+//
+// Strings, lists, sets, hashes and sorted sets take bounded steps. A stream or a module's value
+// exists only as a DUMP, which one step makes and one restores, and which travels in pieces too.
 //
 // Lifetime: `link` and `reads` must live until `done` runs, which is after the call has returned.
 //           The other arguments need to live only during the call.
@@ -7,25 +10,32 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 
+#include "ring/stores/redis_link.h"
 #include "ring/stores/redis_reads.h"
 
 namespace kvferry::convergence {
 
-/// Reads the value, the expiry and the version of `key`, for Store::load(). If the terms name
-/// `own_format`, collections are read with DUMP instead of as elements.
+/// Store::load(). If the terms name `own_format`, small collections are read with DUMP.
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
                      const LoadTerms& terms, std::string_view own_format, Store::Done<Loaded> done);
 
-/// Store::inspect() with Detail::WithDigest. The digest of a value that is far too large to copy
-/// covers only its type.
-void digest_redis_keys(RedisLink& link, RedisReads& reads, std::span<const std::string> keys,
-                       Store::Done<Inspection> done);
+/// Store::stage().
+void stage_redis_piece(RedisLink& link, const std::string& key, const Piece& piece,
+                       Store::Done<StoreOutcome> done);
 
-/// Store::install() for an item that is present, and is a collection or meets a full server. It
-/// builds the value under a temporary key, so a value that the server refuses leaves the old one in
-/// place.
+/// Store::install() for an item that is present, and is no string or meets a full server. It stages
+/// the value first, so one that the server refuses leaves the old one in place.
 void install_by_staging(RedisLink& link, const std::string& key, const Item& item,
                         Store::Done<StoreOutcome> done);
+
+/// Appends the request with which a range's log installs the staged value `id` on each replica. It
+/// is a RESTORE whose payload names that value, so its effect follows from the usual rules.
+void append_staged_restore(std::string& out, std::string_view key, std::uint64_t id, Expiry expiry);
+
+/// Returns the command that a server runs for such a request or its effect, and otherwise "".
+std::string staged_restore_command(const RedisLink& link, std::uint32_t database,
+                                   std::span<const std::string_view> words);
 
 }  // namespace kvferry::convergence

@@ -27,6 +27,10 @@ constexpr std::string_view kNeededCommands =
     "PEXPIREAT kvf:0 1,PEXPIRETIME kvf:0,LRANGE kvf:0 0 1,RPUSH kvf:0 v,SMEMBERS kvf:0,"
     "SADD kvf:0 v,ZRANGE kvf:0 0 1,ZADD kvf:0 0 v,XRANGE kvf:0 - +";
 
+/// Without these, values are copied whole.
+constexpr std::string_view kPieceCommands =
+    "GETRANGE kvf:0 0 1,STRLEN kvf:0,APPEND kvf:0 v,COPY kvf:0 kvf:1,SSCAN kvf:0 0,HSCAN kvf:0 0";
+
 DatabaseLimits database_limits_of(const RedisLink& link) {
   DatabaseLimits limits{.count = link.database_count};
   const std::uint32_t version_db = link.context.options.version_db;
@@ -111,6 +115,7 @@ void RedisIdentity::on_greeted(Replies replies) {
       ++kills;
     }
   }
+  append_command(commands, {"EVAL", kPermissionScript, "0", kPieceCommands});
   append_command(commands, {"EVAL", kPermissionScript, "0", kNeededCommands});
   append_identity_reads(commands);
   append_command(commands, {"GET", kUnsettledKey});
@@ -122,8 +127,8 @@ void RedisIdentity::on_greeted(Replies replies) {
   append_write_probe(commands);
   asked_at_ = std::chrono::steady_clock::now();
   link_.session.send(commands);
-  link_.session.expect(kills + 9, {}, [this, kills](Replies identity) {
-    if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 8)})) {
+  link_.session.expect(kills + 10, {}, [this, kills](Replies identity) {
+    if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 9)})) {
       on_identified({.all = identity.all.subspan(kills)});
     }
   });
@@ -150,6 +155,7 @@ void RedisIdentity::ask_for_fsync(std::string_view info) {
 }
 
 void RedisIdentity::on_identified(Replies replies) {
+  link_.copies_pieces = resp::bulk_of(replies.next()) == "";
   if (const std::string_view denied = resp::bulk_of(replies.next()).value_or(""); !denied.empty()) {
     link_.session.close("the pool's user cannot run " + std::string(denied) +
                         "; allow these commands and the keys kvf:* with ACL SETUSER");

@@ -179,6 +179,16 @@ bool RedisLink::accept(const Replies& replies) {
   return !replies.is_lost;
 }
 
+bool RedisLink::accept_outages(const Replies& replies) {
+  const auto error = std::ranges::find_if(replies.all, [](std::string_view reply) {
+    return !outage_advice(reply).empty() || reply.starts_with("-NOPERM");
+  });
+  if (error != replies.all.end()) {
+    close_for(*error);
+  }
+  return error == replies.all.end() && !replies.is_lost;
+}
+
 void RedisLink::note_expiring_keys(std::string_view info) {
   for (const std::uint32_t database : databases) {
     const std::string_view line =

@@ -78,6 +78,8 @@ struct RedisLink {
   void close_for(std::string_view reply);
   /// Returns whether `replies` arrived and has no error. An error closes the store.
   bool accept(const Replies& replies);
+  /// The same, if only an outage or a missing permission counts as an error.
+  bool accept_outages(const Replies& replies);
   /// Decodes the record of the key whose hash_bytes() is `key_hash`. Damage closes the store.
   Version decode_record(std::uint64_t key_hash, std::string_view record);
   /// The same for a reply to HGET. An error closes the store.
@@ -101,6 +103,7 @@ struct RedisLink {
 
   /// The calls of wipe() so far. A write that began before one takes no further step after it.
   std::uint64_t wipes = 0;
+  std::uint64_t snapshots = 0;  // Counts them, so that each has another name.
   /// The error with which a read-only server refuses writes. While it is set, none is sent.
   std::string write_ban;
   bool is_full = false;        // As of the last check or refusal.
@@ -108,6 +111,7 @@ struct RedisLink {
   bool evicts_persistent_keys = false;
   bool has_expiring_keys = false;  // Some check on this connection has found one.
   bool expires_fields = false;     // The server can give the fields of a hash an expiry time.
+  bool copies_pieces = false;      // The user may run the commands for that.
   bool allows_evalsha = true;
   bool allows_mset = true;
   /// The most keys since a range's leader last made sure that the server has not been flushed.

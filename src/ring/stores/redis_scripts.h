@@ -63,55 +63,6 @@ redis.call('DEL', 'kvf:unsettled')
 return redis.call('SET', 'kvf:unsettled', ARGV[2]))";
 inline constexpr std::string_view kUnsettledKey = "kvf:unsettled";
 
-/// Stages a value in a server that may be full, and returns an array if it may be moved into place.
-/// A full server takes only a value that needs no more memory than the one that it replaces. The
-/// arguments are both databases, the temporary key and its lifetime, the key, the command SET or
-/// RESTORE, and the value.
-inline constexpr std::string_view kStageSmallerScript = R"(redis.call('SELECT', ARGV[2])
-local room = nil
-if type(redis.pcall('SET', 'kvf:staging', '', 'XX')) == 'table' then
-  redis.call('SELECT', ARGV[1])
-  room = redis.call('MEMORY', 'USAGE', ARGV[5], 'SAMPLES', 0)
-  if not room then
-    return 0
-  end
-  redis.call('SELECT', ARGV[2])
-end
-redis.call('UNLINK', ARGV[3])
-if ARGV[6] == 'SET' then
-  redis.call('SET', ARGV[3], ARGV[7], 'PX', ARGV[4])
-else
-  redis.call('RESTORE', ARGV[3], ARGV[4], ARGV[7])
-end
-if room and redis.call('MEMORY', 'USAGE', ARGV[3], 'SAMPLES', 0) - #ARGV[3] > room then
-  return 0
-end
-return {})";
-
-/// Moves a staged value into place with its record. The arguments are both databases, the temporary
-/// key, the key, the expiry or "", the record's hash, its content or "", and its name. A
-/// transaction would replace the key even if the temporary key had been evicted.
-inline constexpr std::string_view kCommitScript = R"(redis.call('SELECT', ARGV[2])
-redis.call('DEL', 'kvf:staging')
-if redis.call('MOVE', ARGV[3], ARGV[1]) == 0 then
-  return 0
-end
-redis.call('SELECT', ARGV[1])
-redis.call('UNLINK', ARGV[4])
-redis.call('RENAME', ARGV[3], ARGV[4])
-if ARGV[5] == '' then
-  redis.call('PERSIST', ARGV[4])
-else
-  redis.call('PEXPIREAT', ARGV[4], ARGV[5])
-end
-redis.call('SELECT', ARGV[2])
-if ARGV[7] == '' then
-  redis.call('HDEL', ARGV[6], ARGV[8])
-else
-  redis.call('HSET', ARGV[6], ARGV[8], ARGV[7])
-end
-return 1)";
-
 /// Writes the state key. The arguments are the mode, both databases, the new value, and any further
 /// databases to wipe. Mode "save" returns 0 if the key has vanished. Mode "drop" removes the
 /// records without FLUSHDB, which would look like a flush to any other node that uses this server.

@@ -8,6 +8,7 @@
 #include "core/base/number_text.h"
 #include "ring/model/batch.h"
 #include "ring/stores/redis_copy.h"
+#include "ring/stores/redis_digest.h"
 #include "ring/stores/redis_identity.h"
 #include "ring/stores/redis_log/redis_apply.h"
 #include "ring/stores/redis_log/redis_execute.h"
@@ -121,6 +122,14 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     }
   }
 
+  void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) override {
+    if (!link_.write_ban.empty()) {
+      reject(StoreOutcome::Rejected, std::move(done));
+    } else if (admit(std::span(&key, 1), false, done)) {
+      stage_redis_piece(link_, key, piece, std::move(done));
+    }
+  }
+
   void list(std::uint32_t segment, Done<Listing> done) override {
     reads_.flush();  // The servers of a pool must agree on the order of listings and inspections.
     std::string command = "*2\r\n$7\r\nHGETALL\r\n";
@@ -168,6 +177,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   }
   void on_opened(StoreOpening opening) {
     installer_.on_opened();
+    opening.takes_pieces = link_.copies_pieces;
     listener_->on_store_opened(std::move(opening));
   }
   void on_measured(const StoreFigures& figures, std::int64_t unix_ms, base::Millis error) {

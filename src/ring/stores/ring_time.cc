@@ -18,6 +18,8 @@
 #include "core/protocol/resp/words.h"
 #include "ring/model/batch.h"
 #include "ring/stores/dialect.h"
+#include "ring/stores/resp_text.h"
+#include "ring/stores/values.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -112,6 +114,22 @@ std::string shifted_memcached_command(std::string_view command, std::int64_t sec
   return out;
 }
 
+void shift_field_expiry(Value& value, std::int64_t seconds) {
+  std::vector<std::string_view> words;
+  if (static_cast<Encoding>(value.encoding) != Encoding::ExpiringHash ||
+      !resp::split_words(value.bytes, words)) {
+    return;
+  }
+  std::string shifted;
+  append_array_header(shifted, words.size());
+  for (std::size_t at = 0; at < words.size(); ++at) {
+    Expiry expiry = 0;
+    const bool is_time = at % 3 == 2 && resp::read_integer(words[at], expiry);
+    append_bulk(shifted, is_time ? Decimal(shifted_expiry(expiry, seconds)).text() : words[at]);
+  }
+  value.bytes = std::move(shifted);
+}
+
 /// Returns a batch of LogRequest or Effect with `seconds` added to its expiry times.
 template <typename Element>
 std::string shifted_batch(std::string_view bytes, std::int64_t seconds) {
@@ -146,6 +164,7 @@ std::unique_ptr<ShiftedWork> shifted_work(const LogWork& work, std::int64_t seco
         {shifted->batches.emplace_back(shifted_batch<Element>(step.bytes, seconds)), step.version});
   }
   shifted->work = work;
+  shifted->work.deadline = shifted_expiry(work.deadline, seconds);
   shifted->work.steps = shifted->steps;
   return shifted;
 }
@@ -207,6 +226,7 @@ void load_in_ring_time(ServerStore& server, const std::string& key, const LoadTe
   }
   server.load(key, terms, [seconds, finish = std::move(done)](Loaded&& loaded) mutable {
     loaded.item.expiry = shifted_expiry(loaded.item.expiry, -seconds);
+    shift_field_expiry(loaded.item.value, -seconds);
     finish(std::move(loaded));
   });
 }
@@ -214,13 +234,26 @@ void load_in_ring_time(ServerStore& server, const std::string& key, const LoadTe
 void install_in_ring_time(ServerStore& server, const std::string& key, const Item& item,
                           Store::Done<StoreOutcome> done) {
   const std::int64_t seconds = server.clock_shift().seconds();
-  if (seconds == 0 || item.expiry < 0) [[likely]] {
+  if (seconds == 0) [[likely]] {
     server.install(key, item, std::move(done));
     return;
   }
   Item shifted = item;
   shifted.expiry = shifted_expiry(item.expiry, seconds);
+  shift_field_expiry(shifted.value, seconds);
   server.install(key, shifted, std::move(done));
+}
+
+void stage_in_ring_time(ServerStore& server, const std::string& key, const Piece& piece,
+                        Store::Done<StoreOutcome> done) {
+  const std::int64_t seconds = server.clock_shift().seconds();
+  if (seconds == 0) [[likely]] {
+    server.stage(key, piece, std::move(done));
+    return;
+  }
+  Piece shifted = piece;
+  shift_field_expiry(shifted.value, seconds);
+  server.stage(key, shifted, std::move(done));
 }
 
 void execute_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogExecuted> done) {

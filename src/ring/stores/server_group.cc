@@ -89,6 +89,11 @@ void ServerGroup::install(const std::string& key, const Item& item, Done<StoreOu
   install_in_ring_time(*servers_[index], key, item, in_turn(index, std::move(done)));
 }
 
+void ServerGroup::stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) {
+  const std::size_t index = layout_.server_of(key);
+  stage_in_ring_time(*servers_[index], key, piece, in_turn(index, std::move(done)));
+}
+
 void ServerGroup::list(std::uint32_t segment, Done<Listing> done) {
   if (servers_.size() == 1) {
     servers_.front()->list(segment, std::move(done));

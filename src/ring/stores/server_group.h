@@ -83,6 +83,7 @@ class ServerGroup {
   void apply(const LogWork& work, Done<LogApplied> done);
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done);
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done);
+  void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done);
   void list(std::uint32_t segment, Done<Listing> done);
   void scan(const std::string& cursor, Done<ScanPage> done);
   void browse(const KeyQuery& query, Done<Browsed> done);

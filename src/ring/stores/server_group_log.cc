@@ -58,7 +58,8 @@ struct DividedWork {
             .hard_state = work.hard_state,
             .steps = share.steps,
             .is_forced = true,
-            .has_other_ranges = work.has_other_ranges};
+            .has_other_ranges = work.has_other_ranges,
+            .extra_time = work.extra_time};
   }
 
   const KeyLayout& layout;

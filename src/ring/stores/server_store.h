@@ -46,13 +46,6 @@ struct StoreContext {
   std::int64_t ring_base_ms() const noexcept {
     return ring_unix_ms() - millis_on<std::chrono::steady_clock>();
   }
-  /// See LoadTerms. The result is 0 if there is no limit.
-  std::uint64_t value_limit(bool is_for_log) const noexcept {
-    return is_for_log ? kCopiedValueBytesMax : options.value_bytes_max;
-  }
-  bool exceeds_value_limit(std::uint64_t bytes, bool is_for_log) const noexcept {
-    return value_limit(is_for_log) != 0 && bytes > value_limit(is_for_log);
-  }
 };
 
 inline constexpr std::string_view kStoreLogModule = "convergence";
@@ -69,6 +62,11 @@ class ServerStore : public Store {
  public:
   void erase(const std::string& key, Done<StoreOutcome> done) final {
     install(key, Item{}, std::move(done));
+  }
+  /// It is called only if the opening has had StoreOpening::takes_pieces.
+  void stage(const std::string& /*key*/, const Piece& /*piece*/,
+             Done<StoreOutcome> /*done*/) override {
+    KVF_CHECK(false);
   }
   /// Runs the query's command with read().
   void browse(const KeyQuery& query, Done<Browsed> done) override;

@@ -331,16 +331,15 @@ std::optional<std::string> TableStore::replay_form(std::string_view /*command*/,
   return std::nullopt;
 }
 
-void TableStore::load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) {
+void TableStore::load(const std::string& key, const LoadTerms& /*terms*/, Done<Loaded> done) {
   const std::size_t count = append_probe(key, true);
-  send_commands(count, [this, name = key, is_for_log = terms.is_for_log,
-                        finish = std::move(done)](Replies replies) mutable {
+  send_commands(count, [this, name = key, finish = std::move(done)](Replies replies) mutable {
     const Probed probed = take_probe(name, true, replies);
     const TableEntry entry = table_.find(name).value_or(TableEntry{});
     Loaded loaded{.outcome = StoreOutcome::Done, .item = {.version = entry.version}};
     if (replies.is_lost) {
       loaded = {};
-    } else if (context_.exceeds_value_limit(probed.bytes.size(), is_for_log)) {
+    } else if (probed.bytes.size() > kWholeValueBytesMax) {
       loaded.outcome = StoreOutcome::Rejected;
     } else if (probed.expiry != kAbsent) {
       loaded.item.expiry = probed.expiry;

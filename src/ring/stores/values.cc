@@ -5,13 +5,15 @@
 #include <charconv>
 #include <vector>
 
+#include "core/base/number_text.h"
+#include "core/protocol/resp/request_writer.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {
 namespace {
 
-/// The words of a collection that one command adds. The number is even, to keep pairs together.
-constexpr std::size_t kBuildWordsMax = 1024;
+/// The elements of a collection that one command adds.
+constexpr std::size_t kBuildElementsMax = 512;
 
 std::uint64_t nonzero_digest(std::uint64_t hash) noexcept {
   return hash == 0 ? 1 : hash;
@@ -21,32 +23,6 @@ std::uint64_t hash_number(std::uint64_t number, std::uint64_t seed) noexcept {
   static_assert(std::endian::native == std::endian::little);
   const auto bytes = std::bit_cast<std::array<char, sizeof(number)>>(number);
   return hash_bytes({bytes.data(), bytes.size()}, seed);
-}
-
-bool has_pairs(Encoding encoding) noexcept {
-  return encoding == Encoding::Hash || encoding == Encoding::SortedSet;
-}
-
-/// Returns "" unless `encoding` consists of elements.
-std::string_view add_command_of(Encoding encoding) noexcept {
-  switch (encoding) {
-    case Encoding::List:
-      return "RPUSH";
-    case Encoding::Set:
-      return "SADD";
-    case Encoding::Hash:
-      return "HSET";
-    case Encoding::SortedSet:
-      return "ZADD";
-    default:
-      return {};
-  }
-}
-
-bool split_collection(Encoding encoding, std::string_view bytes,
-                      std::vector<std::string_view>& words) {
-  return !add_command_of(encoding).empty() && resp::split_words(bytes, words) && !words.empty() &&
-         (!has_pairs(encoding) || words.size() % 2 == 0);
 }
 
 /// Server versions print the same score differently, and some drop the sign of zero.
@@ -59,6 +35,65 @@ std::uint64_t hash_score(std::string_view text, std::uint64_t seed) noexcept {
 }
 
 }  // namespace
+
+std::string_view add_command_of(Encoding encoding) noexcept {
+  switch (encoding) {
+    case Encoding::List:
+      return "RPUSH";
+    case Encoding::Set:
+      return "SADD";
+    case Encoding::Hash:
+    case Encoding::ExpiringHash:
+      return "HSET";
+    case Encoding::SortedSet:
+      return "ZADD";
+    default:
+      return {};
+  }
+}
+
+std::size_t element_width(Encoding encoding) noexcept {
+  if (encoding == Encoding::ExpiringHash) {
+    return 3;
+  }
+  return encoding == Encoding::Hash || encoding == Encoding::SortedSet ? 2 : 1;
+}
+
+bool split_collection(Encoding encoding, std::string_view bytes,
+                      std::vector<std::string_view>& words) {
+  return !add_command_of(encoding).empty() && resp::split_words(bytes, words) && !words.empty() &&
+         words.size() % element_width(encoding) == 0;
+}
+
+std::vector<std::string> split_value(Encoding encoding, std::string_view bytes) {
+  std::vector<std::string> pieces;
+  std::vector<std::string_view> words;
+  if (!split_collection(encoding, bytes, words)) {
+    for (std::size_t at = 0; at < bytes.size(); at += kPieceBytes) {
+      pieces.emplace_back(bytes.substr(at, kPieceBytes));
+    }
+  }
+  for (std::size_t begin = 0, end = 0; begin < words.size(); begin = end) {
+    for (; end < words.size() && words[end].data() < words[begin].data() + kPieceBytes;) {
+      end += element_width(encoding);
+    }
+    resp::append_request(std::span(words).subspan(begin, end - begin), pieces.emplace_back());
+  }
+  return pieces;
+}
+
+std::string join_pieces(Encoding encoding, std::span<const std::string> pieces) {
+  const bool has_elements = !add_command_of(encoding).empty();
+  std::string bytes;
+  std::size_t count = 0;
+  for (const std::string_view piece : pieces) {
+    count += has_elements ? base::leading_number(piece.substr(1)) : 0;
+    bytes += piece.substr(has_elements ? piece.find('\n') + 1 : 0);
+  }
+  std::string header;
+  append_array_header(header, count);
+  return has_elements ? header + bytes : bytes;
+}
 
 Encoding encoding_of_type(std::string_view type) noexcept {
   if (type == "string") {
@@ -86,6 +121,7 @@ void append_value_read(std::string& out, std::string_view key, Encoding encoding
       return append_command(out, {"LRANGE", key, "0", "-1"});
     case Encoding::Set:
       return append_command(out, {"SMEMBERS", key});
+    case Encoding::ExpiringHash:
     case Encoding::Hash:
       return append_command(out, {"HGETALL", key});
     case Encoding::SortedSet:
@@ -104,14 +140,25 @@ std::size_t append_value_build(std::string& out, std::string_view key, const Val
     return 0;
   }
   const std::size_t swap = encoding == Encoding::SortedSet ? 1 : 0;  // ZADD takes the score first.
+  const std::size_t width = element_width(encoding);
+  const std::size_t added = std::min<std::size_t>(width, 2);
   std::size_t commands = 0;
-  for (std::size_t begin = 0; begin < words.size(); begin += kBuildWordsMax, ++commands) {
-    const std::size_t end = std::min(words.size(), begin + kBuildWordsMax);
-    append_array_header(out, 2 + end - begin);
+  for (std::size_t begin = 0; begin < words.size();
+       begin += kBuildElementsMax * width, ++commands) {
+    const std::size_t end = std::min(words.size(), begin + (kBuildElementsMax * width));
+    append_array_header(out, 2 + ((end - begin) / width * added));
     append_bulk(out, add_command_of(encoding));
     append_bulk(out, key);
     for (std::size_t i = begin; i < end; ++i) {
-      append_bulk(out, words[i ^ swap]);
+      if (i % width < added) {
+        append_bulk(out, words[i ^ swap]);
+      }
+    }
+  }
+  for (std::size_t i = 0; encoding == Encoding::ExpiringHash && i < words.size(); i += width) {
+    if (words[i + 2] != "-1") {
+      append_command(out, {"HPEXPIREAT", key, words[i + 2], "FIELDS", "1", words[i]});
+      ++commands;
     }
   }
   return commands;
@@ -125,6 +172,13 @@ bool has_field_expiry(std::string_view payload) noexcept {
 }
 
 std::uint64_t string_digest(std::string_view bytes, std::uint32_t flags) noexcept {
+  // PFCOUNT caches its result in these bytes of a HyperLogLog, on the one replica that runs it.
+  constexpr std::size_t kCacheBegin = 8;
+  constexpr std::size_t kCacheEnd = 16;
+  if (bytes.starts_with("HYLL") && bytes.size() >= kCacheEnd) {
+    return nonzero_digest(
+        hash_bytes(bytes.substr(kCacheEnd), hash_bytes(bytes.substr(0, kCacheBegin), flags)));
+  }
   return nonzero_digest(hash_bytes(bytes, flags));
 }
 
@@ -135,9 +189,9 @@ std::optional<std::uint64_t> collection_digest(Encoding encoding, std::string_vi
   }
   // A sum does not depend on the order, and a list puts each position into its term.
   std::uint64_t sum = 0;
-  for (std::size_t i = 0; i < words.size(); i += has_pairs(encoding) ? 2U : 1U) {
+  for (std::size_t i = 0; i < words.size(); i += element_width(encoding)) {
     const std::uint64_t first = hash_bytes(words[i]);
-    if (encoding == Encoding::Hash) {
+    if (encoding == Encoding::Hash || encoding == Encoding::ExpiringHash) {
       sum += hash_bytes(words[i + 1], first);
     } else if (encoding == Encoding::SortedSet) {
       sum += hash_score(words[i + 1], first);

@@ -7,22 +7,25 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "ring/model/store.h"
 
 namespace kvferry::convergence {
 
-/// The values of Value::encoding, which are part of the peer protocol. List, Set, Hash and
-/// SortedSet are RESP2 arrays of bulk strings, as the command in parentheses returns them.
+/// The values of Value::encoding, which are part of the peer protocol. From List on, they
+/// are RESP2 arrays of bulk strings, as the command in parentheses returns them.
 enum class Encoding : std::uint8_t {
   String = 0,
-  Dump = 1,       // The payload of DUMP.
-  List = 2,       // Elements (LRANGE).
-  Set = 3,        // Members (SMEMBERS).
-  Hash = 4,       // Fields and values in turn (HGETALL).
-  SortedSet = 5,  // Members and scores in turn (ZRANGE WITHSCORES).
+  Dump = 1,          // The payload of DUMP.
+  List = 2,          // Elements (LRANGE).
+  Set = 3,           // Members (SMEMBERS).
+  Hash = 4,          // Fields and values in turn (HGETALL).
+  SortedSet = 5,     // Members and scores in turn (ZRANGE WITHSCORES).
+  ExpiringHash = 6,  // Each field with its value, and its expiry time or -1. It needs protocol 3.
 };
 
 /// The format's version (2 bytes) and a checksum end every payload of DUMP.
@@ -37,6 +40,19 @@ void append_value_read(std::string& out, std::string_view key, Encoding encoding
 /// Appends commands that create `key`, which must be absent, from a value that is not a string.
 /// Returns their number, or 0 if the value is malformed or has an unknown encoding.
 std::size_t append_value_build(std::string& out, std::string_view key, const Value& value);
+
+/// Returns the command that adds elements of `encoding`, or "" if it does not consist of elements.
+std::string_view add_command_of(Encoding encoding) noexcept;
+/// Returns the number of words in each element.
+std::size_t element_width(Encoding encoding) noexcept;
+/// Splits a well-formed list, set, hash or sorted set into `words`, and returns false for all else.
+bool split_collection(Encoding encoding, std::string_view bytes,
+                      std::vector<std::string_view>& words);
+
+/// Divides a well-formed value into pieces of about kPieceBytes.
+std::vector<std::string> split_value(Encoding encoding, std::string_view bytes);
+/// Reverses split_value().
+std::string join_pieces(Encoding encoding, std::span<const std::string> pieces);
 
 /// Whether `payload`, the DUMP of a hash, has expiry times of fields, which Hash cannot carry.
 bool has_field_expiry(std::string_view payload) noexcept;

@@ -15,8 +15,6 @@ namespace kvferry::ring {
 
 /// The value of `ordering_datacenter` with which each datacenter orders its own updates.
 inline constexpr std::string_view kLocalOrdering = "local";
-/// The largest `repair_value_max`. A value must fit into one peer message with room to spare.
-inline constexpr std::uint64_t kRepairValueBytesLimit = std::uint64_t{256} << 20;
 
 struct ConvergenceOptions {
   bool is_on = false;
@@ -37,7 +35,7 @@ struct ConvergenceOptions {
   base::Millis sweep_interval{300'000};
   base::Millis scrub_interval{86'400'000};
   std::uint64_t repair_bytes_per_second = std::uint64_t{32} << 20;
-  std::uint64_t repair_value_bytes_max = std::uint64_t{64} << 20;
+  std::uint64_t transaction_bytes_max = std::uint64_t{64} << 20;
 
   friend bool operator==(const ConvergenceOptions&, const ConvergenceOptions&) = default;
 };

@@ -16,6 +16,8 @@
 namespace kvferry::cli {
 namespace {
 
+constexpr std::size_t kRedisReplyBytesMax = std::size_t{2} << 30;
+
 constexpr std::size_t kRedisSourceReadBytes = std::size_t{64} << 10;
 constexpr std::size_t kRedisSourceShownBytes = 200;
 
@@ -167,9 +169,10 @@ std::string RedisConnection::receive() {
     taken_bytes_ += scan.taken_bytes;
     if (scan.state == State::Bad) {
       fail("it does not speak Redis's protocol");
-    } else if (reply.size() > convergence::kCopiedValueBytesMax) {
+    } else if (reply.size() > kRedisReplyBytesMax) {
       fail(
-          "it has a value above 256 MiB, which a ring cannot copy; `redis-cli --memkeys` finds it");
+          "it has a value above 2 GiB, which this command cannot read; `redis-cli --memkeys` finds "
+          "it");
     } else if (scan.state == State::End) {
       return reply;
     }

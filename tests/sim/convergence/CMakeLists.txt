@@ -8,6 +8,7 @@ add_executable(convergence_sim_test
   fake_network.cc
   fake_store.cc
   fake_store_log.cc
+  fake_store_pieces.cc
   faults.cc
   history.cc
   log_scenarios.cc

@@ -336,11 +336,33 @@ TEST_P(LogAvailability, ACopyTakesNothingFromALeaderThatHasLostItsStore) {
   };
   stage.cluster.restart_store(stage.node(1), {});
   stage.run_for(Millis(200));
-  stage.forge(1, 2, delayed.value_or(log::LeaderRequest{}));
+  ASSERT_TRUE(delayed.has_value());
+  auto& heartbeat = std::get<log::Heartbeat>(*delayed);
+  heartbeat.oldest = heartbeat.last.sequence;  // The leader has learned that the entry was lost.
+  stage.forge(1, 2, heartbeat);
   stage.run_for(Millis(300));
   EXPECT_GT(stage.report(2).counters.value_bytes, 0U);
   EXPECT_TRUE(stage.stored(2, 'd').is_present());
   EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(LogAvailability, AMessageThatOutlastsAllTimeoutsFailsNothing) {
+  for (const MemberIndex slow : {0U, 1U}) {
+    LogStage stage(GetParam(), real_layout());
+    const auto term = stage.report(0).ranges.at(0).term;
+    const std::size_t machine = stage.node(slow).address.machine;
+    const base::SteadyTime began = stage.run.now();
+    stage.cluster.fabric().throttle(machine, 12);
+    const Clients::Request& first = stage.send(1, Kind::Append);
+    stage.run_for(Millis(20));
+    stage.cluster.fabric().throttle(machine, 0);
+    const Clients::Request& second = stage.send(1, Kind::Append, "b");
+    stage.await("the replies", [&] { return first.outcome && second.outcome; });
+    EXPECT_GT(stage.run.now() - began, Settings().remote_timeout);
+    EXPECT_TRUE(first.has_succeeded() && second.has_succeeded());
+    EXPECT_EQ(stage.report(0).ranges.at(0).term, term);
+    EXPECT_EQ(stage.finish(), "");
+  }
 }
 
 TEST_P(LogAvailability, ANodeThatHasLeftStillServesItsClients) {

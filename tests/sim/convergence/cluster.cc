@@ -133,6 +133,7 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
   machine.protocol = protocol;
   machine.server.name = machine.node.name;
   machine.server.reorders = layout_.stores_reorder;
+  machine.server.piece_bytes = layout_.piece_bytes;
   machine.server.clock_offset_ms =
       static_cast<std::int64_t>(run_.below(kStoreClockErrorMax.count()));
   if (run_.is_traced()) {

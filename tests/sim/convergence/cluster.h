@@ -22,6 +22,7 @@ struct Layout {
   Settings settings = fast_settings();
   /// Records and the node's state survive a restart of the node, as they do in Redis.
   bool keeps_records = true;
+  std::size_t piece_bytes = 0;
   bool stores_reorder = false;
   std::size_t members_max = 6;   // No node joins a ring of this size.
   bool has_even_tokens = false;  // Otherwise they are random.

@@ -97,10 +97,11 @@ std::string printed_message(const std::string& name, bool is_reply, std::string_
 }
 
 std::string printed_frame(std::string_view payload) {
-  constexpr std::array kNames = {"Heartbeat",       "Append",        "Progress",    "Handover",
-                                 "PositionRequest", "PositionReply", "VoteRequest", "Vote",
-                                 "TermRequest",     "TermReply",     "Submission",  "LeaderRequest",
-                                 "LeaderNews",      "Answer",        "Turn",        "Withdrawal"};
+  constexpr std::array kNames = {
+      "Heartbeat",     "Append",        "Progress",   "Handover",    "PositionRequest",
+      "PositionReply", "VoteRequest",   "Vote",       "TermRequest", "TermReply",
+      "Submission",    "LeaderRequest", "LeaderNews", "Answer",      "Turn",
+      "Withdrawal",    "Busy"};
   static_assert(kNames.size() == std::variant_size_v<log::Message>);
   const std::optional<LogFrame> frame = parse_log_frame(payload);
   if (!frame) {
@@ -172,6 +173,8 @@ std::string describe_message(MessageType type, bool is_reply, std::string_view p
       return printed_message<Browse>("Browse", is_reply, body);
     case MessageType::Export:
       return "Export";
+    case MessageType::Stage:
+      return "Stage";
     case MessageType::Describe:
       return "Describe";
     case MessageType::Survey:

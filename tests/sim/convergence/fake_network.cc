@@ -79,6 +79,17 @@ void Fabric::route(Transmission& message, bool is_remote) {
   }
 }
 
+base::Micros Fabric::transfer_time(Stream& stream, Channel channel, std::size_t bytes) {
+  const std::size_t rate = std::max(rates_[stream.from], rates_[stream.to]);
+  if (rate == 0 || channel == Channel::Control) {
+    return {};
+  }
+  run_.count("messages on slow links");
+  stream.busy_until =
+      std::max(stream.busy_until, run_.now()) + base::Micros(1'000'000 * bytes / rate);
+  return std::chrono::ceil<base::Micros>(stream.busy_until - run_.now());
+}
+
 void Fabric::carry(Stream& stream, base::Micros delay, EventLoop::Task deliver) {
   stream.in_flight.push_back(std::move(deliver));
   stream.last_arrival = std::max(stream.last_arrival, run_.now() + delay);
@@ -243,14 +254,18 @@ bool FakeNetwork::send(NodeId peer, MessageType type, std::string_view payload,
   const std::uint64_t id = next_id_++;
   outstanding_[id] = {connection, run_.now() + timeout, std::move(on_reply)};
   loop_.after(timeout, [this, id] { finish(id, std::nullopt); });
-  transmit(*connection, id, type, payload);
+  transmit(*connection, channel_of(type), id, type, payload);
   return true;
 }
 
-bool FakeNetwork::post(NodeId peer, std::string_view payload) {
+std::size_t FakeNetwork::take_arriving_bytes() {
+  return run_.now() < receiving_until_ ? 1 : 0;
+}
+
+bool FakeNetwork::post(NodeId peer, Channel channel, std::string_view payload) {
   Connection* const connection = open_connection(peer);
   if (connection != nullptr) {
-    transmit(*connection, 0, MessageType::Log, payload);
+    transmit(*connection, channel, 0, MessageType::Log, payload);
   }
   return connection != nullptr;
 }
@@ -264,8 +279,8 @@ FakeNetwork::Connection* FakeNetwork::open_connection(NodeId peer) {
   return connection != nullptr && connection->is_open ? connection : nullptr;
 }
 
-void FakeNetwork::transmit(Connection& connection, std::uint64_t id, MessageType type,
-                           std::string_view payload) {
+void FakeNetwork::transmit(Connection& connection, Channel channel, std::uint64_t id,
+                           MessageType type, std::string_view payload) {
   FakeNetwork& server = *connection.server;
   Transmission request{.from = address_.machine,
                        .to = server.address_.machine,
@@ -278,12 +293,17 @@ void FakeNetwork::transmit(Connection& connection, std::uint64_t id, MessageType
   if (request.breaks_connection || request.is_dropped) {
     return;
   }
+  Fabric::Stream& stream = connection.requests.at(static_cast<std::size_t>(channel));
+  const base::Micros transfer = fabric_.transfer_time(stream, channel, payload.size());
+  if (channel == Channel::Requests) {
+    server.receiving_until_ = std::max(server.receiving_until_, run_.now() + transfer);
+  }
   EventLoop::Task serve = [&connection, id, type, bytes = std::move(request.payload)]() mutable {
     connection.server->serve(connection, id, type, std::move(bytes));
   };
-  fabric_.carry(
-      connection.requests.at(index_of_channel(type)), request.delay,
-      [&server, serve = std::move(serve)]() mutable { server.loop_.after({}, std::move(serve)); });
+  fabric_.carry(stream, request.delay + transfer, [&server, serve = std::move(serve)]() mutable {
+    server.loop_.after({}, std::move(serve));
+  });
 }
 
 void FakeNetwork::serve(Connection& connection, std::uint64_t id, MessageType type,
@@ -323,13 +343,14 @@ void FakeNetwork::respond(Connection& connection, std::uint64_t id, Transmission
   if (!connection.is_open) {
     return;
   }
+  Fabric::Stream& stream = connection.replies.at(index_of_channel(reply.type));
+  reply.delay += fabric_.transfer_time(stream, channel_of(reply.type), reply.payload.size());
   EventLoop::Task receive = [&client, id, bytes = std::move(reply.payload)] {
     client.finish(id, bytes);
   };
-  fabric_.carry(connection.replies.at(index_of_channel(reply.type)), reply.delay,
-                [&client, receive = std::move(receive)]() mutable {
-                  client.loop_.after({}, std::move(receive));
-                });
+  fabric_.carry(stream, reply.delay, [&client, receive = std::move(receive)]() mutable {
+    client.loop_.after({}, std::move(receive));
+  });
 }
 
 void FakeNetwork::finish(std::uint64_t id, std::optional<std::string_view> payload) {

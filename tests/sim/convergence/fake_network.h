@@ -64,6 +64,10 @@ class Fabric {
   void unblock(Barrier barrier, std::size_t from, std::size_t to);
   /// Sets the chances that a message is very late, and that its connection breaks.
   void set_noise(double late_chance, double break_chance) noexcept;
+  /// Limits the bandwidth of each connection for data to and from a machine. The rate 0 ends that.
+  void throttle(std::size_t machine, std::size_t bytes_per_second) {
+    rates_[machine] = bytes_per_second;
+  }
   void add_hook(std::function<void(Transmission&)> hook) { hooks_.push_back(std::move(hook)); }
 
  private:
@@ -76,20 +80,23 @@ class Fabric {
     std::list<EventLoop::Task> in_flight{};
     std::size_t arrived = 0;  // How many of `in_flight` have had their delay.
     base::SteadyTime last_arrival{};
+    base::SteadyTime busy_until{};  // The bandwidth is taken until then.
   };
   struct Connection {
     FakeNetwork* client = nullptr;
     FakeNetwork* server = nullptr;
     NodeId link = 0;  // The client's name for the connection.
     bool is_open = true;
-    std::array<Stream, 2> requests{};  // By Channel.
-    std::array<Stream, 2> replies{};
+    std::array<Stream, kChannelCount> requests{};  // By Channel.
+    std::array<Stream, kChannelCount> replies{};
   };
 
   bool is_blocked(Barrier barrier, std::size_t from, std::size_t to) const;
   Connection& connect(FakeNetwork& client, FakeNetwork& server, NodeId link);
   /// Decides the message's delay and fate.
   void route(Transmission& message, bool is_remote);
+  /// Returns how long a message of this size waits for the stream's bandwidth.
+  base::Micros transfer_time(Stream& stream, Channel channel, std::size_t bytes);
   void carry(Stream& stream, base::Micros delay, EventLoop::Task deliver);
   void drain(Stream& stream);
 
@@ -99,6 +106,7 @@ class Fabric {
   std::deque<Connection> connections_;
   std::multiset<std::tuple<Barrier, std::size_t, std::size_t>> barriers_;
   std::vector<std::function<void(Transmission&)>> hooks_;
+  std::map<std::size_t, std::size_t> rates_;  // By machine.
   double late_chance_ = 0;
   double break_chance_ = 0;
 };
@@ -118,7 +126,8 @@ class FakeNetwork final : public Network {
 
   bool send(NodeId peer, MessageType type, std::string_view payload, base::Millis timeout,
             ReplyHandler& on_reply) override;
-  bool post(NodeId peer, std::string_view payload) override;
+  bool post(NodeId peer, Channel channel, std::string_view payload) override;
+  std::size_t take_arriving_bytes() override;
   void reset(NodeId peer) override;
   void reconnect_now(NodeId peer) override;
 
@@ -146,7 +155,7 @@ class FakeNetwork final : public Network {
   void on_closed(const Connection& connection);
   /// Returns null unless the link's connection is open.
   Connection* open_connection(NodeId peer);
-  void transmit(Connection& connection, std::uint64_t id, MessageType type,
+  void transmit(Connection& connection, Channel channel, std::uint64_t id, MessageType type,
                 std::string_view payload);
   void serve(Connection& connection, std::uint64_t id, MessageType type, std::string request);
   void respond(Connection& connection, std::uint64_t id, Transmission reply);
@@ -162,6 +171,7 @@ class FakeNetwork final : public Network {
   std::map<std::uint64_t, Outstanding> outstanding_;
   std::map<std::uint64_t, base::SteadyTime> unanswered_;  // Arrival times of peers' requests.
   std::uint64_t next_id_ = 0;
+  base::SteadyTime receiving_until_{};  // Data is arriving slowly until then.
 };
 
 }  // namespace kvferry::convergence::sim

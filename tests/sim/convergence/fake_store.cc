@@ -208,7 +208,11 @@ void FakeStore::try_to_open() {
   }
   connection_ = Connection::Open;
   const StoreImage& image = server_.image;
-  StoreOpening opening{.state = image.state, .is_intact = image.is_intact, .format = "sim"};
+  StoreOpening opening{.state = image.state,
+                       .is_intact = image.is_intact,
+                       .format = "sim",
+                       .has_reloaded = !image.is_intact && !image.state.empty(),
+                       .takes_pieces = true};
   opening.has_records = std::ranges::any_of(
       image.entries, [](const auto& entry) { return !entry.second.version.is_zero(); });
   opening.has_data = std::ranges::any_of(
@@ -221,6 +225,10 @@ void FakeStore::try_to_open() {
 }
 
 base::Micros FakeStore::latency() {
+  if (server_.is_slow && run_.chance(0.3)) {
+    run_.count("slow calls of stores");
+    return run_.up_to(2 * kStoreStallMax);
+  }
   return run_.up_to(run_.chance(server_.stall_chance) ? kStoreStallMax : kStoreLatencyMax);
 }
 
@@ -413,26 +421,33 @@ std::optional<std::string> FakeStore::replay_form(std::string_view command,
   return encode(replayed);
 }
 
-void FakeStore::load(const std::string& key, const LoadTerms& /*terms*/, Done<Loaded> done) {
-  submit(stripes_of({&key, 1}), {}, std::move(done), [this, key] {
-    const Entry entry = find(key);
-    Item item{.version = entry.version, .expiry = entry.expiry};
-    if (entry.is_present()) {
-      item.value.bytes = encode(entry.content);
-    }
-    return Loaded{.outcome = StoreOutcome::Done, .item = std::move(item)};
-  });
-}
-
 void FakeStore::install(const std::string& key, const Item& item, Done<StoreOutcome> done) {
   submit(stripes_of({&key, 1}), {&key, 1}, std::move(done), [this, key, item] {
     Entry entry{.version = item.version, .expiry = item.expiry};
-    if (item.is_present() && (server_.is_full || !decode(item.value.bytes, entry.content))) {
+    std::string bytes = item.value.bytes;
+    if (std::uint64_t id = 0;
+        item.value.encoding == kStagedEncoding && decode(item.value.bytes, id)) {
+      run_.count("values installed from pieces");
+      bytes = staged_values_[id].is_finished ? staged_values_[id].bytes : "";
+      staged_values_.erase(id);
+    }
+    if (item.is_present() && (server_.is_full || !decode(bytes, entry.content))) {
       return StoreOutcome::Rejected;
     }
     replace(key, entry);
     return StoreOutcome::Done;
   });
+}
+
+void FakeStore::load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) {
+  submit(stripes_of({&key, 1}), {}, std::move(done),
+         [this, key, cursor = std::optional<std::string>(terms.cursor)] {
+           return load_now(key, cursor);
+         });
+}
+
+void FakeStore::stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) {
+  submit(stripes_of({&key, 1}), {}, std::move(done), [this, piece] { return stage_now(piece); });
 }
 
 void FakeStore::erase(const std::string& key, Done<StoreOutcome> done) {

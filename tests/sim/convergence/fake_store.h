@@ -35,7 +35,9 @@ struct StoreServer {
   bool is_full = false;
   bool can_exceed_limit = true;  // See LogWork::is_forced.
   bool reorders = false;
-  double stall_chance = 0;  // Of each call, and again of its reply.
+  bool is_slow = false;
+  std::size_t piece_bytes = 0;  // A larger value is copied in pieces, unless it is 0.
+  double stall_chance = 0;      // Of each call, and again of its reply.
 
   /// Returns the entry as a client would see it at the true time `unix_ms`.
   Entry find(const std::string& key, std::int64_t unix_ms) const;
@@ -73,6 +75,7 @@ class FakeStore final : public Store {
   void apply(const LogWork& work, Done<LogApplied> done) override;
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override;
+  void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) override;
   void erase(const std::string& key, Done<StoreOutcome> done) override;
   void list(std::uint32_t segment, Done<Listing> done) override;
   void scan(const std::string& cursor, Done<ScanPage> done) override;
@@ -129,6 +132,8 @@ class FakeStore final : public Store {
   Execution run_staged(const Command& command);
   /// Also draws the command's salt, and reports to the observer.
   Execution run_for_client(Command& command, bool is_logged = false);
+  Loaded load_now(const std::string& key, const std::optional<std::string>& cursor);
+  StoreOutcome stage_now(const Piece& piece);
   Written write_now(const OwnedWrite& write);
 
   static bool changes_keys(const LogWork& work);
@@ -152,6 +157,13 @@ class FakeStore final : public Store {
   std::set<std::uint64_t> busy_slots_;
   std::size_t changing_slots_ = 0;
   std::map<std::string, Entry> staged_;
+  std::vector<Entry> snapshots_;
+  struct StagedValue {
+    std::string bytes{};
+    std::uint32_t pieces = 0;
+    bool is_finished = false;
+  };
+  std::map<std::uint64_t, StagedValue> staged_values_;
   base::SteadyTime last_execution_;
   std::array<base::SteadyTime, kStripeCount> last_completion_{};
 };

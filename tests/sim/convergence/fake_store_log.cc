@@ -117,6 +117,12 @@ LogApplied FakeStore::apply_now(const LogWork& work) {
   if (server_.is_full && changes_keys(work) && !(work.is_forced && server_.can_exceed_limit)) {
     return {.outcome = StoreOutcome::Rejected};
   }
+  // Not every kind of store keeps the deadline.
+  if (work.deadline >= 0 && work.deadline <= run_.unix_ms() + server_.clock_offset_ms &&
+      server_.reorders) {
+    run_.count("entries too late for their keys");
+    return {.outcome = StoreOutcome::Rejected, .is_late = true};
+  }
   LogApplied applied{.outcome = StoreOutcome::Done};
   Effect effect;
   std::size_t number = 0;

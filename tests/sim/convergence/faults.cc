@@ -87,6 +87,10 @@ void Faults::inject(Fault fault, Machine& machine, base::Micros duration) {
         at_end([this, &machine] { cluster_.announce(machine); });
       }
       break;
+    case Fault::SlowLink:
+    case Fault::SlowStore:
+      slow_down(machine, fault);
+      break;
     case Fault::Scrub:
       if (Engine* const engine = machine.engine()) {
         std::ignore = engine->command({.kind = run_.chance(0.5) ? OperatorCommand::Kind::Scrub
@@ -203,6 +207,19 @@ void Faults::restart_store(Machine& machine, Fault fault) {
   // replicas have agreed. The promises allow that, but the history could not tell it from a fault.
   machine.snapshot.reset();
   cluster_.restart_store(machine, {});
+}
+
+void Faults::slow_down(Machine& machine, Fault fault) {
+  run_.trace(machine.node.name +
+             (fault == Fault::SlowLink ? " has a SLOW link" : " has a SLOW store"));
+  if (fault == Fault::SlowLink) {
+    cluster_.fabric().throttle(machine.address.machine,
+                               run_.one_of<std::size_t>({5'000, 20'000, 50'000}));
+    at_end([this, &machine] { cluster_.fabric().throttle(machine.address.machine, 0); });
+  } else {
+    machine.server.is_slow = true;
+    at_end([&machine] { machine.server.is_slow = false; });
+  }
 }
 
 void Faults::interrupt_store(Machine& machine) {

@@ -28,6 +28,8 @@ enum class Fault : std::uint8_t {
   Replacement,
   ClockJump,
   DiscoveryGap,  // A member is missing from one node's ring for a while.
+  SlowLink,      // The machine's data takes tens of milliseconds for each message.
+  SlowStore,     // Its store takes longer than a leader's stall timeout for some batches.
   Scrub,
   Join,
   NewRack,
@@ -53,6 +55,7 @@ class Faults {
   void restart_node(Machine& machine);
   void restart_when_drained(Machine& machine, const Process* process, base::SteadyTime end);
   void restart_store(Machine& machine, Fault fault);
+  void slow_down(Machine& machine, Fault fault);
   void interrupt_store(Machine& machine);
   void at_end(std::function<void()> repair);
 

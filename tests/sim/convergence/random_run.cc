@@ -49,6 +49,7 @@ Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   }
   layout.keeps_records = run.chance(0.75);
   layout.stores_reorder = run.chance(0.5);
+  layout.piece_bytes = run.one_of<std::size_t>({0, 0, 8, 24});
   settings.options.has_hints = run.chance(0.5);
   settings.options.repairs_reads = run.chance(0.5);
   settings.segment_bits = run.chance(0.01) ? 8 : 4;

@@ -49,11 +49,11 @@ std::string refusal_of(const Command& command, const RespOptions& options) {
 }
 
 /// Whether `request`, which the command table refuses inside a transaction, is about the whole
-/// server and `target` has only one. PUBSUB stays refused, because its reply needs correction.
-bool runs_on_sole_server(call::Target& target, const redis::Request& request) {
+/// server and `target` has only one. PUBSUB needs a corrected reply, which only a ring gives there.
+bool runs_on_sole_server(call::Target& target, const redis::Request& request, bool is_ring) {
   const Command& command = request.command;
   const bool is_about_server = command.routing == Routing::Broadcast
-                                   ? (command.flags & redis::kPubSub) == 0
+                                   ? is_ring || (command.flags & redis::kPubSub) == 0
                                    : command.id == Id::Info;
   call::BlockPlace place;
   return is_about_server && target.join(request, place).empty() && place.is_sole_server;
@@ -134,7 +134,8 @@ void RespClient::run(const Command& command, Args args, std::string_view bytes) 
 }
 
 void RespClient::run_in_transaction(const redis::Request& request) {
-  if (request.command.in_multi == InMulti::Refused && !runs_on_sole_server(target(), request)) {
+  if (request.command.in_multi == InMulti::Refused &&
+      !runs_on_sole_server(target(), request, options().is_ring)) {
     reject(request.command, std::string("ERR kvferry: ")
                                 .append(request.command.name)
                                 .append(" is not allowed inside a transaction"));

@@ -22,8 +22,8 @@ void Exports::serve(const Export& request, Respond<ExportReply> respond) {
     } else if (open_.size() >= kExportsMax) {
       refusal.error = "it is serving too many backups";
     } else {
-      open_[request.id] =
-          std::make_shared<RangeExport>(parts_, status->charter.ballot, range->range->places);
+      open_[request.id] = std::make_shared<RangeExport>(
+          parts_, status->charter.ballot, range->range->places, request.takes_pieces.has_value());
     }
     if (!refusal.error.empty()) {
       respond(&refusal);

@@ -28,12 +28,13 @@ std::string exported_key_text(std::string_view name) {
 
 }  // namespace
 
-RangeExport::RangeExport(RangeParts& parts, const Stamp& ballot, PlaceSet places)
+RangeExport::RangeExport(RangeParts& parts, const Stamp& ballot, PlaceSet places, bool takes_pieces)
     : parts_(parts),
       node_(parts.node),
       ballot_(ballot),
       places_(std::move(places)),
-      generation_(parts.node.state.generation()) {}
+      generation_(parts.node.state.generation()),
+      takes_pieces_(takes_pieces) {}
 
 void RangeExport::fail(std::string reason) {
   if (error_.empty()) {
@@ -41,6 +42,7 @@ void RangeExport::fail(std::string reason) {
   }
   chunks_.clear();
   saved_.clear();
+  unfinished_.clear();
   backlog_bytes_ = 0;
 }
 
@@ -91,15 +93,17 @@ void RangeExport::start() {
 }
 
 void RangeExport::walk() {
-  if (listed_.empty()) {
+  if (listed_.empty() && unfinished_.empty()) {
     cursor_ = listed_end_;
     saved_.erase(saved_.begin(), saved_.lower_bound({cursor_, ""}));
   }
   if (check_replica() == nullptr || backlog_bytes_ >= kExportPageBytes ||
       node_.environment.now() - asked_at_ >= kExportPageTime) {
     answer(false);
+  } else if (!unfinished_.empty()) {
+    save_next_piece();
   } else if (!listed_.empty()) {
-    save_wave(listed_, [self = shared_from_this()](bool /*is_done*/) { self->walk(); });
+    save_wave(listed_, false, [self = shared_from_this()](bool /*is_done*/) { self->walk(); });
   } else if (cursor_ < node_.records.segment_count()) {
     list_segments();
   } else {
@@ -236,7 +240,7 @@ void RangeExport::preserve(const Keys& keys, base::SteadyTime waits_since, StepD
   if (keys->empty() || !is_walking()) {
     done(true);
   } else if (backlog_bytes_ < kExportBacklogBytesMax) {
-    save_wave(*keys, [self, keys, done = std::move(done)](bool /*is_done*/) mutable {
+    save_wave(*keys, true, [self, keys, done = std::move(done)](bool /*is_done*/) mutable {
       self->preserve(keys, self->node_.environment.now(), std::move(done));
     });
   } else if (node_.environment.now() - waits_since < kExportStallMax) {
@@ -275,7 +279,7 @@ void RangeExport::after_work(const log::Work& work) {
   }
 }
 
-void RangeExport::save_wave(std::vector<std::string>& keys, StepDone done) {
+void RangeExport::save_wave(std::vector<std::string>& keys, bool is_changing, StepDone done) {
   const std::size_t count = std::min(keys.size(), wave_keys_);
   const auto bytes = std::make_shared<std::size_t>(1);
   const auto join = Join::start(
@@ -285,39 +289,94 @@ void RangeExport::save_wave(std::vector<std::string>& keys, StepDone done) {
         done(true);
       });
   for (std::size_t i = 0; i < count; ++i, keys.pop_back()) {
-    node_.store.load(keys.back(), {.format = kBackupValueFormat, .is_for_log = true},
-                     [this, key = keys.back(), bytes, step = join->branch()](Loaded&& loaded) {
-                       *bytes += loaded.item.value.bytes.size();
-                       save(key, loaded);
-                       step(true);
-                     });
+    load(keys.back(), is_changing, "", [bytes, step = join->branch()](std::size_t size) {
+      *bytes += size;
+      step(true);
+    });
   }
   join->close();
 }
 
-void RangeExport::save(const std::string& key, const Loaded& loaded) {
-  const Item& item = loaded.item;
+/// A snapshot blocks the store and doubles the value, so only a value that needs one gets it.
+void RangeExport::load(const std::string& key, bool is_changing, std::string_view cursor,
+                       base::Callback<void(std::size_t)> done) {
+  const bool is_snapshot = cursor == kSnapshotCursor;
+  Grace::Work work =
+      is_snapshot ? node_.grace.begin_work(node_.environment.now() + kSlowWorkTimeMax) : nullptr;
+  node_.store.load(key,
+                   {.format = kBackupValueFormat,
+                    .cursor = takes_pieces_ ? std::optional(cursor) : std::nullopt},
+                   [this, key, is_changing, is_snapshot, work = std::move(work),
+                    done = std::move(done)](Loaded&& loaded) mutable {
+                     const bool needs_snapshot = loaded.cursor == kSnapshotCursor ||
+                                                 (is_changing && !loaded.cursor.empty());
+                     if (needs_snapshot && !is_snapshot && is_walking() &&
+                         is_original(loaded.item.version) && is_unsaved(key)) {
+                       load(key, is_changing, kSnapshotCursor, std::move(done));
+                       return;
+                     }
+                     save(key, loaded, is_snapshot);
+                     done(loaded.item.value.bytes.size());
+                   });
+}
+
+void RangeExport::save(const std::string& key, const Loaded& loaded, bool is_snapshot) {
   if (loaded.outcome == StoreOutcome::Failed) {
     fail("its store has failed");
   }
-  if (!is_walking() || !is_original(item.version) || !is_unsaved(key)) {
+  if (!is_walking() || !is_original(loaded.item.version) || !is_unsaved(key)) {
     return;
   }
   if (loaded.outcome == StoreOutcome::Rejected) {
-    fail("the value of " + exported_key_text(key) + " is unreadable or larger than 256 MiB");
+    fail("the value of " + exported_key_text(key) +
+         " is unreadable, or above 512 MiB in a ring that copies values whole");
     return;
   }
-  saved_.emplace(segment(key), key);
-  if (item.is_present()) {
-    if (chunks_.empty() || chunks_.back().size() >= kBackupChunkBytes) {
-      chunks_.emplace_back();
-    }
-    const std::size_t before = chunks_.back().size();
-    Encoder(chunks_.back())
-        .put(BackupKey{static_cast<std::uint16_t>(database_of(key)), plain_key_of(key), item.expiry,
-                       item.value.encoding, item.value.flags, item.value.bytes});
-    backlog_bytes_ += chunks_.back().size() - before;
+  unfinished_.erase(key);
+  if (loaded.cursor.empty() || is_snapshot) {
+    saved_.emplace(segment(key), key);
   }
+  if (loaded.item.is_present()) {
+    add_to_chunk(key, loaded, true);
+  }
+}
+
+void RangeExport::save_next_piece() {
+  const auto [key, value] = *unfinished_.begin();
+  node_.store.load(
+      key, {.format = kBackupValueFormat, .cursor = value.cursor},
+      [this, self = shared_from_this(), name = key, asked = value](Loaded&& loaded) {
+        const auto found = unfinished_.find(name);
+        // Otherwise the value has begun again from a snapshot.
+        if (found != unfinished_.end() && found->second.cursor == asked.cursor) {
+          unfinished_.erase(found);
+          if (loaded.outcome != StoreOutcome::Done || loaded.item.version != asked.version) {
+            fail("the value of " + exported_key_text(name) + " has changed or become unreadable");
+          } else if (loaded.item.is_present()) {
+            add_to_chunk(name, loaded, false);
+          }
+        }
+        walk();
+      });
+}
+
+/// A key that expires between two pieces stays unfinished in the file, and is not restored.
+void RangeExport::add_to_chunk(const std::string& key, const Loaded& loaded, bool is_first) {
+  const Item& item = loaded.item;
+  if (!loaded.cursor.empty()) {
+    unfinished_[key] = {loaded.cursor, item.version};
+  }
+  if (chunks_.empty() || chunks_.back().size() >= kBackupChunkBytes) {
+    chunks_.emplace_back();
+  }
+  const unsigned marks =
+      (is_first ? 0U : kContinuesValue) | (loaded.cursor.empty() ? 0U : kValueGoesOn);
+  const std::size_t before = chunks_.back().size();
+  Encoder(chunks_.back())
+      .put(BackupKey{static_cast<std::uint16_t>(database_of(key)), plain_key_of(key), item.expiry,
+                     static_cast<std::uint8_t>(item.value.encoding | marks), item.value.flags,
+                     item.value.bytes});
+  backlog_bytes_ += chunks_.back().size() - before;
 }
 
 }  // namespace kvferry::convergence

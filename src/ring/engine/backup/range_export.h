@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -31,7 +32,7 @@ inline constexpr base::Millis kExportStallMax{2'000};
 
 class RangeExport : public std::enable_shared_from_this<RangeExport> {
  public:
-  RangeExport(RangeParts& parts, const Stamp& ballot, PlaceSet places);
+  RangeExport(RangeParts& parts, const Stamp& ballot, PlaceSet places, bool takes_pieces);
 
   /// Pages must be requested one at a time, counting from 0.
   void serve(std::uint64_t page, Respond<ExportReply> respond);
@@ -66,14 +67,20 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   void declare_keys(const log::Work& work);
   void preserve(const Keys& keys, base::SteadyTime waits_since, StepDone done);
   /// Removes some keys from the end of `keys`, and saves those that are still original.
-  void save_wave(std::vector<std::string>& keys, StepDone done);
-  void save(const std::string& key, const Loaded& loaded);
+  void save_wave(std::vector<std::string>& keys, bool is_changing, StepDone done);
+  /// Saves the key, or its first piece. With `is_changing`, the log is about to write it.
+  void load(const std::string& key, bool is_changing, std::string_view cursor,
+            base::Callback<void(std::size_t bytes)> done);
+  void save(const std::string& key, const Loaded& loaded, bool is_snapshot);
+  void save_next_piece();
+  void add_to_chunk(const std::string& key, const Loaded& loaded, bool is_first);
 
   RangeParts& parts_;
   SharedState& node_;
   const Stamp ballot_;
   const PlaceSet places_;
   const std::uint64_t generation_;
+  const bool takes_pieces_;
   std::string error_;
 
   bool has_position_ = false;
@@ -86,6 +93,12 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   std::vector<std::string> listed_;
   std::set<SavedKey> saved_;  // Keys from the cursor on that are saved and still original.
   std::size_t wave_keys_ = 1;
+  struct LargeValue {
+    std::string cursor{};
+    Version version{};
+  };
+  /// Their first pieces are saved. One that is read without a snapshot is not in `saved_`.
+  std::map<std::string, LargeValue> unfinished_;
 
   // Of the log's present work.
   std::uint32_t work_cursor_ = 0;

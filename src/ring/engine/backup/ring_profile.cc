@@ -51,7 +51,8 @@ void profile_ring(RangeParts& parts, base::Callback<void(RingProfile&&)> done) {
   const auto ring =
       std::make_shared<RingProfile>(RingProfile{.unix_ms = parts.node.clock.unix_ms(),
                                                 .ring_hash = parts.node.layout().hash(),
-                                                .databases = common_databases(parts)});
+                                                .databases = common_databases(parts),
+                                                .takes_pieces = true});
   for (const LogRange& range : parts.logs.layout()->ranges) {
     ring->ranges.push_back(profile_range(parts, range));
   }
@@ -75,6 +76,17 @@ void profile_ring(RangeParts& parts, base::Callback<void(RingProfile&&)> done) {
     parts.node.peers.is_responsive(id)
         ? parts.node.messenger.call(id, Describe{id}, std::move(on_reply))
         : on_reply(nullptr);
+    // A member that can discard pieces can also read and stage them.
+    if (parts.node.members.is_of_this_release(id) && parts.node.peers.is_responsive(id)) {
+      parts.node.messenger.call(id, Stage{.piece = {.kind = Piece::Kind::Discard}},
+                                [ring, step = join->branch()](const StageReply* reply) {
+                                  ring->takes_pieces = ring->takes_pieces == true &&
+                                                       reply != nullptr && reply->is_staged;
+                                  step(true);
+                                });
+    } else if (parts.node.peers.is_responsive(id)) {
+      ring->takes_pieces = false;
+    }
   }
   join->close();
 }

@@ -49,7 +49,7 @@ class RingFlush final : public ClientRequest {
       } else if (is_selective_ || must_spare_databases()) {
         walk_ring(ranges_, operation_, std::move(done_));
       } else if (is_answered) {
-        flush();
+        hold_requests();
       } else if (!retry()) {
         give_up();
       }
@@ -63,6 +63,18 @@ class RingFlush final : public ClientRequest {
         }
         step(reply != nullptr);
       });
+    }
+    join->close();
+  }
+
+  /// The end of a log would leave the outcome of its open requests unknown.
+  void hold_requests() {
+    const auto join = Join::start([this, self = shared_from_this()](bool /*is_done*/) { flush(); });
+    for (const NodeId member : members_) {
+      if (node_.members.is_of_this_release(member)) {
+        node_.messenger.call(member, Flush{.holds_requests = true},
+                             [step = join->branch()](const FlushReply* /*reply*/) { step(true); });
+      }
     }
     join->close();
   }
@@ -105,8 +117,16 @@ void coordinate_flush(RangeParts& parts, Operation operation, OperationHandler d
   std::make_shared<RingFlush>(parts, std::move(operation), std::move(done))->run();
 }
 
-void serve_flush(SharedState& node, NodeId sender, const Flush& request,
+void serve_flush(RangeParts& parts, NodeId sender, const Flush& request,
                  Respond<FlushReply> respond) {
+  if (request.holds_requests) {
+    parts.dispatcher.hold([finish = std::move(respond)]() mutable {
+      FlushReply reply;
+      finish(&reply);
+    });
+    return;
+  }
+  SharedState& node = parts.node;
   auto proceed = [&node, sender, epoch = request.epoch,
                   respond = std::move(respond)](FlushRefusals&& refusals) mutable {
     if (epoch.is_zero()) {

@@ -14,12 +14,11 @@
 namespace kvferry::convergence {
 
 struct RangeParts;
-struct SharedState;
 
 /// Refuses unless every member is up. In a ring with several databases, FLUSHDB instead asks the
 /// members that are up, and then deletes the keys (../keyspace/).
 void coordinate_flush(RangeParts& parts, Operation operation, OperationHandler done);
-void serve_flush(SharedState& node, NodeId sender, const Flush& request,
+void serve_flush(RangeParts& parts, NodeId sender, const Flush& request,
                  Respond<FlushReply> respond);
 
 }  // namespace kvferry::convergence

@@ -6,6 +6,7 @@
 #include "core/base/check.h"
 #include "ring/engine/paxos/follower.h"
 #include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/repair/fetcher.h"
 
 namespace kvferry::convergence {
 
@@ -19,7 +20,10 @@ Applier::Applier(RangeParts& parts, const Stamp& ballot, std::uint64_t slot,
       on_fetched_(std::move(on_fetched)) {}
 
 void Applier::forget_fetched() {
-  fetched_.clear();
+  for (const auto& [key, fetched] : std::exchange(fetched_, {})) {
+    discard_staged(node_, key, fetched.item);
+  }
+  damaged_.clear();
   ++fetch_id_;
   is_fetching_ = false;
   fetches_ = 0;
@@ -29,7 +33,7 @@ void Applier::forget_fetched() {
 ReplayRules Applier::rules() const {
   return {.ballot = ballot_,
           .term = work_->hard_state.term,
-          .soon = node_.clock.unix_ms() + kExpiryMargin.count()};
+          .soon = node_.clock.unix_ms() + (was_late_ ? 2 * kClockSkewMax : kExpiryMargin).count()};
 }
 
 void Applier::run(std::weak_ptr<void> owner, log::Work& work, bool is_forced,
@@ -38,6 +42,7 @@ void Applier::run(std::weak_ptr<void> owner, log::Work& work, bool is_forced,
   work_ = &work;
   done_ = std::move(done);
   is_forced_ = is_forced;
+  deadline_ = kPersistent;
   has_installed_ = false;
   if (!work.entries.empty() && (is_fetching_ || !fetch_retry_.is_due(node_.environment.now()))) {
     node_.environment.after(base::Millis(0), [self = share()] { self->finish(Outcome::Later); });
@@ -69,7 +74,13 @@ void Applier::find_doubtful_keys() {
     return (!key.version.is_logged() && time > (is_overwrite ? horizon : 0)) ||
            records.may_be_unordered(key.name, std::max(horizon + 1, time));
   };
+  const Expiry far = soon + kSlowWorkTimeMax.count();
   const auto check = [&] {
+    for (const EffectKey& key : effect_.keys) {
+      if (effect_.kind == Effect::Kind::Update && key.expiry >= soon && key.expiry < far) {
+        deadline_ = deadline_ == kPersistent ? key.expiry : std::min(deadline_, key.expiry);
+      }
+    }
     if (doubts_all || is_unrepeatable(effect_, soon) ||
         std::ranges::any_of(effect_.keys, is_doubtful)) {
       for (const EffectKey& key : effect_.keys) {
@@ -108,6 +119,8 @@ void Applier::on_inspected(const Inspection& found) {
     }
   }
   plan_ = plan_replay(work_->entries, facts, rules(), node_.settings);
+  std::ranges::copy_if(damaged_, std::inserter(plan_.missing, plan_.missing.end()),
+                       [this](const std::string& key) { return !fetched_.contains(key); });
   if (!plan_.missing.empty()) {
     fetch(plan_.missing);
     put_off(fetches_ <= kFetchesWhileCurrentMax);
@@ -116,7 +129,7 @@ void Applier::on_inspected(const Inspection& found) {
   } else {
     for (Record& record : replaced) {
       Item& item = fetched_[record.key].item;
-      installs_.emplace_back(std::move(record), std::move(item));
+      installs_.emplace_back(std::move(record), std::exchange(item, {}));
     }
     work_->discarded = plan_.discarded;
     node_.counters.conflicts += plan_.conflicts;
@@ -138,28 +151,35 @@ void Applier::fetch(const std::set<std::string>& keys) {
     request.wanted.push_back({.key = *key});
   }
   is_fetching_ = true;
-  node_.messenger.call(work_->leader, request,
-                       [this, self = share(), request, id = fetch_id_,
-                        covers = work_->entries.back().position.sequence](FetchReply* reply) {
-                         if (id == fetch_id_) {
-                           on_fetch_reply(request, reply, covers);
-                         }
-                       });
+  fetch_items(node_, work_->leader, request, false,
+              [this, self = share(), request, id = fetch_id_,
+               covers = work_->entries.back().position.sequence](FetchReply* reply) {
+                id == fetch_id_ ? on_fetch_reply(request, reply, covers)
+                                : discard_fetched(request, reply);
+              });
+}
+
+void Applier::discard_fetched(const Fetch& request, const FetchReply* reply) {
+  for (std::size_t i = 0; reply != nullptr && i < request.wanted.size(); ++i) {
+    discard_staged(node_, request.wanted[i].key, reply->items[i].item);
+  }
 }
 
 void Applier::on_fetch_reply(const Fetch& request, FetchReply* reply, log::Sequence covers) {
   is_fetching_ = false;
   fetched_at_ = node_.environment.now();
-  bool has_failed = reply == nullptr || reply->items.size() != request.wanted.size();
-  for (std::size_t i = 0; !has_failed && i < request.wanted.size(); ++i) {
+  bool has_failed = reply == nullptr;
+  for (std::size_t i = 0; reply != nullptr && i < request.wanted.size(); ++i) {
     Fetched& fetched = reply->items[i];
     if (fetched.outcome == Fetched::Outcome::Found) {
-      fetched_[request.wanted[i].key] = {std::move(fetched.item), covers};
+      FetchedKey& known = fetched_[request.wanted[i].key];
+      discard_staged(node_, request.wanted[i].key, known.item);
+      known = {std::move(fetched.item), covers};
     } else if (fetched.outcome == Fetched::Outcome::TooLarge) {
       parts_.repair.puller.note_unrepairable({request.wanted[i].key, fetched.item.version}, true);
     }
-    has_failed =
-        fetched.outcome != Fetched::Outcome::Found && fetched.outcome != Fetched::Outcome::Deferred;
+    has_failed = has_failed || (fetched.outcome != Fetched::Outcome::Found &&
+                                fetched.outcome != Fetched::Outcome::Deferred);
   }
   if (has_failed) {
     fetch_retry_.on_failure(fetched_at_);
@@ -203,20 +223,29 @@ void Applier::store(bool is_exact, Next next) {
   work_->advance(hard_state_);
   hard_state_bytes_.clear();
   Encoder(hard_state_bytes_).put(hard_state_);
-  node_.store.apply({.slot = slot_,
-                     .hard_state = hard_state_bytes_,
-                     .steps = steps_,
-                     .is_forced = is_forced_ || !is_exact},
-                    [this, self = share(), next](LogApplied&& applied) {
-                      if (applied.outcome == StoreOutcome::Done) {
-                        note_versions(applied);
-                      } else if (applied.outcome == StoreOutcome::Rejected) {
-                        node_.state.note_full();
-                      }
-                      const bool is_done = applied.outcome == StoreOutcome::Done &&
-                                           node_.state.is_current(generation_);
-                      is_done ? (this->*next)(applied) : on_rejected();
-                    });
+  node_.store.apply(
+      {.slot = slot_,
+       .hard_state = hard_state_bytes_,
+       .steps = steps_,
+       .is_forced = is_forced_ || !is_exact,
+       .extra_time = work_->extra_time,
+       // Entries can be put off only while the data is still that of the position.
+       .deadline = is_exact && !has_installed_ && !was_late_ ? deadline_ : kPersistent},
+      [this, self = share(), next](LogApplied&& applied) {
+        if (applied.is_late) {
+          was_late_ = true;
+          finish(Outcome::Later);
+          return;
+        }
+        if (applied.outcome == StoreOutcome::Done) {
+          note_versions(applied);
+        } else if (applied.outcome == StoreOutcome::Rejected) {
+          node_.state.note_full();
+        }
+        const bool is_done =
+            applied.outcome == StoreOutcome::Done && node_.state.is_current(generation_);
+        is_done ? (this->*next)(applied) : on_rejected();
+      });
 }
 
 /// Replicas purge a tombstone at different times, so only the store knows whether it had one. A
@@ -240,6 +269,7 @@ void Applier::note_versions(const LogApplied& applied) {
 }
 
 void Applier::on_applied(const LogApplied& applied) {
+  was_late_ = was_late_ && work_->entries.empty();
   if (applied.missed.empty() || !node_.settings.has(Safeguard::RepairMissed)) {
     finish(Outcome::Done);
   } else {
@@ -259,17 +289,19 @@ void Applier::repair(const Damage& damage) {
     join->close();
     return;
   }
-  // A version that no term has given makes the copy replace these keys. It differs between nodes,
-  // because their damaged values may.
+  // The entries run again once these keys are fetched. If that is interrupted, a version that no
+  // term has given makes a copy replace them. It differs between nodes, as their values may.
   Version spoiled = steps_.front().version;
   spoiled.stamp = {.time = spoiled.stamp.time - 1,
                    .origin = ~spoiled.stamp.origin ^ static_cast<std::uint32_t>(node_.self())};
   plan_.effects.assign(1, {});
   for (const auto& [key, version] : damage.keys) {
+    damaged_.insert(key);
     Encoder(plan_.effects.front())
         .put(Effect{.kind = Effect::Kind::Overwrite, .keys = {{.name = key, .version = version}}});
   }
   steps_ = {{plan_.effects.front(), spoiled}};
+  work_->ahead_time = std::max(work_->ahead_time, work_->entries.back().time);
   has_installed_ = true;
   store(false, &Applier::on_spoiled);
 }
@@ -279,6 +311,9 @@ void Applier::on_rejected() {
 }
 
 void Applier::finish(Outcome outcome) {
+  for (const auto& [local, item] : installs_) {
+    discard_staged(node_, local.key, item);
+  }
   work_->outcome = outcome;
   doubtful_.clear();
   installs_.clear();

@@ -1,6 +1,6 @@
 // Applier: applies a leader's entries to this node's store, and keeps the index of records current.
 //
-//   inspect doubtful keys --> plan --> install fetched keys --> apply --> repair missed effects
+//   inspect doubtful keys --> plan --> install fetched keys --> apply --> fetch what effects missed
 //                               \--> fetch, and put the entries off
 //
 // Usually no key is in doubt, and only the fourth step runs. A current replica holds fetched keys
@@ -57,6 +57,7 @@ class Applier {
   void on_inspected(const Inspection& found);
   void put_off(bool is_patient);
   void fetch(const std::set<std::string>& keys);
+  void discard_fetched(const Fetch& request, const FetchReply* reply);
   void on_fetch_reply(const Fetch& request, FetchReply* reply, log::Sequence covers);
   void install(const LogApplied& marked);
   void apply_effects();
@@ -65,7 +66,7 @@ class Applier {
   void note_versions(const LogApplied& applied);
   void on_applied(const LogApplied& applied);
   void repair(const Damage& damage);
-  void on_spoiled(const LogApplied& /*applied*/) { finish(Outcome::Diverged); }
+  void on_spoiled(const LogApplied& /*applied*/) { finish(Outcome::Damaged); }
   void on_rejected();
   void finish(Outcome outcome);
 
@@ -82,6 +83,7 @@ class Applier {
   base::Callback<void()> done_;
   bool is_forced_ = false;
   bool has_installed_ = false;
+  Expiry deadline_ = kPersistent;  // As in LogWork.
   std::vector<std::string> doubtful_;
   std::vector<std::pair<Record, Item>> installs_;  // With the local version.
   ReplayPlan plan_;
@@ -91,7 +93,9 @@ class Applier {
   Effect effect_;
 
   std::map<std::string, FetchedKey> fetched_;
-  std::uint64_t fetch_id_ = 0;  // A reply to another one is ignored.
+  std::set<std::string> damaged_;  // An effect has missed these keys, so they must be fetched.
+  bool was_late_ = false;          // The store has rejected the entries for their deadline.
+  std::uint64_t fetch_id_ = 0;     // A reply to another one is ignored.
   bool is_fetching_ = false;
   unsigned fetches_ = 0;
   base::SteadyTime fetched_at_{};

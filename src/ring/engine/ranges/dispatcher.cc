@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/arrivals.h"
 #include "ring/engine/ranges/pending_batch.h"
 #include "ring/engine/ranges/range_parts.h"
 #include "ring/model/compound.h"
@@ -19,6 +20,16 @@ void Route::send(NodeId to, const log::Message& message) {
   if (!ballot.is_zero()) {
     parts_.transport.send(ballot, to, message);
   }
+}
+
+void Route::send_ahead(NodeId to, const log::Message& message) {
+  if (!ballot.is_zero()) {
+    parts_.transport.send(ballot, to, message, Channel::Control);
+  }
+}
+
+const Grace& Route::grace() const {
+  return parts_.node.grace;
 }
 
 Dispatcher::Dispatcher(RangeParts& parts) : parts_(parts), node_(parts.node), waits_(parts) {}
@@ -42,9 +53,39 @@ void Dispatcher::submit(RequestBatch batch, BatchHandler done) {
   Attempt attempt;
   if (batch.is_compound && decode_attempt(batch.requests, request, attempt)) {
     waits_.start(attempt.ticket, std::move(batch), std::move(done));
+  } else if (const std::size_t bytes = batch.requests.size();
+             bytes >= base::kLargeMessageBytes && parts_.logs.is_on()) {
+    parts_.transport.handle_large(
+        bytes, [this, held = std::move(batch), finish = std::move(done)]() mutable {
+          start_batch(parts_, std::move(held), std::move(finish));
+        });
   } else {
     start_batch(parts_, std::move(batch), std::move(done));
   }
+}
+
+void Dispatcher::hold(base::Callback<void()> done) {
+  const base::Millis patience = node_.settings.log.election_timeout;
+  held_epoch_ = node_.state.epoch();
+  held_until_ = node_.environment.now() + (2 * patience);
+  await_open_batches(node_.environment.now() + patience, std::move(done));
+}
+
+bool Dispatcher::is_holding() const {
+  return node_.environment.now() < held_until_ && held_epoch_ == node_.state.epoch();
+}
+
+void Dispatcher::await_open_batches(base::SteadyTime end, base::Callback<void()> done) {
+  if (node_.environment.now() >= end || std::ranges::all_of(by_ballot_, [](const auto& one) {
+        return one.second->submitter.is_idle();
+      })) {
+    done();
+    return;
+  }
+  node_.environment.after(node_.settings.log.spare_interval,
+                          [this, end, finish = std::move(done)]() mutable {
+                            await_open_batches(end, std::move(finish));
+                          });
 }
 
 bool Dispatcher::has_majority(std::span<const NodeId> voters) const {

@@ -36,6 +36,8 @@ class Route final : private log::Outbox {
 
  private:
   void send(NodeId to, const log::Message& message) override;
+  void send_ahead(NodeId to, const log::Message& message) override;
+  const Grace& grace() const override;
 
   RangeParts& parts_;
 };
@@ -60,6 +62,11 @@ class Dispatcher {
   /// Whether one of `keys` is in such a bucket.
   bool has_unlogged(std::span<const std::string_view> keys) const;
 
+  /// Holds new batches back until the next epoch, or for a moment if none begins. `done` runs when
+  /// the open ones have ended, or have had their time.
+  void hold(base::Callback<void()> done);
+  bool is_holding() const;
+
   /// `message` is an Answer or LeaderNews.
   void on_message(const Stamp& ballot, log::Message message);
   /// Follows the logs that the owners have announced. The Node calls it whenever it wakes.
@@ -72,6 +79,7 @@ class Dispatcher {
  private:
   Stamp latest_ballot(const LogRange& range) const;
   void review(Route& route);
+  void await_open_batches(base::SteadyTime end, base::Callback<void()> done);
 
   RangeParts& parts_;
   SharedState& node_;
@@ -81,6 +89,8 @@ class Dispatcher {
   std::vector<Route*> touched_;
   Stamp epoch_;
   base::SteadyTime probe_at_{};
+  Stamp held_epoch_;
+  base::SteadyTime held_until_{};
   Waits waits_;
 };
 

@@ -32,6 +32,11 @@ void Executor::run(log::Work& work, bool is_forced, base::Callback<void()> done)
         }
         // A key that the store refuses to show counts as changed.
         states_ = std::move(found.keys);
+        for (std::size_t i = 0; i < states_.size(); ++i) {
+          if (!states_[i].is_present()) {
+            absent_.on_watched(watched_[i], states_[i].version);
+          }
+        }
         states_.resize(watched_.size(), {.version = {node_.clock.next()}});
         execute(std::move(done));
       });
@@ -67,9 +72,11 @@ bool Executor::has_changed(std::string_view watched) const {
   WatchedKey key;
   for_each_in(watched, key, [&] {
     const KeyState& state = state_of(key.name);
-    const bool has_version = state.version.is_zero() ? node_.state.get().horizon.time < key.time &&
-                                                           node_.state.epoch() == key.epoch
-                                                     : state.version == key.version;
+    const bool has_version =
+        state.version.is_zero()
+            ? node_.state.get().horizon.time < key.time && node_.state.epoch() == key.epoch
+            : state.version == key.version ||
+                  absent_.has_stayed_absent(key.name, key.version, state.version);
     const bool expires =
         state.expiry >= 0 && state.expiry <= node_.clock.unix_ms() + kWatchExpiryMargin.count();
     is_changed = is_changed || !has_version || expires || state.is_present() != key.is_present;
@@ -154,7 +161,8 @@ void Executor::execute(base::Callback<void()> done) {
                        .hard_state = hard_state_bytes_,
                        .steps = steps_,
                        .is_forced = is_forced_,
-                       .has_other_ranges = node_.layout().ranges().size() > 1},
+                       .has_other_ranges = node_.layout().ranges().size() > 1,
+                       .extra_time = work.extra_time},
                       [this, done = std::move(done)](LogExecuted&& executed) mutable {
                         on_executed(std::move(executed));
                         done();
@@ -169,6 +177,7 @@ void Executor::on_executed(LogExecuted executed) {
       if (key.is_written) {
         parts_.repair.replica.note_logged(key.name, key.version, version);
         waitlist_.on_written(key.name);
+        absent_.on_written(effect_, key, version);
       }
     }
   };

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "ring/engine/ranges/absent_keys.h"
 #include "ring/engine/ranges/waitlist.h"
 #include "ring/log/ports.h"
 #include "ring/model/store.h"
@@ -49,6 +50,7 @@ class Executor {
   std::uint64_t slot_;
   std::uint64_t generation_;
   Waitlist& waitlist_;
+  AbsentKeys absent_;
 
   // Of the present work.
   log::Work* work_ = nullptr;

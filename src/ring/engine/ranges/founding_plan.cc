@@ -44,7 +44,9 @@ class PiecePlanner {
       : census_(census), settings_(settings), piece_(piece) {
     for (const auto& [node, reply] : census.replies) {
       for (const Tenure& tenure : reply.tenures) {
-        if (tenure.places.overlaps(piece)) {
+        if (tenure.places.overlaps(piece) && is_remembered(tenure)) {
+          remembered_[node] = {tenure.charter.ballot, parse_hard_state(tenure.hard_state).position};
+        } else if (tenure.places.overlaps(piece)) {
           const log::HardState hard_state = parse_hard_state(tenure.hard_state);
           claims_[node] = {{tenure.charter.ballot, hard_state.position}, hard_state.standing};
           charters_[tenure.charter.ballot] = &tenure.charter;
@@ -142,6 +144,19 @@ class PiecePlanner {
     return std::nullopt;
   }
 
+  /// The highest position has every committed entry of the lower ones, and no part of any other.
+  /// That helps only if each node that has answered knows the position of its data.
+  std::optional<NodeId> find_highest_remembered() const {
+    if (remembered_.size() != census_.replies.size()) {
+      return std::nullopt;
+    }
+    return std::ranges::max_element(remembered_, {},
+                                    [this](const auto& one) {
+                                      return std::pair(one.second, one.first == census_.founder);
+                                    })
+        ->first;
+  }
+
   void merge(FoundingPlan& plan, const std::optional<Rank>& best) const {
     const bool repeats_merge =
         best && best->second == log::Position{} && charters_.at(best->first)->is_merged;
@@ -155,11 +170,16 @@ class PiecePlanner {
       const auto removed = std::ranges::find_first_of(voters, census_.removed);
       plan.awaited = std::max(plan.awaited, removed == voters.end() ? 0 : *removed);
     }
+    const std::optional<NodeId> highest = find_highest_remembered();
     std::size_t complete = 0;
     for (const auto& [node, reply] : census_.replies) {
       complete += reply.is_complete && std::ranges::count(census_.voters, node) != 0 ? 1U : 0U;
-      if (node != census_.founder && sources.contains(node)) {
-        plan.sources.push_back({.node = node, .places = piece_});
+      // A recovery at a remembered position has left the versions of all other holders to this
+      // merge.
+      const bool is_source =
+          highest ? node == *highest : sources.contains(node) || !remembered_.empty();
+      if (node != census_.founder && is_source) {
+        plan.sources.push_back({.node = node, .places = piece_, .is_exact = highest.has_value()});
       }
     }
     if (complete < witnesses_of(census_.voters)) {
@@ -172,6 +192,7 @@ class PiecePlanner {
   const Settings& settings_;
   const PlaceSet& piece_;
   std::map<NodeId, Claim> claims_;
+  std::map<NodeId, Rank> remembered_;
   std::map<Stamp, const Charter*> charters_;
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/arrivals.h"
 #include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/state/validation.h"
 
@@ -12,6 +13,17 @@ namespace {
 
 /// A buffer that a large value has grown is freed instead of reused.
 constexpr std::size_t kFrameBytesKept = std::size_t{1} << 20;
+
+/// Whether the message may be large, or must keep its place behind one that is.
+bool is_data(const log::Message& message) {
+  const auto* const heartbeat = std::get_if<log::Heartbeat>(&message);
+  return (heartbeat != nullptr && heartbeat->sent != 0) ||
+         std::holds_alternative<log::Append>(message) ||
+         std::holds_alternative<log::Submission>(message) ||
+         std::holds_alternative<log::Answer>(message) ||
+         std::holds_alternative<log::Turn>(message) ||
+         std::holds_alternative<log::Withdrawal>(message);
+}
 
 bool has_sound_content(const log::Submission& submission) {
   const std::optional<RequestTraits> traits = examine(submission.requests);
@@ -58,7 +70,8 @@ bool LogTransport::is_prompt(NodeId id) const {
   }
   const base::Millis patience =
       peer->is_local ? node_.settings.log.election_timeout : node_.settings.status_interval;
-  return !peer->asked_at || node_.environment.now() - *peer->asked_at <= patience;
+  return !peer->asked_at || node_.environment.now() - *peer->asked_at <=
+                                patience + node_.grace.pause_of(id, node_.environment.now());
 }
 
 std::vector<NodeId> LogTransport::unreached() const {
@@ -99,7 +112,8 @@ NodeId LogTransport::next_hop(NodeId to) const {
   return hop;
 }
 
-void LogTransport::send(const Stamp& ballot, NodeId to, const log::Message& message) {
+void LogTransport::send(const Stamp& ballot, NodeId to, const log::Message& message,
+                        Channel channel) {
   LogHeader header{.sender = node_.self(), .receiver = to, .ballot = ballot};
   if (to == node_.self()) {
     local_.push_back({header, message});
@@ -113,7 +127,7 @@ void LogTransport::send(const Stamp& ballot, NodeId to, const log::Message& mess
   Encoder(bytes_).put(header);
   log::append_message(bytes_, message);
   const auto* const submission = std::get_if<log::Submission>(&message);
-  if ((hop == 0 || !node_.network.post(hop, bytes_)) && submission != nullptr) {
+  if ((hop == 0 || !node_.network.post(hop, channel, bytes_)) && submission != nullptr) {
     send(ballot, node_.self(),
          log::Answer{.number = submission->id.number, .kind = log::Answer::Kind::Refused});
   }
@@ -132,14 +146,21 @@ void LogTransport::on_post(std::string_view payload) {
   if (header.receiver != node_.self()) {
     if (is_prompt(header.receiver)) {
       node_.status_schedule.watch(header.receiver);
-      node_.network.post(header.receiver, payload);
+      node_.network.post(header.receiver,
+                         is_data(frame->message) ? Channel::Requests : Channel::Control, payload);
     }
   } else if (parts_.logs.is_on() && node_.roster.find(header.sender) != nullptr) {
     if (header.suspects_link) {
       suspected_until_[header.sender] =
           node_.environment.now() + node_.settings.log.election_timeout;
     }
-    deliver(std::move(*frame));
+    if (payload.size() >= base::kLargeMessageBytes &&
+        std::holds_alternative<log::Submission>(frame->message)) {
+      handle_large(payload.size(),
+                   [this, held = std::move(*frame)]() mutable { deliver(std::move(held)); });
+    } else {
+      deliver(std::move(*frame));
+    }
   }
 }
 
@@ -149,6 +170,8 @@ void LogTransport::deliver(LogFrame frame) {
   if (std::holds_alternative<log::Answer>(frame.message) ||
       std::holds_alternative<log::LeaderNews>(frame.message)) {
     parts_.dispatcher.on_message(ballot, std::move(frame.message));
+  } else if (const auto* const busy = std::get_if<log::Busy>(&frame.message)) {
+    node_.grace.on_busy(frame.header.sender, base::Millis(busy->pause_ms), node_.environment.now());
   } else if (const auto* const turn = std::get_if<log::Turn>(&frame.message)) {
     if (!parts_.dispatcher.waits().call(turn->ticket)) {
       send(ballot, frame.header.sender, log::Withdrawal{turn->ticket});
@@ -202,8 +225,26 @@ void LogTransport::keep_ticking() {
   }
 }
 
+/// An earlier release would take the message for malformed, and so would one that relays it.
+void LogTransport::announce_busy(std::size_t arriving_bytes) {
+  const std::optional<base::Millis> pause =
+      node_.grace.review(arriving_bytes, node_.environment.now());
+  for (const NodeId id : pause ? node_.roster.others() : std::span<const NodeId>()) {
+    if (node_.members.is_of_this_release(id) && node_.members.is_of_this_release(next_hop(id))) {
+      send({}, id, log::Busy{static_cast<std::uint32_t>(pause.value_or(base::Millis(0)).count())},
+           Channel::Control);
+    }
+  }
+}
+
+void LogTransport::handle_large(std::size_t bytes, base::Callback<void()> handle) {
+  announce_busy(bytes);
+  node_.environment.after(node_.settings.log.spare_interval, std::move(handle));
+}
+
 void LogTransport::tick() {
   is_ticking_ = false;
+  announce_busy(node_.network.take_arriving_bytes());
   std::erase_if(suspected_until_,
                 [this](const auto& one) { return one.second <= node_.environment.now(); });
   parts_.logs.tick();

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "ring/log/messages.h"
+#include "ring/model/environment.h"
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {
@@ -35,8 +36,12 @@ class LogTransport {
   explicit LogTransport(RangeParts& parts);
 
   /// `to` may be this node, which receives the message later.
-  void send(const Stamp& ballot, NodeId to, const log::Message& message);
+  void send(const Stamp& ballot, NodeId to, const log::Message& message,
+            Channel channel = Channel::Requests);
   void on_post(std::string_view payload);
+  /// Tells the peers that this node may pause for a large message, and runs `handle` once the
+  /// notice has left. A fast link delivers such a message between two ticks.
+  void handle_large(std::size_t bytes, base::Callback<void()> handle);
   /// Steps the replicas and the coordinators at the end of this event-loop iteration.
   void wake();
   /// Starts the timer if the ring has logs. The Node calls it whenever it wakes.
@@ -51,6 +56,7 @@ class LogTransport {
   bool is_prompt(NodeId id) const;
   std::vector<NodeId> find_unreached() const;
   void review_links();
+  void announce_busy(std::size_t arriving_bytes);
   void keep_ticking();
   NodeId next_hop(NodeId to) const;
   void deliver(LogFrame frame);

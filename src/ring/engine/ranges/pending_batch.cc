@@ -44,6 +44,7 @@ class PendingBatch final : public log::PendingSubmission,
     // Only a log recognizes a retry, so a batch that may have run never starts anew, unless that is
     // harmless.
     KVF_CHECK(!may_have_run_ || may_repeat());
+    range_ = nullptr;
     layout_ = parts_.logs.layout();
     if (node_.members.is_excluded()) {
       results_.assign(batch_.size(),
@@ -79,7 +80,7 @@ class PendingBatch final : public log::PendingSubmission,
       run_without_log();
     } else if (is_hopeless(false)) {
       fail(Outcome::NotExecuted);
-    } else if (is_fenced()) {
+    } else if (is_fenced() || parts_.dispatcher.is_holding()) {
       run_later();
     } else if (const NodeId proxy = find_proxy(); proxy != 0) {
       forward(proxy);
@@ -93,7 +94,18 @@ class PendingBatch final : public log::PendingSubmission,
  private:
   using Outcome = OperationResult::Outcome;
 
-  base::SteadyTime::duration age() const { return node_.environment.now() - began_; }
+  /// Returns the time without progress, which a busy owner of the range is making.
+  base::SteadyTime::duration age() const {
+    const base::SteadyTime now = node_.environment.now();
+    base::SteadyTime since = began_;
+    if (range_ != nullptr && now - began_ >= node_.settings.log.heartbeat_interval &&
+        now - began_ < log::kBusyWaitMax) {
+      for (const Owner& owner : range_->range->owners) {
+        since = std::max(since, node_.grace.busy_until(owner.id));
+      }
+    }
+    return now - std::min(since, now);
+  }
   base::Millis failover_time() const {
     return node_.settings.log.election_timeout * kTimeoutsPerFailover;
   }
@@ -187,7 +199,8 @@ class PendingBatch final : public log::PendingSubmission,
   }
 
   bool is_stuck(const Route& route) const {
-    return route.submitter.is_leaderless() || age() > failover_time();
+    return route.submitter.is_leaderless() ||
+           (deadline_ ? node_.environment.now() > *deadline_ : age() > failover_time());
   }
 
   /// Stores that take no writes cannot record an election, but they still answer reads.
@@ -255,7 +268,7 @@ class PendingBatch final : public log::PendingSubmission,
     find_unordered_writes(
         node_, {keys.begin(), keys.end()}, batch_.level, datacenters,
         [this, self = shared_from_this()](std::optional<std::vector<Record>> needs) {
-          if (needs && layout_ == parts_.logs.layout()) {
+          if (needs && layout_ == parts_.logs.layout() && !parts_.dispatcher.is_holding()) {
             submit(std::move(*needs));
           } else {
             run_later();
@@ -274,9 +287,11 @@ class PendingBatch final : public log::PendingSubmission,
         batch_.is_compound &&
         examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;
     if (may_repeat()) {
+      // A large batch stays with the log for longer, so that it can arrive in time.
+      deadline_ = began_ + failover_time() + transfer_time(submission.requests.size());
       submission.deadline_unix_ms =
           node_.environment.unix_ms() +
-          std::chrono::floor<base::Millis>(failover_time() - age()).count();
+          std::chrono::floor<base::Millis>(*deadline_ - node_.environment.now()).count();
     }
     for (std::size_t seat = 0; seat < range_->group.members.size(); ++seat) {
       if (demand_.includes(range_->seats[seat].datacenter)) {
@@ -398,6 +413,7 @@ class PendingBatch final : public log::PendingSubmission,
   RequestBatch batch_;
   BatchHandler done_;
   base::SteadyTime began_;
+  std::optional<base::SteadyTime> deadline_;  // As in Submission.
   std::shared_ptr<const LogLayout> layout_;
   const LogRange* range_ = nullptr;
   Route* route_ = nullptr;  // Valid while it has the submission.

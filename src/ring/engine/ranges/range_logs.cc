@@ -64,8 +64,10 @@ RangeReplica* RangeLogs::find(const Stamp& ballot) const {
   return found != replicas_.end() && found->second->is_running() ? found->second.get() : nullptr;
 }
 
-void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states) {
+void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states,
+                                std::vector<Tenure> reloaded) {
   load_hard_states(node_.state.edit().log, hard_states);
+  remember_positions(node_.state.edit().log, std::move(reloaded), hard_states);
   for (const StoredHardState& stored : hard_states) {
     slots_.insert(stored.slot);
   }
@@ -320,6 +322,7 @@ SurveyReply RangeLogs::describe(const Survey& request) const {
                     .is_busy = request.ring_hash != layout()->hash};
   for (const Tenure& tenure : state().tenures) {
     if (tenure.places.overlaps(request.places)) {
+      reply.is_complete = reply.is_complete && !is_remembered(tenure);
       reply.tenures.emplace_back(tenure).hard_state = encode(hard_state_of(tenure));
       const RangeReplica* const replica = find(tenure.charter.ballot);
       reply.is_leader = reply.is_leader || (replica != nullptr && replica->log().is_leader());
@@ -360,6 +363,14 @@ bool RangeLogs::admits(std::string_view key, RepairCause cause, bool is_recovery
       state().tenures, [&](const Tenure& one) { return one.places.contains(place); });
   if (tenure == state().tenures.end()) {
     return true;
+  }
+  // A recovery leaves the data at a remembered position, which may be the best of all. A request
+  // that needs a later version cannot wait for the next log.
+  if (is_remembered(*tenure)) {
+    if (is_for_request) {
+      mark_inexact(edit(), PlaceSet(tenure->places));
+    }
+    return is_for_request;
   }
   RangeReplica* const replica = find(tenure->charter.ballot);
   if (replica == nullptr) {

@@ -36,7 +36,7 @@ class RangeLogs {
   void tick();
   /// Steps the replicas to which something has happened.
   void pump();
-  void on_store_opened(std::span<const StoredHardState> hard_states);
+  void on_store_opened(std::span<const StoredHardState> hard_states, std::vector<Tenure> reloaded);
   void on_node_down(NodeId id);
   /// Lets the requests that are blocked on `key` try again, because it has changed outside a log.
   void on_unordered_write(std::string_view key);

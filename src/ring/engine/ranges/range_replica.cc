@@ -71,6 +71,16 @@ void RangeReplica::send(NodeId to, const log::Message& message) {
   }
 }
 
+void RangeReplica::send_ahead(NodeId to, const log::Message& message) {
+  if (is_running()) {
+    parts_.transport.send(charter_.ballot, to, message, Channel::Control);
+  }
+}
+
+const Grace& RangeReplica::grace() const {
+  return node_.grace;
+}
+
 void RangeReplica::touch() {
   is_touched_ = true;
   parts_.transport.wake();
@@ -155,7 +165,28 @@ void RangeReplica::review() {
   touch();
 }
 
+/// A batch that has outlasted one leader may be what has stalled its store, so it must not depose
+/// the next. Entries that have kept the leader busy may be as slow here.
+base::Millis RangeReplica::extra_time_for(const log::Work& work) const {
+  bool is_slow =
+      !work.entries.empty() && node_.environment.now() < node_.grace.busy_until(work.leader) +
+                                                             node_.settings.log.stall_timeout;
+  std::size_t bytes = 0;
+  for (const auto& [submission, entry] : work.jobs) {
+    is_slow = is_slow || submission.after.term < submission.term;
+    bytes += submission.requests.size();
+  }
+  for (const log::Entry& entry : work.entries) {
+    bytes += entry.effects.size();
+  }
+  return is_slow ? kSlowWorkTimeMax + transfer_time(bytes) : transfer_time(bytes);
+}
+
 void RangeReplica::begin(log::Work& work) {
+  work.extra_time = extra_time_for(work);
+  if (work.extra_time > node_.settings.log.heartbeat_interval) {
+    slow_work_ = node_.grace.begin_work(node_.environment.now() + work.extra_time);
+  }
   if (!work.saves_hard_state) {
     execute(work);
     return;
@@ -172,6 +203,7 @@ void RangeReplica::begin(log::Work& work) {
 
 void RangeReplica::store(log::Work& work) {
   if (!node_.state.is_current(generation_)) {
+    slow_work_.reset();
     node_.side_lock.leave();
   } else if (work.jobs.empty()) {
     applier_.run(weak_from_this(), work, is_forced_, [this, &work] { on_applied(work); });
@@ -202,11 +234,12 @@ void RangeReplica::on_applied(log::Work& work) {
   if (work.hard_state.term != log_.hard_state().term) {
     applier_.forget_fetched();
   }
-  is_checked_ = is_checked_ || work.outcome == Outcome::Ahead;
+  is_checked_ = is_checked_ || work.outcome == Outcome::Ahead || work.outcome == Outcome::Damaged;
   end(work);
 }
 
 void RangeReplica::end(const log::Work& work) {
+  slow_work_.reset();
   const bool is_inside = work.saves_hard_state;
   if (is_inside) {
     parts_.work_observer.after_work(charter_.ballot, work);

@@ -51,6 +51,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
 
  private:
   void send(NodeId to, const log::Message& message) override;
+  void send_ahead(NodeId to, const log::Message& message) override;
+  const Grace& grace() const override;
   void begin(log::Work& work) override;
   void copy(NodeId leader, std::uint64_t time) override;
   void forget_leader() override;
@@ -59,6 +61,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   /// that it refuses further growth, and the others must take what it accepts.
   bool needs_full_stores() const;
   bool may_miss_unordered_writes() const;
+  /// Returns how much longer than usual the store may take for `work`.
+  base::Millis extra_time_for(const log::Work& work) const;
   void fetch_needs(NodeId from, log::Submission submission);
   /// Runs work that saves the hard state, with the SideLock held.
   void store(log::Work& work);
@@ -82,6 +86,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   std::uint64_t applied_time_ = 0;  // That of the last entry.
   std::shared_ptr<LogCopy> copy_;   // Set while a round is running.
   RetryTimer copy_retry_;
+  Grace::Work slow_work_;
   std::optional<base::SteadyTime> rejected_since_;
   base::LogThrottle copy_throttle_;
 

@@ -55,6 +55,30 @@ void load_hard_states(LogState& state, std::span<const StoredHardState> stored) 
   }
 }
 
+void remember_positions(LogState& state, std::vector<Tenure> reloaded,
+                        std::span<const StoredHardState> stored) {
+  LogState earlier{.tenures = std::move(reloaded)};
+  load_hard_states(earlier, stored);
+  for (Tenure& tenure : earlier.tenures) {
+    log::HardState hard_state = parse_hard_state(tenure.hard_state);
+    const bool is_exact = hard_state.standing == log::Standing::Current || is_remembered(tenure);
+    hard_state.standing = log::Standing::Lost;
+    tenure.hard_state = encode(hard_state);
+    tenure.slot = 0;
+    if (is_exact && is_remembered(tenure)) {
+      state.tenures.push_back(std::move(tenure));
+    }
+  }
+}
+
+bool is_remembered(const Tenure& tenure) {
+  if (tenure.slot != 0) {
+    return false;
+  }
+  const log::HardState hard_state = parse_hard_state(tenure.hard_state);
+  return hard_state.standing == log::Standing::Lost && hard_state.position != log::Position{};
+}
+
 Stamp fence_at(const LogState& state, const PlaceSet& places) {
   Stamp highest;
   for (const Fence& fence : state.fences) {
@@ -70,7 +94,7 @@ void raise_fence(LogState& state, const PlaceSet& places, const Stamp& ballot) {
 
 bool may_join(const LogState& state, const Charter& charter, const PlaceSet& places) {
   return !charter.ballot.is_zero() && std::ranges::none_of(state.tenures, [&](const Tenure& one) {
-    return one.charter.ballot == charter.ballot;
+    return one.charter.ballot == charter.ballot && !is_remembered(one);
   }) && charter.ballot >= fence_at(state, places);
 }
 
@@ -102,7 +126,7 @@ void join_log(LogState& state, NodeId self, Tenure tenure) {
 void mark_inexact(LogState& state, const PlaceSet& places) {
   std::vector<Tenure> parts;
   for (const Tenure& tenure : state.tenures) {
-    if (tenure.places.overlaps(places)) {
+    if (tenure.places.overlaps(places) && !is_remembered(tenure)) {
       log::HardState hard_state = parse_hard_state(tenure.hard_state);
       hard_state.standing = std::max(hard_state.standing, log::Standing::Copying);
       parts.push_back({.charter = tenure.charter,

@@ -18,6 +18,13 @@ log::HardState parse_hard_state(std::string_view bytes);
 /// Takes in the hard states that a store has found when it opened.
 void load_hard_states(LogState& state, std::span<const StoredHardState> stored);
 
+/// A store that has restarted from its files may have forgotten votes and entries, so its replicas
+/// end. Its data is still exactly that of some position, which their tenures remember.
+void remember_positions(LogState& state, std::vector<Tenure> reloaded,
+                        std::span<const StoredHardState> stored);
+/// Such a tenure has no slot, and the standing Lost with a position. It counts for no vote.
+bool is_remembered(const Tenure& tenure);
+
 /// Returns the highest ballot of a fence at any of `places`.
 Stamp fence_at(const LogState& state, const PlaceSet& places);
 /// `ballot` must be at least fence_at().

@@ -25,6 +25,12 @@ bool Waits::call(std::uint64_t ticket) {
     return false;
   }
   Wait& wait = found->second;
+  // An element that is popped for a closed connection is lost.
+  if (!wait.is_attempting && !wait.miss.empty() && wait.batch.waiter != nullptr &&
+      wait.batch.waiter->has_left()) {
+    end(ticket);
+    return true;
+  }
   wait.is_called = std::exchange(wait.is_attempting, true);
   if (!wait.is_called) {
     submit_attempt(ticket, wait);
@@ -67,12 +73,20 @@ void Waits::on_result(std::uint64_t ticket, BatchResult result) {
     return;
   }
   wait.is_attempting = false;
+  // An attempt that has outcomes has failed, or has gone through another node.
+  const bool needs_polling =
+      !result.outcomes.empty() || (wait.batch.waiter != nullptr && wait.batch.waiter->polls);
   if (wait.is_ending) {
     end(ticket);
   } else if (wait.is_called) {
     call(ticket);
-  } else if (!result.outcomes.empty()) {  // It has failed, or has gone through another node.
-    node_.environment.after(kWaitPollInterval, [this, ticket] { call(ticket); });
+  } else if (needs_polling && !std::exchange(wait.has_timer, true)) {
+    node_.environment.after(kWaitPollInterval, [this, ticket] {
+      if (const auto found = waits_.find(ticket); found != waits_.end()) {
+        found->second.has_timer = false;
+        call(ticket);
+      }
+    });
   }
 }
 

@@ -49,6 +49,7 @@ class Waits {
     bool is_attempting = false;
     bool is_called = false;  // It was called during its attempt.
     bool is_ending = false;
+    bool has_timer = false;
   };
 
   Leadership leadership_of(const LogRange& range) const;

@@ -23,11 +23,18 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
         respond_(std::move(respond)),
         generation_(parts.node.state.generation()) {
     reply_.items.assign(request_.wanted.size(), {.outcome = Fetched::Outcome::Deferred});
+    if (request_.cursor) {
+      reply_.cursors.emplace(request_.wanted.size());
+    }
+    if (request_.cursor == kSnapshotCursor) {
+      work_ = node_.grace.begin_work(node_.environment.now() + kSlowWorkTimeMax);
+    }
   }
 
   void load_wave(std::size_t count) {
     if (!node_.state.is_current(generation_) ||
-        (request_.leader && !is_source_for(*request_.leader))) {
+        (request_.leader && !request_.leader->ballot.is_zero() &&
+         !is_source_for(*request_.leader))) {
       respond_(nullptr);
       return;
     }
@@ -44,7 +51,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     });
     for (const std::size_t end = std::min(next_ + count, request_.wanted.size()); next_ < end;
          ++next_) {
-      node_.store.load(request_.wanted[next_].key, {request_.format, request_.leader.has_value()},
+      node_.store.load(request_.wanted[next_].key, {request_.format, request_.cursor},
                        [this, index = next_, step = join->branch()](Loaded&& loaded) {
                          take(index, std::move(loaded));
                          step(true);
@@ -82,6 +89,9 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
       fetched.outcome = Fetched::Outcome::Found;
       fetched.item = std::move(loaded.item);
       bytes_ += fetched.item.value.bytes.size();
+      if (reply_.cursors) {
+        reply_.cursors->at(index) = std::move(loaded.cursor);
+      }
     }
   }
 
@@ -93,6 +103,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   std::uint64_t generation_;
   std::size_t next_ = 0;
   std::size_t bytes_ = 0;
+  Grace::Work work_;
 };
 
 }  // namespace

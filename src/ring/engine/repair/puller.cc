@@ -5,6 +5,7 @@
 #include <numeric>
 #include <utility>
 
+#include "ring/engine/repair/fetcher.h"
 #include "ring/engine/repair/repair_parts.h"
 
 namespace kvferry::convergence {
@@ -44,23 +45,28 @@ class Pull : public std::enable_shared_from_this<Pull> {
       request.wanted.push_back(wanted_[asked_.back()]);
     }
     if (!options_.has_locks) {
-      node_.messenger.call(source_, request, [self = shared_from_this()](FetchReply* reply) {
-        self->on_reply(reply);
-      });
+      fetch_items(node_, source_, std::move(request), is_background(),
+                  [self = shared_from_this()](FetchReply* reply) { self->on_reply(reply); });
       return;
     }
     // The logs must not wait for another node. The keys are inspected again afterwards.
     node_.side_lock.leave();
-    node_.messenger.call(source_, request, [this, self = shared_from_this()](FetchReply* reply) {
-      node_.side_lock.enter(
-          SideLock::Side::Keys,
-          [self, kept = reply == nullptr ? FetchReply() : std::move(*reply)]() mutable {
-            self->on_reply(&kept);
-          });
-    });
+    fetch_items(node_, source_, std::move(request), is_background(),
+                [this, self = shared_from_this()](FetchReply* reply) {
+                  node_.side_lock.enter(
+                      SideLock::Side::Keys,
+                      [self, kept = reply == nullptr ? FetchReply() : std::move(*reply)]() mutable {
+                        self->on_reply(&kept);
+                      });
+                });
   }
 
  private:
+  bool is_background() const {
+    return options_.cause != RepairCause::Write && options_.cause != RepairCause::Read &&
+           !options_.has_locks;
+  }
+
   void on_reply(FetchReply* reply) {
     const auto is_deferred = [](const Fetched& fetched) {
       return fetched.outcome == Fetched::Outcome::Deferred;
@@ -80,12 +86,10 @@ class Pull : public std::enable_shared_from_this<Pull> {
     }
     const auto join = Join::start([this, self = shared_from_this(), bytes](bool is_answered) {
       result_.is_answered = is_answered;
-      if (options_.cause == RepairCause::Write || options_.cause == RepairCause::Read ||
-          options_.has_locks) {
-        fetch();
-      } else {
-        node_.pace(bytes, [self] { self->fetch(); });
+      for (std::size_t at = 0; at < asked_.size(); ++at) {
+        discard_staged(node_, key_at(at).front(), reply_.items[at].item);
       }
+      is_background() ? node_.pace(bytes, [self] { self->fetch(); }) : fetch();
     });
     for (std::size_t at = 0; at < asked_.size(); ++at) {
       const Fetched::Outcome outcome = reply_.items[at].outcome;
@@ -405,7 +409,8 @@ void Puller::note_unrepairable(const Record& record, bool is_too_large) {
   }
   if (throttle_.allows(node_.environment.now())) {
     node_.log(base::LogLevel::Warning,
-              is_too_large ? "a value is too large to copy; raise repair_value_max on its replicas"
+              is_too_large ? "a value above 512 MiB cannot be copied whole; upgrade all nodes, and "
+                             "let them run the commands that copy in pieces"
                            : "the store rejected a copied value; check its memory limit, and that "
                              "all stores have the same server version",
               {{"key", record.key}, {"suppressed", std::to_string(throttle_.suppressed())}});

@@ -67,7 +67,9 @@ void LocalState::on_store_opened(StoreOpening opening) {
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
   state_.syncs_writes = opening_.syncs_writes;
-  node_.observer.on_store_opened(opening_.hard_states);
+  const bool is_reloaded = is_own && !is_intact && opening_.has_reloaded && !stored->is_solo;
+  node_.observer.on_store_opened(opening_.hard_states,
+                                 is_reloaded ? stored->log.tenures : std::vector<Tenure>());
   if (state_.epoch == epoch_) {
     become_ready();
   } else {

@@ -39,13 +39,17 @@ void Messenger::begin_message(std::string& bytes) const {
 
 void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload,
                          Network::ReplyHandler on_reply) {
-  if (channel_of(type) == Channel::Requests) {
+  if (channel_of(type) != Channel::Repair) {
     node_.silence.on_sent(peer);
   }
   if (type != MessageType::Status) {
     node_.status_schedule.watch(peer);
   }
-  if (node_.network.send(peer, type, payload, timeout_of(peer, type), on_reply)) {
+  const base::Millis timeout =
+      std::min(timeout_of(peer, type) + transfer_time(payload.size()) +
+                   node_.grace.pause_of(peer, node_.environment.now()),
+               std::max(timeout_of(peer, type), node_.settings.repair_timeout));
+  if (node_.network.send(peer, type, payload, timeout, on_reply)) {
     count_bytes(type, payload.size());
   } else {
     on_reply(std::string_view());
@@ -53,7 +57,7 @@ void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload
 }
 
 void Messenger::note_end(NodeId peer, MessageType type, bool has_replied) {
-  if (channel_of(type) == Channel::Requests) {
+  if (channel_of(type) != Channel::Repair) {
     node_.silence.on_ended(peer, has_replied);
   }
 }
@@ -176,8 +180,8 @@ void Messenger::on_request(MessageType type, std::string_view payload, Responder
     respond(hello ? compose_hello(node_.members.on_hello(*hello)) : std::string());
     return;
   }
-  const bool is_known =
-      type >= MessageType::Status && type <= MessageType::Proposal && type != MessageType::Log;
+  const bool is_known = type >= MessageType::Status && type <= MessageType::Stage &&
+                        type != MessageType::Log && type != MessageType::Hello;
   if (!is_known || !has_envelope) {
     report_malformed(type);
     respond({});
@@ -188,17 +192,28 @@ void Messenger::on_request(MessageType type, std::string_view payload, Responder
     return;
   }
   using Dispatch = void (Messenger::*)(NodeId, std::string_view, Responder);
-  static constexpr std::array<Dispatch, 20> kByType = {
-      &Messenger::dispatch<Status>,   &Messenger::dispatch<Put>,
-      &Messenger::dispatch<Read>,     &Messenger::dispatch<Submit>,
-      &Messenger::dispatch<Prepare>,  &Messenger::dispatch<Accept>,
-      &Messenger::dispatch<Fetch>,    &Messenger::dispatch<Hint>,
-      &Messenger::dispatch<Purge>,    &Messenger::dispatch<Digests>,
-      &Messenger::dispatch<List>,     &Messenger::dispatch<Inspect>,
-      &Messenger::dispatch<Flush>,    nullptr,
-      &Messenger::dispatch<Survey>,   &Messenger::dispatch<Forward>,
-      &Messenger::dispatch<Browse>,   &Messenger::dispatch<Export>,
-      &Messenger::dispatch<Describe>, &Messenger::dispatch<members::Proposal>};
+  static constexpr std::array<Dispatch, 22> kByType = {&Messenger::dispatch<Status>,
+                                                       &Messenger::dispatch<Put>,
+                                                       &Messenger::dispatch<Read>,
+                                                       &Messenger::dispatch<Submit>,
+                                                       &Messenger::dispatch<Prepare>,
+                                                       &Messenger::dispatch<Accept>,
+                                                       &Messenger::dispatch<Fetch>,
+                                                       &Messenger::dispatch<Hint>,
+                                                       &Messenger::dispatch<Purge>,
+                                                       &Messenger::dispatch<Digests>,
+                                                       &Messenger::dispatch<List>,
+                                                       &Messenger::dispatch<Inspect>,
+                                                       &Messenger::dispatch<Flush>,
+                                                       nullptr,
+                                                       &Messenger::dispatch<Survey>,
+                                                       &Messenger::dispatch<Forward>,
+                                                       &Messenger::dispatch<Browse>,
+                                                       &Messenger::dispatch<Export>,
+                                                       &Messenger::dispatch<Describe>,
+                                                       &Messenger::dispatch<members::Proposal>,
+                                                       nullptr,
+                                                       &Messenger::dispatch<Stage>};
   const Dispatch handler =
       kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
   (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));

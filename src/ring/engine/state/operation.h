@@ -5,6 +5,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -51,6 +53,12 @@ inline constexpr std::size_t kBatchRequestBytesMax = std::size_t{256} << 10;
 /// Requests with keys. In a range's log they take effect in their order, and without a log those
 /// of each key do. Batches that are open at the same time may take effect in any order.
 struct RequestBatch {
+  /// What the engine must know about the client of a blocking request.
+  struct Waiter {
+    /// Whether it has closed its connection, even if its own thread has yet to notice.
+    std::function<bool()> has_left;
+    bool polls = false;  // Time alone may let the request succeed.
+  };
   /// How a request runs if the batch needs no log.
   struct Unordered {
     ring::Consistency level = ring::Consistency::DcOne;
@@ -67,6 +75,7 @@ struct RequestBatch {
   bool is_compound = false;
   /// One for each request, or none. Without them, each request runs alone at the batch's level.
   std::vector<Unordered> unordered{};
+  std::shared_ptr<const Waiter> waiter{};  // Only an Attempt may have one.
 
   std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }
   bool is_read() const noexcept { return reads == size(); }

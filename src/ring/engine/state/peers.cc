@@ -56,8 +56,10 @@ bool Peers::has_store(NodeId id) const {
 
 bool Peers::is_responsive(NodeId id) const {
   const Peer* const peer = find(id);
-  const bool is_late = peer != nullptr && peer->asked_at.has_value() &&
-                       node_.environment.now() - *peer->asked_at > node_.settings.status_interval;
+  const bool is_late =
+      peer != nullptr && peer->asked_at.has_value() &&
+      node_.environment.now() - *peer->asked_at >
+          node_.settings.status_interval + node_.grace.pause_of(id, node_.environment.now());
   return !is_late && has_store(id);
 }
 

@@ -18,7 +18,9 @@ class StateObserver {
  public:
   /// Lets the background jobs look for work. `is_full` is false if the members have not changed.
   virtual void run_jobs(bool is_full) = 0;
-  virtual void on_store_opened(std::span<const StoredHardState> hard_states) = 0;
+  /// `reloaded` has the tenures of a store that has restarted from files, which may be out of date.
+  virtual void on_store_opened(std::span<const StoredHardState> hard_states,
+                               std::vector<Tenure> reloaded) = 0;
   /// A flush has emptied the store.
   virtual void on_store_wiped() = 0;
 
@@ -65,6 +67,7 @@ class RequestHandler {
   virtual void serve(NodeId sender, const Forward& request, Respond<ForwardReply> respond) = 0;
   virtual void serve(NodeId sender, Browse request, Respond<BrowseReply> respond) = 0;
   virtual void serve(NodeId sender, const Export& request, Respond<ExportReply> respond) = 0;
+  virtual void serve(NodeId sender, const Stage& request, Respond<StageReply> respond) = 0;
   virtual void serve(NodeId sender, const Describe& request, Respond<MemberProfile> respond) = 0;
   virtual void serve(NodeId sender, const members::Proposal& request,
                      Respond<members::ProposalReply> respond) = 0;

@@ -26,6 +26,7 @@
 #include "ring/engine/state/status_schedule.h"
 #include "ring/engine/state/surroundings.h"
 #include "ring/members/members.h"
+#include "ring/model/grace.h"
 
 namespace kvferry::convergence {
 
@@ -80,6 +81,7 @@ struct SharedState {
   NodeClock clock;
   Roster roster;
   LocalState state;
+  Grace grace{self()};
   Peers peers{*this};
   SilenceWatch silence{*this};
   Messenger messenger;

@@ -57,7 +57,7 @@ inline bool is_valid(const Accept& request, unsigned /*segment_bits*/) {
 }
 
 inline bool is_valid(const Fetch& request, unsigned /*segment_bits*/) {
-  return request.wanted.size() <= kRepairBatchMax;
+  return request.wanted.size() <= (request.cursor.value_or("").empty() ? kRepairBatchMax : 1);
 }
 
 inline bool is_valid(const Hint& request, unsigned /*segment_bits*/) {
@@ -104,6 +104,10 @@ inline bool is_valid(const Browse& request, unsigned /*segment_bits*/) {
 
 inline bool is_valid(const Export& /*request*/, unsigned /*segment_bits*/) {
   return true;
+}
+
+inline bool is_valid(const Stage& request, unsigned /*segment_bits*/) {
+  return request.piece.kind <= Piece::Kind::Discard;
 }
 
 inline bool is_valid(const Describe& /*request*/, unsigned /*segment_bits*/) {

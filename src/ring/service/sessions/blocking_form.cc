@@ -61,6 +61,8 @@ BlockingForm::BlockingForm(const redis::Request& request)
   }
   if (id == Id::Xreadgroup) {
     queue.append("group ").append(consumer_group_of(words));
+    polls = std::ranges::any_of(words,
+                                [](std::string_view word) { return resp::is_word(word, "claim"); });
   } else if (id != Id::Xread) {
     queue = resp::is_word(words.front(), "zmpop") ? "sorted set" : "list";
   }

@@ -29,6 +29,7 @@ struct BlockingForm {
   std::string queue;
   std::uint32_t awaited_keys = 0;
   bool outlasts_wrong_type = false;
+  bool polls = false;             // As in RequestBatch::Waiter.
   bool needs_flat_reply = false;  // See flat_pop_reply().
   /// For each `$` of XREAD, the indexes in `words` of the key and of the id.
   std::vector<std::pair<std::size_t, std::size_t>> last_ids;

@@ -20,10 +20,10 @@ std::string_view ClientSessions::join(const redis::Request& request, call::Block
       return refusal;
     }
   }
-  if (ring::plan_request(request, {}).terms.is_cursor) {
-    return "ERR kvferry: a ring cannot use a cursor inside a transaction; scan before MULTI";
-  }
-  const bool needs_all_keys = id == Id::Dbsize || id == Id::Keys || id == Id::Randomkey;
+  const bool flushes = is_flush(request) && context_.hub.scripts().has_servers &&
+                       (id == Id::Flushdb || context_.routing.databases.count == 1);
+  const bool needs_all_keys =
+      id == Id::Dbsize || id == Id::Keys || id == Id::Randomkey || id == Id::Scan || flushes;
   if (needs_all_keys && context_.host.coordinator().ring().group_count() != 1) {
     return "ERR kvferry: a transaction sees the keys of one node; send this command outside it";
   }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/base/number_text.h"
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
@@ -17,10 +18,39 @@
 
 namespace kvferry::convergence {
 
+namespace {
+
+/// A flush of the ring begins new logs, so it cannot be a part of an entry. This has the same
+/// result.
+constexpr std::string_view kFlushScript =
+    "for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('UNLINK', key) end return {ok = "
+    "'OK'}";
+
+/// A store's cursor is worthless on the next leader. A scan may return any number of elements, and
+/// some twice, so this one returns them all. The result is empty for any other request.
+std::string complete_scan_of(const redis::Request& request) {
+  using redis::Id;
+  const redis::CommandId id = request.command.id;
+  const std::size_t cursor_at = id == Id::Scan ? 1 : 2;
+  std::string command;
+  std::uint64_t cursor = 0;
+  if ((id == Id::Scan || id == Id::Sscan || id == Id::Hscan || id == Id::Zscan) &&
+      base::read_number(request.args[cursor_at], cursor)) {
+    std::vector<std::string_view> words(request.args.begin(), request.args.end());
+    words[cursor_at] = "0";
+    words.insert(words.end(), {"COUNT", "1000000000000"});
+    resp::append_request(words, command);
+  }
+  return command;
+}
+
+}  // namespace
+
 bool runs_after_commit(const redis::Command& command) {
   using redis::Id;
   return command.id == Id::Publish || command.id == Id::Spublish || command.id == Id::ScriptLoad ||
-         command.id == Id::ScriptExists;
+         command.id == Id::ScriptExists ||
+         (command.routing == redis::Routing::Broadcast && (command.flags & redis::kPubSub) != 0);
 }
 
 TransactionCall::TransactionCall(const SessionContext& context, call::Call& call,
@@ -80,14 +110,16 @@ void TransactionCall::add(const redis::Request& request) {
     step.later_command = request.bytes;
     return;
   }
-  std::string command;
-  if (redis::waiting_of(request.command, request.args).is_possible) {
+  std::string command = is_single_ ? "" : complete_scan_of(request);
+  if (is_flush(request)) {
+    append_command(command, {"EVAL", kFlushScript, "0"});
+  } else if (redis::waiting_of(request.command, request.args).is_possible) {
     const BlockingForm form(request);
     step.reply = form.error;
     step.needs_flat_reply = form.needs_flat_reply;
     command = form.command();
-    part.command = command;
   }
+  part.command = command.empty() ? part.command : command;
   step.is_logged = step.reply.empty();
   if (step.is_logged) {
     add_part(std::move(part), request.database);

@@ -1,6 +1,7 @@
 #include "ring/service/sessions/waiting_pin.h"
 
 #include <memory>
+#include <poll.h>
 #include <utility>
 
 #include "core/protocol/redis_commands/reply_lifter.h"
@@ -16,6 +17,12 @@ namespace {
 
 /// A longer timeout would not fit into the clock.
 constexpr std::chrono::years kBlockingTimeMax{100};
+
+/// Any thread may ask. If the number has been closed or reused, its command has ended anyway.
+bool is_hung_up(int fd) {
+  pollfd socket{.fd = fd, .events = POLLRDHUP, .revents = 0};
+  return fd > 0 && ::poll(&socket, 1, 0) > 0;
+}
 
 /// Returns the id of the first entry in a reply to XREVRANGE, or the lowest id.
 std::string_view first_stream_id(std::string_view reply) {
@@ -36,6 +43,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
       : context_(context),
         all_(all),
         call_(&call),
+        client_fd_(call.origin.client_fd),
         form_(request),
         database_(request.database),
         shape_(request.version == resp::Version::Two
@@ -93,6 +101,10 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   void submit(LogRequest::Kind kind, std::string_view command, Next next) {
     RequestBatch batch{.level = terms_.level};
     add_request(batch, {.kind = kind, .keys = names_, .command = command});
+    if (kind == LogRequest::Kind::Attempt) {
+      batch.waiter = std::make_shared<RequestBatch::Waiter>(RequestBatch::Waiter{
+          .has_left = [fd = client_fd_] { return is_hung_up(fd); }, .polls = form_.polls});
+    }
     context_.port.submit(std::move(batch), [self = shared_from_this(), next](BatchResult&& result) {
       (*self.*next)(std::move(unpack_results(result).front()));
     });
@@ -178,6 +190,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   const SessionContext& context_;
   BlockedCommands& all_;
   call::Call* call_;  // Null once it is answered.
+  int client_fd_;
   call::Call* asker_ = nullptr;
   BlockingForm form_;
   std::uint32_t database_;

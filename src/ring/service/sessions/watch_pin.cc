@@ -6,6 +6,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/effect.h"
 #include "ring/dynomite/failure.h"
+#include "ring/dynomite/request_plan.h"
 #include "ring/service/sessions/transaction_call.h"
 
 namespace kvferry::convergence {
@@ -27,7 +28,8 @@ class WatchPin final : public call::RedisPin, private call::ReplySink {
       call::answer(call, "+OK\r\n", memcache::ReplyCode::Ok);
     } else if (id == redis::Id::Multi) {
       ring::reject_redis(call, "ERR kvferry: a ring needs `transactions: buffered`");
-    } else if (redis::changes_data(request) || runs_after_commit(request.command)) {
+    } else if (redis::changes_data(request) || runs_after_commit(request.command) ||
+               ring::plan_request(request, {}).terms.is_cursor) {
       context_.host.send(call, request, wanted_);
     } else {
       TransactionCall::start(std::make_unique<TransactionCall>(context_, call, request, wanted_),

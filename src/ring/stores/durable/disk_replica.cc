@@ -175,11 +175,11 @@ Written DiskReplica::run_commands(const Write& write, std::uint64_t& cas) {
   return written;
 }
 
-Loaded DiskReplica::load(const std::string& key, std::uint64_t value_bytes_max) {
+Loaded DiskReplica::load(const std::string& key) {
   const TableEntry entry = find_entry(key);
   Loaded loaded{.outcome = StoreOutcome::Done, .item = {.version = entry.version}};
   const std::optional<durable::Item> item = find_item(key);
-  if (item && value_bytes_max != 0 && item->value.size() > value_bytes_max) {
+  if (item && item->value.size() > kWholeValueBytesMax) {
     loaded.outcome = StoreOutcome::Rejected;
   } else if (item) {
     loaded.item.expiry = expiry_of_item(item);

@@ -34,8 +34,7 @@ class DiskReplica {
   Inspection read(std::span<const std::string> keys, std::string_view command);
   /// It does not use Write::before.
   Written write(const Write& write);
-  /// `value_bytes_max` is 0 if there is no limit.
-  Loaded load(const std::string& key, std::uint64_t value_bytes_max);
+  Loaded load(const std::string& key);
   StoreOutcome install(const std::string& key, const Item& item);
   /// Returns the versions of the keys in one segment, which is a range of key hashes.
   Listing list(std::uint32_t segment);

@@ -92,7 +92,7 @@ class DurableStore final : public ServerStore {
                DiskReplica& disk) { return copy->apply(disk.transaction()); });
   }
 
-  void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
+  void load(const std::string& key, const LoadTerms& /*terms*/, Done<Loaded> done) override {
     submit<Loaded>(
         OnRefusal::Reject,
         [this, name = key, finish = std::move(done)](Loaded&& loaded) mutable {
@@ -102,9 +102,7 @@ class DurableStore final : public ServerStore {
             finish(std::move(loaded));
           }
         },
-        [name = key, limit = context_.value_limit(terms.is_for_log)](DiskReplica& disk) {
-          return disk.load(name, limit);
-        });
+        [name = key](DiskReplica& disk) { return disk.load(name); });
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
     refresh_state();

@@ -10,7 +10,6 @@
 //   versions    The version database.
 //   mark        kDatabaseMark.
 //   bytes_max   kScriptEffectBytesMax.
-//   key_max     kScriptKeyBytesMax.
 //   searches    kReplicableSearchCommands; `module_error` is kModuleWriteError.
 //   name        The function to call; nil for a script.
 #pragma once
@@ -72,7 +71,7 @@ end)lua";
 
 /// Defines `api`, the client's `redis` table. An element of `calls` has the words of a write, its
 /// reply, the old expiry for each word, and the reply to each kind of probe. Once the calls are too
-/// large, `copies` is set, and `check_copy` refuses a write if followers could not copy a key.
+/// large, `copies` is set, and the followers copy the written keys.
 inline constexpr std::string_view kRecorderLua = R"lua(
 local calls, written, guessed, messages, bytes, message_bytes, strays = {}, {}, {}, {}, 0, 0, false
 local function copy(value)
@@ -92,7 +91,7 @@ local function expiry_of(key)
 end
 local expires_fields = redis.REDIS_VERSION_NUM >= 0x70400 or
   (redis.VALKEY_VERSION_NUM or 0) >= 0x90000
-local sizes, copies, check_copy
+local copies
 local function record(spec, words, ...)
   local first, last, step, probe, looks, guesses = unpack(spec or {2, -1, 1, -1, true, true})
   local before, trims, size = {}, false, 0
@@ -103,8 +102,6 @@ local function record(spec, words, ...)
     end
   end
   for i = 1, #words do size, trims = size + #words[i] + 16, trims or words[i] == '~' end
-  local refusal = bytes + size > bytes_max and check_copy(words, first, last, step, size)
-  if refusal then return refusal end
   for i = 1, looks and last or 0 do
     before[i] = i >= first and (i - first) % step == 0 and expiry_of(words[i]) or -1
   end
@@ -130,28 +127,6 @@ local function record(spec, words, ...)
     end
   end
   return reply
-end
-function check_copy(words, first, last, step, size)
-  local added = {}
-  if not copies then
-    sizes = {}
-    for key in pairs(written) do added[key] = 0 end
-    for _, earlier in ipairs(guessed) do
-      for i = 2, #earlier do added[earlier[i]] = 0 end
-    end
-  end
-  for i = first, last, step do added[words[i]] = size end
-  for key, more in pairs(added) do
-    if not sizes[key] or sizes[key] + more > key_max then
-      sizes[key] = tonumber(run('MEMORY', 'USAGE', key, 'SAMPLES', 0)) or 0
-    end
-    sizes[key] = sizes[key] + more
-    if sizes[key] > key_max then
-      return {err = 'ERR kvferry: a script can write more than ' .. bytes_max .. ' bytes only ' ..
-        'to keys of up to ' .. key_max .. " bytes, and '" .. key:sub(1, 100):gsub('%c', '?') ..
-        "' would be larger; divide the script"}
-    end
-  end
 end
 local function refuse(words)
   return {err = 'ERR kvferry: a script on a ring cannot flush or leave its database, so it ' ..

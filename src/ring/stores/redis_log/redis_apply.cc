@@ -4,12 +4,16 @@
 #include <utility>
 
 #include "core/protocol/redis_commands/command_table.h"
+#include "ring/stores/redis_copy.h"
+#include "ring/stores/redis_log/redis_effects.h"
 #include "ring/stores/redis_log/redis_words.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/strings/items.h"
 
 namespace kvferry::convergence {
 namespace {
+
+constexpr std::size_t kDeadlineCommands = 3;
 
 /// HPEXPIREAT answers 2 instead of 1 for a field whose time has passed. That is no difference,
 /// because the leader's field has then expired too.
@@ -34,8 +38,22 @@ void RedisApply::begin() {
     return;
   }
   compose(link_.allows_mset);
+  if (work_.deadline != kPersistent) {
+    send_deadline();
+  }
   send_transaction();
   await([this](Replies replies) { on_transaction(replies); });
+}
+
+/// A server aborts a transaction if a watched key expires. If it has expired already, the second
+/// SET changes it, which has the same result.
+void RedisApply::send_deadline() {
+  constexpr std::string_view kKey = "kvf:deadline";
+  std::string commands;
+  append_command(commands, {"SET", kKey, "", "PXAT", Decimal(work_.deadline).text()});
+  append_command(commands, {"WATCH", kKey});
+  append_command(commands, {"SET", kKey, "", "NX", "PX", "1"});
+  send(commands, kDeadlineCommands);
 }
 
 void RedisApply::compose(bool merges_sets) {
@@ -95,7 +113,10 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
 }
 
 void RedisApply::add_own_command(std::size_t number) {
-  if (merges_sets_) {
+  const std::string staged = staged_restore_command(link_, commands_.database, words_);
+  if (!staged.empty()) {
+    commands_.add() += staged;
+  } else if (merges_sets_) {
     commands_.add_or_merge(effect_.command);
   } else {
     commands_.add() += effect_.command;
@@ -112,6 +133,12 @@ void RedisApply::add_own_command(std::size_t number) {
 void RedisApply::on_transaction(Replies replies) {
   if (replies.is_lost) {
     finish(StoreOutcome::Failed);
+    return;
+  }
+  replies.all = replies.all.subspan(work_.deadline == kPersistent ? 0 : kDeadlineCommands);
+  if (replies.all.back() == "*-1\r\n") {
+    applied_.is_late = true;
+    finish(StoreOutcome::Rejected);
     return;
   }
   if (!is_redis_error(replies.all.back())) {
@@ -145,7 +172,7 @@ void RedisApply::on_results(std::string_view reply) {
   std::vector<std::size_t>& missed = applied_.missed;
   for (const Check& check : checks_) {
     const std::string_view result = results_[1 + check.command];
-    const bool is_expected = result == check.reply ||
+    const bool is_expected = result == check.reply || check.reply == kMayFailNote ||
                              (check.expires_fields && has_same_field_codes(result, check.reply));
     if (check.reply.empty() ? is_redis_error(result) : !is_expected) {
       missed.push_back(check.effect);
@@ -165,7 +192,8 @@ void RedisApply::finish(StoreOutcome outcome) {
   applied.outcome = outcome;
   Store::Done<LogApplied> done = std::move(done_);
   end_work();
-  done(outcome == StoreOutcome::Done ? std::move(applied) : LogApplied{outcome});
+  done(outcome == StoreOutcome::Done ? std::move(applied)
+                                     : LogApplied{.outcome = outcome, .is_late = applied.is_late});
 }
 
 }  // namespace kvferry::convergence

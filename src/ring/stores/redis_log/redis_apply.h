@@ -34,6 +34,7 @@ class RedisApply : public RedisWork {
   };
 
   void begin();
+  void send_deadline();
   void compose(bool merges_sets);
   void add_effect(std::size_t number, const Version& version);
   void add_own_command(std::size_t number);

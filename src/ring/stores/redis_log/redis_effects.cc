@@ -169,7 +169,7 @@ bool RedisEffects::has_changed_nothing() const {
              (is_zero && (was_absent || has_among(options, 0, {"nx", "ch"})));
     }
     case Id::Xreadgroup:
-      return is_null_or_empty(reply) && !write_->may_add_consumer;
+      return is_null_or_empty(reply) && !write_->may_have_added;
     case Id::Ltrim:
       return was_absent;
     case Id::Setrange:
@@ -227,6 +227,9 @@ void RedisEffects::derive_by_name() {
       // The source may be a hash whose last field expires before a follower copies it.
       report(Effect::Kind::Update, write_->bytes, write_->reply);
       break;
+    case Id::Smove:
+      derive_set_move();
+      break;
     case Id::Spop:
       derive_pop();
       break;
@@ -256,7 +259,7 @@ void RedisEffects::derive_other() {
   const redis::Command& command = *write_->command;
   const RedisWords words = write_->words;
   bool is_opaque = command.id == Id::Increx || command.id == Id::Msetex || command.id == Id::Move ||
-                   command.id == Id::Migrate || redis::facts(command).group == "module";
+                   command.id == Id::Migrate;
   if (command.id == Id::Sort) {
     const redis::SortPatterns patterns = redis::find_sort_patterns(words);
     is_opaque = patterns.has_by || patterns.has_get;
@@ -411,6 +414,17 @@ void RedisEffects::derive_multi_pop() {
   report_words(Effect::Kind::KeepsExpiry);
 }
 
+// A destination that has had the member is unchanged, also for a transaction that watches it.
+void RedisEffects::derive_set_move() {
+  const RedisWords words = write_->words;
+  if (write_->may_have_added) {
+    report(Effect::Kind::Update, write_->bytes);
+  } else if (words[1] != words[2] && narrow_to(words[1])) {
+    words_ = {"SREM", words[1], words[3]};
+    report_words(Effect::Kind::KeepsExpiry);
+  }
+}
+
 void RedisEffects::derive_pop() {
   words_ = {"SREM", write_->words[1]};
   if (const std::optional<std::string_view> member = resp::bulk_of(write_->reply)) {
@@ -433,9 +447,9 @@ void RedisEffects::report_string(std::string_view value, Expiry expiry) {
   report(Effect::Kind::Overwrite, command_);
 }
 
-void RedisEffects::report_words(Effect::Kind kind) {
+void RedisEffects::report_words(Effect::Kind kind, std::string_view note) {
   resp::append_request(words_, command_);
-  report(kind, command_);
+  report(kind, command_, note);
 }
 
 void RedisEffects::report(Effect::Kind kind, std::string_view command, std::string_view note) {

@@ -48,6 +48,9 @@ inline constexpr std::string_view kModuleWriteError =
     "ERR kvferry: a ring cannot replicate this module command, because it does not name the keys "
     "that it writes; to manage a search index, send the command to each store directly";
 
+/// As an effect's note, it says that the command may fail on a follower without harm.
+inline constexpr std::string_view kMayFailNote = "?";
+
 /// The expiry of a key whose probe has failed, or may have been out of date when the command ran.
 inline constexpr Expiry kUncertainExpiry = -3;
 
@@ -60,7 +63,9 @@ struct RedisWrite {
   std::string_view probe{};     // The reply to probe_for().
   std::int64_t unix_ms = 0;     // An estimate of the server's clock, in case it refuses that probe.
   bool is_from_script = false;  // Lua has rounded the large integers in the reply.
-  bool may_add_consumer = true;  // An XREADGROUP that has found nothing may still have done that.
+  /// XREADGROUP may have added a consumer although it has found nothing, or SMOVE may have added to
+  /// its destination.
+  bool may_have_added = true;
 };
 
 class RedisEffects {
@@ -92,7 +97,9 @@ class RedisEffects {
   void derive_field_expiry();
   void derive_pop();
   void derive_multi_pop();
+  void derive_set_move();
   void derive_group_read();
+  void derive_claiming_read(std::string_view group, std::string_view consumer);
   void derive_trim();
   void derive_claim();
   void derive_autoclaim();
@@ -108,7 +115,7 @@ class RedisEffects {
   void add_words(RedisWords words) { words_.insert(words_.end(), words.begin(), words.end()); }
   /// Reports that the only key now holds the string `value`, or nothing if `expiry` is kAbsent.
   void report_string(std::string_view value, Expiry expiry);
-  void report_words(Effect::Kind kind);
+  void report_words(Effect::Kind kind, std::string_view note = {});
   void report(Effect::Kind kind, std::string_view command = {}, std::string_view note = {});
 
   const OnEffect on_effect_;

@@ -239,11 +239,11 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
   if (skips_counter_probes_ && link_.has_expiring_keys && is_counter(*request.command)) {
     uses.front().expiry = kUncertainExpiry;
   }
-  const std::size_t group_count = request.probes_groups ? uses.size() : 0;
-  const auto take_groups = [&] {
-    return std::exchange(replies.all, replies.all.subspan(group_count)).first(group_count);
+  const std::size_t probe_count = request.probes_additions ? uses.size() : 0;
+  const auto take_probes = [&] {
+    return std::exchange(replies.all, replies.all.subspan(probe_count)).first(probe_count);
   };
-  const ReplyList groups_before = take_groups();
+  const ReplyList probes_before = take_probes();
   const std::string_view reply = request.is_merged ? last_write_reply_ : replies.next();
   last_write_reply_ = reply;
   if (request.is_script) {
@@ -258,7 +258,8 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
                      .reply = reply,
                      .probe = probe,
                      .unix_ms = unix_ms_,
-                     .may_add_consumer = !std::ranges::equal(groups_before, take_groups())});
+                     .may_have_added = !std::ranges::equal(probes_before, take_probes()) ||
+                                       std::ranges::any_of(probes_before, is_redis_error)});
   } else if (!is_redis_error(reply)) {
     effects_.report_opaque(uses);
   }

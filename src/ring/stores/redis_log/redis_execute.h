@@ -43,7 +43,7 @@ class RedisExecute : public RedisWork {
  private:
   enum class Mode : std::uint8_t { Transaction, OneByOne, ReadsOnly };
   /// Its commands are SELECT if it has `selects`, a probe of each key if it has `probes_keys`, the
-  /// request, and `probe`. With `probes_groups`, XINFO GROUPS of each key encloses the last two.
+  /// request, and `probe`. With `probes_additions`, a probe for each key encloses the last two.
   struct Request {
     std::size_t step = 0;
     std::string_view bytes{};
@@ -62,7 +62,7 @@ class RedisExecute : public RedisWork {
     bool is_wrapped = false;
     bool selects = false;
     bool probes_keys = false;
-    bool probes_groups = false;
+    bool probes_additions = false;
     bool is_merged = false;  // It shares the command and the reply of the last one that was sent.
     RedisProbe probe = RedisProbe::None;
     WrappedScriptPtr script{};
@@ -90,7 +90,7 @@ class RedisExecute : public RedisWork {
   bool may_skip_counter_probes() const;
   void compose(Mode mode);
   void add_commands(Request& request, std::uint64_t texts_before);
-  void add_group_probes(const Request& request);
+  void add_addition_probes(const Request& request);
   void add_script_call(const Request& request, std::uint64_t texts_before);
 
   // These are the round trips.

@@ -4,6 +4,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "ring/stores/redis_copy.h"
 #include "ring/stores/redis_log/redis_execute.h"
 #include "ring/stores/resp_text.h"
 
@@ -96,7 +97,8 @@ void RedisExecute::add_write(Request& request) {
     if (request.probe == RedisProbe::FieldExpiry && !link_.expires_fields) {
       request.probe = RedisProbe::None;
     }
-    request.probes_groups = request.command->id == redis::Id::Xreadgroup;
+    request.probes_additions =
+        request.command->id == redis::Id::Xreadgroup || request.command->id == redis::Id::Smove;
   } else if (request.command->key_rule == redis::KeyRule::Script) {
     return;  // Its only name is a stand-in.
   } else {
@@ -231,7 +233,7 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
   for (const EffectKey& use : request.probes_keys ? uses_of(request) : std::span<EffectKey>()) {
     append_probe(commands_.add(), RedisProbe::ExpiryTime, use.name);
   }
-  add_group_probes(request);
+  add_addition_probes(request);
   if (request.is_wrapped) {
     add_script_call(request, texts_before);
   } else if (request.is_script && is_call_by_digest(*request.command)) {
@@ -240,6 +242,9 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
     } else {
       append_script_call(commands_.add(), {"EVAL", request.script->body}, words_of(request), {});
     }
+  } else if (request.is_understood && request.command->id == redis::Id::Restore) {
+    const std::string staged = staged_restore_command(link_, request.database, words_of(request));
+    commands_.add() += staged.empty() ? request.bytes : staged;
   } else if (mode_ == Mode::Transaction && aborts_ == 0 && link_.allows_mset &&
              request.is_understood) {
     request.is_merged = commands_.add_or_merge(request.bytes);
@@ -251,12 +256,15 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
     const RedisWords words = words_of(request);
     append_probe(commands_.add(), request.probe, words[1], words.size() > 2 ? words[2] : "");
   }
-  add_group_probes(request);
+  add_addition_probes(request);
 }
 
-void RedisExecute::add_group_probes(const Request& request) {
-  for (const EffectKey& use : request.probes_groups ? uses_of(request) : std::span<EffectKey>()) {
-    append_command(commands_.add(), {"XINFO", "GROUPS", use.name});
+void RedisExecute::add_addition_probes(const Request& request) {
+  for (const EffectKey& use :
+       request.probes_additions ? uses_of(request) : std::span<EffectKey>()) {
+    request.command->id == redis::Id::Smove
+        ? append_command(commands_.add(), {"SCARD", words_of(request)[2]})
+        : append_command(commands_.add(), {"XINFO", "GROUPS", use.name});
   }
 }
 

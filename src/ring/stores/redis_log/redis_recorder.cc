@@ -18,9 +18,6 @@ namespace kvferry::convergence {
 namespace {
 
 constexpr char kPendingFormat = 1;
-/// The most memory of a key that a script makes the followers copy. A copy blocks the store, and
-/// must be short enough that the leader keeps its range.
-constexpr std::size_t kScriptKeyBytesMax = std::size_t{64} << 20;
 
 /// Returns the element of `specs` for `command`.
 std::string lua_spec_of(const redis::Command& command) {
@@ -180,11 +177,10 @@ void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
   std::string& text = script.text;
   text.append(shebang).append(survey.is_reflective ? kReflectiveBodyHeadLua : kBodyHeadLua);
   text.append(code).append("\nend local specs, last_line, tail_line, versions, mark, bytes_max, ");
-  text += "key_max, searches, module_error, name = {" + survey.specs + "}," + line_at(code.size()) +
-          "," + line_at(code.find("return redis.call")) + "," + version_db_ + ",'" +
-          std::string(kDatabaseMark) + "'," + std::to_string(kScriptEffectBytesMax) + "," +
-          std::to_string(kScriptKeyBytesMax) + ",'" + std::string(kReplicableSearchCommands) +
-          "','" + std::string(kModuleWriteError) + "'" +
+  text += "searches, module_error, name = {" + survey.specs + "}," + line_at(code.size()) + "," +
+          line_at(code.find("return redis.call")) + "," + version_db_ + ",'" +
+          std::string(kDatabaseMark) + "'," + std::to_string(kScriptEffectBytesMax) + ",'" +
+          std::string(kReplicableSearchCommands) + "','" + std::string(kModuleWriteError) + "'" +
           (script.is_function ? ",'" + script.name + "'" : "");
   text.append(kKeyGuardLua).append(kRecorderLua);
   text.append(survey.is_reflective ? kReflectionLua : "").append(kRunnerLua);

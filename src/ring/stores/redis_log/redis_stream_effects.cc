@@ -20,7 +20,8 @@ struct GroupRead {
   std::string_view group{};
   std::string_view consumer{};
   bool is_acknowledged = true;
-  bool has_other_option = false;  // Such as CLAIM.
+  bool claims = false;
+  bool has_other_option = false;
 };
 
 GroupRead group_read_of(RedisWords words) noexcept {
@@ -31,6 +32,9 @@ GroupRead group_read_of(RedisWords words) noexcept {
       read.consumer = words[at + 2];
       at += 2;
     } else if (is_among(words[at], {"count", "block"})) {
+      ++at;
+    } else if (resp::is_word(words[at], "claim")) {
+      read.claims = true;
       ++at;
     } else if (resp::is_word(words[at], "noack")) {
       read.is_acknowledged = false;
@@ -59,7 +63,7 @@ bool depends_on_replica(const redis::Command& command, RedisWords words) noexcep
     case redis::Id::Xautoclaim:
       return words.size() > kClaimIdsAt && words[kClaimIdsAt - 1] != "0";
     case redis::Id::Xreadgroup:
-      return group_read_of(words).has_other_option;
+      return group_read_of(words).has_other_option || group_read_of(words).claims;
     default:
       return false;
   }
@@ -69,8 +73,14 @@ bool depends_on_replica(const redis::Command& command, RedisWords words) noexcep
 // nothing but their time.
 void RedisEffects::derive_group_read() {
   const GroupRead read = group_read_of(write_->words);
-  if (read.has_other_option) {
+  const auto ids = write_->words.last(write_->keys.size());
+  if (read.has_other_option ||
+      (read.claims && (!read.is_acknowledged || std::ranges::count(ids, ">") != std::ssize(ids)))) {
     report(Effect::Kind::Opaque);
+    return;
+  }
+  if (read.claims) {
+    derive_claiming_read(read.group, read.consumer);
     return;
   }
   report(write_->keys.size() == 1 ? Effect::Kind::KeepsExpiry : Effect::Kind::Update,
@@ -94,6 +104,45 @@ void RedisEffects::derive_group_read() {
   }
 }
 
+// What CLAIM takes depends on the clock. Each entry in the reply ends with its idle time and its
+// earlier deliveries, and the new ones, for which both are 0, come last.
+void RedisEffects::derive_claiming_read(std::string_view group, std::string_view consumer) {
+  const std::int64_t now_ms = probed_time().value_or(write_->unix_ms);
+  for (const EffectKey& key : write_->keys) {
+    words_ = {"XGROUP", "CREATECONSUMER", key.name, group, consumer};
+    effect_.keys.assign(1, key);
+    report_words(Effect::Kind::KeepsExpiry);
+  }
+  resp::ReplyCursor streams(write_->reply);
+  std::int64_t count = 0;
+  streams.array(count);
+  std::string_view key;
+  std::string_view entries;
+  while ((streams.type() != '*' || streams.array(count)) && streams.text(key) &&
+         streams.value(entries) && resp::split_array(entries, parts_)) {
+    const auto fresh = std::ranges::find_if(
+        parts_, [](std::string_view entry) { return entry.ends_with("\r\n:0\r\n:0\r\n"); });
+    const auto report_ids = [&](auto begin, auto end,
+                                std::initializer_list<std::string_view> options) {
+      words_ = {"XCLAIM", key, group, consumer, "0"};
+      std::transform(begin, end, std::back_inserter(words_),
+                     [](std::string_view entry) { return first_text_in(entry).value_or(""); });
+      words_.insert(words_.end(), options);
+      if (begin != end && narrow_to(key)) {
+        report_claim(now_ms);
+      }
+    };
+    report_ids(parts_.begin(), fresh, {});
+    const Decimal fresh_count(parts_.end() - fresh);
+    if (fresh != parts_.end() && narrow_to(key)) {
+      words_ = {"XREADGROUP",       "GROUP",   group, consumer, "COUNT",
+                fresh_count.text(), "STREAMS", key,   ">"};
+      report_words(Effect::Kind::KeepsExpiry);
+    }
+    report_ids(fresh, parts_.end(), {"JUSTID"});
+  }
+}
+
 void RedisEffects::report_claim(std::int64_t delivered_at_ms) {
   const Decimal time(delivered_at_ms);
   words_.insert(words_.end(), {"TIME", time.text()});
@@ -105,6 +154,7 @@ void RedisEffects::derive_trim() {
   const RedisWords words = write_->words;
   words_ = {words[0], words[1]};
   bool is_approximate = false;
+  RedisWords producer_and_id;
   std::size_t at = 2;
   while (at < words.size()) {
     const bool is_trim = at + 1 < words.size() && is_among(words[at], {"maxlen", "minid"});
@@ -117,6 +167,9 @@ void RedisEffects::derive_trim() {
       const std::size_t count = words[at + 1] == "=" && at + 2 < words.size() ? 3 : 2;
       add_words(words.subspan(at, count));
       at += count;
+    } else if (resp::is_word(words[at], "idmp") && at + 2 < words.size()) {
+      producer_and_id = words.subspan(at + 1, 2);
+      at += 3;
     } else if (resp::is_word(words[at], "limit")) {
       at += 2;
     } else if (is_among(words[at], {"nomkstream", "keepref", "delref", "acked"})) {
@@ -135,7 +188,13 @@ void RedisEffects::derive_trim() {
     words_.push_back(*id);
     add_words(words.subspan(at + 1));
   }
-  report_words(Effect::Kind::KeepsExpiry);
+  // A repeated message gets its earlier id, which a follower refuses to add again.
+  report_words(Effect::Kind::KeepsExpiry, producer_and_id.empty() ? "" : kMayFailNote);
+  if (has_id && !producer_and_id.empty()) {
+    words_ = {"XIDMPRECORD", words[1], producer_and_id[0], producer_and_id[1], *id};
+    effect_.keys.front().expiry = std::max(effect_.keys.front().expiry, kPersistent);
+    report_words(Effect::Kind::KeepsExpiry);
+  }
 }
 
 void RedisEffects::derive_claim() {

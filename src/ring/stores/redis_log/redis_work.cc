@@ -125,6 +125,7 @@ void RedisWork::send(std::string_view commands, std::size_t count) {
 void RedisWork::send_commands() {
   send(link_.select_data, 1);
   send(commands_);
+  recycle(commands_.bytes);  // Each further attempt composes them anew.
   send(link_.select_versions, 1);
 }
 
@@ -157,7 +158,7 @@ void RedisWork::send_forced(std::string_view commands) {
 }
 
 void RedisWork::await(StoreChannel::OnReplies done) {
-  link_.session.reserved().expect(std::exchange(unawaited_, 0), {}, std::move(done));
+  link_.session.reserved().expect(std::exchange(unawaited_, 0), work_.extra_time, std::move(done));
 }
 
 bool RedisWork::take_results(std::string_view reply, std::size_t count) {

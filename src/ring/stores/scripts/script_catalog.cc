@@ -89,19 +89,21 @@ void ScriptCatalog::flush() {
   const std::lock_guard lock(mutex_);
   cache_.clear();
   by_number_.clear();
+  flushed_number_ = last_number_.load();
   has_overflowed_ = false;
 }
 
-std::vector<std::string> ScriptCatalog::page_after(std::uint64_t& cursor) {
+std::vector<std::string> ScriptCatalog::page_after(std::uint64_t& cursor, std::uint64_t last) {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> page;
   auto next = by_number_.upper_bound(cursor);
-  for (std::size_t bytes = 0; next != by_number_.end() && bytes < kScriptPageBytesMax; ++next) {
+  for (std::size_t bytes = 0;
+       next != by_number_.end() && next->first <= last && bytes < kScriptPageBytesMax; ++next) {
     if (const std::shared_ptr<const std::string> body = next->second.lock()) {
       bytes += page.emplace_back(*body).size() + kScriptOverheadBytes;
     }
   }
-  cursor = next == by_number_.end() ? last_number_.load() : next->first - 1;
+  cursor = next == by_number_.end() || next->first > last ? last_number_.load() : next->first - 1;
   return page;
 }
 

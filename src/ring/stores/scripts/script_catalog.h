@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -25,6 +26,9 @@ namespace kvferry::convergence {
 
 /// One round trip carries no further script once it has this many bytes.
 inline constexpr std::size_t kScriptPageBytesMax = std::size_t{512} << 10;
+/// A server keeps a loaded script for good, so the node itself loads only this many after each
+/// flush. Logs do not need them, and an application with more generates its scripts.
+inline constexpr std::uint64_t kLoadedScriptsMax = 256;
 /// Beyond this number, the oldest tombstones of libraries are dropped.
 inline constexpr std::size_t kDeletedLibrariesMax = 1024;
 
@@ -92,8 +96,11 @@ class ScriptCatalog {
   bool has_overflowed() const noexcept { return has_overflowed_; }
 
   std::uint64_t last_number() const noexcept { return last_number_; }
+  /// The highest number of a script that the node loads into servers.
+  std::uint64_t last_loaded_number() const noexcept { return flushed_number_ + kLoadedScriptsMax; }
   /// Returns the next page of the scripts after number `cursor`, and advances that.
-  std::vector<std::string> page_after(std::uint64_t& cursor);
+  std::vector<std::string> page_after(
+      std::uint64_t& cursor, std::uint64_t last = std::numeric_limits<std::uint64_t>::max());
   /// Whether every reachable node has all scripts of this one, so that a digest suffices.
   bool is_spread() const noexcept { return spread_number == last_number_; }
 
@@ -113,6 +120,7 @@ class ScriptCatalog {
   std::map<std::uint64_t, std::weak_ptr<const std::string>> by_number_;
   std::size_t sweep_size_ = 0;  // At this size, `by_number_` drops the evicted scripts.
   std::atomic<std::uint64_t> last_number_{0};
+  std::atomic<std::uint64_t> flushed_number_{0};
   std::atomic<bool> has_overflowed_{false};
 };
 

@@ -84,7 +84,8 @@ void ScriptInstaller::install_scripts() {
     return;
   }
   CommandList commands;
-  for (const std::string& body : catalog_.page_after(script_cursor_)) {
+  for (const std::string& body :
+       catalog_.page_after(script_cursor_, catalog_.last_loaded_number())) {
     append_command(commands.add(), {"SCRIPT", "LOAD", body});
   }
   link_.session.send(commands.bytes);

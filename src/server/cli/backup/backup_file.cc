@@ -32,10 +32,14 @@ std::uint64_t chained_checksum(const BackupMark& before, BackupFrame kind,
 
 bool is_sound_backup_key(const convergence::BackupKey& key) {
   using convergence::Encoding;
-  const auto encoding = static_cast<Encoding>(key.encoding);
+  const auto encoding = static_cast<Encoding>(key.encoding & ~unsigned{convergence::kPieceMarks});
+  const bool is_later = (key.encoding & convergence::kContinuesValue) != 0;
+  const bool is_empty =
+      is_later && key.value == "*0\r\n" && !convergence::add_command_of(encoding).empty();
   return key.expiry >= convergence::kPersistent &&
-         (encoding == Encoding::String ||
-          (encoding == Encoding::Dump && key.value.size() > convergence::kDumpFooterBytes) ||
+         (encoding == Encoding::String || is_empty ||
+          (encoding == Encoding::Dump &&
+           (is_later || key.value.size() > convergence::kDumpFooterBytes)) ||
           convergence::collection_digest(encoding, key.value).has_value());
 }
 
@@ -155,11 +159,11 @@ base::Result<void> BackupReader::read_preamble() {
   if (auto got = read(sizeof(format)); !got) {
     return got;
   }
-  if (!convergence::decode(payload_, format) || format != kBackupFormat) {
+  if (!convergence::decode(payload_, format) || format == 0 || format > kBackupFormat) {
     return base::Error(
         base::ErrorCode::Unsupported,
         fmt::format(
-            "has format {}, and this program reads format {}; use the release that wrote it",
+            "has format {}, and this program reads up to format {}; use the release that wrote it",
             format, kBackupFormat));
   }
   return {};

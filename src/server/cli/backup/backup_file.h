@@ -17,7 +17,8 @@
 
 namespace kvferry::cli {
 
-inline constexpr std::uint32_t kBackupFormat = 1;
+inline constexpr std::uint32_t kBackupFormat =
+    2;  // It has added pieces, and hashes with expiring fields.
 
 enum class BackupFrame : std::uint8_t {
   Header = 1,   // The Unix milliseconds at which the backup began.

@@ -11,6 +11,7 @@
 #include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
 #include "server/cli/backup/transfer_text.h"
+#include "server/cli/backup/value_pieces.h"
 
 namespace kvferry::cli {
 namespace {
@@ -200,11 +201,13 @@ class RedisCopy {
   }
 
   void add(const convergence::BackupKey& key) {
-    convergence::Encoder(chunk_).put(key);
     ++keys_;
-    if (chunk_.size() >= convergence::kBackupChunkBytes) {
-      writer_.add(BackupFrame::Keys, std::exchange(chunk_, {}));
-      show_transfer(line_, "read", keys_, expected_keys_, keys_);
+    for (const std::string& piece : pieces_of(key)) {
+      chunk_ += piece;
+      if (chunk_.size() >= convergence::kBackupChunkBytes) {
+        writer_.add(BackupFrame::Keys, std::exchange(chunk_, {}));
+        show_transfer(line_, "read", keys_, expected_keys_, keys_);
+      }
     }
   }
 

@@ -6,11 +6,13 @@
 #include <vector>
 
 #include "core/base/printable.h"
+#include "core/protocol/resp/reply_cursor.h"
 #include "ring/model/codec.h"
 #include "ring/model/key_name.h"
 #include "ring/service/keyspace_requests.h"
 #include "ring/service/redis_operation.h"
 #include "ring/stores/dialect.h"
+#include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
 #include "server/cli/backup/transfer_text.h"
 
@@ -32,6 +34,17 @@ ring::BucketTypes bucket_types_in(const convergence::RingProfile& profile) {
     }
   }
   return {std::move(types), default_name};
+}
+
+bool has_expiring_field(std::string_view triples) {
+  std::vector<std::string_view> words;
+  resp::split_words(triples, words);
+  for (std::size_t at = 2; at < words.size(); at += 3) {
+    if (words[at] != "-1") {
+      return true;
+    }
+  }
+  return false;
 }
 
 bool has_encoding(const convergence::BackupKey& key, convergence::Encoding encoding) {
@@ -107,6 +120,16 @@ std::string RestoreCheck::find_misfit(const convergence::BackupKey& key) const {
 }
 
 void RestoreCheck::consider_for_trial(const convergence::BackupKey& key) {
+  // Only the servers' version matters, so any such field will do.
+  if (has_encoding(key, convergence::Encoding::ExpiringHash) && has_expiring_field(key.value)) {
+    std::string sample;
+    convergence::append_command(sample, {"field", "value", "70000000000000"});
+    trials_.try_emplace(
+        "fields",
+        Trial{.subject = key_text(key.database, key.key) + " (a hash with expiring fields)",
+              .chunk = convergence::encode(convergence::BackupKey{
+                  .key = trial_key_, .encoding = key.encoding, .value = sample})});
+  }
   const bool is_dump = has_encoding(key, convergence::Encoding::Dump);
   const std::size_t bytes = key.key.size() + key.value.size();
   if (!is_dump && (string_store_.empty() || bytes <= kUntriedItemBytesMax)) {

@@ -9,6 +9,7 @@
 #include "server/cli/backup/backup_file.h"
 #include "server/cli/backup/staged_file.h"
 #include "server/cli/backup/transfer_text.h"
+#include "server/cli/backup/value_pieces.h"
 
 namespace kvferry::cli {
 namespace {
@@ -97,7 +98,9 @@ class RingBackup {
   base::Result<std::string> copy_from(convergence::NodeId replica) {
     constexpr std::uint64_t kWholeRange = 1'000;
     convergence::BackupKey key;
-    for (convergence::Export request{replica, range().shape, client_.random_id()};;
+    const std::optional<bool> takes_pieces =
+        ring_.takes_pieces == true ? ring_.takes_pieces : std::nullopt;
+    for (convergence::Export request{replica, range().shape, client_.random_id(), 0, takes_pieces};;
          ++request.page) {
       const auto page = client_.read(request);
       if (!page) {
@@ -107,7 +110,7 @@ class RingBackup {
         return name_of(replica) + ": " + page->error;
       }
       for (const std::string& chunk : page->chunks) {
-        if (!convergence::for_each_in(chunk, key, [this] { ++keys_; })) {
+        if (!convergence::for_each_in(chunk, key, [&] { keys_ += ends_value(key) ? 1U : 0U; })) {
           return name_of(replica) + ": it has sent malformed keys";
         }
         writer_.add(BackupFrame::Keys, chunk);

@@ -11,8 +11,8 @@
 namespace kvferry::cli {
 namespace {
 
-/// A piece leaves room for the other fields of its Import.
-constexpr std::size_t kImportPieceBytesMax = http::kBodyBytesMax - 64;
+/// A part leaves room for the other fields of its Import.
+constexpr std::size_t kImportPartBytesMax = http::kBodyBytesMax - 64;
 constexpr base::Millis kTransferTimeout = ring::kBackupAnswerTimeMax + base::Seconds(30);
 
 }  // namespace
@@ -42,7 +42,8 @@ base::Result<Reply> RingClient::call(const char* path, std::string_view body) {
 }
 
 base::Result<convergence::RingProfile> RingClient::profile() {
-  auto profile = call<convergence::RingProfile>(ring::kProfilePath, "-");
+  auto profile =
+      call<convergence::RingProfile>(ring::kProfilePath, convergence::kProfileWithPieces);
   if (profile && !profile->error.empty()) {
     return base::Error(base::ErrorCode::Unsupported, profile->error);
   }
@@ -53,14 +54,14 @@ base::Result<convergence::ExportReply> RingClient::read(const convergence::Expor
   return call<convergence::ExportReply>(ring::kExportPath, convergence::encode(request));
 }
 
-base::Result<convergence::ImportReply> RingClient::write_pieces(convergence::Import::Kind kind,
-                                                                std::string_view bytes) {
-  for (convergence::Import piece{.kind = kind, .id = random_id()};;
-       piece.offset += piece.bytes.size()) {
-    piece.bytes = bytes.substr(piece.offset, kImportPieceBytesMax);
-    piece.is_last = piece.offset + piece.bytes.size() == bytes.size();
-    auto reply = call<convergence::ImportReply>(ring::kImportPath, convergence::encode(piece));
-    if (!reply || !reply->error.empty() || piece.is_last) {
+base::Result<convergence::ImportReply> RingClient::write_parts(convergence::Import::Kind kind,
+                                                               std::string_view bytes) {
+  for (convergence::Import part{.kind = kind, .id = random_id()};;
+       part.offset += part.bytes.size()) {
+    part.bytes = bytes.substr(part.offset, kImportPartBytesMax);
+    part.is_last = part.offset + part.bytes.size() == bytes.size();
+    auto reply = call<convergence::ImportReply>(ring::kImportPath, convergence::encode(part));
+    if (!reply || !reply->error.empty() || part.is_last) {
       return reply;
     }
   }
@@ -69,7 +70,7 @@ base::Result<convergence::ImportReply> RingClient::write_pieces(convergence::Imp
 base::Result<std::uint64_t> RingClient::write(convergence::Import::Kind kind,
                                               std::string_view bytes) {
   for (unsigned attempt = 1;; ++attempt) {
-    const auto reply = write_pieces(kind, bytes);
+    const auto reply = write_parts(kind, bytes);
     if (!reply) {
       return reply.error();
     }

@@ -32,8 +32,8 @@ class RingClient {
  private:
   template <typename Reply>
   base::Result<Reply> call(const char* path, std::string_view body);
-  base::Result<convergence::ImportReply> write_pieces(convergence::Import::Kind kind,
-                                                      std::string_view bytes);
+  base::Result<convergence::ImportReply> write_parts(convergence::Import::Kind kind,
+                                                     std::string_view bytes);
 
   ConsoleClient& console_;
   std::string address_;

@@ -13,10 +13,13 @@
 #include "server/cli/backup/restore_check.h"
 #include "server/cli/backup/staged_file.h"
 #include "server/cli/backup/transfer_text.h"
+#include "server/cli/backup/value_pieces.h"
 
 namespace kvferry::cli {
 namespace {
 
+/// The largest value that a node of any release takes in one import.
+constexpr std::uint64_t kWholeImportBytesMax = std::uint64_t{256} << 20;
 /// Nodes measure their stores about once a second.
 constexpr base::Millis kStoreFiguresAgeMax{1'500};
 
@@ -86,7 +89,7 @@ class RingRestore {
       return fit;
     }
     for (const auto& [kind, trial] : check_.trials()) {
-      if (const auto tried = client_.write(Kind::Trial, trial.chunk); !tried) {
+      if (const auto tried = write_keys(Kind::Trial, trial.chunk); !tried) {
         return unless_refused("the ring does not take " + trial.subject + ": " +
                               tried.error().text());
       }
@@ -127,6 +130,7 @@ class RingRestore {
   /// Reads the whole file, and counts its content.
   base::Result<void> pass(std::string_view step, Visit visit) {
     keys_ = 0;
+    open_ = {};
     libraries_ = 0;
     convergence::BackupKey key;
     for (BackupReader reader(file_, size_bytes_);;) {
@@ -136,7 +140,8 @@ class RingRestore {
       }
       base::Result<void> visited;
       if (*frame == BackupFrame::Keys) {
-        convergence::for_each_in(reader.payload(), key, [this] { ++keys_; });
+        convergence::for_each_in(reader.payload(), key,
+                                 [&] { keys_ += ends_value(key) ? 1U : 0U; });
         visited = (this->*visit)(Kind::Keys, reader.payload());
         show_transfer(line_, step, reader.offset_bytes(), size_bytes_, keys_);
       } else if (*frame == BackupFrame::Library) {
@@ -156,19 +161,83 @@ class RingRestore {
     std::string refusal;
     convergence::BackupKey key;
     for (convergence::Decoder keys(payload); refusal.empty() && keys.get(key);) {
-      refusal = check_.add_key(key);
+      refusal = is_piece(key) ? check_piece(key) : check_.add_key(key);
     }
     return unless_refused(refusal);
   }
 
-  base::Result<void> write_frame(Kind kind, std::string_view payload) {
-    const auto expired = client_.write(kind, payload);
-    if (!expired) {
-      return unless_refused((kind == Kind::Library ? "cannot load a function library: " : "") +
-                            expired.error().text());
+  /// A store can judge a DUMP only as a whole, and so can a ring that takes no pieces any value.
+  std::string check_piece(convergence::BackupKey piece) {
+    const auto encoding =
+        static_cast<std::uint8_t>(piece.encoding & ~unsigned{convergence::kPieceMarks});
+    const bool is_joined =
+        !takes_pieces() || encoding == static_cast<std::uint8_t>(convergence::Encoding::Dump);
+    const OpenValues::Value* const value = open_.add(piece, is_joined);
+    if (value == nullptr) {
+      return name_ + " lacks the beginning of " + key_text(piece.database, piece.key);
     }
-    expired_keys_ += *expired;
-    return {};
+    if (!takes_pieces() && value->bytes > kWholeImportBytesMax) {
+      return key_text(piece.database, piece.key) +
+             " is above 256 MiB, and needs a ring that copies values in pieces; use Redis or "
+             "Valkey servers, and upgrade all nodes";
+    }
+    if (!is_joined) {
+      piece.encoding = encoding;
+      return check_.add_key(piece);
+    }
+    const std::string whole = ends_value(piece) ? open_.joined(piece) : "";
+    return !whole.empty() && convergence::decode(whole, piece) ? check_.add_key(piece) : "";
+  }
+
+  bool takes_pieces() const { return ring_.takes_pieces == true; }
+
+  base::Result<void> write_frame(Kind kind, std::string_view payload) {
+    if (kind == Kind::Keys) {
+      return write_keys(kind, payload);
+    }
+    const auto written = send(kind, payload);
+    return written ? written
+                   : unless_refused("cannot load a function library: " + written.error().text());
+  }
+
+  /// Sends the small keys of a chunk together, and each large one by itself, all in their order.
+  base::Result<void> write_keys(Kind kind, std::string_view chunk) {
+    std::string small;
+    base::Result<void> written;
+    convergence::BackupKey key;
+    for (convergence::Decoder keys(chunk); written && keys.get(key);) {
+      if (takes_pieces() ? !is_large_value(key) : !is_piece(key)) {
+        convergence::Encoder(small).put(key);
+        continue;
+      }
+      written = send(kind, std::exchange(small, {}));
+      for (const std::string& piece : pieces_of(key)) {
+        written = written ? write_piece(kind, piece) : written;
+      }
+    }
+    return written ? send(kind, small) : written;
+  }
+
+  base::Result<void> write_piece(Kind kind, std::string_view encoded) {
+    convergence::BackupKey piece;
+    convergence::decode(encoded, piece);
+    const OpenValues::Value* const value = open_.add(piece, !takes_pieces());
+    if (value == nullptr) {
+      return unless_refused(name_ + " has changed since it was checked");
+    }
+    if (!takes_pieces()) {
+      return send(kind, ends_value(piece) ? open_.joined(piece) : "");
+    }
+    return send(Kind::Piece,
+                convergence::encode(convergence::ImportedPiece{
+                    first_id_ + value->number, value->index, kind == Kind::Trial, piece}));
+  }
+
+  base::Result<void> send(Kind kind, std::string_view bytes) {
+    const auto expired =
+        bytes.empty() ? base::Result<std::uint64_t>(0) : client_.write(kind, bytes);
+    expired_keys_ += expired ? *expired : 0;
+    return unless_refused(expired ? "" : expired.error().text());
   }
 
   /// An evicting store accepts every write, so only its counter shows that the keys did not fit.
@@ -201,6 +270,8 @@ class RingRestore {
   RestoreCheck check_;
 
   StagedFile spool_;
+  OpenValues open_;
+  std::uint64_t first_id_ = client_.random_id();
   FilePtr opened_;
   std::FILE* file_ = nullptr;  // One of the two above.
   std::string name_;

@@ -213,7 +213,7 @@ std::string status_text(const convergence::Report& report) {
   text += store_problems_text(report);
   if (report.unrepairable_keys != 0) {
     text += fmt::format(
-        "unrepairable keys: {}; see the node's log, then raise repair_value_max or run equal "
+        "unrepairable keys: {}; see the node's log, then free memory or run equal "
         "server versions\n",
         report.unrepairable_keys);
   }

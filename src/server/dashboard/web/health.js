@@ -249,7 +249,7 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
         "Synchronise the nodes' clocks."),
     ]),
     own.unrepairable_keys > 0 && problem("warn", `${plural(own.unrepairable_keys, "key")} cannot be repaired.`,
-      "Raise repair_value_max, run equal server versions, or delete the keys."),
+      "Free memory in the store, run equal server versions, or delete the keys."),
     grows(({ convergence }) => convergence?.store_resets) &&
       problem("warn", "This node's store has lost its data.", "The node copies it back from the other replicas."),
     grows(({ convergence }) => convergence && convergence.hints.dropped + convergence.hints.disk_error) &&

@@ -1,6 +1,8 @@
 #include "server/runtime/reload/plan_publisher.h"
 
+#include <algorithm>
 #include <atomic>
+#include <limits>
 #include <string>
 #include <utility>
 
@@ -20,6 +22,22 @@ void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& opti
   // A value goes to several replicas, so it cannot be streamed.
   options.resp.streams_values = false;
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
+}
+
+/// A leader holds about this many copies of a request while it sends that to two followers.
+constexpr std::uint64_t kCopiesOfLoggedRequest = 6;
+
+/// Limits the requests of a ring with convergence by their bytes alone.
+void limit_requests(const ring::ConvergenceOptions& ring, std::uint64_t memory_limit_bytes,
+                    front::RespOptions& options) {
+  const std::uint64_t fitting = memory_limit_bytes / kCopiesOfLoggedRequest;
+  options.gather_bytes_max = std::min(options.gather_bytes_max, fitting);
+  options.transactions.commands_max = std::numeric_limits<std::uint32_t>::max();
+  // The store's pool may have the key too.
+  if (ring.transaction_bytes_max != ring::ConvergenceOptions().transaction_bytes_max) {
+    options.transactions.bytes_max = ring.transaction_bytes_max;
+  }
+  options.transactions.bytes_max = std::min(options.transactions.bytes_max, fitting);
 }
 
 stats::StatsRegistry::Memberships memberships_of(const Plan& plan) {
@@ -119,6 +137,10 @@ void PlanPublisher::describe_backends(ListenerPlan& listener) const {
   setup_.pools.describe_redis_servers(pool, listener.service.resp);
   if (const config::PoolConfig* const store = is_ring ? setup_.model.find_pool(pool) : nullptr) {
     adjust_to_ring(*store, listener.service);
+    if (node->convergence.is_on) {
+      limit_requests(node->convergence, setup_.model.process.memory_limit_bytes,
+                     listener.service.resp);
+    }
     // Flushing the stores one by one does not empty such a ring, because they repair each other.
     listener.service.allows_local_flush = node->convergence.is_on;
   }

@@ -71,7 +71,7 @@ TEST_F(ConvergenceRulesTest, ReadsEveryKey) {
   sweep_interval: 3m
   scrub_interval: 4h
   repair_rate: 1mb
-  repair_value_max: 256mb
+  txn_max_bytes: 256mb
   bucket_types: [{name: cart, ordering_datacenter: local}]
 )");
   const ring::ConvergenceOptions expected{.is_on = true,
@@ -88,7 +88,7 @@ TEST_F(ConvergenceRulesTest, ReadsEveryKey) {
                                           .sweep_interval = base::Millis(180'000),
                                           .scrub_interval = base::Millis(14'400'000),
                                           .repair_bytes_per_second = 1 << 20,
-                                          .repair_value_bytes_max = 256 << 20};
+                                          .transaction_bytes_max = 256 << 20};
   EXPECT_TRUE(node.convergence == expected);
   EXPECT_EQ(node.bucket_types.at(0).ordering_datacenter, "local");
 }
@@ -136,7 +136,7 @@ TEST_F(ConvergenceRulesTest, RefusesValuesOutsideTheirRange) {
   EXPECT_EQ(findings_on("  repair_rate: 0\n"), "E-range:repair_rate:7");
   EXPECT_EQ(findings_on("  repair_rate: 32mb/s\n"), "E-num:repair_rate:7");
   EXPECT_EQ(findings_on("  repair_value_max: 268435456\n"), "");
-  EXPECT_EQ(findings_on("  repair_value_max: 268435457\n"), "E-range:repair_value_max:7");
+  EXPECT_EQ(findings_on("  txn_max_bytes: 513mb\n"), "E-range:txn_max_bytes:7");
 }
 
 TEST_F(ConvergenceRulesTest, RefusesPeersThatCannotTakePart) {

@@ -81,7 +81,7 @@ constexpr std::string_view kFullNode = R"(ring:
   sweep_interval: 3m
   scrub_interval: 4h
   repair_rate: 1mb
-  repair_value_max: 2mb
+  txn_max_bytes: 2mb
   log_format: ndjson
 )";
 

@@ -60,6 +60,7 @@ class FakeNode final : private Outbox, private Storage {
 
   HardState stored;
   Counters counters;
+  Grace busy{0};
   std::vector<std::string> executed;  // The requests that this store has run as the leader.
   Sequence discarded = 0;             // As in Work.
   bool is_stalled = false;            // The store finishes no work.
@@ -67,6 +68,7 @@ class FakeNode final : private Outbox, private Storage {
 
  private:
   void send(NodeId to, const Message& message) override { network_.push_back({id_, to, message}); }
+  const Grace& grace() const override { return busy; }
   void begin(Work& work) override { work_ = &work; }
   void copy(NodeId /*leader*/, std::uint64_t /*time*/) override { is_copying = true; }
   void forget_leader() override { is_copying = false; }

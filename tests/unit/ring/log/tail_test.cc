@@ -26,6 +26,16 @@ TEST(Tail, TrimmingForgetsTheOldestEntriesAndTheirSubmissions) {
   EXPECT_EQ(tail.base(), tail.last());
 }
 
+TEST(Tail, ALargeValueDoesNotPushOutTheRepliesOfOthers) {
+  Tail tail({1, 0});
+  tail.append({.position = {1, 1}, .submission = {7, 1}, .replies = "first"}, {});
+  tail.append({.position = {1, 2}, .submission = {7, 2}, .effects = std::string(9'000, 'x')}, {});
+  tail.trim(1'000, 2);
+  EXPECT_EQ(tail.oldest(), 2U);
+  EXPECT_EQ(tail.base(), (Position{1, 0}));
+  EXPECT_EQ(tail.at(1).replies, "first");
+}
+
 TEST(Tail, AReleasedEntryKeepsItsReplyUntilNoRetryCanCome) {
   const base::SteadyTime appended{base::Seconds(5)};
   Tail tail({});

@@ -139,18 +139,5 @@ TEST_P(RedisLimits, KnowsWhichFlushTheServerForbids) {
   EXPECT_THAT(node.check_wipe().any, HasSubstr("forbids FLUSHDB"));
 }
 
-TEST_P(RedisLimits, CopiesAValueWhoseSizeIsOverestimated) {
-  StoreRig node(rig::kRedis);
-  node.options.value_bytes_max = 1'000'000;
-  node.start();
-  std::vector<std::string> command = {"ZADD", "ranks"};
-  for (int i = 0; i < 2000; ++i) {
-    command.push_back(std::to_string(i));
-    command.push_back(std::to_string(i) + std::string(i < 5 ? 20'000 : 0, 'x'));
-  }
-  node.update("ranks", version(1, 1), {words(command)});
-  EXPECT_EQ(node.load("ranks", node.opening.format).outcome, kDone);
-}
-
 }  // namespace
 }  // namespace kvferry::convergence::redis_limits_test

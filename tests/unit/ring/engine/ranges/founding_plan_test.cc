@@ -48,6 +48,19 @@ TEST_F(LogFounding, BeginsWithTheHighestPosition) {
   EXPECT_EQ(plan().heirs, (Nodes{1, 3}));
 }
 
+TEST_F(LogFounding, ContinuesFromTheHighestRememberedPosition) {
+  reply(1, 5, log::Standing::Lost);
+  reply(2, 7, log::Standing::Lost);
+  reply(3, 6, log::Standing::Lost);
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 2U);
+  EXPECT_TRUE(plan().sources.front().is_exact);
+
+  census_.replies[3].tenures.clear();  // Nothing is known about its data.
+  ASSERT_EQ(plan().sources.size(), 2U);
+  EXPECT_FALSE(plan().sources.front().is_exact);
+}
+
 TEST_F(LogFounding, MergesOnlyWhenNoAbsentVoterCouldBeAWitness) {
   reply(1, 5);
   reply(2, 0, log::Standing::Emptied);

@@ -369,21 +369,15 @@ TEST_P(RedisEffectsOf, AScriptAboveTheLimitNameOnlyItsWrittenKeys) {
   EXPECT_EQ(node.step_of("other"), 0U);
 }
 
-TEST_P(RedisEffectsOf, AScriptEndBeforeTheWriteThatFollowersCouldNotCopy) {
+TEST_P(RedisEffectsOf, AScriptThatWritesMuchToALargeKeyAreACopyOfIt) {
   LogNode node;
   node.lead_one("SETRANGE large 68000000 x");
   const std::string body =
       "local v = ('x'):rep(2^10):rep(2^10) "
-      "for i = 1, 17 do redis.call('SETRANGE', KEYS[i == 0 + ARGV[1] and 1 or 2], 0, v) end";
-  EXPECT_THAT(node.lead_one({"EVAL", body, "2", "large", "small", "17"}),
-              HasSubstr("'large' would be larger; divide the script"));
+      "for i = 1, 17 do redis.call('SETRANGE', KEYS[1], 0, v) end return 1";
+  EXPECT_EQ(node.lead_one({"EVAL", body, "1", "large"}), ":1\r\n");
   ASSERT_EQ(node.effects.size(), 1U);
-  EXPECT_EQ(node.effects[0].keys.at(0).name, "small");
-  EXPECT_EQ(node.ask("BITCOUNT large 0 0"), ":0\r\n");
-
-  EXPECT_THAT(node.lead_one({"EVAL", body, "2", "large", "small", "1"}), HasSubstr("'large'"));
-  EXPECT_EQ(node.effects.size(), 15U);
-  EXPECT_EQ(std::ranges::count(node.effects, Effect::Kind::Opaque, &Effect::kind), 0);
+  EXPECT_EQ(node.effects[0].kind, Effect::Kind::Opaque);
 }
 
 TEST_P(RedisEffectsOf, APopThatFindsNothingAreNoneOnceItsConsumerExists) {

@@ -24,8 +24,8 @@ std::string content_of(const std::string& path) {
   return content.str();
 }
 
-std::string fixture() {
-  return content_of(test::tests_folder() + "/data/ring_backup/format1.kvb");
+std::string fixture(const std::string& name = "format2.kvb") {
+  return content_of(test::tests_folder() + "/data/ring_backup/" + name);
 }
 
 /// Returns all frames but the last, or none if the file is refused.
@@ -58,7 +58,11 @@ std::string file_of(const Frames& frames, std::int64_t unix_ms = 0) {
   return content_of(folder.file("backup"));
 }
 
-TEST(BackupFile, TheWriterReproducesFormat1) {
+TEST(BackupFile, Format1IsStillRead) {
+  EXPECT_GE(frames_of(fixture("format1.kvb")).size(), 4U);
+}
+
+TEST(BackupFile, TheWriterReproducesFormat2) {
   const Frames frames = frames_of(fixture());
   ASSERT_GE(frames.size(), 4U);
   std::int64_t unix_ms = 0;

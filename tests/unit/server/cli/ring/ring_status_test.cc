@@ -32,7 +32,7 @@ TEST(RingStatus, ListsTheMembersAndThenWhatBlocksTheNode) {
             "\n"
             "dc1/a/0 (*) is in state recovering; the ring is not healthy.\n"
             "recovery: 25 % (25 of 100 segments)\n"
-            "unrepairable keys: 104; see the node's log, then raise repair_value_max or run equal "
+            "unrepairable keys: 104; see the node's log, then free memory or run equal "
             "server versions\n"
             "blocked: dc1/c/0 is down\n");
 }

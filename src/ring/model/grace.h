@@ -1,0 +1,62 @@
+// Grace: which nodes are busy with large or slow work, and how long they may stay silent for it.
+//
+// Size and slowness are not failures. A deadline therefore counts from busy_until(), and a timeout
+// that detects a silent node is longer by pause_of(). Neither affects safety.
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/base/clock.h"
+#include "ring/model/version.h"
+
+namespace kvferry::convergence {
+
+/// A store gets this long for work that is known to be slow, whatever its `timeout`.
+inline constexpr base::Millis kSlowWorkTimeMax{60'000};
+/// No message is large enough to justify a longer pause.
+inline constexpr base::Millis kPauseMax{30'000};
+
+/// Returns the extra time that a link or a store gets for `bytes`.
+constexpr base::Millis transfer_time(std::size_t bytes) noexcept {
+  constexpr std::size_t kBytesPerMilli = 4096;
+  return base::Millis(static_cast<std::int64_t>(bytes / kBytesPerMilli));
+}
+
+class Grace {
+ public:
+  /// It may outlive the Grace.
+  using Work = std::shared_ptr<const base::SteadyTime>;
+
+  explicit Grace(NodeId self) noexcept : self_(self) {}
+
+  /// This node is busy while the result exists, or until `deadline` if that comes first.
+  Work begin_work(base::SteadyTime deadline);
+  /// Runs at intervals, with the size of the largest message that has been arriving slowly. If the
+  /// node is busy, it returns the pause that the peers must be told of.
+  std::optional<base::Millis> review(std::size_t arriving_bytes, base::SteadyTime now);
+  void on_busy(NodeId node, base::Millis pause, base::SteadyTime now);
+
+  /// Both also cover this node, because its own work delays what it hears of `node`.
+  base::Millis pause_of(NodeId node, base::SteadyTime now) const;
+  base::SteadyTime busy_until(NodeId node) const;
+
+ private:
+  struct Notice {
+    base::SteadyTime time = base::SteadyTime{} - std::chrono::years(1);
+    base::Millis pause{};
+  };
+  Notice notice_of(NodeId node) const;
+
+  NodeId self_;
+  std::map<NodeId, Notice> notices_;  // The latest of each node.
+  std::vector<Work::weak_type> works_;
+};
+
+}  // namespace kvferry::convergence

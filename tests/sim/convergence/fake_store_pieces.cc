@@ -1,0 +1,53 @@
+// How FakeStore reads and builds values in pieces.
+#include "tests/sim/convergence/fake_store.h"
+
+namespace kvferry::convergence::sim {
+namespace {
+
+struct FakeCursor {
+  std::uint32_t snapshot = 0;  // Counts from 1.
+  std::uint32_t offset = 0;
+
+  static auto fields(auto& self) { return std::tie(self.snapshot, self.offset, self.mark); }
+  bool mark = true;  // It makes the cursor longer than kSnapshotCursor.
+};
+
+}  // namespace
+
+Loaded FakeStore::load_now(const std::string& key, const std::optional<std::string>& cursor) {
+  FakeCursor at;
+  if (cursor == kSnapshotCursor) {
+    run_.count("snapshots of large values");
+    snapshots_.push_back(find(key));
+    at.snapshot = static_cast<std::uint32_t>(snapshots_.size());
+  } else if (!cursor.value_or("").empty() &&
+             (!decode(*cursor, at) || at.snapshot > snapshots_.size())) {
+    return {.outcome = StoreOutcome::Rejected};
+  }
+  const Entry entry = at.snapshot == 0 ? find(key) : snapshots_[at.snapshot - 1];
+  Loaded loaded{.outcome = StoreOutcome::Done,
+                .item = {.version = entry.version, .expiry = entry.expiry}};
+  if (entry.is_present()) {
+    const std::string bytes = encode(entry.content);
+    const std::size_t size =
+        cursor && server_.piece_bytes != 0 ? server_.piece_bytes : bytes.size();
+    loaded.item.value.bytes = bytes.substr(std::min<std::size_t>(at.offset, bytes.size()), size);
+    at.offset += static_cast<std::uint32_t>(size);
+    loaded.cursor = at.offset < bytes.size() ? encode(at) : "";
+  }
+  return loaded;
+}
+
+StoreOutcome FakeStore::stage_now(const Piece& piece) {
+  StagedValue& value = staged_values_[piece.id];
+  if (piece.kind == Piece::Kind::Discard || server_.is_full || piece.index != value.pieces) {
+    staged_values_.erase(piece.id);
+    return piece.kind == Piece::Kind::Discard ? StoreOutcome::Done : StoreOutcome::Rejected;
+  }
+  value.bytes += piece.value.bytes;
+  ++value.pieces;
+  value.is_finished = piece.kind == Piece::Kind::Last;
+  return StoreOutcome::Done;
+}
+
+}  // namespace kvferry::convergence::sim
