@@ -33,7 +33,8 @@ def counter_of(ring, name: str) -> int:
 def test_a_transaction_takes_what_a_pipeline_does(ring):
     with ring.client(ring.nodes[1]) as client:
         assert transaction(client, *[("SADD", "set", "m%d" % number) for number in range(12_000)]) == [1] * 12_000
-        (cursor, members), (_, keys), subscribers = transaction(client, ("SSCAN", "set", 0), ("SCAN", 0), ("PUBSUB", "NUMSUB", "a"))
+        (cursor, members), (_, keys), subscribers = transaction(client, ("SSCAN", "set", 0), ("SCAN", 0),
+                                                                ("PUBSUB", "NUMSUB", "a"))
         assert (cursor, len(set(members)), keys, subscribers) == (b"0", 12_000, [b"set"], [b"a", 0])
         assert transaction(client, ("SET", "before", 1), ("FLUSHDB",), ("SET", "after", 1)) == [b"OK"] * 3
     assert ring.wait_equal() == {"after": (b"1", -1)}
@@ -79,7 +80,8 @@ def test_time_alone_wakes_a_blocked_claim(ring):
     with ring.client(ring.nodes[1]) as client:
         transaction(client, ("XGROUP", "CREATE", "jobs", "g", "$", "MKSTREAM"), ("XADD", "jobs", "1-1", "f", "v"),
                     ("XREADGROUP", "GROUP", "g", "dead", "STREAMS", "jobs", ">"))
-        assert b"1-1" in client.value("XREADGROUP", "GROUP", "g", "alive", "BLOCK", 0, "CLAIM", 500, "STREAMS", "jobs", ">")[0][1][0]
+        assert b"1-1" in client.value("XREADGROUP", "GROUP", "g", "alive", "BLOCK", 0, "CLAIM", 500, "STREAMS", "jobs",
+                                      ">")[0][1][0]
 
 
 @pytest.mark.parametrize("ring", ["redis8"], indirect=True)
@@ -138,7 +140,8 @@ def test_followers_that_are_late_for_a_renewal_can_still_lead(ring):
     leader = ring.leader()
     first, second = ring.others(leader)
     with ring.client(leader) as client:
-        assert [client.value("MSET", "other", 1), client.value("SET", "lock", 1, "PX", 800), client.value("WAIT", 2, 0)] == [b"OK", b"OK", 2]
+        assert [client.value("MSET", "other", 1), client.value("SET", "lock", 1, "PX", 800),
+                client.value("WAIT", 2, 0)] == [b"OK", b"OK", 2]
         with store_frozen(ring, first), store_frozen(ring, second):
             client.send(request("PEXPIRE", "lock", 60_000))
             time.sleep(0.9)
@@ -153,7 +156,8 @@ def test_stores_that_restart_together_revive_no_half_of_a_transaction(ring):
     with ring.client(leader) as client:
         assert [client.value("MSET", "from", 100, "to", 100), client.value("WAIT", 2, 0)] == [b"OK", 2]
         with store_frozen(ring, leader):
-            client.send(b"".join(request(*words) for words in [["MULTI"], ["DECRBY", "from", 30], ["INCRBY", "to", 30], ["EXEC"]]))
+            client.send(b"".join(request(*words)
+                                 for words in [["MULTI"], ["DECRBY", "from", 30], ["INCRBY", "to", 30], ["EXEC"]]))
             time.sleep(0.25)
             ring.kill(leader)
     ring.wait_stored({"to": b"130"}, [leader])

@@ -62,7 +62,8 @@ def undisturbed(ring, node, words=("INCR", "other")):
         stopping.set()
         thread.join()
     print("%d other writes, the slowest %.2f s" % (len(replies), max(waits)))
-    assert replies and replies == list(range(replies[0], replies[0] + len(replies))), [each for each in replies if isinstance(each, ReplyError)][:3]
+    assert replies and replies == list(range(replies[0], replies[0] + len(replies))), [each for each in replies
+                                                                                       if isinstance(each, ReplyError)][:3]
 
 
 def write_string(client):
@@ -98,7 +99,7 @@ def test_a_large_value_is_written_copied_backed_up_and_restored(ring, tmp_path, 
             pass
         ring.wait_healthy()
         assert samples_of(emptied) == expected
-                succeeds("backup", leader, file)
+        succeeds("backup", leader, file)
     if write is write_string:
         with ring.client(follower) as client:
             assert client.value("GET", "large").count(b"0123456789") == size // 10
@@ -141,7 +142,8 @@ def test_a_list_that_keeps_changing_is_copied_and_backed_up(ring, tmp_path):
 
 
 @pytest.mark.parametrize("fill, change", [(("RPUSH", "large", *[b"x" * 10_000] * 100), ("RPUSH", "large", "lost")),
-                                          (("APPEND", "large", b"\1" * MEGABYTE), ("SETBIT", "large", 0, 1))], ids=["list", "bitmap"])
+                                          (("APPEND", "large", b"\1" * MEGABYTE), ("SETBIT", "large", 0, 1))],
+                         ids=["list", "bitmap"])
 def test_rolling_a_large_key_back_takes_one_election(ring, fill, change):
     leader = ring.leader()
     followers = ring.others(leader)
@@ -164,7 +166,8 @@ def test_rolling_a_large_key_back_takes_one_election(ring, fill, change):
     for node in ring.nodes:
         with node.store.client() as store:
             digests.add(store.value("EVAL_RO", "return redis.sha1hex(redis.call('DUMP', 'large'):sub(-8))", 0)
-                        if fill[0] == "APPEND" else tuple(store.value("LRANGE", "large", -2, -1)) + (store.value("LLEN", "large"),))
+                        if fill[0] == "APPEND" else tuple(store.value("LRANGE", "large", -2, -1)) + (store.value("LLEN",
+                                                                                                                 "large"),))
     assert len(digests) == 1
 
 

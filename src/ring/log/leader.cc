@@ -85,7 +85,11 @@ bool Leader::needs_round(const Submission& submission) const {
 void Leader::execute_queued() {
   Journal& journal = context_.journal;
   const Tuning& tuning = context_.tuning;
-  if (queued_.empty() || pause_ || !journal.is_ready(context_.now, tuning) ||
+  // No entry can be committed while too many followers are copying. They would copy such writes key
+  // by key, and keep only a part of one if this store failed meanwhile.
+  const bool is_held = !tracker_.can_commit();
+  if (queued_.empty() || (is_held && queued_.front().id != SubmissionId{}) || pause_ ||
+      !journal.is_ready(context_.now, tuning) ||
       journal.tail().bytes_after(std::max(committed(), first_)) > tuning.window_bytes_max) {
     return;
   }
@@ -93,7 +97,8 @@ void Leader::execute_queued() {
   for (std::size_t bytes = 0; !queued_.empty() && bytes < tuning.work_bytes_max;
        queued_.pop_front()) {
     Submission& submission = queued_.front();
-    if (submission.has_watched_keys && assigned_ != context_.hard_state().position.sequence) {
+    if ((is_held || submission.has_watched_keys) &&
+        assigned_ != context_.hard_state().position.sequence) {
       break;
     }
     bytes += submission.requests.size();

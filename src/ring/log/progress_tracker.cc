@@ -39,6 +39,7 @@ void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
   const bool starts_again = progress.has_gap || !follower.wants_entries;
   context_.counters.log_gaps += progress.has_gap && follower.wants_entries ? 1 : 0;
   follower.wants_entries = progress.wants_entries;
+  follower.confirms = progress.confirms;
   follower.sent = starts_again ? progress.received : std::max(follower.sent, progress.received);
   follower.stored = starts_again ? progress.stored : std::max(follower.stored, progress.stored);
 }
@@ -71,7 +72,12 @@ void ProgressTracker::step(Sequence committed) {
   const Sequence last = context_.journal.tail().last().sequence;
   for (MemberIndex index = 0; index < followers_.size(); ++index) {
     if (index != context_.self) {
-      replicate_to(index, followers_[index], context_.group.is_voter(index) ? last : committed);
+      // A follower that has fetched a key waits for the later entries which that key contains. If
+      // the window held them back from a majority, those voters would all start to copy uncommitted
+      // writes. The leader limits the uncommitted entries, so they need no second limit.
+      const bool has_window = committed == 0 || followers_[index].stored < committed;
+      replicate_to(index, followers_[index], context_.group.is_voter(index) ? last : committed,
+                   has_window);
     }
   }
 }
@@ -81,7 +87,8 @@ bool ProgressTracker::keeps_up(MemberIndex index) const {
   return !follower.is_lagging && context_.now - follower.heard_at <= context_.silence_max(index);
 }
 
-void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last) {
+void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last,
+                                   bool has_window) {
   Tail& tail = context_.journal.tail();
   const Tuning& tuning = context_.tuning;
   const base::SteadyTime now = context_.now;
@@ -94,8 +101,8 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
   is_holding_back_ = is_holding_back_ || is_held;
   const bool can_continue = follower.wants_entries && follower.sent >= tail.oldest();
   while (!is_held && can_continue && follower.sent < last &&
-         tail.bytes_after(follower.stored) - tail.bytes_after(follower.sent) <
-             tuning.window_bytes_max) {
+         (!has_window || tail.bytes_after(follower.stored) - tail.bytes_after(follower.sent) <
+                             tuning.window_bytes_max)) {
     append.entries.push_back(tail.lend(++follower.sent));
     follower.sent_at = now;
   }
@@ -174,6 +181,10 @@ bool ProgressTracker::is_stored_in(std::uint32_t datacenter, Sequence sequence) 
 
 Round ProgressTracker::confirmed_round() const {
   return majority_of(&FollowerProgress::confirmed_round, round_);
+}
+
+bool ProgressTracker::can_commit() const {
+  return majority_of(&FollowerProgress::confirms, true);
 }
 
 bool ProgressTracker::has_majority() const {

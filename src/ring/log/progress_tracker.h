@@ -26,6 +26,7 @@ class ProgressTracker {
     Round confirmed_round{};
     Sequence due = 0;  // The end of the log at the last heartbeat.
     bool wants_entries = false;
+    bool confirms = false;    // As in its last Progress.
     bool is_lagging = false;  // It had not confirmed `due` by the next heartbeat.
     base::SteadyTime heard_at{};
     base::SteadyTime heartbeat_at{};
@@ -62,9 +63,11 @@ class ProgressTracker {
   Round confirmed_round() const;
   /// Whether a majority has been heard from within Context::silence_max().
   bool has_majority() const;
+  /// Whether a majority has joined this log and is not copying.
+  bool can_commit() const;
 
  private:
-  void replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last);
+  void replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last, bool has_window);
   void send_heartbeat(MemberIndex index, Sequence oldest);
   /// Returns the highest value that a majority of the voters has reached.
   template <typename Value>

@@ -218,10 +218,27 @@ Role Identity::find_role() {
   return was_here || !held.empty() ? Role::Replaced : Role::Unconfirmed;
 }
 
+/// Members that have yet to discover a new node draw their id without it. All that this node has
+/// came from them, so it is no foreigner.
+void Identity::follow_into_ring(const Contact& contact) {
+  const Hello* const answer = contact.present_answer();
+  if (answer == nullptr || context_.ring_id() != 0 || context_.state.pending_id != 0 ||
+      !began_empty_ || context_.facts.is_solo) {
+    return;
+  }
+  if (answer->ring_id() == 0 && answer->has_versions && contact.is_trusted) {
+    sources_.insert(contact.process);
+  } else if (answer->ring_id() != 0 && has_versions() && sources_.contains(contact.process)) {
+    context_.state.pending_id = answer->ring_id();
+    context_.host.save({});
+  }
+}
+
 void Identity::review() {
   ListState& state = context_.state;
   ring_to_join_ = context_.ring_id() == 0 && !has_versions() ? find_ring_to_join() : std::nullopt;
   for (const auto& [link, contact] : contacts_.all()) {
+    follow_into_ring(contact);
     if (!contact.is_answered || link != contact.node || !trusts(contact)) {
       continue;
     }

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 
 #include "ring/members/contacts.h"
 #include "ring/members/ports.h"
@@ -64,12 +65,15 @@ class Identity {
   std::optional<RingId> find_ring_to_join() const;
   bool may_adopt(const MemberList& list, std::optional<RingId> ring_to_join) const;
   void review_displacement();
+  void follow_into_ring(const Contact& contact);
   Role find_role();
 
   Context& context_;
   const Contacts& contacts_;
   Stamp stored_incarnation_;  // What the store had when this process first read it.
   std::optional<RingId> ring_to_join_;
+  std::set<std::uint32_t>
+      sources_;  // The processes that had versions but no id when it trusted them.
   bool has_loaded_ = false;
   bool began_empty_ = false;   // The store had no records then.
   bool had_versions_ = false;  // The store had versions when it was last opened.

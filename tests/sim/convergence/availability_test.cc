@@ -431,6 +431,29 @@ TEST_P(LogAvailability, AFollowerThatLagsIsSentOnlyAWindowAndIsNotMadeLeader) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(LogAvailability, TheWindowHoldsNoUncommittedEntryBackFromAFollowerThatHasAllOthers) {
+  constexpr std::size_t kRequests = 20;
+  Layout layout = real_layout();
+  layout.settings.log.window_bytes_max = 1'000;
+  LogStage stage(GetParam(), layout);
+  stage.ask(0, Kind::Append);
+  stage.run_for(Millis(100));
+  std::size_t entries_sent = 0;
+  stage.drops = [&](const Sent& sent) {
+    if (sent.is<log::Append>() && sent.to == 1) {
+      entries_sent += sent.as<log::Append>()->entries.size();
+    }
+    return sent.is<log::Progress>();
+  };
+  for (std::size_t i = 0; i < kRequests; ++i) {
+    stage.send(0, Kind::Append);
+  }
+  stage.run_for(Millis(50));
+  EXPECT_EQ(entries_sent, kRequests);
+  stage.drops = {};
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(LogAvailability, ANodeReportsThatItsRangeHasYetToReturn) {
   LogStage stage(GetParam(), real_layout());
   inject(stage, Fault::Freeze, 0);

@@ -87,6 +87,7 @@ base::Micros Fabric::transfer_time(Stream& stream, Channel channel, std::size_t 
   run_.count("messages on slow links");
   stream.busy_until =
       std::max(stream.busy_until, run_.now()) + base::Micros(1'000'000 * bytes / rate);
+  busy_until_ = std::max(busy_until_, stream.busy_until);
   return std::chrono::ceil<base::Micros>(stream.busy_until - run_.now());
 }
 

@@ -64,6 +64,8 @@ class Fabric {
   void unblock(Barrier barrier, std::size_t from, std::size_t to);
   /// Sets the chances that a message is very late, and that its connection breaks.
   void set_noise(double late_chance, double break_chance) noexcept;
+  /// Returns whether a link that was slow still carries messages of that time.
+  bool has_backlog() const { return run_.now() < busy_until_; }
   /// Limits the bandwidth of each connection for data to and from a machine. The rate 0 ends that.
   void throttle(std::size_t machine, std::size_t bytes_per_second) {
     rates_[machine] = bytes_per_second;
@@ -107,6 +109,7 @@ class Fabric {
   std::multiset<std::tuple<Barrier, std::size_t, std::size_t>> barriers_;
   std::vector<std::function<void(Transmission&)>> hooks_;
   std::map<std::size_t, std::size_t> rates_;  // By machine.
+  base::SteadyTime busy_until_{};
   double late_chance_ = 0;
   double break_chance_ = 0;
 };

@@ -192,6 +192,12 @@ class RandomRun {
     choose_mixture();
     upgrade_next();
     disturb(Millis(800), 12);
+    // No node may lose its records while all clocks are slow, which only the operator can end.
+    run_.world().after(Millis(5'000), [this] {
+      for (Machine* const machine : cluster_.members()) {
+        machine->clock_offset_ms = is_upgraded_ ? machine->clock_offset_ms : 0;
+      }
+    });
     simulation_.await("the upgrade", [this] { return is_upgraded_; });
     simulation_.settle();
     run_.count("rings upgraded");

@@ -162,7 +162,7 @@ void Simulation::settle() {
   const base::SteadyTime begin = run_.now();
   run_.trace("SETTLING");
   await("an answer to each request", [&] {
-    return clients_.find_unanswered() == nullptr &&
+    return clients_.find_unanswered() == nullptr && !cluster_.fabric().has_backlog() &&
            std::ranges::all_of(cluster_.members(), [&](const Machine* machine) {
              return machine->process == nullptr ||
                     machine->process->network().has_answered_until(begin);

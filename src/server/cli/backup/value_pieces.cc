@@ -13,8 +13,9 @@ std::vector<std::string> pieces_of(const convergence::BackupKey& key) {
       convergence::split_value(static_cast<convergence::Encoding>(key.encoding), key.value);
   for (std::size_t i = 0; i < pieces.size(); ++i) {
     convergence::BackupKey piece = key;
-    piece.encoding |= i == 0 ? 0 : convergence::kContinuesValue;
-    piece.encoding |= i + 1 == pieces.size() ? 0 : convergence::kValueGoesOn;
+    piece.encoding =
+        static_cast<std::uint8_t>(key.encoding | (i == 0 ? 0U : convergence::kContinuesValue) |
+                                  (i + 1 == pieces.size() ? 0U : convergence::kValueGoesOn));
     piece.value = pieces[i];
     pieces[i] = convergence::encode(piece);
   }
