@@ -24,6 +24,7 @@ sys.path.insert(0, str(ROOT / "tests"))
 from support.converging_ring import ConvergingRing  # noqa: E402
 from support.durable import durable_pool  # noqa: E402
 from support.kvferry import Kvferry, ScriptedKvferry, one_worker, pool, store  # noqa: E402
+from support.mcrouter_mode import McrouterMode, pools  # noqa: E402
 from support.memcached import Memcached  # noqa: E402
 from support.redis import RedisServer, request  # noqa: E402
 from support.redis_cluster import RedisCluster  # noqa: E402
@@ -54,6 +55,8 @@ class Batch(NamedTuple):
 MEMCACHE = {"set": Batch(b"".join(storage("set", key, VALUE) for key in KEYS), b"STORED\r\n" * len(KEYS)),
             "get": Batch(b"".join(b"get %s\r\n" % key.encode() for key in KEYS),
                          b"".join(value_reply(key, VALUE) + b"END\r\n" for key in KEYS))}
+NOREPLY = {"noreply set": Batch(b"".join(storage("set", key, VALUE, tail="noreply") for key in KEYS) + b"mn\r\n", b"MN\r\n"),
+           "get": MEMCACHE["get"]}
 REDIS = {"SET": Batch(b"".join(request("SET", key, VALUE) for key in KEYS), b"+OK\r\n" * len(KEYS)),
          "GET": Batch(b"".join(request("GET", key) for key in KEYS), b"$%d\r\n%s\r\n" % (len(VALUE), VALUE) * len(KEYS))}
 
@@ -105,6 +108,15 @@ class Setup:
     def lua(self) -> int:
         return self._watch(ScriptedKvferry(self._folder, LUA_ROUTE % self._keep(Memcached(self._folder)).port, "epoll"))
 
+    def route(self) -> int:
+        server = self._keep(Memcached(self._folder))
+        return self._serve("kvferry:\n  routes:\n    - {listen: 127.0.0.1:0, default: main}\n"
+                           "main: {protocol: memcache, timeout: 30s, servers: ['%s']}\n" % server.address)
+
+    def mcrouter(self) -> int:
+        config = {"pools": pools(main=self._keep(Memcached(self._folder))), "route": "PoolRoute|main"}
+        return self._watch(McrouterMode(self._folder, config, "epoll"))
+
     def ring(self) -> int:
         return self._join(Ring(self._folder, "epoll", THREE_RACKS, timeout=TIMEOUT_MS,
                                read_consistency="DC_QUORUM", write_consistency="DC_QUORUM"))
@@ -129,6 +141,8 @@ SCENARIOS = {
     "store": Scenario(Setup.store, MEMCACHE | REDIS),
     "durable": Scenario(Setup.durable, REDIS, 20),
     "lua": Scenario(Setup.lua, MEMCACHE),
+    "route": Scenario(Setup.route, NOREPLY),
+    "mcrouter": Scenario(Setup.mcrouter, NOREPLY),
     "ring": Scenario(Setup.ring, REDIS),
     "converging-ring": Scenario(Setup.converging_ring, REDIS, 20),
 }

@@ -14,7 +14,8 @@ inline constexpr std::array<std::string_view, 16> kHashWords = {
 inline constexpr std::array<std::string_view, 8> kDistributionWords = {
     "ketama", "modula", "random", "jump", "rendezvous", "ring_memcached", "ch3", "mcrouter_crc32"};
 inline constexpr std::array<std::string_view, 2> kNamingWords = {"twemproxy", "libmemcached"};
-inline constexpr std::array<std::string_view, 4> kOnDownWords = {"keep", "rehash", "next", "pool"};
+inline constexpr std::array<std::string_view, 5> kOnDownWords = {"keep", "rehash", "next", "pool",
+                                                                 "refuse"};
 inline constexpr std::array<std::string_view, 2> kInfoKeyspaceWords = {"none", "sum"};
 inline constexpr std::array<std::string_view, 2> kAuthModeWords = {"proxy", "passthrough"};
 inline constexpr std::array<std::string_view, 2> kOnReturnWords = {"serve", "flush"};

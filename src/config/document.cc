@@ -173,10 +173,11 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | W25 | `ordering_datacenter: local` with a datacenter named `local` |
 | W26 | the store's own clients can select `version_db` |
 | W27 | `durable` in a ring whose file does not mention `convergence` |
-| W30 | doubtful server entry: a missing dash or comma, an invalid host, a misspelt `dns+`, or the port of Redis in a memcached pool |
+| W30 | doubtful server entry: a missing dash or comma, an invalid host, or the port of Redis in a memcached pool |
 | W31 | server that is a listener of this process and leads back to its pool |
 | W32 | word such as `false` or `stdout`, or a shell's `~`, in place of a path |
 | W33 | pattern in place of a key prefix, or `default` inside `map` |
+| W34 | a server with an unknown prefix such as `dsn+`; an error with `check --strict` |
 | W40 | secret in a file that others can read |
 | W41 | certificate or CA that is invalid or expires within 14 days (for peers, seed providers and scripts, `check` only) |
 | W42 | users exist, but anonymous clients may do everything |

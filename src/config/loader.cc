@@ -255,7 +255,7 @@ class Loading {
     }
     for (LoadState::PoolReference& lonely : state_.pools_without_listener) {
       // Scripts may name any pool.
-      if (!model_.process.lua && !referenced.contains(lonely.name)) {
+      if (!model_.process.lua && !state_.has_unread_routes && !referenced.contains(lonely.name)) {
         state_.problems.add(std::move(lonely.problem));
       }
     }

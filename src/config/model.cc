@@ -75,7 +75,7 @@ bool operator==(const PoolConfig& left, const PoolConfig& right) {
 bool operator==(const RouteConfig& left, const RouteConfig& right) {
   const auto members = [](const RouteConfig& one) {
     return std::tie(one.name, one.listeners, one.is_redis, one.client_idle_timeout,
-                    one.client_max_age, one.redis_auth, one.spec);
+                    one.client_max_age, one.redis_auth, one.spec, one.mcrouter);
   };
   return members(left) == members(right);
 }

@@ -204,6 +204,18 @@ struct PoolConfig {
   friend bool operator==(const PoolConfig& left, const PoolConfig& right);
 };
 
+/// What an entry of `routes` needs to stand in for mcrouter. Only mcrouter's command line sets it.
+struct McrouterCompat {
+  std::string arguments{};
+  std::string config_path{};    // Empty if the command line has the configuration itself.
+  std::string config_digest{};  // Its MD5 sum in hexadecimal.
+  std::int64_t loaded_at = 0;   // A Unix time in seconds.
+  bool allows_flush = false;
+  bool misses_on_errors = false;  // A failed get is answered as a miss.
+
+  friend bool operator==(const McrouterCompat&, const McrouterCompat&) = default;
+};
+
 /// An entry of `routes`: listeners, and the native routes for their requests.
 struct RouteConfig {
   std::string name;
@@ -214,6 +226,7 @@ struct RouteConfig {
   base::Millis client_max_age{0};       // 0: no limit.
   Secret redis_auth;                    // The password of Redis clients.
   route::RouteSpec spec;
+  std::optional<McrouterCompat> mcrouter{};
 
   /// Ignores `where`.
   friend bool operator==(const RouteConfig& left, const RouteConfig& right);

@@ -46,6 +46,7 @@ struct LoadState {
   std::vector<PoolReference> pool_references;
   /// Pools without listeners, each with the error to report if no route names it.
   std::vector<PoolReference> pools_without_listener;
+  bool has_unread_routes = false;  // They may name any pool.
   /// Codes of notices that are given once.
   std::set<std::string, std::less<>> codes_noted;
   /// The position of `users` or `acl_file`, as a problem without a message.
@@ -98,6 +99,8 @@ class Reader {
   void refer_to_pool(const Node& node, bool is_redis, PoolUse use = PoolUse::Route);
   /// Records that the pool `name` has no listener, which is an error unless a route names it.
   void expect_reference(const std::string& name, const Node& node);
+  /// Records that a limit has ended the reading of routes.
+  void leave_routes_unread() { state_.has_unread_routes = true; }
   /// Returns a problem without a message that points at `node`, for a check that runs later.
   Problem place_of(const Node& node, std::string_view key) const;
   void remember_tls(TlsUse use) { state_.tls_uses.push_back(std::move(use)); }

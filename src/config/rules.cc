@@ -229,7 +229,10 @@ void check_backoff(const PoolDraft& pool, Reader& reader) {
 void check_gutter(const PoolDraft& pool, Reader& reader) {
   const Node::Entry* const gutter = pool.node->find("gutter");
   const bool is_wanted = pool.config.options.on_down == backend::OnDown::Pool;
-  if (is_wanted && gutter == nullptr) {
+  if (pool.config.options.on_down == backend::OnDown::Refuse && pool.config.is_redis()) {
+    reader.fail(value_or_name(pool, "on_down"), "E-range", "on_down",
+                "'on_down: refuse' is for memcached servers", "write keep, rehash, next or pool");
+  } else if (is_wanted && gutter == nullptr) {
     reader.fail(value_or_name(pool, "on_down"), "E-missing", "gutter",
                 "'on_down: pool' needs 'gutter', which is missing", "name the fallback pool");
   } else if (!is_wanted && gutter != nullptr) {
@@ -285,6 +288,9 @@ void check_mcrouter_placement(const PoolDraft& pool, Reader& reader) {
   if (!placement::is_mcrouter_distribution(rules.distribution)) {
     if (!rules.salt.empty()) {
       refuse("hash_salt", "the distribution ch3 or mcrouter_crc32");
+    }
+    if (rules.hashes_routing_prefix) {
+      refuse("hash_routing_prefix", "the distribution ch3 or mcrouter_crc32");
     }
   } else if (pool.config.is_redis() || pool.config.has_topology()) {
     refuse("distribution", "a fixed list of memcached servers");

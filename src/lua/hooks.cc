@@ -211,7 +211,8 @@ void Hooks::send_wide(Call& call, const memcache::Request& request, Hookable& ho
     // A depth limit admits or refuses a batch as a whole. If the keys came in several batches, the
     // later ones would be refused because of the earlier ones.
     const std::uint32_t window_keys = traits_.has_depth_limits ? UINT32_MAX : call::kGetWindowKeys;
-    fanout::SplitGet::start(calls_, call, request, target, window_keys);
+    fanout::SplitGet::start(calls_, call, request, target, window_keys,
+                            fanout::SplitGet::ErrorForm::ForEachKey);
   }
 }
 

@@ -91,7 +91,7 @@ void check_host_and_port(const Node& item, std::string_view key, const ServerEnt
     reader.note(Severity::Warning, item, kEntryWarning, key, std::move(message), hint);
   };
   if (std::string cause = find_misspelt_discovery(item.text); !cause.empty()) {
-    warn(std::move(cause), {});
+    reader.note(Severity::Warning, item, "W34", key, std::move(cause), {});
   } else if (!is_plausible_host(server.host)) {
     warn(fmt::format("'{}' is neither a host name nor an IP address",
                      printable(server.host, kHostBytesMax)),

@@ -104,6 +104,11 @@ constexpr Key<RouteDraft> kHashRouteKeys[] = {
       .most = static_cast<std::int64_t>(placement::kSaltBytesMax),
       .doc = "As in a pool."},
      kRareField<&RouteSpec::placement, &placement::PlacementOptions::salt>},
+    {{.name = "hash_routing_prefix",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "As in a pool."},
+     kRareField<&RouteSpec::placement, &placement::PlacementOptions::hashes_routing_prefix>},
 };
 constexpr Key<RouteDraft> kFillTtl = {{.name = "ttl",
                                        .type = ValueType::Int,

@@ -237,6 +237,14 @@ constexpr Key<Pool> kOurKeys[] = {
       .doc = "Text that `ch3` and `mcrouter_crc32` append to a key before they hash it.",
       .scope = Scope::Hashed},
      kPlacementField<&placement::PlacementOptions::salt>},
+    {{.name = "hash_routing_prefix",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc =
+          "Whether `ch3` and `mcrouter_crc32` also hash a leading `/a/b/`. Set it if a route has "
+          "already removed the routing prefix.",
+      .scope = Scope::Hashed},
+     kPlacementField<&placement::PlacementOptions::hashes_routing_prefix>},
     {{.name = "ch3_weights",
       .type = ValueType::List,
       .doc = "For each server, the fraction of its keys that it keeps with `ch3`.",
@@ -285,7 +293,9 @@ constexpr Key<Pool> kOurKeys[] = {
       .default_text = "keep",
       .hint = "for another pool write on_down: pool, and name that pool in gutter:",
       .doc = "Policy for a failed server's keys: `keep` fails them, `rehash` redistributes all "
-             "keys, `next` moves only these to the next server, and `pool` uses `gutter`.",
+             "keys, `next` moves only these to the next server, and `pool` uses `gutter`. "
+             "`refuse`, for memcached, fails them without trying the server until a health check "
+             "passes.",
       .choices = kOnDownWords,
       .lua = InLua::Accepted,
       .lua_most = static_cast<std::int64_t>(backend::OnDown::Rehash)},

@@ -30,6 +30,7 @@ Routes memcached requests by mcrouter's JSON, and reloads the file when it chang
       --max-conns N               clients per listener (no limit)
       --tcp-listen-backlog N      length of the accept queue (4096)
       --num-proxies N             worker threads (1)
+      --proxy-threads N|auto      the same; auto starts one for each CPU
   -R, --route-prefix /A/B/        routing prefix of keys that have none (/././)
       --send-invalid-route-to-default
                                   use it for unknown routing prefixes too
@@ -43,6 +44,8 @@ Routes memcached requests by mcrouter's JSON, and reloads the file when it chang
       --timeouts-until-tko N      consecutive failures that mark a server down (3)
       --disable-tko-tracking      never mark a server down
   -r, --probe-timeout-initial MS  time until it is checked again (10000)
+      --miss-on-get-errors        answer a failed get as a miss, as mcrouter 0.41 does
+      --enable-flush-cmd          send flush_all to all servers
       --ssl-port PORT,...         ports for TLS clients
       --server-pem-cert-path FILE, --server-pem-key-path FILE, --server-pem-ca-path FILE
       --ssl-require-peer-certs    require client certificates from that CA
@@ -80,10 +83,16 @@ constexpr std::string_view kUnusedValueFlags =
 constexpr std::string_view kUnusedSwitches =
     "big-value-hide-reply-flag constantly-reload-configs disable-failure-logging "
     "disable-fibers-use-guard-pages disable-miss-on-get-errors disable-request-deadline-check "
-    "enable-compression enable-flush-cmd enable-logging-route enable-qos "
+    "enable-compression enable-logging-route enable-qos "
     "enable-server-compression enable-ssl-tfo group-remote-errors jemalloc-nodump-buffers "
     "managed-mode remote-thread retain-source-ip ssl-connection-cache ssl-handshake-offload "
     "test-mode thread-affinity use-asynclog-version2";
+
+/// Flags whose names begin like this restrict or move a listener, so they cannot be ignored.
+constexpr std::string_view kRefusedFlags =
+    "acl-checker additional-ssl-service allow-only-gets enable-pass-through key-client-binding "
+    "listen-sock-fd prefix-acl-checker server-ssl-service ssl-service-identity thrift-listen "
+    "thrift-port use-thrift";
 
 /// getopt_long() returns this plus the index of a long flag.
 constexpr int kFirstFlagCode = 256;
@@ -144,6 +153,8 @@ std::vector<Flag> flags_for(FlagDraft& draft) {
       {"disable-reload-configs", 0, &settings.is_reload_off},
       {"send-invalid-route-to-default", 0, &settings.sends_unknown_to_default},
       {"disable-tko-tracking", 0, &settings.keeps_failed_servers},
+      {"enable-flush-cmd", 0, &line.allows_flush},
+      {"miss-on-get-errors", 0, &line.misses_on_errors},
       {"background", 'b', &line.is_daemon},
       {"help", 'h', &line.wants_help},
       {"version", 'V', &line.wants_version},
@@ -157,6 +168,7 @@ std::vector<Flag> flags_for(FlagDraft& draft) {
       {"cross-cluster-timeout-ms", 0, &settings.cross_cluster_timeout_ms, 0, config::kHourMillis},
       {"cross-region-timeout-ms", 0, &settings.cross_region_timeout_ms, 0, config::kHourMillis},
       {"probe-timeout-initial", 'r', &settings.probe_delay_ms, 1, config::kHourMillis},
+      {"retry-timeout", 0, &settings.probe_delay_ms, 1, config::kHourMillis},
       {"timeouts-until-tko", 0, &settings.failure_limit, 1, config::kMillion},
       {"max-conns", 0, &settings.clients_max, 0, config::kMillion},
       {"tcp-listen-backlog", 0, &settings.backlog, 1, 65535},
@@ -182,7 +194,10 @@ base::Result<void> apply_flag(const Flag& flag, std::string_view value, CommandL
   if (std::string* const* const text = std::get_if<std::string*>(&flag.target)) {
     **text = value;
   } else if (std::uint32_t* const* const number = std::get_if<std::uint32_t*>(&flag.target)) {
-    if (!base::read_number(value, **number) || **number < flag.least || **number > flag.most) {
+    if (flag.name == "proxy-threads" && value == "auto") {
+      **number = 0;
+    } else if (!base::read_number(value, **number) || **number < flag.least ||
+               **number > flag.most) {
       return bad_flag(fmt::format("--{} needs a number from {} to {}, found {}", flag.name,
                                   flag.least, flag.most, cite(value)));
     }
@@ -199,8 +214,10 @@ base::Result<void> apply_flag(const Flag& flag, std::string_view value, CommandL
   return {};
 }
 
-/// Describes what getopt_long() has refused with `code`.
-base::Error misread_flag(int code, std::string_view word, const std::vector<Flag>& flags) {
+/// Judges what getopt_long() has refused with `code`. mcrouter only logs a long flag that it does
+/// not know, so such a flag is an error only if it may be meant for one that matters.
+base::Result<void> judge_unknown_flag(int code, std::string_view word,
+                                      const std::vector<Flag>& flags, CommandLine& line) {
   if (code == ':') {
     return bad_flag(cite(word) + " needs a value");
   }
@@ -212,6 +229,17 @@ base::Error misread_flag(int code, std::string_view word, const std::vector<Flag
     names.push_back(flag.name);
   }
   const std::string hint = spelling_hint(base::trim(name, "-"), names);
+  const std::string_view bare = base::trim(name, "-");
+  const bool matters =
+      optopt != 0 || !hint.empty() ||
+      std::ranges::any_of(names,
+                          [bare](std::string_view known) { return known.starts_with(bare); }) ||
+      std::ranges::any_of(base::split_words(kRefusedFlags),
+                          [bare](std::string_view start) { return bare.starts_with(start); });
+  if (!matters) {
+    line.warnings.push_back(cite(name) + " has no effect in kvferry");
+    return {};
+  }
   return bad_flag(fmt::format("kvferry does not support the option {}{}{}", cite(name),
                               hint.empty() ? "" : "; ", hint));
 }
@@ -241,11 +269,11 @@ base::Result<void> read_flags(std::vector<std::string>& words, FlagDraft& draft)
     }
     const auto index =
         static_cast<std::size_t>(std::ranges::find(options, code, &option::val) - options.begin());
-    if (index >= flags.size()) {
-      return misread_flag(code, argv[static_cast<std::size_t>(optind - 1)], flags);
-    }
-    if (auto applied = apply_flag(flags[index], optarg == nullptr ? "" : optarg, draft.line);
-        !applied) {
+    auto applied = index < flags.size()
+                       ? apply_flag(flags[index], optarg == nullptr ? "" : optarg, draft.line)
+                       : judge_unknown_flag(code, argv[static_cast<std::size_t>(optind - 1)], flags,
+                                            draft.line);
+    if (!applied) {
       return applied;
     }
   }
@@ -307,8 +335,17 @@ base::Result<void> settle_listeners(FlagDraft& draft, std::string_view any_host)
 
 base::Result<void> settle_configuration(FlagDraft& draft) {
   CommandLine& line = draft.line;
-  if (std::ranges::count(std::array{draft.config, line.config_path, line.config_text}, "") != 2) {
-    return bad_flag("give exactly one of --config-file, --config and --config-str");
+  const auto missing =
+      std::ranges::count(std::array{draft.config, line.config_path, line.config_text}, "");
+  if (missing == 3) {
+    return bad_flag("give one of --config-file, --config and --config-str");
+  }
+  if (missing != 2) {
+    line.warnings.push_back(
+        fmt::format("{} takes precedence over the other configuration, which has no effect",
+                    draft.config.empty() ? "--config-str" : "--config"));
+    line.config_path.clear();
+    line.config_text = draft.config.empty() ? line.config_text : "";
   }
   constexpr std::string_view kFileScheme = "file:";
   if (draft.config.starts_with(kFileScheme)) {

@@ -20,6 +20,8 @@ struct CommandLine {
   std::string pid_file{};
   bool is_daemon = false;
   bool is_delete_log_off = false;
+  bool allows_flush = false;
+  bool misses_on_errors = false;
   bool wants_help = false;
   bool wants_version = false;
   bool wants_validation = false;

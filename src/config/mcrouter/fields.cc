@@ -14,7 +14,7 @@ constexpr std::string_view kRefusedMembers =
     "additional_fanout axonlog bucketize distribution_enabled exclude_errors max_outstanding "
     "port_override_cross_dc port_override_within_dc rates regional_pools requests_fraction "
     "routing_options "
-    "security_mech_cross_dc security_mech_within_dc shard_splits slow_warmup useBucketHashSelector";
+    "security_mech_cross_dc security_mech_within_dc shard_splits  useBucketHashSelector";
 
 bool has_json_type(const Node& node, JsonType type) {
   std::int64_t integer = 0;

@@ -41,8 +41,9 @@ HashChoice choose_hash(Translation& out, const HashRequest& request, std::size_t
   return hash;
 }
 
-const Node* hash_over(Translation& out, const Node& at, const HashChoice& hash,
+const Node* hash_over(Handles& handles, const Node& at, const HashChoice& hash,
                       const Nodes& children) {
+  Translation& out = handles.out();
   if (std::ranges::count(children, children.front()) == std::ssize(children)) {
     return children.front();
   }
@@ -50,6 +51,8 @@ const Node* hash_over(Translation& out, const Node& at, const HashChoice& hash,
                    {{"children", out.list(at, children)},
                     {"distribution", out.text(at, hash.distribution)},
                     {"hash_salt", hash.salt},
+                    {"hash_routing_prefix",
+                     handles.pools().gets_routing_prefixes() ? nullptr : out.text(at, "true")},
                     {"weights", hash.weights}});
 }
 
@@ -180,7 +183,7 @@ const Node* lower_pool_route(Handles& handles, Fields& route) {
   } else {
     const HashChoice hash = choose_hash(out, request, pool->servers.size());
     lowered = hash_over(
-        out, at, hash,
+        handles, at, hash,
         add_shadows(handles, route, routes_by_server(handles, *pool, hash, logs_deletes)));
   }
   fields.finish();
@@ -210,7 +213,7 @@ const Node* lower_hash_route(Handles& handles, Fields& route) {
       children = routes_by_server(handles, *pool, hash, true);
     }
   }
-  return hash_over(out, route.node(), hash, children);
+  return hash_over(handles, route.node(), hash, children);
 }
 
 }  // namespace kvferry::mcrouter

@@ -39,12 +39,13 @@ void refuse_macros(Translation& out, const Node& json) {
 }
 
 /// Returns whether routes need the routing prefixes of keys, which are otherwise removed first.
+/// Shadows and migrations always take a leading /a/b/ for one.
 bool needs_routing_prefixes(const Node& json) {
   return std::ranges::any_of(json.items,
                              [](const Node* item) { return needs_routing_prefixes(*item); }) ||
          std::ranges::any_of(json.entries, [](const Node::Entry& entry) {
            const std::string& key = entry.key->text;
-           return key == "set_routing_prefix" ||
+           return is_among(key, "set_routing_prefix shadows start_time") ||
                   (key == "keep_routing_prefix" && entry.value->text == "true") ||
                   needs_routing_prefixes(*entry.value);
          });
@@ -186,12 +187,14 @@ class FileLowering {
                              {"backlog", out_.number(flags_, settings_.backlog)},
                              {"client_connections", out_.number(flags_, settings_.clients_max)},
                              {"default", route}});
-    return out_.mapping(root_, {{"workers", out_.number(flags_, settings_.workers)},
-                                {"io", setting(settings_.io)},
-                                {"watch", setting(settings_.is_reload_off ? "false" : "true")},
-                                {"log", group({{"file", setting(settings_.log_file)}})},
-                                {"admin", group({{"listen", setting(settings_.admin)}})},
-                                {"routes", out_.list(root_, {entry})}});
+    return out_.mapping(
+        root_, {{"workers",
+                 settings_.workers == 0 ? setting("auto") : out_.number(flags_, settings_.workers)},
+                {"io", setting(settings_.io)},
+                {"watch", setting(settings_.is_reload_off ? "false" : "true")},
+                {"log", group({{"file", setting(settings_.log_file)}})},
+                {"admin", group({{"listen", setting(settings_.admin)}})},
+                {"routes", out_.list(root_, {entry})}});
   }
 
   // These make nodes for flags, and return null instead of an empty one.

@@ -241,6 +241,7 @@ Members Pools::read_timeouts(Fields& fields) {
       timeout_by_distance(settings_, fields.text("region"), fields.text("cluster"));
   return {{"timeout", out_.number(at, by_distance == 0 ? timeout : by_distance)},
           {"connect_timeout", connect == 0 ? nullptr : out_.number(at, connect, "ms")},
+          {"on_down", settings_.keeps_failed_servers ? nullptr : out_.text(at, "refuse")},
           {"server_retry_timeout", out_.number(at, settings_.probe_delay_ms)},
           {"server_failure_limit",
            out_.number(
@@ -260,6 +261,10 @@ const Node* Pools::route_to_all(const Pool& pool, const HashChoice& hash, bool l
     route = define(pool, pool.name,
                    {{"distribution", out_.text(*pool.at, used.distribution)},
                     {"hash_salt", used.salt},
+                    {"hash_routing_prefix", pool.servers.size() == 1 || (gets_routing_prefixes_ &&
+                                                                         pool.keeps_routing_prefix)
+                                                ? nullptr
+                                                : out_.text(*pool.at, "true")},
                     {"ch3_weights", used.weights},
                     {"servers", out_.list(*pool.at, pool.servers)}},
                    logs_deletes);

@@ -47,6 +47,9 @@ class Pools {
   Pools(Translation& out, const Settings& settings, const Node* declared,
         bool gets_routing_prefixes);
 
+  /// If false, a leading /a/b/ that a route sees is part of the key.
+  bool gets_routing_prefixes() const { return gets_routing_prefixes_; }
+
   /// Returns the pool that `json` names or defines, or null after an error.
   const Pool* find(const Node& json);
   /// Returns a route that places keys on the servers of `pool`, all of which must be addresses.

@@ -88,11 +88,14 @@ const Node* lower_prefix_selector(Handles& handles, Fields& route) {
   if (fallback == nullptr && (map.empty() || route.find("wildcard") != nullptr)) {
     fallback = handles.child(route, "wildcard");
   }
-  return map.empty() ? fallback
-                     : out.route(at, "prefixes",
-                                 {{"map", out.mapping(at, map)},
-                                  {"default", fallback},
-                                  {"skip_routing_prefix", out.text(at, "true")}});
+  return map.empty()
+             ? fallback
+             : out.route(
+                   at, "prefixes",
+                   {{"map", out.mapping(at, map)},
+                    {"default", fallback},
+                    {"skip_routing_prefix",
+                     handles.pools().gets_routing_prefixes() ? out.text(at, "true") : nullptr}});
 }
 
 const Node* lower_warm_up(Handles& handles, Fields& route) {
@@ -169,6 +172,9 @@ const Node* lower_modify_key(Handles& handles, Fields& route) {
   if (prefix != nullptr && !prefix->text.empty()) {
     prefix = out.text(*prefix, read_routing_prefix(out, *prefix));
   }
+  if (prefix == nullptr && handles.pools().gets_routing_prefixes()) {
+    prefix = out.text(at, "keep");
+  }
   const Node* const to = out.text(at, route.text("ensure_key_prefix"));
   const Node* const from = route.find("replace_key_prefix", JsonType::String);
   return out.route(
@@ -178,7 +184,7 @@ const Node* lower_modify_key(Handles& handles, Fields& route) {
        {"to", to},
        {"otherwise", out.text(at, route.flag("modify_inplace") ? "overwrite" : "prepend")},
        {"suffix", out.text_if_any(at, route.text("set_key_suffix"))},
-       {"routing_prefix", prefix == nullptr ? out.text(at, "keep") : prefix}});
+       {"routing_prefix", prefix}});
 }
 
 constexpr RouteType kRouteTypes[] = {

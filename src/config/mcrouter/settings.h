@@ -25,7 +25,7 @@ struct Settings {
   TlsFiles backend_tls{};
   std::uint32_t backlog = 4096;
   std::uint32_t clients_max = 0;
-  std::uint32_t workers = 1;
+  std::uint32_t workers = 1;  // 0: one for each CPU.
   std::string io{};
   std::string admin{};
   std::string log_file{};

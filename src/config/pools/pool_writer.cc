@@ -17,7 +17,8 @@ namespace {
 constexpr std::string_view kPoolKeyOrder[] = {
     "dialect", "protocol", "listen", "reuseport", "client_idle_timeout", "client_max_age",
     // Placement.
-    "hash", "hash_tag", "distribution", "ketama_naming", "hash_salt", "ch3_weights",
+    "hash", "hash_tag", "distribution", "ketama_naming", "hash_salt", "hash_routing_prefix",
+    "ch3_weights",
     // Timeouts and retries.
     "timeout", "connect_timeout", "queue_timeout", "stall_timeout", "restart_wait", "idle_check",
     "slow_client_timeout", "body_timeout", "server_retry_timeout", "backoff_min", "backoff_max",

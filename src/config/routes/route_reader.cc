@@ -283,6 +283,7 @@ std::optional<RouteSpec> read_map(const RouteEntryDraft& entry, RouteDraft& draf
   const std::string name = *draft.label;
   if (entry.map != nullptr) {
     if (!reader.check_count(*entry.map, "map", kRouteChildrenMax)) {
+      reader.leave_routes_unread();
       return std::nullopt;
     }
     std::set<std::string_view> seen;
@@ -386,6 +387,7 @@ std::optional<RouteSpec> read_route(const Node& node, const RouteDraft& draft, R
     return std::nullopt;  // It was told.
   }
   if (--*draft.nodes_left == 0) {
+    reader.leave_routes_unread();
     reader.fail(node, "E-range", "routes",
                 fmt::format("an entry of 'routes' may have up to {} routes and names of pools",
                             kRouteNodesMax - 1));

@@ -28,7 +28,7 @@ inline constexpr std::size_t kRouteEntriesMax = 64;
 /// The maximum number of children of a route, and of entries in a map.
 inline constexpr std::size_t kRouteChildrenMax = 1024;
 /// The maximum number of routes and pool names in one entry of `routes`.
-inline constexpr std::size_t kRouteNodesMax = 10000;
+inline constexpr std::size_t kRouteNodesMax = 50000;
 inline constexpr std::size_t kRoutePrefixBytesMax = 250;  // The longest key.
 
 /// One entry of `routes` while its keys are being read.

@@ -35,6 +35,7 @@ class RouteRules {
     const placement::DistributionKind distribution = spec_.placement.distribution;
     const bool is_mcrouter = placement::is_mcrouter_distribution(distribution);
     warn_unless(is_mcrouter, "hash_salt", "the distribution ch3 or mcrouter_crc32");
+    warn_unless(is_mcrouter, "hash_routing_prefix", "the distribution ch3 or mcrouter_crc32");
     warn_unless(!is_mcrouter, "hash", "a distribution other than ch3 and mcrouter_crc32");
     warn_unless(distribution != placement::DistributionKind::McrouterCrc32 &&
                     distribution != placement::DistributionKind::RingMemcached,

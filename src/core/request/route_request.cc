@@ -68,24 +68,18 @@ void blank_quiet_flags(char* at, const char* end) {
   }
 }
 
-/// Spoils the word at the end of a line, of which `text` is what follows the key.
-void blank_noreply(Command command, std::string_view text, char* at) {
-  do {
-    while (text.ends_with(' ')) {
-      text.remove_suffix(1);
+/// Returns the length of the line's text without each `noreply` that ends it after the key.
+std::size_t length_without_noreply(const Request& request) {
+  std::string_view text = request.line_text();
+  const char* const key_end = request.key.empty() ? text.data() : request.key.end();
+  const auto least = static_cast<std::size_t>(key_end - text.data());
+  for (;;) {
+    text = text.substr(0, text.find_last_not_of(' ') + 1);
+    if (text.size() < least + kNoreply.size() || !text.ends_with(kNoreply)) {
+      return text.size();
     }
-    if (!text.ends_with(kNoreply)) {
-      return;
-    }
-    if (command != Command::Delete) {
-      // As memcached's proxy does it: servers ignore another word at the end.
-      at[text.size() - 1] = 'Y';
-      return;
-    }
-    // They do not for delete, and would take the next such word for an order.
     text.remove_suffix(kNoreply.size());
-    std::fill_n(at + text.size(), kNoreply.size(), ' ');
-  } while (true);
+  }
 }
 
 /// Whether the key is the word noreply, and nothing but that word follows.
@@ -460,21 +454,26 @@ Request RouteRequest::wire() {
   }
   const char* const from = request_.line.data();
   wire_bytes_.assign(from, request_.size_bytes);
-  wire_ = moved(request_, from, wire_bytes_.data());
+  char* to = wire_bytes_.data();
+  std::size_t removed = 0;
+  if (request_.quiet) {
+    const std::string_view tail = flags_tail();
+    char* const at = to + (tail.data() - from);
+    blank_quiet_flags(at, at + tail.size());
+  } else {
+    // The start of the line moves towards its end, because it is shorter than a value.
+    const std::size_t kept = length_without_noreply(request_);
+    removed = request_.line_text().size() - kept;
+    to += removed;
+    std::memcpy(to, from, kept);
+  }
+  wire_ = moved(request_, from, to);
+  wire_.line.remove_suffix(removed);
+  wire_.value = moved(request_.value, from, wire_bytes_.data());
+  wire_.size_bytes -= removed;
   wire_.quiet = false;
   wire_.noreply = false;
   has_wire_ = true;
-  std::string_view tail = flags_tail();
-  if (request_.quiet) {
-    char* const at = wire_bytes_.data() + (tail.data() - from);
-    blank_quiet_flags(at, at + tail.size());
-    return wire_;
-  }
-  const std::string_view text = line_text();
-  const char* const after_key =
-      request_.key.empty() ? from : request_.key.data() + request_.key.size();
-  tail = text.substr(static_cast<std::size_t>(after_key - from));
-  blank_noreply(request_.command, tail, wire_bytes_.data() + (after_key - from));
   return wire_;
 }
 

@@ -1,7 +1,7 @@
 // RouteRequest: a request that a route can inspect, edit in place and send repeatedly.
 //
 // It starts as views of the client's bytes (borrow), and copies them when it must outlive them
-// (keep) or is edited. The flag q and the word noreply are blanked in what is sent, so that the
+// (keep) or is edited. What is sent has no flag q and no noreply, so that the
 // backend always answers. quietness() finally decides whether the client sees that answer.
 //
 // A Redis request is held as a RouteCommand (redis()). The functions for lines, values, flags and
@@ -119,8 +119,8 @@ class RouteRequest final : public call::SharedRequest {
   /// absent.
   EditError replace_flag(char letter, char new_letter, std::string_view text);
 
-  /// Returns the request as backends receive it, with its line and value contiguous and with q and
-  /// noreply blanked. The other functions still see those. It is valid until this request changes.
+  /// Returns the request as backends receive it, with its line and value contiguous and without q
+  /// and noreply. The other functions still see those. It is valid until this request changes.
   memcache::Request wire();
   /// Returns which replies the client must not see, by the current flags and the original
   /// `noreply`.

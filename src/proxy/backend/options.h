@@ -26,9 +26,9 @@ class TlsContext;
 namespace kvferry::backend {
 
 /// What happens to the keys of a backend that is down: they stay, they are rehashed over the other
-/// backends, each moves to the next healthy backend while no other key moves, or a gutter serves
-/// them.
-enum class OnDown : std::uint8_t { Keep, Rehash, Next, Pool };
+/// backends, each moves to the next healthy backend while no other key moves, a gutter serves
+/// them, or they stay and get no request until a health check passes.
+enum class OnDown : std::uint8_t { Keep, Rehash, Next, Pool, Refuse };
 /// Whether a backend that was down is flushed before it is used again.
 enum class OnReturn : std::uint8_t { Serve, Flush };
 /// The reply to a multi-key get of which a part has failed: one error for the whole request, an

@@ -1,5 +1,6 @@
 #include "proxy/fanout/split_get.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proxy/fanout/merge_failure.h"
@@ -32,29 +33,33 @@ std::size_t charge_for_part(std::string_view reply) {
 
 }  // namespace
 
+// NOLINTBEGIN(clang-analyzer-cplusplus.NewDeleteLeaks): the calls in flight hold it
 void SplitGet::start(call::CallPool& calls, Call& call, const memcache::Request& request,
-                     call::Target& target, std::uint32_t window_keys) {
-  launch(calls, call, request, target, nullptr, window_keys);
+                     call::Target& target, std::uint32_t window_keys, ErrorForm form) {
+  if (SplitGet* const split = make(calls, call, request, target, nullptr)) {
+    split->window_keys_ = window_keys;
+    split->form_ = form;
+    split->advance();
+  }
 }
 
 void SplitGet::start(call::CallPool& calls, Call& call, const memcache::Request& request,
                      std::unique_ptr<call::Target> target) {
   call::Target& borrowed = *target;
-  launch(calls, call, request, borrowed, std::move(target), call::kGetWindowKeys);
+  if (SplitGet* const split = make(calls, call, request, borrowed, std::move(target))) {
+    split->advance();
+  }
 }
+// NOLINTEND(clang-analyzer-cplusplus.NewDeleteLeaks)
 
-void SplitGet::launch(call::CallPool& calls, Call& call, const memcache::Request& request,
-                      call::Target& target, std::unique_ptr<call::Target> owned_target,
-                      std::uint32_t window_keys) {
+SplitGet* SplitGet::make(call::CallPool& calls, Call& call, const memcache::Request& request,
+                         call::Target& target, std::unique_ptr<call::Target> owned_target) {
   if (head_of_get(request).size() > kHeadBytesMax) {
     call::answer(call, kMalformedLine, ReplyCode::ClientError);
-    return;
+    return nullptr;
   }
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): it owns itself until the last answer.
-  auto* const split = new SplitGet(calls, call, request, target, std::move(owned_target));
-  split->window_keys_ = window_keys;
-  split->advance();
-  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the calls in flight hold it
+  return new SplitGet(calls, call, request, target, std::move(owned_target));
 }
 
 SplitGet::SplitGet(call::CallPool& calls, Call& call, const memcache::Request& request,
@@ -111,8 +116,10 @@ Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
   Part& part = parts_[call.owner_index];
   if (reply.is_broken) {
     part.bytes = kCutLine;
+    part.code = ReplyCode::ServerError;
   } else {
     part.bytes.append(reply.bytes);
+    part.code = reply.is_first ? reply.code : part.code;
   }
   part.failure = reply.failure;
   if (reply.is_last) {
@@ -136,24 +143,29 @@ void SplitGet::finish() {
     }
   }
   const call::Failure failure = merged_failure(kind, parts_, &Part::failure);
-  std::string whole;
-  whole.reserve(bytes);
+  const auto failed = form_ == ErrorForm::Whole
+                          ? std::ranges::find_if(parts_, memcache::is_error, &Part::code)
+                          : parts_.end();
+  const bool is_error = failed != parts_.end();
+  std::string whole = is_error ? failed->bytes : std::string();
+  whole.reserve(is_error ? 0 : bytes);
   for (Part& part : parts_) {
     std::string_view text = part.bytes;
     if (text.ends_with(memcache::kEndLine)) {
       text.remove_suffix(memcache::kEndLine.size());
     }
-    whole.append(text);
+    whole.append(is_error ? std::string_view() : text);
     if (const std::size_t charge = charge_for_part(part.bytes); charge != 0) [[unlikely]] {
       std::string().swap(part.bytes);
       calls_.budget().release(charge);
     }
   }
-  whole.append(memcache::kEndLine);
-  const ReplyCode code =
-      whole.size() == memcache::kEndLine.size() ? ReplyCode::End : ReplyCode::Value;
+  const ReplyCode code = is_error        ? failed->code
+                         : whole.empty() ? ReplyCode::End
+                                         : ReplyCode::Value;
+  whole.append(is_error ? std::string_view() : memcache::kEndLine);
   Call& call = call_;
-  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see launch().
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see make().
   delete this;
   call.sink->on_reply(
       call,

@@ -1,9 +1,9 @@
 // SplitGet: splits a multi-key get into one request for each key, and merges the replies in key
 // order.
 //
-// Routes decide for one key at a time, so each part looks like a request of its own. A failed part
-// contributes its error line, and one END closes the merged reply, which then carries the failure
-// of the first part that failed.
+// Routes decide for one key at a time, so each part looks like a request of its own. The error line
+// of the first failed part is the whole reply. Only scripts have memcached's form, in which each
+// failed part contributes its line and one END follows.
 //
 // By default call::kGetWindowKeys parts are in flight. Each reply makes room for the next key.
 //
@@ -29,10 +29,13 @@ class SplitGet final : public call::ReplySink {
   /// The maximum length of the text before the first key: a command and its exptime, or spaces.
   static constexpr std::size_t kHeadBytesMax = 20;
 
+  enum class ErrorForm : std::uint8_t { Whole, ForEachKey };
+
   /// Answers `call` when all parts, each sent to `target`, are answered. `target` must live until
   /// then. At most `window_keys` parts are in flight; it must not be below the default.
   static void start(call::CallPool& calls, call::Call& call, const memcache::Request& request,
-                    call::Target& target, std::uint32_t window_keys = call::kGetWindowKeys);
+                    call::Target& target, std::uint32_t window_keys = call::kGetWindowKeys,
+                    ErrorForm form = ErrorForm::Whole);
   /// The same with a target that exists for this get alone. It is destroyed before `call` is
   /// answered.
   static void start(call::CallPool& calls, call::Call& call, const memcache::Request& request,
@@ -45,14 +48,14 @@ class SplitGet final : public call::ReplySink {
   struct Part {
     std::string bytes;
     call::Failure failure;
+    memcache::ReplyCode code = memcache::ReplyCode::ClientError;
   };
 
   SplitGet(call::CallPool& calls, call::Call& call, const memcache::Request& request,
            call::Target& target, std::unique_ptr<call::Target> owned_target);
   ~SplitGet() = default;
-  static void launch(call::CallPool& calls, call::Call& call, const memcache::Request& request,
-                     call::Target& target, std::unique_ptr<call::Target> owned_target,
-                     std::uint32_t window_keys);
+  static SplitGet* make(call::CallPool& calls, call::Call& call, const memcache::Request& request,
+                        call::Target& target, std::unique_ptr<call::Target> owned_target);
   /// Fills the window, and finishes when no part is left. This object may be gone afterwards.
   void advance();
   void send_next();
@@ -68,9 +71,10 @@ class SplitGet final : public call::ReplySink {
   std::string line_;          // The request of the part that is being sent.
   std::size_t head_bytes_;    // The length of the text before the key in line_.
   std::vector<Part> parts_;
-  std::uint32_t window_keys_ = 0;
+  std::uint32_t window_keys_ = call::kGetWindowKeys;
   std::uint32_t next_part_ = 0;
   std::uint32_t inflight_ = 0;
+  ErrorForm form_ = ErrorForm::Whole;
   bool is_sending_ = false;  // advance() is on the stack and sees replies that arrive meanwhile.
 };
 

@@ -110,6 +110,8 @@ struct ServiceOptions {
   memcache::ErrorWords words = memcache::ErrorWords::Proxy;
   /// flush_all and similar commands go to the target. Otherwise they are refused with ERROR.
   bool allows_admin = false;
+  /// flush_all goes to the target even without allows_admin.
+  bool allows_flush = false;
   /// flush_all from a client on this machine goes to the target even without allows_admin.
   bool allows_local_flush = false;
   /// `quit` with arguments closes the connection, as in memcached 1.6. Otherwise it is an error, as

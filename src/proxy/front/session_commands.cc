@@ -104,7 +104,7 @@ void Session::limit_wait_for_dump() {
 }
 
 bool Session::may_flush() const {
-  return service_.options_.allows_admin ||
+  return service_.options_.allows_admin || service_.options_.allows_flush ||
          (service_.options_.allows_local_flush && is_local(peer_));
 }
 

@@ -27,10 +27,13 @@ constexpr std::string_view routing_prefix_of(std::string_view key) noexcept {
   return third == std::string_view::npos ? std::string_view() : key.substr(0, third + 1);
 }
 
+constexpr std::string_view before_hash_stop(std::string_view key) noexcept {
+  return key.substr(0, key.find("|#|"));
+}
+
 /// Returns the part of `key` between its routing prefix and its hash stop.
 constexpr std::string_view routing_key_of(std::string_view key) noexcept {
-  key.remove_prefix(routing_prefix_of(key).size());
-  return key.substr(0, key.find("|#|"));
+  return before_hash_stop(key.substr(routing_prefix_of(key).size()));
 }
 
 // Each of these returns the bucket of `key` followed by `salt`. There must be 1 to 2^23 buckets.

@@ -272,7 +272,10 @@ std::string_view Placement::part_of(std::string_view key) const noexcept {
 }
 
 std::string_view Placement::hashed_part(std::string_view key) const noexcept {
-  return part_of(is_mcrouter_distribution(options_.distribution) ? routing_key_of(key) : key);
+  if (!is_mcrouter_distribution(options_.distribution)) {
+    return part_of(key);
+  }
+  return part_of(options_.hashes_routing_prefix ? before_hash_stop(key) : routing_key_of(key));
 }
 
 std::uint32_t Placement::mcrouter_position(std::string_view part) const noexcept {

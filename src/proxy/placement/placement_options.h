@@ -69,6 +69,7 @@ struct PlacementOptions {
   RingNaming ring_naming = RingNaming::Default;  // Only for RingMemcached.
   std::uint32_t ring_points = 160;               // Per server, only for RingMemcached.
   std::string salt{};                            // mcrouter's distributions append it to the key.
+  bool hashes_routing_prefix = false;            // They hash a leading /a/b/ too.
   std::vector<double> ch3_weights{};             // Empty, or a number from 0 to 1 for each server.
 
   friend bool operator==(const PlacementOptions&, const PlacementOptions&) = default;

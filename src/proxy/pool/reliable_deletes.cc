@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/base/object_pool.h"
+#include "core/call/server_errors.h"
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/request_writer.h"
@@ -24,16 +25,6 @@ namespace {
 
 bool is_redis_delete(const redis::Command& command, std::size_t arg_count) {
   return (command.id == redis::Id::Del || command.id == redis::Id::Unlink) && arg_count > 1;
-}
-
-/// Whether a server's own `error` declines a delete that it will accept later. The word follows
-/// EXECABORT in the reply to a transaction.
-bool is_passing_refusal(std::string_view error) {
-  constexpr std::array<std::string_view, 6> kWords = {
-      "SERVER_ERROR ", "LOADING ", "BUSY ", "MISCONF ", "NOREPLICAS ", "MASTERDOWN "};
-  return std::ranges::any_of(kWords, [error](std::string_view word) {
-    return error.find(word) != std::string_view::npos;
-  });
 }
 
 }  // namespace
@@ -105,7 +96,7 @@ class ReliableDeletes::Operation final : public call::ReplySink {
     bool has_error() const { return memcache::is_error(code); }
     bool is_missed() const {
       return failure ? failure != call::not_sent(call::FailureKind::Rejected)
-                     : has_error() && is_passing_refusal(reply);
+                     : has_error() && call::is_server_state_error(reply);
     }
   };
 

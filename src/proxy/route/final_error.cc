@@ -1,45 +1,8 @@
 #include "proxy/route/final_error.h"
 
-#include <algorithm>
-#include <array>
-#include <string_view>
+#include "core/call/server_errors.h"
 
 namespace kvferry::route {
-namespace {
-
-/// Redis errors that report the state of the server. Scripts and modules invent their own error
-/// codes, so every other error counts as the request's.
-constexpr auto kRedisServerErrors = std::to_array<std::string_view>(
-    {"ASK ", "BUSY ", "CLUSTERDOWN ", "DENIED ", "LOADING ", "MASTERDOWN ", "MISCONF ", "MOVED ",
-     "NOAUTH ", "NOREPLICAS ", "OOM ", "READONLY ", "REDIRECT ", "TRYAGAIN ", "WRONGPASS ",
-     "ERR max number of clients",
-     // twemproxy and Dynomite report the failures of their own backends in these words.
-     "ERR Connection ", "ERR Dynomite: ", "ERR Peer: ", "ERR Storage: "});
-
-bool is_redis_request_error(std::string_view reply) {
-  constexpr std::string_view kAborted = "EXECABORT Transaction discarded because of: ";
-  // A simple error has its text after the type byte, and a blob error on its second line.
-  reply.remove_prefix(reply.starts_with('!') ? reply.find('\n') + 1 : 1);
-  if (reply.starts_with(kAborted)) {
-    reply.remove_prefix(kAborted.size());
-  }
-  return std::ranges::none_of(kRedisServerErrors,
-                              [reply](std::string_view code) { return reply.starts_with(code); });
-}
-
-bool is_memcache_request_error(const request::RouteReply& reply) {
-  const std::string_view line = reply.bytes();
-  switch (reply.code()) {
-    case request::AnswerCode::ClientError:
-      return !line.starts_with("CLIENT_ERROR unauthenticated");
-    case request::AnswerCode::Error:
-      return !line.starts_with("ERROR Too many open connections");
-    default:
-      return line.starts_with("SERVER_ERROR object too large");
-  }
-}
-
-}  // namespace
 
 bool is_final_error(const request::RouteReply& reply) {
   if (reply.failure()) {
@@ -48,11 +11,9 @@ bool is_final_error(const request::RouteReply& reply) {
   if (reply.type() != request::AnswerType::Error) {
     return false;
   }
-  if (!reply.is_redis()) {
-    return is_memcache_request_error(reply);
-  }
   // The failure of a kvferry further down has the code ServerError.
-  return reply.code() == request::AnswerCode::Error && is_redis_request_error(reply.bytes());
+  return (!reply.is_redis() || reply.code() == request::AnswerCode::Error) &&
+         !call::is_server_state_error(reply.bytes());
 }
 
 std::optional<std::uint32_t> find_final_error(Context& context, FinalErrors policy) {

@@ -74,7 +74,9 @@ class RouteTree::Builder {
       children.push_back(spec.kind == RouteKind::Bridge ? build_bridged(child, !is_redis)
                                                         : build(child, is_redis));
     }
-    if (spec.kind == RouteKind::Direct) {
+    const bool has_only_default = spec.kind == RouteKind::Prefixes && spec.prefixes.empty() &&
+                                  children.size() == 1 && !is_redis;
+    if (spec.kind == RouteKind::Direct || has_only_default) {
       return children.front();
     }
     Host& host = tree_.hosts_.emplace_back(tree_, counters_of(spec));

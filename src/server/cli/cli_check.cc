@@ -76,12 +76,15 @@ config::Loaded load_and_check(const CheckOptions& options) {
     return std::move(loaded);
   }
   const auto absence = options.is_strict ? config::Severity::Error : config::Severity::Warning;
-  for (config::Problem& problem :
-       check_start(*loaded.model, server.node, loaded.files.front(), absence)) {
+  std::ranges::move(check_start(*loaded.model, server.node, loaded.files.front(), absence),
+                    std::back_inserter(loaded.problems));
+  for (config::Problem& problem : loaded.problems) {
+    if (problem.code == "W34") {
+      problem.severity = absence;  // No such host can exist.
+    }
     if (problem.severity == config::Severity::Error) {
       loaded.model.reset();
     }
-    loaded.problems.push_back(std::move(problem));
   }
   return std::move(loaded);
 }

@@ -1,6 +1,10 @@
 #include "server/cli/mcrouter_mode.h"
 
+#include <ctime>
+#include <fcntl.h>
+#include <filesystem>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <utility>
@@ -8,6 +12,9 @@
 #include "config/mcrouter/command_line.h"
 #include "config/mcrouter/loader.h"
 #include "config/show.h"
+#include "core/base/fd.h"
+#include "core/base/file.h"
+#include "proxy/placement/hash_md5.h"
 #include "server/cli/exit_status.h"
 #include "server/cli/serve.h"
 #include "server/stats/version.h"
@@ -41,15 +48,50 @@ void choose_mcrouter_spool(mcrouter::CommandLine& line) {
   }
 }
 
-config::Loaded load_mcrouter(const mcrouter::CommandLine& line) {
-  return line.config_text.empty()
-             ? mcrouter::load_file(line.config_path, line.settings)
-             : mcrouter::load_text({"configuration", line.config_text}, line.settings);
+/// The sum covers the file's bytes as they are, as `md5sum` does.
+std::string digest_of_configuration(const mcrouter::CommandLine& line) {
+  std::string text = line.config_text;
+  if (text.empty()) {
+    const base::Fd file(::open(line.config_path.c_str(), O_RDONLY | O_CLOEXEC));
+    static_cast<void>(base::read_at(file.get(), 0, config::kFileBytesMax, text));
+  }
+  std::string digest;
+  for (const std::uint32_t word : placement::md5_words(text)) {
+    digest += fmt::format("{:08x}", __builtin_bswap32(word));
+  }
+  return digest;
+}
+
+config::Loaded load_mcrouter(const mcrouter::CommandLine& line, const std::string& arguments = {}) {
+  std::error_code error;
+  // The file is hashed first, so that a probe never takes an older configuration for a newer one.
+  const std::string digest =
+      line.config_text.empty() && !std::filesystem::is_regular_file(line.config_path, error)
+          ? ""
+          : digest_of_configuration(line);
+  config::Loaded loaded =
+      line.config_text.empty()
+          ? mcrouter::load_file(line.config_path, line.settings)
+          : mcrouter::load_text({"configuration", line.config_text}, line.settings);
+  if (loaded.model) {
+    loaded.model->process.routes.front().mcrouter = {.arguments = arguments,
+                                                     .config_path = line.config_path,
+                                                     .config_digest = digest,
+                                                     .loaded_at = std::time(nullptr),
+                                                     .allows_flush = line.allows_flush,
+                                                     .misses_on_errors = line.misses_on_errors};
+  }
+  return loaded;
 }
 
 int check_mcrouter(const mcrouter::CommandLine& line) {
   for (const std::string& warning : line.warnings) {
     fmt::print(stderr, "kvferry mcrouter: warning: {}\n", warning);
+  }
+  if (line.wants_yaml && (line.allows_flush || line.misses_on_errors)) {
+    fmt::print(stderr,
+               "kvferry mcrouter: warning: YAML has no key for --enable-flush-cmd or "
+               "--miss-on-get-errors\n");
   }
   const config::Loaded loaded = load_mcrouter(line);
   fmt::print(stderr, "{}", loaded.text());
@@ -62,7 +104,7 @@ int check_mcrouter(const mcrouter::CommandLine& line) {
   return loaded.model ? 0 : 1;
 }
 
-int serve_mcrouter(const mcrouter::CommandLine& line) {
+int serve_mcrouter(const mcrouter::CommandLine& line, const std::string& arguments) {
   ServeOptions options{.pid_file = line.pid_file,
                        .log_file = line.settings.log_file,
                        .is_daemon = line.is_daemon,
@@ -70,8 +112,8 @@ int serve_mcrouter(const mcrouter::CommandLine& line) {
   if (!line.config_path.empty()) {
     options.server.config.paths = {line.config_path};
   }
-  options.server.config.read = [line]() -> base::Result<runtime::Configuration> {
-    config::Loaded loaded = load_mcrouter(line);
+  options.server.config.read = [line, arguments]() -> base::Result<runtime::Configuration> {
+    config::Loaded loaded = load_mcrouter(line, arguments);
     if (!loaded.model) {
       return base::Error(base::ErrorCode::InvalidInput,
                          "the configuration cannot be used:\n" + loaded.text());
@@ -101,7 +143,9 @@ int run_mcrouter(const std::vector<std::string>& arguments) {
     return 0;
   }
   choose_mcrouter_spool(line);
-  return line.wants_validation || line.wants_yaml ? check_mcrouter(line) : serve_mcrouter(line);
+  return line.wants_validation || line.wants_yaml
+             ? check_mcrouter(line)
+             : serve_mcrouter(line, fmt::format("{}", fmt::join(arguments, " ")));
 }
 
 config::LoadedServerFiles load_any_format(const std::vector<std::string>& paths) {

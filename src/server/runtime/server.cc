@@ -477,6 +477,7 @@ base::Result<void> Server::reload_configuration() {
   if (scripts_ != nullptr && (applied || is_memcached)) {
     scripts_->reload(workers_.all());  // This finishes later, and logs its own failure.
   }
+  stats_.on_reload(static_cast<bool>(applied));
   options_.on_reloaded(status_.last_reload_error);
   return applied;
 }

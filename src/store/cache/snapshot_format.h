@@ -1,7 +1,7 @@
 // The file format of a snapshot of the store. Field sizes are in bytes.
 // A snapshot saves the store's items, so that a restart or an upgrade keeps them.
 //
-//   file:    header, item blocks, end block
+//   file:    header, item blocks, end block, any number of zero bytes
 //   header:  magic 8 | version 4 | header bytes 4 | written at 4 | reserved 4 | last CAS 8 |
 //            checksum 8
 //   block:   kind 4 | payload bytes 4 | checksum 8 | payload

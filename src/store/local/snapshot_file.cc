@@ -108,6 +108,22 @@ base::Result<SnapshotWritten> fill(const std::string& snapshot, base::Fd& file, 
   return SnapshotWritten{.items = saver.items(), .bytes = sink.bytes()};
 }
 
+/// Returns whether the file has bytes, all of which are zero.
+bool is_only_allocated(const std::string& path) {
+  const base::Fd file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  std::string bytes;
+  for (std::uint64_t at = 0;; at += bytes.size()) {
+    bytes.clear();
+    if (base::read_at(file.get(), at, kSnapshotReadBytes, bytes) != 0 || bytes.empty()) {
+      return bytes.empty() && at == static_cast<std::uint64_t>(lseek(file.get(), 0, SEEK_END)) &&
+             at != 0;
+    }
+    if (bytes.find_first_not_of('\0') != std::string::npos) {
+      return false;
+    }
+  }
+}
+
 /// Nothing: the time is over.
 base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, const base::Fd& file,
                                                     store::SnapshotLoader& loader,
@@ -170,6 +186,10 @@ base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
   if (!bytes) {
     return std::move(bytes).error();
   }
+  // The file is kept after the start, and its padding would take the room of the next allocation.
+  if (*bytes && **bytes < static_cast<std::uint64_t>(status.st_size)) {
+    [[maybe_unused]] const int result = truncate(path.c_str(), static_cast<off_t>(**bytes));
+  }
   return std::optional(SnapshotRead{.counts = loader.counts(),
                                     .written_at = loader.written_at(),
                                     .bytes = bytes->value_or(0),
@@ -179,6 +199,9 @@ base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
 base::Result<void> retire_snapshot(const std::string& path, bool was_read) {
   struct stat status{};
   if (stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode)) {
+    return {};
+  }
+  if (!was_read && is_only_allocated(path) && unlink(path.c_str()) == 0) {
     return {};
   }
   const std::string retired = path + (was_read ? kReadSuffix : kUnreadSuffix);

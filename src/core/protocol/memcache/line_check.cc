@@ -12,7 +12,7 @@ namespace kvferry::memcache {
 namespace {
 
 /// The command, key, flags, exptime and length, and one more word: `noreply`, or any other word,
-/// which memcached ignores. A proxy sends `noreplY` to get a reply.
+/// which memcached ignores. memcached's proxy sends `noreplY` to get a reply.
 constexpr std::size_t kSetWordsMax = 6;
 
 /// memcached 1.6.18 counts the line end towards kMetaTokensMax, and checks that limit before it

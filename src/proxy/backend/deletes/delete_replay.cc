@@ -3,6 +3,7 @@
 #include <array>
 #include <utility>
 
+#include "core/call/server_errors.h"
 #include "core/protocol/memcache/request.h"
 #include "core/protocol/resp/request_writer.h"
 
@@ -26,12 +27,15 @@ void append_delete_command(const DeleteRecord& record, std::string& out) {
   }
 }
 
-/// memcached holds no item whose key it rejects, and no binary key if it lacks the meta commands.
+/// memcached holds no item whose key it rejects, and no binary key if it lacks the meta commands. A
+/// cluster's node holds no key for which it names another node.
 bool confirms_delete(std::string_view reply) {
+  if (reply.starts_with("ERROR") || reply.starts_with("CLIENT_ERROR")) {
+    return !call::is_server_state_error(reply);
+  }
   return reply.starts_with(':') || reply == "DELETED\r\n" || reply == "NOT_FOUND\r\n" ||
          reply.starts_with("HD") || reply.starts_with("OK") || reply.starts_with("NF") ||
-         reply == "ERROR\r\n" ||
-         (reply.starts_with("CLIENT_ERROR") && !reply.starts_with("CLIENT_ERROR unauth"));
+         reply.starts_with("-MOVED ");
 }
 
 }  // namespace

@@ -66,11 +66,18 @@ void broadcast_flush(call::CallPool& calls, Call& client,
 Pool::Pool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot)
     : context_(context),
       kept_(context, std::move(snapshot)),
-      gets_(context.loop, context.calls, context.budget, gutter_) {}
+      gets_(context.loop, context.calls, context.budget, gutter_),
+      meta_gate_(context.loop, kept_, MetaGate::Send::to<&Pool::place>(this)) {}
 
 Pool::~Pool() = default;
 
 void Pool::send(Call& call, const memcache::Request& request) {
+  if (!checks_meta_ || !meta_gate_.takes(call, request)) [[likely]] {
+    place(call, request);
+  }
+}
+
+void Pool::place(Call& call, const memcache::Request& request) {
   if (PoolGets::is_for(request)) {
     if (!gets_.start(call, request, *kept_.snapshot().placement, backends(), options().on_partial,
                      kept_.random_state())) {
@@ -139,6 +146,7 @@ void Pool::forget_dump(PoolDump& dump) {
 }
 
 void Pool::shut() {
+  meta_gate_.shut();
   kept_.shut();
   while (!dumps_.empty()) {
     dumps_.back()->shut();

@@ -23,6 +23,7 @@
 #include "proxy/backend/backend.h"
 #include "proxy/pool/kept_backends.h"
 #include "proxy/pool/memcache/gutter.h"
+#include "proxy/pool/memcache/meta_gate.h"
 #include "proxy/pool/memcache/pool_dump.h"
 #include "proxy/pool/memcache/pool_gets.h"
 #include "proxy/pool/pool_context.h"
@@ -46,16 +47,22 @@ class Pool final : public call::Target {
   void retire() { kept_.retire(); }
   /// Fails the calls that are still outstanding at the end of a drain.
   void shut();
-  bool is_drained() const { return kept_.is_drained() && dumps_.empty(); }
+  bool is_drained() const { return kept_.is_drained() && dumps_.empty() && meta_gate_.is_idle(); }
 
   /// Sets the target for the keys of backends that are down (`on_down: pool`), or null. It must
   /// outlive the pool, or be replaced first.
   void set_gutter(call::Target* gutter) { gutter_.lead_to(gutter, options().gutter.ttl); }
 
+  /// From now on, only servers that have meta commands get them. Routes need this, because they
+  /// compose such commands themselves.
+  void check_meta_commands() { checks_meta_ = true; }
+
   const backend::PoolOptions& options() const { return kept_.options(); }
   const std::vector<std::unique_ptr<backend::Backend>>& backends() const { return kept_.list(); }
 
  private:
+  void place(call::Call& call, const memcache::Request& request);
+
   void send_to(std::uint32_t index, call::Call& call, const memcache::Request& request);
   void send_to_one(backend::Backend& backend, call::Call& call, const memcache::Request& request);
   void broadcast(call::Call& call, const memcache::Request& request);
@@ -66,6 +73,8 @@ class Pool final : public call::Target {
   Gutter gutter_;
   PoolGets gets_;
   ReliableDeletes deletes_;
+  MetaGate meta_gate_;
+  bool checks_meta_ = false;
   std::vector<std::unique_ptr<PoolDump>> dumps_;
   std::string scratch_;  // Holds a request that has to be rewritten.
 };

@@ -8,6 +8,7 @@
 #include "core/protocol/redis_commands/command_names.h"
 #include "core/protocol/redis_commands/waiting.h"
 #include "core/pubsub/pubsub_replies.h"
+#include "core/request/wait_probe.h"
 #include "proxy/backend/failure_text.h"
 #include "proxy/pool/redis/database_numbers.h"
 #include "proxy/pool/redis/fleet/scan_order.h"
@@ -370,7 +371,9 @@ call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUs
     if (options().redis.serves_wait) {
       return RedisWait::make(context_, kept_, call, request);
     }
-    refuse_command(call, request);
+    if (!request::answer_wait_probe(call, request)) {
+      refuse_command(call, request);
+    }
     return nullptr;
   }
   std::uint32_t index = placement::kNoServer;

@@ -64,7 +64,7 @@ void ChunkJob::on_chunks_stored() {
     send(index_request_, &ChunkJob::on_index_stored);
   } else if (store_terms(asked()).overwrites) {
     // Like memcached, leave no outdated value behind a set that has failed.
-    send_line(meta_line_for(asked(), "md", {}), &ChunkJob::finish);
+    delete_item();
   } else {
     finish();
   }
@@ -130,9 +130,22 @@ void ChunkJob::on_index_reread() {
   const std::optional<std::uint64_t> cas = base::to_number(reply().find_flag('c').text);
   if (cas && is_chunk_index(reply()) && chunk_index_in(reply()) == index_) {
     send_line(meta_line_for(asked(), "md", fmt::format("C{}", *cas)), &ChunkJob::finish);
+  } else if (lacks_meta_commands()) {
+    delete_item();  // At worst, a concurrent write becomes a miss.
   } else {
     finish();
   }
+}
+
+void ChunkJob::delete_item() {
+  send_line(asked().base64_key ? meta_line_for(asked(), "md", {})
+                               : fmt::format("delete {}\r\n", asked().key),
+            &ChunkJob::finish);
+}
+
+bool ChunkJob::lacks_meta_commands() const {
+  return reply().wire_code() == ReplyCode::Error && !asked().base64_key &&
+         run_.context().request_of(0)->is_meta();
 }
 
 /// The read comes first, so that the chunks of a concurrent write keep their own expiry time.
@@ -180,7 +193,9 @@ void ChunkJob::extend() {
 }
 
 void ChunkJob::on_flags_read() {
-  if (is_chunk_index(reply())) {
+  if (lacks_meta_commands()) {
+    send_line(fmt::format("get {}\r\n", asked().key), &ChunkJob::on_flags_read);
+  } else if (is_chunk_index(reply())) {
     refuse(kNoChunkedAppendLine);
   } else if (reply().is_ok()) {
     // If an index is stored meanwhile, the added bytes invalidate it, and reads miss.

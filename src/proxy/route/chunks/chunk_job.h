@@ -55,6 +55,9 @@ class ChunkJob {
   void on_chunks_read();
   void drop_index();
   void on_index_reread();
+  void delete_item();
+  /// Returns whether the child has refused the last request for being a meta command.
+  bool lacks_meta_commands() const;
   void on_item_read();
   void on_item_touched();
   void touch_chunks();

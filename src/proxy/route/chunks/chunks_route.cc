@@ -38,6 +38,10 @@ void ChunksRoute::start(RouteRun& run) {
 
 void ChunksRoute::dispatch(RouteRun& run) {
   const Command command = run.request().command();
+  if (command == Command::Gat || command == Command::Gats ||
+      (command == Command::Mg && run.request().find_flag('T').is_found)) {
+    block(run);  // The reply may be an index, whose chunks are touched afterwards.
+  }
   if (memcache::has_value(command)) {
     dispatch_store(run);
   } else if (command == Command::Mg) {
@@ -78,8 +82,7 @@ void ChunksRoute::dispatch_meta_get(RouteRun& run) {
       (has_flags || wider.add_flag('f', {}) == request::EditError::None)) {
     forward(run, wider);
   } else {
-    run.answer_text(kNoRoomForFlagsLine, memcache::ReplyCode::ClientError,
-                    call::not_sent(call::FailureKind::Rejected));
+    on_job_done(run, kNoRoomForFlagsLine, call::not_sent(call::FailureKind::Rejected));
   }
 }
 
@@ -98,6 +101,8 @@ void ChunksRoute::on_wait_over(RouteRun& run) {
     make_job(run).read();
   } else if (reply.has_value() && run.context().request_of(0) != &run.request()) {
     answer_without_added_flags(run);
+  } else if (!backlogs_.empty()) {
+    on_job_done(run, {}, {});
   } else {
     run.answer_with(0);
   }
@@ -114,7 +119,7 @@ void ChunksRoute::answer_without_added_flags(RouteRun& run) {
     answer.append(reply.value_with_end());
   }
   host().hold();
-  run.answer_text(answer, memcache::find_reply_code(answer));
+  on_job_done(run, answer, {});
   if (answer.capacity() <= request::kReplyBytesKept) {
     answer.clear();
     spare_answer_ = std::move(answer);
@@ -129,23 +134,30 @@ ChunkJob& ChunksRoute::make_job(RouteRun& run) {
   return place->second;
 }
 
-ChunkJob& ChunksRoute::make_blocking_job(RouteRun& run) {
+void ChunksRoute::block(RouteRun& run) {
   Backlog& backlog = backlogs_.try_emplace(backlog_id(run), calls().budget()).first->second;
   KVF_CHECK(backlog.blocker == nullptr);
   backlog.blocker = &run;
+}
+
+ChunkJob& ChunksRoute::make_blocking_job(RouteRun& run) {
+  block(run);
+
   return make_job(run);
 }
 
 void ChunksRoute::on_job_done(RouteRun& run, std::string_view answer, call::Failure failure) {
-  const auto found = backlogs_.find(backlog_id(run));
+  const auto found = backlogs_.empty() ? backlogs_.end() : backlogs_.find(backlog_id(run));
   const bool is_blocker = found != backlogs_.end() && found->second.blocker == &run;
   host().hold();
+
+  auto job = jobs_.extract(&run);
   if (answer.empty()) {
     run.answer_with(0);
   } else {
     run.answer_text(answer, memcache::find_reply_code(answer), failure);
   }
-  jobs_.erase(&run);
+  job = {};
   if (is_blocker) {
     Backlog& backlog = found->second;
     backlog.blocker = nullptr;

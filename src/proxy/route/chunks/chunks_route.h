@@ -57,6 +57,8 @@ class ChunksRoute final : public WaitingRoute, private ChunkJobOwner {
   void forward(RouteRun& run, request::RouteRequest& request);
   void answer_without_added_flags(RouteRun& run);
   ChunkJob& make_job(RouteRun& run);
+  /// Makes the client's later requests for the key wait until on_job_done().
+  void block(RouteRun& run);
   ChunkJob& make_blocking_job(RouteRun& run);
 
   std::size_t chunk_bytes_;

@@ -43,11 +43,18 @@ class MemcacheTierRun final : public TierRun {
     if (!is_front_owner()) {
       return {};  // CAS values and leases must be those of the child that gets the writes.
     }
+    if (!options().invalidates && memcache::is_retrieval(command)) {
+      // As in mcrouter, the cold cache has the last word in a warm-up, and the second level
+      // otherwise.
+      return {.reads_front = true,
+              .falls_back = !is_warm_up(),
+              .copying = is_warm_up() ? Copying::Tried : Copying::Required};
+    }
     if (!keys().has_written()) {
       return {.reads_front = true, .copying = Copying::Required};
     }
     if (!options().invalidates) {
-      const bool is_get = memcache::is_retrieval(command) || command == Command::Mg;
+      const bool is_get = command == Command::Mg;
       return {.reads_front = is_get && !has_flag('N'),
               .copying = is_get ? Copying::Tried : Copying::None};
     }
@@ -80,7 +87,7 @@ class MemcacheTierRun final : public TierRun {
   void fetch_more(std::size_t key) override {
     const request::RouteReply& item = reply(value_slot(key));
     if (item.code() == request::AnswerCode::Error && !asked().is_meta()) {
-      // The server is older than the meta commands.
+      // The server has no meta commands.
       send_line(kBack, value_slot(key), line("get {}\r\n", asked().key()));
     } else if (item.find_flag('W').is_found && asked().command() == Command::Get) {
       // The fetch has won a lease that this client cannot use. Marking the item offers it again.

@@ -10,7 +10,8 @@ TierRoute::TierRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_red
     : StepRoute(setup, spec.kind == RouteKind::Levels && spec.fill.invalidates ? kBack : kFront),
       options_(spec.fill),
       tier_(tier_depth(spec) - 1),
-      is_redis_(is_redis) {}
+      is_redis_(is_redis),
+      is_warm_up_(spec.kind == RouteKind::WarmUp) {}
 
 std::unique_ptr<StepRun> TierRoute::make_run() {
   return is_redis_ ? make_redis_tier_run(*this) : make_memcache_tier_run(*this);

@@ -19,6 +19,7 @@ class TierRoute final : public StepRoute {
   TierRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_redis);
 
   const FillOptions& options() const { return options_; }
+  bool is_warm_up() const { return is_warm_up_; }
   std::uint32_t tier() const { return tier_; }
   /// Counts a cached miss, and returns whether it is to be looked up again.
   bool count_cached_miss() {
@@ -32,6 +33,7 @@ class TierRoute final : public StepRoute {
   FillOptions options_;
   std::uint32_t tier_;
   bool is_redis_;
+  bool is_warm_up_;
   std::uint64_t cached_misses_ = 0;
 };
 

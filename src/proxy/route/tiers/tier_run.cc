@@ -134,7 +134,8 @@ void TierRun::on_filled() {
   }
   if (plan_.copying != Copying::Required || (!failed_key_ && !has_conflict_)) {
     next_ = &TierRun::begin_writes;
-  } else if (failed_key_ && plan_.reads_front && asked().is_redis() && states_.size() == 1) {
+  } else if (failed_key_ && plan_.reads_front && (asked().is_redis() || plan_.falls_back) &&
+             states_.size() == 1) {
     forward(kBack, kMainSlot);
     next_ = &TierRun::on_fallen_back;
   } else if (failed_key_) {

@@ -72,6 +72,7 @@ class TierRun : public StepRun {
 
   const Plan& plan() const { return plan_; }
   const FillOptions& options() const { return tiers_.options(); }
+  bool is_warm_up() const { return tiers_.is_warm_up(); }
   bool is_front_owner() const { return tiers_.owner() == kFront; }
 
  private:

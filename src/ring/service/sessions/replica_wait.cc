@@ -9,6 +9,7 @@
 #include "core/protocol/redis_commands/request.h"
 #include "core/protocol/resp/integer.h"
 #include "core/request/redis_answers.h"
+#include "core/request/wait_probe.h"
 #include "ring/engine/ranges/replica_count.h"
 #include "ring/service/engine_runner.h"
 
@@ -25,6 +26,10 @@ class ReplicaWait final : public call::RedisPin {
 
   void send(call::Call& call, const redis::Request& request) override {
     std::int64_t timeout_ms = 0;
+    const bool can_count = request.command.id == redis::Id::Wait && has_logs_;
+    if (!can_count && request::answer_wait_probe(call, request)) {
+      return;
+    }
     if (request.command.id != redis::Id::Wait) {
       request::refuse_redis(call, "ERR kvferry: a ring does not support WAITAOF; use WAIT");
     } else if (!resp::read_integer(request.args[1], count_->wanted)) {

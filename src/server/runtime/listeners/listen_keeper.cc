@@ -216,6 +216,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   // A route may send a value several times, so it needs the whole of it.
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
   options.parser.close_on_long_line = false;
+  options.allows_flush = routes.mcrouter && routes.mcrouter->allows_flush;
   options.max_age = routes.client_max_age;
   options.idle_timeout = std::chrono::ceil<base::Seconds>(routes.client_idle_timeout);
   options.resp.idle_timeout = options.idle_timeout;

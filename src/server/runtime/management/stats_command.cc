@@ -137,6 +137,9 @@ bool StatsCommand::run(std::string_view words, std::string& out) const {
   if (setup_.scripts != nullptr && compose_script_stats(*setup_.scripts, words, out)) {
     return true;
   }
+  if (mcrouter_.compose(words, out)) {
+    return true;
+  }
   // memcached has no list of this name.
   if (words == "routes" && !setup_.settings.process.memcached) {
     append_routes(out);

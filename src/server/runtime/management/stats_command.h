@@ -17,6 +17,7 @@
 #include "server/runtime/control_context.h"
 #include "server/runtime/scripts/script_control.h"
 #include "server/runtime/stores/shared_store.h"
+#include "server/stats/mcrouter_stats.h"
 #include "server/stats/stats_registry.h"
 
 namespace kvferry::runtime {
@@ -41,6 +42,7 @@ class StatsCommand {
   bool run(std::string_view words, std::string& out) const;
   /// Restarts the clock behind `time_since_server_cert_refresh`.
   void on_certificates_loaded();
+  void on_reload(bool has_succeeded) { mcrouter_.on_reload(has_succeeded); }
 
  private:
   void append_routes(std::string& out) const;
@@ -48,6 +50,7 @@ class StatsCommand {
   std::string tls_rows() const;
 
   Setup setup_;
+  mutable stats::McrouterStats mcrouter_{setup_.registry, setup_.settings};
   std::atomic<std::int64_t> certificates_loaded_at_{0};  // Unix time in seconds.
 };
 

@@ -16,9 +16,9 @@ using PlacementResult = base::Result<std::shared_ptr<const placement::Placement>
 
 placement::Placement::Absent absent_rule(backend::OnDown on_down) {
   using Absent = placement::Placement::Absent;
-  return on_down == backend::OnDown::Next   ? Absent::Succeeded
-         : on_down == backend::OnDown::Pool ? Absent::Vacant
-                                            : Absent::LeftOut;
+  return on_down == backend::OnDown::Next ? Absent::Succeeded
+         : on_down == backend::OnDown::Pool || on_down == backend::OnDown::Refuse ? Absent::Vacant
+                                                                                  : Absent::LeftOut;
 }
 
 std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout,

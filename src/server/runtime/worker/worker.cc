@@ -260,6 +260,9 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
   room_->trial = plan.batching ? std::nullopt : std::optional(net::WaitTrial());
   take_over_pools(plan);
   const auto find_pool = [this](std::string_view name) -> call::Target& {
+    if (pool::Pool* const pool = room_->pools.find(std::string(name))) {
+      pool->check_meta_commands();
+    }
     return room_->target(std::string(name));
   };
   room_->routes.apply(plan.routes, find_pool, room_->store.memcache_server());

@@ -53,23 +53,28 @@ WorkerRoutes::Slot WorkerRoutes::make(const std::shared_ptr<const RoutePlan>& pl
                                       .clock = &clock,
                                       .writes = &setup_.writes,
                                       .seed = (std::uint64_t{device()} << 32U) | device()};
-  return Slot{.plan = plan,
-              .pools = std::move(found),
-              .tree = std::make_unique<route::RouteTree>(setup, plan->config.spec)};
+  Slot slot{.plan = plan,
+            .pools = std::move(found),
+            .tree = std::make_unique<route::RouteTree>(setup, plan->config.spec)};
+  if (plan->config.mcrouter) {
+    slot.front = std::make_unique<McrouterFront>(setup, plan->config, *slot.tree);
+  }
+  return slot;
 }
 
 call::Target& WorkerRoutes::target(const std::string& name) const {
   const auto found = slots_.find(name);
   KVF_CHECK(found != slots_.end());
-  return *found->second.tree;
+  const Slot& slot = found->second;
+  return slot.front != nullptr ? static_cast<call::Target&>(*slot.front) : *slot.tree;
 }
 
 void WorkerRoutes::sweep() {
-  std::erase_if(retired_, [](const Slot& slot) { return slot.tree->is_idle(); });
+  std::erase_if(retired_, [](const Slot& slot) { return slot.is_idle(); });
 }
 
 bool WorkerRoutes::is_idle() const {
-  const auto is_idle = [](const Slot& slot) { return slot.tree->is_idle(); };
+  const auto is_idle = [](const Slot& slot) { return slot.is_idle(); };
   return std::all_of(retired_.begin(), retired_.end(), is_idle) &&
          std::all_of(slots_.begin(), slots_.end(),
                      [&](const auto& entry) { return is_idle(entry.second); });

@@ -18,6 +18,7 @@
 #include "core/call/target.h"
 #include "core/net/loop.h"
 #include "server/runtime/reload/route_plan.h"
+#include "server/runtime/worker/mcrouter_front.h"
 
 namespace kvferry::runtime {
 
@@ -56,6 +57,9 @@ class WorkerRoutes {
     std::shared_ptr<const RoutePlan> plan;
     std::vector<const call::Target*> pools;  // In the order of the spec.
     std::unique_ptr<route::RouteTree> tree;
+    std::unique_ptr<McrouterFront> front{};  // Null unless the entry stands in for mcrouter.
+
+    bool is_idle() const { return tree->is_idle() && (front == nullptr || front->is_idle()); }
   };
 
   Slot make(const std::shared_ptr<const RoutePlan>& plan, const FindPool& find_pool,

@@ -49,6 +49,13 @@ std::optional<Change> take_change(std::string_view& bytes) noexcept {
   return Change{kind, rest.substr(0, key_bytes), rest.substr(key_bytes, value_bytes)};
 }
 
+std::uint64_t record_bytes(std::string_view bytes) noexcept {
+  RecordHead head{};
+  bytes.copy(head.data(), head.size());
+  const auto words = std::bit_cast<std::array<std::uint64_t, 2>>(head);
+  return head.size() + be64toh(words[1]);
+}
+
 std::optional<std::string_view> take_record(std::string_view& bytes,
                                             std::uint64_t sequence) noexcept {
   RecordHead head{};

@@ -46,6 +46,9 @@ class Batch {
 using RecordHead = std::array<char, 2 * sizeof(std::uint64_t)>;
 RecordHead record_head(std::uint64_t sequence, std::string_view changes) noexcept;
 
+/// Returns the size that the record at the front of `bytes` declares. Its head must be complete.
+std::uint64_t record_bytes(std::string_view bytes) noexcept;
+
 // These remove what they return from the front of `bytes`. If that is incomplete or damaged, they
 // return nothing and leave `bytes` alone.
 

@@ -6,6 +6,8 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <fmt/format.h>
+#include <memory>
+#include <new>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <system_error>
@@ -34,19 +36,70 @@ base::Result<void> sync_unless_removed(const std::string& path) {
   return {};
 }
 
-base::Result<std::string> read_journal_file(const std::string& path) {
-  const net::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  struct stat status{};
-  if (!file.is_set() || ::fstat(file.get(), &status) != 0) {
-    return journal_error("open", path);
+/// Reads a file one record at a time, because damage may have made it larger than the memory.
+class RecordReader {
+ public:
+  explicit RecordReader(std::string path)
+      : path_(std::move(path)), file_(::open(path_.c_str(), O_RDONLY | O_CLOEXEC)) {}
+
+  /// Passes records to `visit` and advances `sequence`. Returns whether nothing was left over.
+  base::Result<bool> replay(std::uint64_t& sequence,
+                            const std::function<void(std::string_view)>& visit) {
+    struct stat status{};
+    if (!file_.is_set() || ::fstat(file_.get(), &status) != 0) {
+      return journal_error("open", path_);
+    }
+    unread_ = static_cast<std::uint64_t>(status.st_size);
+    while (unread_ != 0 || !rest_.empty()) {
+      int number = fill(sizeof(RecordHead));
+      if (number == 0 && rest_.size() >= sizeof(RecordHead)) {
+        number = fill(record_bytes(rest_));
+      }
+      if (number != 0) {
+        return journal_error("read", path_, number);
+      }
+      const auto changes = take_record(rest_, sequence + 1);
+      if (!changes) {
+        return false;
+      }
+      ++sequence;
+      visit(*changes);
+    }
+    return true;
   }
-  std::string bytes;
-  const auto size = static_cast<std::size_t>(status.st_size);
-  if (const int number = base::read_at(file.get(), 0, size, bytes); bytes.size() != size) {
-    return journal_error("read", path, number == 0 ? EIO : number);
+
+ private:
+  /// Makes `rest_` hold `bytes`, if the file has so many. Returns 0 or an error number.
+  int fill(std::uint64_t bytes) {
+    constexpr std::uint64_t kReadAheadBytes = std::uint64_t{1} << 20;
+    if (bytes <= rest_.size() || bytes - rest_.size() > unread_) {
+      return 0;
+    }
+    const std::size_t size =
+        rest_.size() + std::min(unread_, std::max(bytes - rest_.size(), kReadAheadBytes));
+    std::unique_ptr<char[]> larger(new (std::nothrow) char[size]);
+    if (larger == nullptr) {
+      return ENOMEM;
+    }
+    for (std::size_t at = rest_.copy(larger.get(), size); at < size;) {
+      const ssize_t count = ::read(file_.get(), larger.get() + at, size - at);
+      if (count <= 0) {
+        return count == 0 ? EIO : errno;
+      }
+      at += static_cast<std::size_t>(count);
+    }
+    unread_ -= size - rest_.size();
+    buffer_ = std::move(larger);
+    rest_ = {buffer_.get(), size};
+    return 0;
   }
-  return bytes;
-}
+
+  std::string path_;
+  net::Fd file_;
+  std::uint64_t unread_ = 0;
+  std::unique_ptr<char[]> buffer_;
+  std::string_view rest_;  // The end of buffer_ that no record has taken.
+};
 
 }  // namespace
 
@@ -84,17 +137,9 @@ base::Result<bool> Journal::replay(std::uint64_t sequence,
     if (first <= sequence) {
       continue;  // The tables take whole files.
     }
-    auto bytes = read_journal_file(path_of(first));
-    if (!bytes) {
-      return std::move(bytes).error();
-    }
-    std::string_view rest = *bytes;
-    while (const auto changes = take_record(rest, sequence + 1)) {
-      ++sequence;
-      visit(*changes);
-    }
-    if (!rest.empty()) {
-      return false;
+    if (auto is_whole = RecordReader(path_of(first)).replay(sequence, visit);
+        !is_whole || !*is_whole) {
+      return is_whole;
     }
   }
   return true;

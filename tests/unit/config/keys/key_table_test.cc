@@ -99,7 +99,7 @@ TEST(KeyTable, EveryChoiceIsAccepted) {
     for (const std::string_view choice : key.info.choices) {
       if (key.info.name == "dialect" || key.info.name == "read" || !suits_fixed_pool(key.info) ||
           choice == "store" || choice == "pool" || choice == "redis_sentinel" || choice == "ch3" ||
-          choice == "mcrouter_crc32") {
+          choice == "mcrouter_crc32" || choice == "refuse") {
         continue;  // These change which other keys must be there.
       }
       const std::string text =

@@ -33,8 +33,7 @@ TEST(McrouterCommandLine, TakesEachSpellingOfAFlag) {
 TEST(McrouterCommandLine, NamesWhatIsWrong) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"-f x", "add -p PORT"},
-      {"-p 1", "exactly one of"},
-      {"-p 1 -f x --config-str {}", "exactly one of"},
+      {"-p 1", "give one of"},
       {"-p 1 --config x.json", "needs file:PATH"},
       {"-f x -p 65536", "found '65536'"},
       {"-f x -p", "'-p' needs a value"},

@@ -175,13 +175,13 @@ TEST(RouteReader, TheNumberOfRoutesIsLimited) {
     wide += i == 0 ? "a" : ",a";
   }
   wide += "]}}, map: {";
-  for (int i = 0; i < 12; ++i) {
+  for (int i = 0; i < 50; ++i) {
     wide += "m" + std::to_string(i) + ": {allsync: {children: *l}}, ";
   }
   wide += "z: b, y: c}}\n";
   const Loaded loaded = load_routes(wide);
   EXPECT_FALSE(loaded.model);
-  EXPECT_NE(loaded.text().find("may have up to 9999 routes"), std::string::npos) << loaded.text();
+  EXPECT_NE(loaded.text().find("may have up to 49999 routes"), std::string::npos) << loaded.text();
 }
 
 TEST(RouteReader, EveryKindHasAWord) {

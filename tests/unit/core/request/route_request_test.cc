@@ -145,17 +145,16 @@ TEST(RouteRequest, BlanksWhatWouldSilenceAServer) {
       {"mg k Oq q\r\n", "mg k Oq  \r\n"},
       {"mg q qx v\r\n", "mg q  x v\r\n"},
       {"md q q\n", "md q  \n"},
-      {"set k 0 0 1 noreply\r\nx\r\n", "set k 0 0 1 noreplY\r\nx\r\n"},
-      {"incr k 5 noreply \r\n", "incr k 5 noreplY \r\n"},
-      {"touch noreply 5 noreply noreply\r\n", "touch noreply 5 noreply noreplY\r\n"},
-      // memcached refuses another word behind the key of delete.
-      {"delete k noreply\r\n", "delete k        \r\n"},
-      {"delete k noreply  noreply \r\n", "delete k                  \r\n"},
+      {"set k 0 0 1 noreply\r\nx\r\n", "set k 0 0 1\r\nx\r\n"},
+      {"incr k 5 noreply \r\n", "incr k 5\r\n"},
+      {"touch noreply 5 noreply noreply\r\n", "touch noreply 5\r\n"},
+      {"delete k noreply\r\n", "delete k\r\n"},
+      {"delete k noreply  noreply \r\n", "delete k\r\n"},
       // As the last word this key would silence the server.
       {"delete noreply\r\n", "delete noreply 0\r\n"},
       {"delete noreply noreply\r\n", "delete noreply 0\r\n"},
-      {"delete noreply 0 noreply\r\n", "delete noreply 0        \r\n"},
-      {"flush_all noreply\r\n", "flush_all noreplY\r\n"},
+      {"delete noreply 0 noreply\r\n", "delete noreply 0\r\n"},
+      {"flush_all noreply\r\n", "flush_all\r\n"},
   };
   for (const auto& row : table) {
     Borrowed client(row.bytes);

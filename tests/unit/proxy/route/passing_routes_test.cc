@@ -35,7 +35,7 @@ TEST_F(PassingRoutesTest, DirectMakesBackendsAnswerQuietRequests) {
   EXPECT_EQ(quiet_of(route, "set k 0 0 1 noreply\r\nx\r\n", "STORED\r\n"), call::Quiet::Good);
   EXPECT_EQ(quiet_of(route, "mg k v\r\n", "EN\r\n"), call::Quiet::No);
   EXPECT_EQ(a_.take(), (std::vector<std::string>{"mg k v  \r\n", "ms k 1  \r\nx\r\n",
-                                                 "set k 0 0 1 noreplY\r\nx\r\n", "mg k v\r\n"}));
+                                                 "set k 0 0 1\r\nx\r\n", "mg k v\r\n"}));
 }
 
 TEST_F(PassingRoutesTest, AQuietRequestReachesARouteUnchanged) {
@@ -106,10 +106,9 @@ TEST_F(PassingRoutesTest, TtlRewritesWhatStores) {
   send(route, "set k 5 0 1\r\nx\r\n");
   send(route, "add k 5 900 1 noreply\r\nx\r\n");
   send(route, "cas k 5 900 1 77\r\nx\r\n");
-  EXPECT_EQ(a_.take(),
-            (std::vector<std::string>{"ms k 1 T30 c\r\nx\r\n", "ms k 1 c T30\r\nx\r\n",
-                                      "set k 5 30 1\r\nx\r\n", "add k 5 30 1 noreplY\r\nx\r\n",
-                                      "cas k 5 30 1 77\r\nx\r\n"}));
+  EXPECT_EQ(a_.take(), (std::vector<std::string>{"ms k 1 T30 c\r\nx\r\n", "ms k 1 c T30\r\nx\r\n",
+                                                 "set k 5 30 1\r\nx\r\n", "add k 5 30 1\r\nx\r\n",
+                                                 "cas k 5 30 1 77\r\nx\r\n"}));
   EXPECT_EQ(send(route, "mg k\r\n").bytes, "SERVER_ERROR invalid command for route_ttl\r\n");
   EXPECT_EQ(send(route, "append k 0 0 1\r\nx\r\n").bytes,
             "SERVER_ERROR invalid command for route_ttl\r\n");

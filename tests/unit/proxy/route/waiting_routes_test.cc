@@ -245,7 +245,7 @@ TEST_F(WaitingRouteTest, KeepsOnlySoManyFreeRuns) {
 TEST_F(WaitingRouteTest, TellsWhatTheClientDoesNotWantToSee) {
   AllSyncRoute route(setup({{&a_}, {&b_}}));
   test::Outcome& outcome = send(route, "set k 0 0 1 noreply\r\nx\r\n");
-  EXPECT_EQ(a_.take(), once("set k 0 0 1 noreplY\r\nx\r\n"));
+  EXPECT_EQ(a_.take(), once("set k 0 0 1\r\nx\r\n"));
   call::Call* const call = outcome.call;
   a_.answer("STORED\r\n");
   EXPECT_EQ(call->quiet, call::Quiet::No);  // Until the answer.
