@@ -20,7 +20,7 @@ BOTH = {"children": ["far", "same"]}
 GONE = {"null": {}}
 ROUTES = {
     "direct": {"child": "far"}, "failover": BOTH,
-          "zfailover": {"children": {"here": "far", "there": "same"}, "local_zone": "here"},
+    "zfailover": {"children": {"here": "far", "there": "same"}, "local_zone": "here"},
     "allfastest": BOTH, "allsync": BOTH, "allfirst": BOTH, "allmajority": BOTH, "allasync": BOTH,
     "split": {"child_a": "far", "child_b": GONE}, "readwrite": {"read": "far", "write": "same"}, "random": {"children": ["far"]},
     "ttl": {"child": "far", "ttl": 600, "mode": "max"}, "ratelim": {"child": "far", "limit": 100000},

@@ -68,18 +68,21 @@ void blank_quiet_flags(char* at, const char* end) {
   }
 }
 
-/// Returns the length of the line's text without each `noreply` that ends it after the key.
-std::size_t length_without_noreply(const Request& request) {
-  std::string_view text = request.line_text();
-  const char* const key_end = request.key.empty() ? text.data() : request.key.end();
-  const auto least = static_cast<std::size_t>(key_end - text.data());
-  for (;;) {
-    text = text.substr(0, text.find_last_not_of(' ') + 1);
-    if (text.size() < least + kNoreply.size() || !text.ends_with(kNoreply)) {
-      return text.size();
+/// Returns the length of the spaces and words `noreply` with which `text` ends.
+std::size_t noreply_bytes(std::string_view text) {
+  const std::size_t size = text.size();
+  while (!text.empty()) {
+    if (text.back() == ' ') {
+      text.remove_suffix(1);
+    } else if (text.back() == 'y' && text.size() >= kNoreply.size() &&
+               std::memcmp(&text[text.size() - kNoreply.size()], &kNoreply.front(),
+                           kNoreply.size()) == 0) {
+      text.remove_suffix(kNoreply.size());
+    } else {
+      break;
     }
-    text.remove_suffix(kNoreply.size());
   }
+  return size - text.size();
 }
 
 /// Whether the key is the word noreply, and nothing but that word follows.
@@ -453,24 +456,26 @@ Request RouteRequest::wire() {
     return wire_;
   }
   const char* const from = request_.line.data();
-  wire_bytes_.assign(from, request_.size_bytes);
-  char* to = wire_bytes_.data();
-  std::size_t removed = 0;
+  const std::string_view text = request_.line_text();
+  const std::size_t key_end =
+      request_.key.empty() ? 0 : static_cast<std::size_t>(request_.key.end() - from);
+  const std::size_t removed = request_.quiet ? 0 : noreply_bytes(text.substr(key_end));
+  // This copies the end of the line and the value to their place, and the start of the line
+  // follows.
+  wire_bytes_.clear();
+  wire_bytes_.append(from + removed, request_.size_bytes - removed);
+  char* const to = wire_bytes_.data();
+  wire_ = moved(request_, from, to);
   if (request_.quiet) {
     const std::string_view tail = flags_tail();
     char* const at = to + (tail.data() - from);
     blank_quiet_flags(at, at + tail.size());
   } else {
-    // The start of the line moves towards its end, because it is shorter than a value.
-    const std::size_t kept = length_without_noreply(request_);
-    removed = request_.line_text().size() - kept;
-    to += removed;
-    std::memcpy(to, from, kept);
+    std::memcpy(to, from, text.size() - removed);
+    wire_.line.remove_suffix(removed);
+    wire_.value = moved(request_.value, from + removed, to);
+    wire_.size_bytes -= removed;
   }
-  wire_ = moved(request_, from, to);
-  wire_.line.remove_suffix(removed);
-  wire_.value = moved(request_.value, from, wire_bytes_.data());
-  wire_.size_bytes -= removed;
   wire_.quiet = false;
   wire_.noreply = false;
   has_wire_ = true;

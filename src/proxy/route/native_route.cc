@@ -46,7 +46,9 @@ void NativeRoute::pass(Call& call, const Request& request, const RouteChild& chi
   blanked_.borrow(request);
   call.quiet = blanked_.quietness();
   child.target->send(call, blanked_.wire());
-  blanked_.reset();
+  if (request.size_bytes > request::kRequestBytesKept) {
+    blanked_.reset();  // This frees the copy of a large value.
+  }
 }
 
 void NativeRoute::pass(Call& call, const request::RedisAsk& ask, const RouteChild& child) {

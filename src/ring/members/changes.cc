@@ -181,8 +181,10 @@ bool Changes::can_make_first_list() const {
     return id == context_.self || (is_reachable(id) && !contacts_.find(id)->is_earlier_release);
   };
   // A node that is alone may be a gossip seed that has yet to meet its ring.
+  // But one that has accepted a list admits no new member until it has completed that list.
   const bool is_ring =
-      (voters.size() > 1 && !context_.facts.is_solo) || (voters.size() == 1 && !requests_.empty());
+      (voters.size() > 1 && !context_.facts.is_solo) ||
+      (voters.size() == 1 && (!requests_.empty() || context_.state.accepted.exists()));
   return is_ring && context_.role == Role::Member && !contacts_.dialed().empty() &&
          context_.settings.protocol >= kListProtocol && std::ranges::all_of(voters, takes_part) &&
          context_.host.do_all_agree();

@@ -37,7 +37,13 @@ Members::Members(Host& host, Environment& environment, const Settings& settings,
                .settings = settings,
                .own = own,
                .self = id_of(own)},
-      changes_(context_, contacts_, [this](const MemberList& list) { take(list); }) {}
+      changes_(context_, contacts_, [this](const MemberList& decided) {
+        // The last answer of a member that is gone may have renewed the doubt since the request.
+        if (decided.version.forced > list().version.forced) {
+          identity_.end_displacement();
+        }
+        take(decided);
+      }) {}
 
 void Members::touch() {
   is_at_rest_ = false;

@@ -171,8 +171,8 @@ void RedisIdentity::on_identified(Replies replies) {
                         " has an unknown format; upgrade kvferry, or empty that database");
     return;
   }
-  std::vector<Record> unsettled;
-  if (decode(resp::bulk_of(replies.next()).value_or(""), unsettled)) {
+  if (std::vector<Record> unsettled;
+      decode(resp::bulk_of(replies.next()).value_or(""), unsettled)) {
     for (Record& record : unsettled) {
       link_.spoiled_keys.push_back(std::move(record.key));
     }

@@ -113,10 +113,9 @@ bool is_only_allocated(const std::string& path) {
   const base::Fd file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
   std::string bytes;
   for (std::uint64_t at = 0;; at += bytes.size()) {
-    bytes.clear();
-    if (base::read_at(file.get(), at, kSnapshotReadBytes, bytes) != 0 || bytes.empty()) {
-      return bytes.empty() && at == static_cast<std::uint64_t>(lseek(file.get(), 0, SEEK_END)) &&
-             at != 0;
+    const int error_number = base::read_at(file.get(), at, kSnapshotReadBytes, bytes);
+    if (error_number != 0 || bytes.empty()) {
+      return error_number == 0 && at != 0;
     }
     if (bytes.find_first_not_of('\0') != std::string::npos) {
       return false;
@@ -187,8 +186,9 @@ base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
     return std::move(bytes).error();
   }
   // The file is kept after the start, and its padding would take the room of the next allocation.
-  if (*bytes && **bytes < static_cast<std::uint64_t>(status.st_size)) {
-    [[maybe_unused]] const int result = truncate(path.c_str(), static_cast<off_t>(**bytes));
+  if (const auto used = static_cast<off_t>(bytes->value_or(0));
+      used != 0 && used < status.st_size) {
+    [[maybe_unused]] const int result = truncate(path.c_str(), used);
   }
   return std::optional(SnapshotRead{.counts = loader.counts(),
                                     .written_at = loader.written_at(),

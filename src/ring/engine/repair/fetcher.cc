@@ -106,16 +106,17 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
   void on_piece(FetchReply* reply) {
     const bool is_usable = is_sound(reply, request_) && reply->incarnation == reply_.incarnation &&
                            node_.state.is_current(generation_);
+    const std::string next = is_usable && reply->cursors ? reply->cursors->front() : "";
     if (is_usable && cursors_[at_] == kSnapshotCursor) {
       fetched() = std::move(reply->items.front());
-      cursors_[at_] = reply->cursors->front();
+      cursors_[at_] = next;
       cursors_[at_] == kSnapshotCursor ? give_up() : begin_next_value();
     } else if (!is_usable || reply->items.front().outcome != Fetched::Outcome::Found) {
       give_up();
     } else if (Item& item = reply->items.front().item;
                item.is_present() && (item.version == fetched().item.version ||
                                      !node_.settings.has(Safeguard::PiecesOfOneVersion))) {
-      cursors_[at_] = reply->cursors->front();
+      cursors_[at_] = next;
       stage(std::move(item.value));
     } else {
       // Pieces of two versions would form a value that has never existed.

@@ -25,6 +25,15 @@ void report_unusable_state(const SharedState& node, bool is_of_another_node) {
 LocalState::LocalState(SharedState& node, std::uint64_t owner)
     : node_(node), state_{.owner = owner} {}
 
+namespace {
+
+std::vector<Tenure> reloaded_tenures(const NodeState& stored, const StoreOpening& opening) {
+  const bool is_reloaded = !opening.is_intact && opening.has_reloaded && !stored.is_solo;
+  return is_reloaded ? stored.log.tenures : std::vector<Tenure>();
+}
+
+}  // namespace
+
 void LocalState::on_store_opened(StoreOpening opening) {
   const base::Result<NodeState> stored = parse_node_state(opening.state);
   if (!stored && stored.error().code() == base::ErrorCode::Unsupported) {
@@ -67,9 +76,8 @@ void LocalState::on_store_opened(StoreOpening opening) {
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
   state_.syncs_writes = opening_.syncs_writes;
-  const bool is_reloaded = is_own && !is_intact && opening_.has_reloaded && !stored->is_solo;
-  node_.observer.on_store_opened(opening_.hard_states,
-                                 is_reloaded ? stored->log.tenures : std::vector<Tenure>());
+  node_.observer.on_store_opened(
+      opening_.hard_states, is_own ? reloaded_tenures(*stored, opening_) : std::vector<Tenure>());
   if (state_.epoch == epoch_) {
     become_ready();
   } else {

@@ -88,7 +88,7 @@ class DurableStore final : public ServerStore {
   void apply(const LogWork& work, Done<LogApplied> done) override {
     refresh_state();
     submit(OnRefusal::Reject, std::move(done),
-           [copy = std::make_unique<DiskLogWork>(work, context_.options.is_redis)](
+           [copy = std::make_shared<DiskLogWork>(work, context_.options.is_redis)](
                DiskReplica& disk) { return copy->apply(disk.transaction()); });
   }
 

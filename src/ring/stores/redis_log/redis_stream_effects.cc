@@ -149,6 +149,15 @@ void RedisEffects::report_claim(std::int64_t delivered_at_ms) {
   report_words(Effect::Kind::KeepsExpiry);
 }
 
+namespace {
+
+/// `words` begin with MAXLEN or MINID, and at least one more.
+std::size_t exact_trim_words(RedisWords words) {
+  return words[1] == "=" && words.size() > 2 ? 3 : 2;
+}
+
+}  // namespace
+
 // How much `~` trims depends on how a server has packed the entries.
 void RedisEffects::derive_trim() {
   const RedisWords words = write_->words;
@@ -164,7 +173,7 @@ void RedisEffects::derive_trim() {
       is_approximate = true;
       at += 3;
     } else if (is_trim) {
-      const std::size_t count = words[at + 1] == "=" && at + 2 < words.size() ? 3 : 2;
+      const std::size_t count = exact_trim_words(words.subspan(at));
       add_words(words.subspan(at, count));
       at += count;
     } else if (resp::is_word(words[at], "idmp") && at + 2 < words.size()) {

@@ -26,6 +26,7 @@ struct Borrowed {
   std::string sent() {
     const Request wire = request.wire();
     EXPECT_FALSE(wire.quiet || wire.noreply);
+    // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
     return {wire.line.data(), wire.size_bytes};
   }
 
