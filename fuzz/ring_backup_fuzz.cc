@@ -24,8 +24,12 @@ void check_keys(std::string_view chunk) {
   convergence::BackupKey key;
   require(convergence::for_each_in(chunk, key, [&] {
     std::string commands;
-    const convergence::Value value{.encoding = key.encoding, .bytes = std::string(key.value)};
-    require(key.encoding == 0 || convergence::append_value_build(commands, key.key, value) != 0);
+    const auto encoding =
+        static_cast<std::uint8_t>(key.encoding & ~unsigned{convergence::kPieceMarks});
+    const convergence::Value value{.encoding = encoding, .bytes = std::string(key.value)};
+    // A piece of a value may be empty.
+    require(encoding == 0 || convergence::append_value_build(commands, key.key, value) != 0 ||
+            encoding != key.encoding);
   }));
 }
 
