@@ -5,6 +5,7 @@
 // Threads: One worker.
 #pragma once
 
+#include ""
 #include "core/call/call.h"
 #include "core/protocol/redis_commands/request.h"
 
