@@ -239,12 +239,8 @@ def test_reads_beyond_the_memory_limit_get_errors(kvferry, memcached, server_cou
     with Wire(proxy.port(), PATIENCE) as client:
         client.ask(storage("set", "k", value), STORED)
         client.send(b"get" + b" k" * 100 + b"\r\n")
-        hits = 0
-        for line in iter(client.receive_line, END):
-            if not line.startswith(b"SERVER_ERROR out of memory"):
-                assert client.receive(len(value) + 2) == value + b"\r\n"
-                hits += 1
-        assert 0 < hits < 16
+        assert client.receive_line().startswith(b"SERVER_ERROR out of memory")
+        client.expect_in_step()
         wait_for(lambda: client.ask_line(b"mg k s\r\n") == b"HD s2097152\r\n", PATIENCE, "the memory is free again")
 
 

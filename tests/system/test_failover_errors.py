@@ -55,7 +55,8 @@ def test_a_burst_that_fills_the_queue_gets_errors_and_no_misses(kvferry, memcach
     first = fake_backend(serve_gets)
     client = wire(kvferry(config(route, "memcache", first.port, memcached().port, "timeout: 20s, max_inflight: 1")).port())
     full = b"SERVER_ERROR kvferry: backend queue is full (pool a, backend 127.0.0.1:%d)\r\n" % first.port
-    client.ask(b"get x y\r\n", value_reply("x", b"value-of-x") + full + b"END\r\n")
+    client.ask(b"get x y\r\n", full)
+    client.ask(b"get x\r\n", value_reply("x", b"value-of-x") + b"END\r\n")
 
 
 def test_a_queue_that_is_full_because_the_backend_hangs_is_a_reason_to_fail_over(kvferry, memcached, wire):

@@ -206,7 +206,9 @@ def test_large_values_are_copied_whole(kvferry, memcached, wire):
             client.ask(b"get %s\r\n" % key.encode(), value_reply(key, value, 3) + b"END\r\n")
             client.ask(b"mg %s s v\r\n" % key.encode(), b"VA %d s%d\r\n" % (len(value), len(value)) + value + b"\r\n")
     # Copies of many keys in one get.
-    client.ask(b"get small huge middle\r\n", value_reply("small", values["small"], 3) + b"SERVER_ERROR ")
+    copies = b"".join(value_reply(key, values[key], 3) for key in ("small", "middle"))
+    client.ask(b"get small middle\r\n", copies + b"END\r\n")
+    client.ask(b"get small huge middle\r\n", b"SERVER_ERROR ")
 
 
 def test_identical_reads_reach_the_server_once(kvferry, fake_backend, wire):

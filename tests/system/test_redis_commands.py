@@ -311,7 +311,7 @@ def test_wrong_cursors(kvferry, two, redis_wire):
 
 def test_wait(kvferry, two, redis_server, redis_wire):
     refusing = redis_wire(kvferry(config(two)).port())
-    assert refusing.command("WAIT", 0, 0) == b"-ERR kvferry: 'wait' is refused by the proxy (pool main)\r\n"
+    assert refusing.command("WAIT", 1, 0) == b"-ERR kvferry: 'wait' is refused by the proxy (pool main)\r\n"
     replicas = [redis_server("--replicaof", "127.0.0.1 %d" % server.port) for server in two]
     client = redis_wire(kvferry(config(two, wait="lanes", wait_max="3s")).port())
     for server in two:

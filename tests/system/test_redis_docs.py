@@ -11,7 +11,7 @@ def fixture_client(kvferry, redis_server, redis_wire):
     return redis_wire(kvferry(pool("main", [server.port for server in servers], protocol="redis")).port())
 
 
-@pytest.mark.parametrize("words", [("DEBUG", "SLEEP", 0), ("SHUTDOWN", "NOSAVE"), ("REPLICAOF", "NO", "ONE"), ("SAVE",), ("SWAPDB", 0, 1), ("WAIT", 0, 0)],
+@pytest.mark.parametrize("words", [("DEBUG", "SLEEP", 0), ("SHUTDOWN", "NOSAVE"), ("REPLICAOF", "NO", "ONE"), ("SAVE",), ("SWAPDB", 0, 1), ("WAIT", 1, 0)],
                          ids=lambda words: words[0])
 def test_what_is_refused_is_told_and_does_no_harm(client, words):
     reply = client.command(*words)

@@ -102,7 +102,9 @@ def test_a_limiter_with_expiring_fields_copies_no_range(ring):
         while time.monotonic() < end:
             assert client.value("HINCRBY", "limits", "user", 1) >= 1
             client.value("HPEXPIRE", "limits", 20, "NX", "FIELDS", 1, "user")
-    assert ring.wait_healthy().wait_equal() == {} and counter_of(ring, "log_copies") == copies
+    # A server removes the emptied hash a moment after its field has expired.
+    ring.wait_healthy().wait(lambda: ring.wait_equal() == {}, "each store has dropped the hash")
+    assert counter_of(ring, "log_copies") == copies
 
 
 @pytest.mark.parametrize("ring", ["redis8"], indirect=True)

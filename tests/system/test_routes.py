@@ -53,7 +53,8 @@ def test_without_a_default_other_keys_are_refused(kvferry, wire):
     proxy = kvferry(config('map: {"a:": c}', c="store"))
     client = wire(proxy.port())
     client.ask(b"get b\r\n", b"SERVER_ERROR no route for this request\r\n")
-    client.ask(b"get a:1 b\r\n", b"SERVER_ERROR no route for this request\r\nEND\r\n")
+    client.ask(b"get a:1 b\r\n", b"SERVER_ERROR no route for this request\r\n")
+    client.expect_in_step()
     client.ask(b"flush_all\r\n", b"ERROR\r\n")
     client.expect_in_step()
 

@@ -5,8 +5,8 @@
 // Threads: One worker.
 #pragma once
 
-#include ""
 #include "core/call/call.h"
+#include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/request.h"
 
 namespace kvferry::request {

@@ -70,6 +70,14 @@ std::string connection_name(const RedisLink& link) {
   return "kvferry-versions-" + link.version_db_text;
 }
 
+void add_unsettled_keys(std::string_view reply, std::vector<std::string>& keys) {
+  if (std::vector<Record> unsettled; decode(resp::bulk_of(reply).value_or(""), unsettled)) {
+    for (Record& record : unsettled) {
+      keys.push_back(std::move(record.key));
+    }
+  }
+}
+
 }  // namespace
 
 void RedisIdentity::open() {
@@ -171,12 +179,7 @@ void RedisIdentity::on_identified(Replies replies) {
                         " has an unknown format; upgrade kvferry, or empty that database");
     return;
   }
-  if (std::vector<Record> unsettled;
-      decode(resp::bulk_of(replies.next()).value_or(""), unsettled)) {
-    for (Record& record : unsettled) {
-      link_.spoiled_keys.push_back(std::move(record.key));
-    }
-  }
+  add_unsettled_keys(replies.next(), link_.spoiled_keys);
   if (!read_log_keys(replies)) {
     return;
   }

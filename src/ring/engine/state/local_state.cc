@@ -27,9 +27,10 @@ LocalState::LocalState(SharedState& node, std::uint64_t owner)
 
 namespace {
 
-std::vector<Tenure> reloaded_tenures(const NodeState& stored, const StoreOpening& opening) {
-  const bool is_reloaded = !opening.is_intact && opening.has_reloaded && !stored.is_solo;
-  return is_reloaded ? stored.log.tenures : std::vector<Tenure>();
+std::vector<Tenure> reloaded_tenures(const base::Result<NodeState>& stored, bool is_own,
+                                     const StoreOpening& opening) {
+  const bool is_reloaded = is_own && !opening.is_intact && opening.has_reloaded && !stored->is_solo;
+  return is_reloaded ? stored->log.tenures : std::vector<Tenure>();
 }
 
 }  // namespace
@@ -76,8 +77,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
   state_.syncs_writes = opening_.syncs_writes;
-  node_.observer.on_store_opened(
-      opening_.hard_states, is_own ? reloaded_tenures(*stored, opening_) : std::vector<Tenure>());
+  node_.observer.on_store_opened(opening_.hard_states, reloaded_tenures(stored, is_own, opening_));
   if (state_.epoch == epoch_) {
     become_ready();
   } else {
