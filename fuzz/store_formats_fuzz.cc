@@ -12,6 +12,7 @@
 #include "ring/stores/dialect.h"
 #include "ring/stores/memcached_dump.h"
 #include "ring/stores/redis_log/redis_recorder.h"
+#include "ring/stores/redis_log/script_report.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/saved_state.h"
 #include "ring/stores/values.h"

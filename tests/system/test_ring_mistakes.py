@@ -447,7 +447,8 @@ def hello(listed: bytes = member_list(), process: int = 1) -> bytes:
     sender = b"\x01" + stamp(1, process) + roster_entry() + string("") + string("store")
     state = bytes(8) + string("") + stamp() + bytes(7)
     about_receiver = bytes(8) + string("") + bytes(5)
-    return envelope + sender + listed + state + about_receiver
+    client_ports = (string("") + bytes(2)) * 2
+    return envelope + sender + listed + state + about_receiver + client_ports
 
 
 def hello_with_a_wrong_list(ring_id: int) -> bytes:

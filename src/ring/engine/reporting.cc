@@ -41,11 +41,14 @@ Condition shown_condition_of(const Node& node) {
 }
 
 MemberReport report_member(const Node& node, NodeId id, const Roster::Member& member) {
-  MemberReport report{.name = member.name,
-                      .address = member.address,
-                      .is_self = id == node.shared.self(),
-                      .hint_bytes = node.shared.hints.bytes(member.name),
-                      .refuses_writes = node.shared.peers.refuses_writes(id)};
+  MemberReport report{
+      .name = member.name,
+      .address = member.address,
+      .is_self = id == node.shared.self(),
+      .hint_bytes = node.shared.hints.bytes(member.name),
+      .refuses_writes = node.shared.peers.refuses_writes(id),
+      .is_local = member.entry.datacenter == node.shared.roster.own().entry.datacenter,
+      .client_ports = node.shared.members.client_ports_of(id)};
   const Peer* const peer = node.shared.peers.find(id);
   if (report.is_self) {
     report.condition = shown_condition_of(node);
@@ -263,6 +266,9 @@ Routing routing_of(const Node& node) {
       .directory = node.shared.members.directory(),
       .is_excluded = node.shared.members.role() >= members::Role::Replaced,
       .is_store_ready = node.shared.state.is_ready() && !node.shared.members.is_excluded(),
+      .is_up_to_date = node.shared.state.is_whole() && !node.shared.members.is_excluded() &&
+                       node.ranges.logs.is_on() && node.ranges.logs.is_up_to_date(),
+      .has_member_list = node.shared.members.list().exists(),
       .clock_correction_ms =
           node.shared.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
   for (const auto& [id, member] : node.shared.roster.all()) {

@@ -97,8 +97,10 @@ void Leader::execute_queued() {
   for (std::size_t bytes = 0; !queued_.empty() && bytes < tuning.work_bytes_max;
        queued_.pop_front()) {
     Submission& submission = queued_.front();
-    if ((is_held || submission.has_watched_keys) &&
-        assigned_ != context_.hard_state().position.sequence) {
+    // Watched keys are inspected before the work, so the check would miss a write within it.
+    if (assigned_ != context_.hard_state().position.sequence &&
+        (is_held || (submission.has_watched_keys &&
+                     journal.storage().may_write_watched(journal.work(), submission)))) {
       break;
     }
     bytes += submission.requests.size();

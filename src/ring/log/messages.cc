@@ -23,6 +23,9 @@ bool is_sound(const Append& append) {
   return std::ranges::all_of(append.entries, is_in_range) &&
          std::ranges::adjacent_find(append.entries, is_broken) == append.entries.end();
 }
+bool is_sound(const ShortAppend& shortened) {
+  return shortened.append.term <= kTermMax && is_sound(shortened.append);
+}
 bool is_sound(const Heartbeat& heartbeat) {
   return heartbeat.lineage.is_well_formed() && heartbeat.lineage.ends_with(heartbeat.last) &&
          is_sound(heartbeat.last, heartbeat.term) && heartbeat.time <= kCounterMax;

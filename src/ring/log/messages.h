@@ -152,7 +152,7 @@ struct Submission {
   std::int64_t deadline_unix_ms = 0;
   std::string requests{};
   bool is_compound = false;
-  /// The leader's node inspects those before the work, so no write precedes it in its work.
+  /// The leader's node inspects those before the work, so no write of them precedes it there.
   bool has_watched_keys = false;
 
   static auto fields(auto& self) {
@@ -215,10 +215,31 @@ struct Busy {
   static auto fields(auto& self) { return std::tie(self.pause_ms); }
 };
 
+/// A part of an entry's effects that equals a part of the entry's requests.
+struct Excerpt {
+  std::uint64_t entry = 0;  // An index in the Append.
+  std::uint64_t effects_at = 0;
+  std::uint64_t requests_at = 0;
+  std::uint64_t bytes = 0;
+
+  static auto fields(auto& self) {
+    return std::tie(self.entry, self.effects_at, self.requests_at, self.bytes);
+  }
+};
+
+/// An Append without the excerpts that its receiver has submitted itself. It needs protocol 3, and
+/// the receiver's node completes it before the log sees it.
+struct ShortAppend {
+  Append append{};
+  std::vector<Excerpt> excerpts{};  // In the order of the effects.
+
+  static auto fields(auto& self) { return std::tie(self.append, self.excerpts); }
+};
+
 /// The index of an alternative is the first byte of its encoding.
 using Message = std::variant<Heartbeat, Append, Progress, Handover, PositionRequest, PositionReply,
                              VoteRequest, Vote, TermRequest, TermReply, Submission, LeaderRequest,
-                             LeaderNews, Answer, Turn, Withdrawal, Busy>;
+                             LeaderNews, Answer, Turn, Withdrawal, Busy, ShortAppend>;
 
 void append_message(std::string& out, const Message& message);
 /// Returns nothing for a malformed message. It does not look into requests, replies or effects.

@@ -78,6 +78,11 @@ class Storage {
   /// There is one at a time. If the store fails, the owner destroys the replica instead, and makes
   /// a new one from the stored hard state when the store opens again.
   virtual void begin(Work& work) = 0;
+  /// Whether the jobs of `work`, which has not begun, may write a key that `submission` watches.
+  /// Between two begin() calls, `work` only gains jobs.
+  virtual bool may_write_watched(const Work& /*work*/, const Submission& /*submission*/) {
+    return true;
+  }
   /// Gives each key of the range the version that it has on `leader` at some moment after this
   /// call, also if its version is higher here. It may leave out keys that an entry changes which
   /// has yet to be applied; those have a time above `time` and above that of all applied entries.

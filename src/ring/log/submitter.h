@@ -66,6 +66,12 @@ class Submitter {
   bool is_leaderless() const noexcept { return is_leaderless_; }
   /// The highest position that a leader has reported.
   const Position& position() const noexcept { return news_.position; }
+  /// Returns the requests of an open submission, or nothing.
+  std::string_view requests_of(std::uint64_t number) const {
+    const auto found = open_.find(number);
+    return found == open_.end() ? std::string_view()
+                                : std::get<Submission>(found->second.message).requests;
+  }
   bool is_idle() const noexcept { return open_.empty(); }
   /// Whether a submission has been waiting for longer than a heartbeat.
   bool is_late(base::SteadyTime now) const;

@@ -367,7 +367,8 @@ Hello Members::compose() const {
                       std::ranges::any_of(contacts_.all(), is_usable),
           .asks_to_join = asks_to_join_until_.has_value(),
           .has_accepted = state().accepted.exists(),
-          .has_stale_seeds = notices_.find_stale_seed() != nullptr};
+          .has_stale_seeds = notices_.find_stale_seed() != nullptr,
+          .client_ports = context_.settings.client_ports};
 }
 
 void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) const {

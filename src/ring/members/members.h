@@ -70,6 +70,16 @@ class Members {
   bool knows_of_ring_id() const;
   /// The address at which this node reaches the member; empty if it has none.
   std::string address_of(NodeId member) const;
+  /// Returns what the member has last announced, also if it is down.
+  ClientPorts client_ports_of(NodeId member) const {
+    if (member == context_.self) {
+      return context_.settings.client_ports;
+    }
+    const Contact* const contact = contacts_.find(member);
+    return contact != nullptr && contact->is_trusted && contact->answer
+               ? contact->answer->client_ports
+               : ClientPorts{};
+  }
   /// Whether the member's connection goes to that address already.
   bool is_dialing(NodeId member) const;
   /// Returns null while discovery alone names the members.

@@ -22,7 +22,8 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
     return problem("the hello names no valid process, role or tokens");
   }
   if (std::max({hello.address.size(), hello.store.size(), hello.held_address.size(),
-                hello.dialed.size(), hello.entry.datacenter.size(), hello.entry.rack.size()}) >
+                hello.dialed.size(), hello.entry.datacenter.size(), hello.entry.rack.size(),
+                hello.client_ports.data.host.size(), hello.client_ports.sentinel.host.size()}) >
       kAddressBytesMax) {
     return problem("the hello has a name or address of more than " +
                    std::to_string(kAddressBytesMax) + " bytes");

@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "core/base/result.h"
+#include "ring/model/client_ports.h"
 #include "ring/model/environment.h"
 #include "ring/model/member_list.h"
 
@@ -49,6 +50,7 @@ struct Hello {
   bool asks_to_join = false;
   bool has_accepted = false;  // It has accepted a list that it does not know to be decided.
   bool has_stale_seeds = false;
+  ClientPorts client_ports{};
 
   // The rest is what the sender knows about the receiver.
   NodeId receiver = 0;
@@ -65,7 +67,7 @@ struct Hello {
                     self.pending_id, self.held_address, self.incarnation, self.role,
                     self.has_versions, self.is_solo, self.can_join, self.asks_to_join,
                     self.has_accepted, self.has_stale_seeds, self.receiver, self.dialed,
-                    self.seen_process, self.admits);
+                    self.seen_process, self.admits, self.client_ports);
   }
 };
 

@@ -38,9 +38,12 @@ struct LogRequest {
   /// It continues the transaction of the request before it. A store that refuses a part of a
   /// transaction in advance runs none, and answers each part with an error that begins -EXECABORT.
   bool is_joined = false;
+  /// A Redis server should answer in RESP3. Other stores may ignore it, and it needs protocol 3.
+  bool wants_resp3 = false;
 
   static auto fields(auto& self) {
-    return std::tie(self.kind, self.keys, self.command, self.is_joined);
+    return std::tuple_cat(std::tie(self.kind, self.keys, self.command),
+                          std::tuple(FlagPair{self.is_joined, self.wants_resp3}));
   }
 };
 

@@ -34,6 +34,15 @@ concept Composite = requires(T& value) { T::fields(value); };
 inline constexpr unsigned kVarintBits = 7;
 inline constexpr unsigned kVarintMore = 1U << kVarintBits;
 
+/// Two flags that share the byte of a bool. An earlier release reads either one as `low`.
+template <typename Bool>
+struct FlagPair {
+  Bool& low;
+  Bool& high;
+};
+template <typename Bool>
+FlagPair(Bool&, Bool&) -> FlagPair<Bool>;
+
 /// Appends encoded values to `out`, which must outlive the encoder.
 class Encoder {
  public:
@@ -64,6 +73,9 @@ class Encoder {
     if (tail) {
       put(*tail);
     }
+  }
+  void put(FlagPair<const bool> flags) {
+    put(static_cast<std::uint8_t>((flags.low ? 1 : 0) | (flags.high ? 2 : 0)));
   }
   template <Composite T>
   void put(const T& value) {
@@ -133,9 +145,16 @@ class Decoder {
     tail.reset();
     return rest_.empty() || get(tail.emplace());
   }
+  bool get(FlagPair<bool> flags) noexcept {
+    std::uint8_t byte = 0;
+    const bool is_sound = get(byte);
+    flags.low = (byte & 1U) != 0;
+    flags.high = (byte & 2U) != 0;
+    return is_sound;
+  }
   template <Composite T>
   bool get(T& value) {
-    return std::apply([this](auto&... field) { return (this->get(field) && ...); },
+    return std::apply([this](auto&&... field) { return (this->get(field) && ...); },
                       T::fields(value));
   }
 

@@ -8,7 +8,8 @@
 //   Watch         any text       One encoded WatchedKey for each key
 //   Attempt       Attempt        The reply of its command
 //
-// A Watch, an Attempt, and a Transaction with watched keys are each alone in their batch.
+// A Watch, an Attempt, and a Transaction with watched keys are each alone in their batch. Their
+// batches can still share one operation of the leader's store.
 //
 // Threads: plain values.
 #pragma once

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "ring/model/client_ports.h"
 #include "ring/model/store_figures.h"
 #include "ring/topology/replica_counts.h"
 #include "ring/topology/ring.h"
@@ -115,6 +116,10 @@ struct MemberReport {
   std::uint64_t records = 0;
   std::uint64_t hint_bytes = 0;  // That the reporting node keeps for it.
   bool refuses_writes = false;   // Its store is full or read-only.
+
+  // The report's JSON omits the following.
+  bool is_local = false;  // It is in the datacenter of the reporting node.
+  ClientPorts client_ports{};
 };
 
 struct RangeReplicaReport {

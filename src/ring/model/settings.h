@@ -8,6 +8,7 @@
 #include <string>
 
 #include "core/base/clock.h"
+#include "ring/model/client_ports.h"
 #include "ring/model/version.h"
 #include "ring/topology/bucket_types.h"
 #include "ring/topology/convergence_options.h"
@@ -109,6 +110,7 @@ inline constexpr std::uint32_t kListProtocol = 3;
 
 struct Settings {
   ring::ConvergenceOptions options{};
+  ClientPorts client_ports{};
   std::string store_name{};  // The store's directory or servers, for operators.
   /// How long a peer in the same datacenter, and in another one, may take to reply.
   base::Millis local_timeout{5'200};

@@ -48,7 +48,8 @@ enum class StoreOutcome : std::uint8_t {
 };
 
 /// How much of a key an inspection reports. Each level includes the ones before it.
-enum class Detail : std::uint8_t { VersionOnly, WithExpiry, WithDigest };
+/// WithPresence may report kPersistent for any key that is present.
+enum class Detail : std::uint8_t { VersionOnly, WithPresence, WithExpiry, WithDigest };
 
 struct KeyState {
   Version version{};
@@ -208,6 +209,10 @@ struct LogWork {
   /// The log's position and votes. If it is empty, execute() only reads, and apply() has no steps
   /// and removes the slot. A full store still accepts a hard state without steps.
   std::string_view hard_state{};
+  /// execute() may store this instead, while the records of the work are not final, and finish them
+  /// after its callback. It has one more entry, which no other replica has. After a crash, the
+  /// replicas therefore compare their keys, as after any entry that was never sent.
+  std::string_view provisional_state{};
   std::span<const LogStep> steps{};
   /// Without this, a full store rejects the work as a whole. With it, execute() refuses only the
   /// requests that need memory, and apply() exceeds the store's limit if it can.
@@ -307,6 +312,8 @@ class Store {
   virtual std::optional<std::string> replay_form(std::string_view command,
                                                  std::string_view reply) const = 0;
 
+  /// Whether the command of a LogRequest may write keys that the request does not name.
+  virtual bool may_write_other_keys(std::string_view /*command*/) const { return true; }
   /// Runs requests in order, as the leader of a range.
   virtual void execute(const LogWork& work, Done<LogExecuted> done) = 0;
   /// Runs effects in order, as a follower. Except for an Overwrite, it first deletes each key that
@@ -324,6 +331,9 @@ class Store {
   /// Removes the data and the record of a key. It works in a full store too.
   virtual void erase(const std::string& key, Done<StoreOutcome> done) = 0;
 
+  /// Works like erase() for each of `keys`, of which there are some, and none has a value. After
+  /// another outcome than Done, some of the records may be gone.
+  virtual void erase_tombstones(std::span<const std::string> keys, Done<StoreOutcome> done);
   /// Lists the records of one segment. The listing need not be atomic across keys, but it reflects
   /// every write whose callback ran before the call, and none whose callback runs after its own.
   virtual void list(std::uint32_t segment, Done<Listing> done) = 0;

@@ -4,11 +4,13 @@
 #include "ring/stores/node_store.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 #include "ring/stores/saved_state.h"
 #include "ring/stores/server_group.h"
@@ -94,6 +96,13 @@ class PoolStore final : public NodeStore {
                                          std::string_view reply) const override {
     return members_.empty() ? std::nullopt : group_->server(0).replay_form(command, reply);
   }
+  bool may_write_other_keys(std::string_view command) const override {
+    return context_.options.is_redis &&
+           std::ranges::any_of(std::array{"eval", "evalsha", "fcall"}, [command](const char* name) {
+             return has_command_name(command, name);
+           });
+  }
+
   void execute(const LogWork& work, Done<LogExecuted> done) override {
     is_open_ ? group_->execute(work, std::move(done)) : fail_later(std::move(done));
   }
@@ -116,6 +125,14 @@ class PoolStore final : public NodeStore {
   void erase(const std::string& key, Done<StoreOutcome> done) override {
     install(key, Item{}, std::move(done));
   }
+  void erase_tombstones(std::span<const std::string> keys, Done<StoreOutcome> done) override {
+    if (is_open_ && members_.size() == 1) {
+      group_->server(0).erase_tombstones(keys, std::move(done));
+    } else {
+      NodeStore::erase_tombstones(keys, std::move(done));
+    }
+  }
+
   void list(std::uint32_t segment, Done<Listing> done) override {
     is_open_ ? group_->list(segment, std::move(done)) : fail_later(std::move(done));
   }

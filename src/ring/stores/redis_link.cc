@@ -91,6 +91,25 @@ void append_record_read(std::string& out, std::string_view key, std::uint64_t ke
   out.append(head.text()).append(key).append("\r\n");
 }
 
+std::size_t append_record_runs(std::string& out, std::string_view name,
+                               std::span<const std::string> keys) {
+  std::size_t count = 0;
+  for (; !keys.empty(); ++count) {
+    const std::uint32_t segment = segment_of(keys.front());
+    const auto end = std::ranges::find_if(
+        keys, [segment](const std::string& key) { return segment_of(key) != segment; });
+    const std::span run(keys.begin(), end);
+    append_array_header(out, 2 + run.size());
+    append_bulk(out, name);
+    append_segment_name(out, segment);
+    for (const std::string& key : run) {
+      append_bulk(out, key);
+    }
+    keys = keys.subspan(run.size());
+  }
+  return count;
+}
+
 void append_record_change(std::string& out, std::string_view key, const Version& version) {
   RecordText head;
   RecordText tail;
@@ -140,6 +159,7 @@ RedisLink::RedisLink(const StoreContext& store_context, backend::SessionHost& ho
       data_db_text(std::to_string(data_db)),
       version_db_text(std::to_string(store_context.options.version_db)),
       databases_max(std::max(pool.options.redis.databases, 1U)) {
+  session.before_others(base::Delegate<void()>::to<&Settlements::flush>(&settlements));
   append_command(select_data, {"SELECT", data_db_text});
   append_command(select_versions, {"SELECT", version_db_text});
 }
@@ -163,6 +183,27 @@ void RedisLink::claim(std::uint32_t database) {
       accept(replies);
     }
   });
+}
+
+void RedisLink::send_forced(std::string_view commands) {
+  std::string arguments;
+  for (const std::string_view word : std::initializer_list<std::string_view>{
+           "EVAL", kForcedCommandsScript, "0", version_db_text}) {
+    append_bulk(arguments, word);
+  }
+  std::int64_t total = 4;
+  resp::ReplyCursor cursor(commands);
+  for (std::string_view command; cursor.value(command);) {
+    std::int64_t count = 0;
+    resp::ReplyCursor(command).array(count);
+    append_bulk(arguments, Decimal(count).text());
+    arguments += command.substr(command.find('\n') + 1);
+    total += 1 + count;
+  }
+  std::string header;
+  append_array_header(header, static_cast<std::size_t>(total));
+  session.reserved().send(header);
+  session.reserved().send(arguments);
 }
 
 void RedisLink::close_for(std::string_view reply) {

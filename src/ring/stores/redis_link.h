@@ -15,11 +15,14 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "ring/model/key_name.h"
+#include "ring/stores/redis_log/recent_versions.h"
+#include "ring/stores/redis_log/settlements.h"
 #include "ring/stores/redis_session.h"
 #include "ring/stores/server_store.h"
 
@@ -34,6 +37,10 @@ constexpr std::uint32_t segment_of_hash(std::uint64_t key_hash) noexcept {
 void append_segment_name(std::string& out, std::uint32_t segment);
 /// Appends HGET for the record of `key`, whose hash_bytes() is `key_hash`.
 void append_record_read(std::string& out, std::string_view key, std::uint64_t key_hash);
+/// Appends HMGET or HDEL, as `name` says, for each run of `keys` that shares a segment. Returns the
+/// number of commands.
+std::size_t append_record_runs(std::string& out, std::string_view name,
+                               std::span<const std::string> keys);
 /// Appends HSET for the record of `key`, or HDEL for the zero version.
 void append_record_change(std::string& out, std::string_view key, const Version& version);
 
@@ -86,6 +93,9 @@ struct RedisLink {
   Version decode_reply(std::uint64_t key_hash, std::string_view reply);
   /// Sets `has_expiring_keys` from a reply to INFO keyspace.
   void note_expiring_keys(std::string_view info);
+  /// Sends one script that runs `commands` from the version database, in a full server too. Its
+  /// reply is like that of EXEC.
+  void send_forced(std::string_view commands);
   /// Notes that the data database may have held `count` keys.
   void note_keys(std::uint64_t count) noexcept { keys_seen = std::max(keys_seen, count); }
 
@@ -114,10 +124,13 @@ struct RedisLink {
   bool copies_pieces = false;      // The user may run the commands for that.
   bool allows_evalsha = true;
   bool allows_mset = true;
+  bool allows_hello = true;
   /// The most keys since a range's leader last made sure that the server has not been flushed.
   std::uint64_t keys_seen = 0;
   std::set<std::uint64_t> slots;  // The slots that have a hard state.
   std::vector<RecordCorrection> corrections;
+  RecentVersions recent;
+  Settlements settlements{*this};
   /// Keys whose data may not match their record. The next opening removes both.
   std::vector<std::string> spoiled_keys;
 };

@@ -9,12 +9,59 @@ namespace {
 
 /// The replies of a batch are buffered together, and a client's values may be large.
 constexpr std::size_t kReadsPerBatchMax = 64;
+constexpr std::size_t kBulkKeysMin = 16;
 
 }  // namespace
 
-void RedisReads::inspect(std::span<const std::string> keys, bool with_expiry,
+void RedisReads::inspect_in_bulk(std::span<const std::string> keys, Store::Done<Inspection> done) {
+  flush();
+  std::string commands;
+  const std::size_t runs = append_record_runs(commands, "HMGET", keys);
+  commands += link_.select_data;
+  append_array_header(commands, 1 + keys.size());
+  append_bulk(commands, "EXISTS");
+  for (const std::string& key : keys) {
+    append_bulk(commands, key);
+  }
+  link_.session.send(commands + link_.select_versions);
+  link_.session.expect(
+      runs + 3, {},
+      [this, runs, names = std::vector(keys.begin(), keys.end()),
+       finish = std::move(done)](Replies replies) mutable {
+        if (!link_.accept(replies)) {
+          finish({});
+          return;
+        }
+        const std::int64_t present = resp::integer_of(replies.all[runs + 1]).value_or(-1);
+        Inspection inspection{.outcome = StoreOutcome::Done};
+        for (const std::string_view run : replies.all.first(runs)) {
+          resp::split_array(run, values_);
+          for (std::size_t i = 0; i < values_.size() && inspection.keys.size() < names.size();
+               ++i) {
+            inspection.keys.push_back({.version = link_.decode_reply(
+                                           hash_bytes(names[inspection.keys.size()]), values_[i]),
+                                       .expiry = present == 0 ? kAbsent : kPersistent});
+          }
+        }
+        if (!link_.session.is_open()) {
+          finish({});
+        } else if (inspection.keys.size() == names.size() &&
+                   (present == 0 || present == std::ssize(names))) {
+          finish(std::move(inspection));
+        } else {
+          inspect(names, Detail::WithExpiry, std::move(finish));
+        }
+      });
+}
+
+void RedisReads::inspect(std::span<const std::string> keys, Detail detail,
                          Store::Done<Inspection> done) {
-  if (!with_expiry) {
+  if (detail == Detail::WithPresence && keys.size() >= kBulkKeysMin &&
+      std::ranges::none_of(keys, has_database)) {
+    inspect_in_bulk(keys, std::move(done));
+    return;
+  }
+  if (detail == Detail::VersionOnly) {
     add(Kind::Versions, keys).on_inspected = std::move(done);
     return;
   }

@@ -32,8 +32,8 @@ class RedisReads {
   /// `flush` is the task that calls flush().
   RedisReads(RedisLink& link, net::Task& flush) noexcept : link_(link), flush_(flush) {}
 
-  /// Reports the version and the presence of each key, and optionally its expiry.
-  void inspect(std::span<const std::string> keys, bool with_expiry, Store::Done<Inspection> done);
+  /// Works like Store::inspect(), up to Detail::WithExpiry.
+  void inspect(std::span<const std::string> keys, Detail detail, Store::Done<Inspection> done);
   /// Runs one read-only command, and reports its reply with the versions of `keys`.
   void read(std::span<const std::string> keys, std::string_view command,
             Store::Done<Inspection> done);
@@ -60,6 +60,8 @@ class RedisReads {
     std::vector<std::size_t> selects;  // The positions of SELECT among the value commands.
   };
 
+  /// Asks for all keys at once, which suffices if all of them exist or none does.
+  void inspect_in_bulk(std::span<const std::string> keys, Store::Done<Inspection> done);
   Read& add(Kind kind, std::span<const std::string> keys);
   void on_replies(Batch& batch, Replies replies);
   /// Sets versions_, and leaves the replies to the value commands in `replies`.

@@ -8,6 +8,7 @@ namespace kvferry::convergence {
 
 void RedisSession::send(std::string_view commands) {
   if (reservations_ == 0) {
+    prepare_();
     reserved().send(commands);
   } else {
     unsent_ += commands;
@@ -17,11 +18,13 @@ void RedisSession::send(std::string_view commands) {
 void RedisSession::expect(std::size_t count, base::Millis extra_time,
                           backend::CommandConnection::OnReplies done) {
   if (reservations_ == 0) {
+    prepare_();
     reserved().expect(count, extra_time, std::move(done));
     return;
   }
   waiters_.emplace_back().begin = [this, count, extra_time, commands = std::exchange(unsent_, {}),
                                    finish = std::move(done)]() mutable {
+    prepare_();
     reserved().send(commands);
     reserved().expect(count, extra_time, std::move(finish));
   };

@@ -25,6 +25,9 @@ class RedisSession : private backend::ServerSession {
   using ServerSession::start;
   using ServerSession::update;
 
+  /// `prepare` runs just before other commands than those of a reservation go to the server, and
+  /// may use reserved(). It must be set before the first command.
+  void before_others(base::Delegate<void()> prepare) noexcept { prepare_ = prepare; }
   /// These act like those of ServerSession, once the connection is not reserved.
   void send(std::string_view commands);
   void expect(std::size_t count, base::Millis extra_time,
@@ -42,6 +45,7 @@ class RedisSession : private backend::ServerSession {
     base::Callback<void()> begin{};
   };
 
+  base::Delegate<void()> prepare_;
   std::size_t reservations_ = 0;
   std::string unsent_;          // The commands of a group that is being composed and has to wait.
   std::deque<Waiter> waiters_;  // It is empty unless there is a reservation.

@@ -56,7 +56,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     if (detail == Detail::WithDigest) {
       digest_redis_keys(link_, reads_, keys, std::move(done));
     } else {
-      reads_.inspect(keys, detail == Detail::WithExpiry, std::move(done));
+      reads_.inspect(keys, detail, std::move(done));
     }
   }
   void read(std::span<const std::string> keys, std::string_view command,
@@ -69,6 +69,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     if (!admit(write.keys, true, done)) {
       return;
     }
+    link_.recent.clear();
     if (link_.write_ban.empty()) {
       link_.note_keys(1);
       write_guarded(write, std::move(done));
@@ -98,6 +99,10 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
       return;
     }
     flush();
+    if (link_.settlements.is_due(work.slot)) {
+      link_.session.expect(0, {},
+                           [](Replies /*replies*/) {});  // The settlement goes ahead of this.
+    }
     idle_of(applications_).start(work, std::move(done));
   }
 
@@ -112,6 +117,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
       return;
     }
     link_.note_keys(1);
+    link_.recent.clear();
     const bool is_string = static_cast<Encoding>(item.value.encoding) == Encoding::String;
     if (!link_.write_ban.empty()) {
       reject(StoreOutcome::Rejected, std::move(done));
@@ -128,6 +134,26 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     } else if (admit(std::span(&key, 1), false, done)) {
       stage_redis_piece(link_, key, piece, std::move(done));
     }
+  }
+
+  /// A full server runs HDEL too, and each record is independent, so this needs no transaction.
+  void erase_tombstones(std::span<const std::string> keys, Done<StoreOutcome> done) override {
+    if (!link_.write_ban.empty()) {
+      reject(StoreOutcome::Rejected, std::move(done));
+      return;
+    }
+    flush();
+    link_.recent.clear();
+    std::string commands;
+    const std::size_t count = append_record_runs(commands, "HDEL", keys);
+    link_.session.send(commands);
+    link_.session.expect(count, {}, [this, finish = std::move(done)](Replies replies) mutable {
+      if (!replies.is_lost && std::ranges::all_of(replies.all, is_write_ban)) {
+        finish(StoreOutcome::Rejected);
+      } else {
+        finish(link_.accept(replies) ? StoreOutcome::Done : StoreOutcome::Failed);
+      }
+    });
   }
 
   void list(std::uint32_t segment, Done<Listing> done) override {
@@ -159,6 +185,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   void check_wipe(Done<FlushRefusals> done) override { identity_.check_wipe(std::move(done)); }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     flush();
+    link_.recent.clear();
     identity_.wipe(state, std::move(done));
   }
 
@@ -172,10 +199,13 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     installer_.review(true);
   }
   void on_session_closed(std::string_view reason) override {
+    link_.settlements.abandon();
     flush();  // What has been collected fails with the connection.
     listener_->on_store_closed(reason);
   }
   void on_opened(StoreOpening opening) {
+    link_.recent.clear();
+    link_.settlements.abandon();
     installer_.on_opened();
     opening.takes_pieces = link_.copies_pieces;
     listener_->on_store_opened(std::move(opening));

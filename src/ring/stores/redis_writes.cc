@@ -83,6 +83,17 @@ std::unique_ptr<RedisWrites::Batch> RedisWrites::Batch::extract(Change& change) 
   return single;
 }
 
+std::string RedisWrites::Batch::merged_sets() const {
+  constexpr std::size_t kHeadBytes = std::string_view("*3\r\n$3\r\nSET\r\n").size();
+  std::string command;
+  append_array_header(command, 1 + (2 * changes.size()));
+  append_bulk(command, "MSET");
+  for (const Change& change : changes) {
+    command.append(commands, change.commands.begin + kHeadBytes, change.commands.size - kHeadBytes);
+  }
+  return command;
+}
+
 RedisWrites::Change& RedisWrites::begin_change(Kind kind, const Version& version,
                                                std::span<const std::string> keys) {
   const std::uint32_t database = database_of(keys.front());
@@ -147,6 +158,7 @@ void RedisWrites::install(const std::string& key, const Item& item,
     append_command(batch_->commands, {"UNLINK", plain_key_of(key)});
   }
   change.is_removal = !item.is_present();
+  change.is_plain_set = item.expiry == kPersistent;
   change.command_count = 1;
   change.commands.size = batch_->commands.size() - change.commands.begin;
   change.on_installed = std::move(done);
@@ -186,14 +198,21 @@ void RedisWrites::send(std::unique_ptr<Batch> batch) {
   link_.append_select(scratch_, batch->database);
   session.send(scratch_);
   scratch_ = link_.select_versions;
+  batch->is_merged = link_.allows_mset && batch->changes.size() > 1 &&
+                     std::ranges::all_of(batch->changes, &Change::is_plain_set);
+  count += batch->is_merged ? 1 : 0;
   for (const Change& change : batch->changes) {
-    count += change.reply_count();
+    count += batch->is_merged ? 0 : change.reply_count();
     for (const ChangedKey& key : batch->keys_of(change)) {
       append_record_change(scratch_, batch->name_of(key), change.version);
     }
   }
   scratch_ += "*1\r\n$4\r\nEXEC\r\n";
-  session.send(batch->commands);
+  if (batch->is_merged) {
+    session.send(batch->merged_sets());
+  } else {
+    session.send(batch->commands);
+  }
   session.send(scratch_);
   recycle(scratch_);
   session.expect(count, {}, [this, sent = std::move(batch)](Replies replies) mutable {
@@ -227,7 +246,7 @@ void RedisWrites::on_executed(Batch& batch, std::string_view reply) {
     data_count += change.reply_count();
   }
   if (!resp::split_array(reply, results_) ||
-      results_.size() != 2 + data_count + batch.keys.size()) {
+      results_.size() != 2 + (batch.is_merged ? 1 : data_count) + batch.keys.size()) {
     for (const Change& change : batch.changes) {
       spoil(batch, change);
     }
@@ -242,7 +261,7 @@ void RedisWrites::on_executed(Batch& batch, std::string_view reply) {
   std::span<const std::string_view> rest = std::span(results_).subspan(1);
   for (Change& change : batch.changes) {
     const std::span<const std::string_view> own = rest.first(change.reply_count());
-    rest = rest.subspan(own.size());
+    rest = rest.subspan(batch.is_merged ? 0 : own.size());
     complete(batch, change, {.all = own});
   }
 }
@@ -320,6 +339,9 @@ void RedisWrites::on_aborted(Batch& batch, Replies replies) {
   } else if (batch.changes.size() == 1) {
     on_refused(batch, replies);
   } else {
+    // Unless the server is full, it may be MSET that it forbids.
+    link_.allows_mset = link_.allows_mset &&
+                        (!batch.is_merged || std::ranges::any_of(replies.all, is_out_of_memory));
     for (Change& change : batch.changes) {
       // Repeating an erase after a wipe is harmless, because it creates nothing.
       if (change.wipes == link_.wipes || (change.is_removal && change.version.is_zero())) {

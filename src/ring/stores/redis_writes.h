@@ -70,6 +70,7 @@ class RedisWrites {
   struct Change {
     Kind kind = Kind::Update;
     bool is_removal = false;
+    bool is_plain_set = false;  // It installs a string without an expiry time.
     bool reports_expiry = false;
     Version version{};
     std::uint64_t wipes = 0;
@@ -90,6 +91,7 @@ class RedisWrites {
     std::string names;
     std::string commands;
     std::uint32_t database = 0;  // Of all its keys.
+    bool is_merged = false;      // It was sent with merged_sets() in place of its commands.
 
     std::span<const ChangedKey> keys_of(const Change& change) const noexcept {
       return std::span(keys).subspan(change.keys.begin, change.keys.size);
@@ -98,6 +100,8 @@ class RedisWrites {
       return std::string_view(names).substr(key.name.begin, key.name.size);
     }
     void add_key(std::string_view name, const KeyState& before, bool is_probed);
+    /// Returns one MSET for changes that all have `is_plain_set`.
+    std::string merged_sets() const;
     /// Returns the records of the only change.
     std::vector<Record> new_records() const;
     /// Moves `change` into a batch of its own.

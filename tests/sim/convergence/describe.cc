@@ -56,6 +56,10 @@ class Printer {
       put(*tail);
     }
   }
+  template <typename Bool>
+  void put(const FlagPair<Bool>& flags) {
+    put(int{flags.low} + 2 * int{flags.high});
+  }
   template <Composite T>
   void put(const T& value) {
     text_ += '(';
@@ -101,7 +105,7 @@ std::string printed_frame(std::string_view payload) {
       "Heartbeat",     "Append",        "Progress",   "Handover",    "PositionRequest",
       "PositionReply", "VoteRequest",   "Vote",       "TermRequest", "TermReply",
       "Submission",    "LeaderRequest", "LeaderNews", "Answer",      "Turn",
-      "Withdrawal",    "Busy"};
+      "Withdrawal",    "Busy",          "ShortAppend"};
   static_assert(kNames.size() == std::variant_size_v<log::Message>);
   const std::optional<LogFrame> frame = parse_log_frame(payload);
   if (!frame) {

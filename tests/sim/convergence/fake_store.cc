@@ -17,7 +17,9 @@ constexpr std::size_t kScanPageKeys = 3;
 
 KeyState state_of(const Entry& entry, Detail detail) {
   KeyState state{.version = entry.version};
-  if (detail >= Detail::WithExpiry) {
+  if (detail == Detail::WithPresence) {
+    state.expiry = entry.is_present() ? kPersistent : kAbsent;
+  } else if (detail >= Detail::WithExpiry) {
     state.expiry = entry.expiry;
   }
   if (detail == Detail::WithDigest && entry.is_present()) {
@@ -406,6 +408,11 @@ void FakeStore::execute(const LogWork& work, Done<LogExecuted> done) {
 
 void FakeStore::apply(const LogWork& work, Done<LogApplied> done) {
   submit_work<Effect>(work, std::move(done), &FakeStore::apply_now);
+}
+
+bool FakeStore::may_write_other_keys(std::string_view command) const {
+  Command decoded;
+  return !decode(command, decoded) || decoded.keys.size() > 1;
 }
 
 std::optional<std::string> FakeStore::replay_form(std::string_view command,

@@ -69,6 +69,7 @@ class FakeStore final : public Store {
   void read(std::span<const std::string> keys, std::string_view command,
             Done<Inspection> done) override;
   void write(const Write& write, Done<Written> done) override;
+  bool may_write_other_keys(std::string_view command) const override;
   std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view reply) const override;
   void execute(const LogWork& work, Done<LogExecuted> done) override;

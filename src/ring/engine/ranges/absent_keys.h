@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "ring/engine/ranges/command_head.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {
@@ -53,13 +54,8 @@ class AbsentKeys {
   };
 
   static bool is_deletion(std::string_view command) {
-    const auto begins = [command](std::string_view lower) {
-      const auto fold = [](char letter) {
-        return letter >= 'A' && letter <= 'Z' ? letter - 'A' + 'a' : letter;
-      };
-      return std::ranges::equal(command.substr(0, lower.size()), lower, {}, fold);
-    };
-    return begins("*2\r\n$3\r\ndel\r\n") || begins("*2\r\n$6\r\nunlink\r\n");
+    const CommandHead head(command);
+    return head.words == 2 && head.is_among({"DEL", "UNLINK"});
   }
 
   std::map<std::string, Span, std::less<>> keys_;

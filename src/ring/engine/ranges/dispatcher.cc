@@ -151,6 +151,15 @@ void Dispatcher::on_message(const Stamp& ballot, log::Message message) {
   }
 }
 
+std::string_view Dispatcher::requests_of(const Stamp& ballot, std::uint64_t number) const {
+  std::string_view requests;
+  for (auto [found, end] = by_ballot_.equal_range(ballot); found != end && requests.empty();
+       ++found) {
+    requests = found->second->submitter.requests_of(number);
+  }
+  return requests;
+}
+
 void Dispatcher::review(Route& route) {
   route.submitter.review();
   if (!route.submitter.is_idle() || route.submitter.is_leaderless()) {

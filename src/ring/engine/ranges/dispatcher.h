@@ -67,6 +67,8 @@ class Dispatcher {
   void hold(base::Callback<void()> done);
   bool is_holding() const;
 
+  /// As log::Submitter::requests_of().
+  std::string_view requests_of(const Stamp& ballot, std::uint64_t number) const;
   /// `message` is an Answer or LeaderNews.
   void on_message(const Stamp& ballot, log::Message message);
   /// Follows the logs that the owners have announced. The Node calls it whenever it wakes.

@@ -7,6 +7,25 @@
 
 namespace kvferry::convergence {
 
+namespace {
+
+template <typename Visit>
+void for_each_watched(const log::Submission& submission, Visit visit) {
+  LogRequest request;
+  Transaction transaction;
+  WatchedKey key;
+  if (!submission.has_watched_keys || !decode(submission.requests, request)) {
+    return;
+  }
+  if (request.kind == LogRequest::Kind::Watch) {
+    std::ranges::for_each(request.keys, visit);
+  } else if (decode(request.command, transaction)) {
+    for_each_in(transaction.watched, key, [&] { visit(key.name); });
+  }
+}
+
+}  // namespace
+
 Executor::Executor(RangeParts& parts, const Stamp& ballot, std::uint64_t slot, Waitlist& waitlist)
     : parts_(parts),
       node_(parts.node),
@@ -17,6 +36,10 @@ Executor::Executor(RangeParts& parts, const Stamp& ballot, std::uint64_t slot, W
 
 void Executor::run(log::Work& work, bool is_forced, base::Callback<void()> done) {
   work_ = &work;
+  if (std::exchange(noted_jobs_, 0) != 0) {
+    written_.clear();
+    writes_unnamed_keys_ = false;
+  }
   is_forced_ = is_forced || work.jobs.back().submission.requests.empty();
   find_watched_keys();
   if (watched_.empty()) {
@@ -42,20 +65,42 @@ void Executor::run(log::Work& work, bool is_forced, base::Callback<void()> done)
       });
 }
 
+void Executor::note_written(const LogRequest& request) {
+  Transaction transaction;
+  if (request.kind == LogRequest::Kind::Transaction && decode(request.command, transaction)) {
+    LogRequest part;
+    for_each_in(transaction.parts, part, [&] { note_written(part); });
+  } else if (request.kind != LogRequest::Kind::Read && request.kind != LogRequest::Kind::Watch) {
+    Attempt attempt;
+    const bool is_attempt =
+        request.kind == LogRequest::Kind::Attempt && decode(request.command, attempt);
+    writes_unnamed_keys_ =
+        writes_unnamed_keys_ ||
+        node_.store.may_write_other_keys(is_attempt ? attempt.command : request.command);
+    for (const std::string_view key : request.keys) {
+      written_.insert(hash_bytes(key));
+    }
+  }
+}
+
+bool Executor::may_write_watched(const log::Work& work, const log::Submission& submission) {
+  KVF_CHECK(noted_jobs_ <= work.jobs.size());
+  LogRequest request;
+  for (; noted_jobs_ < work.jobs.size(); ++noted_jobs_) {
+    for_each_in(work.jobs[noted_jobs_].submission.requests, request,
+                [&] { note_written(request); });
+  }
+  bool may_write = writes_unnamed_keys_;
+  for_each_watched(submission, [&](std::string_view key) {
+    may_write = may_write || written_.contains(hash_bytes(key));
+  });
+  return may_write;
+}
+
 void Executor::find_watched_keys() {
   watched_.clear();
-  LogRequest request;
-  Transaction transaction;
-  WatchedKey key;
   for (const log::Job& job : work_->jobs) {
-    if (!job.submission.has_watched_keys || !decode(job.submission.requests, request)) {
-      continue;
-    }
-    if (request.kind == LogRequest::Kind::Watch) {
-      watched_.insert(watched_.end(), request.keys.begin(), request.keys.end());
-    } else if (decode(request.command, transaction)) {
-      for_each_in(transaction.watched, key, [&] { watched_.emplace_back(key.name); });
-    }
+    for_each_watched(job.submission, [this](std::string_view key) { watched_.emplace_back(key); });
   }
   std::ranges::sort(watched_);
   watched_.erase(std::ranges::unique(watched_).begin(), watched_.end());
@@ -152,13 +197,20 @@ void Executor::execute(base::Callback<void()> done) {
   }
   node_.clock.observe({.time = time});
   hard_state_bytes_.clear();
+  provisional_bytes_.clear();
   if (work.saves_hard_state) {
     hard_state_ = work.hard_state;
     work.advance(hard_state_);
     Encoder(hard_state_bytes_).put(hard_state_);
+    // Only this leader makes the entries of its term, and its term ends if its store closes.
+    if (hard_state_.position.term == hard_state_.term) {
+      ++hard_state_.position.sequence;
+      Encoder(provisional_bytes_).put(hard_state_);
+    }
   }
   node_.store.execute({.slot = slot_,
                        .hard_state = hard_state_bytes_,
+                       .provisional_state = provisional_bytes_,
                        .steps = steps_,
                        .is_forced = is_forced_,
                        .has_other_ranges = node_.layout().ranges().size() > 1,
@@ -176,7 +228,7 @@ void Executor::on_executed(LogExecuted executed) {
     for (const EffectKey& key : effect_.keys) {
       if (key.is_written) {
         parts_.repair.replica.note_logged(key.name, key.version, version);
-        waitlist_.on_written(key.name);
+        waitlist_.on_written(key.name, effect_.command);
         absent_.on_written(effect_, key, version);
       }
     }

@@ -10,6 +10,7 @@
 
 #include <deque>
 #include <string>
+#include <unordered_set>
 #include <vector>
 
 #include "ring/engine/ranges/absent_keys.h"
@@ -34,7 +35,11 @@ class Executor {
   /// outcome means nothing if the store has closed.
   void run(log::Work& work, bool is_forced, base::Callback<void()> done);
 
+  /// As in log::Storage.
+  bool may_write_watched(const log::Work& work, const log::Submission& submission);
+
  private:
+  void note_written(const LogRequest& request);
   void find_watched_keys();
   const KeyState& state_of(std::string_view key) const;
   bool has_changed(std::string_view watched) const;
@@ -52,6 +57,11 @@ class Executor {
   Waitlist& waitlist_;
   AbsentKeys absent_;
 
+  // Of the first jobs of the next work.
+  std::size_t noted_jobs_ = 0;
+  std::unordered_set<std::uint64_t> written_;  // The hashes of the keys that they may write.
+  bool writes_unnamed_keys_ = false;
+
   // Of the present work.
   log::Work* work_ = nullptr;
   bool is_forced_ = false;
@@ -61,6 +71,7 @@ class Executor {
   std::vector<LogStep> steps_;
   log::HardState hard_state_;
   std::string hard_state_bytes_;
+  std::string provisional_bytes_;
   Effect effect_;
 };
 

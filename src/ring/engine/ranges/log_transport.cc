@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/arrivals.h"
+#include "ring/engine/ranges/excerpts.h"
 #include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/state/validation.h"
 
@@ -19,6 +20,7 @@ bool is_data(const log::Message& message) {
   const auto* const heartbeat = std::get_if<log::Heartbeat>(&message);
   return (heartbeat != nullptr && heartbeat->sent != 0) ||
          std::holds_alternative<log::Append>(message) ||
+         std::holds_alternative<log::ShortAppend>(message) ||
          std::holds_alternative<log::Submission>(message) ||
          std::holds_alternative<log::Answer>(message) ||
          std::holds_alternative<log::Turn>(message) ||
@@ -154,6 +156,9 @@ void LogTransport::on_post(std::string_view payload) {
       suspected_until_[header.sender] =
           node_.environment.now() + node_.settings.log.election_timeout;
     }
+    if (!complete(*frame)) {
+      return;
+    }
     if (payload.size() >= base::kLargeMessageBytes &&
         std::holds_alternative<log::Submission>(frame->message)) {
       handle_large(payload.size(),
@@ -162,6 +167,24 @@ void LogTransport::on_post(std::string_view payload) {
       deliver(std::move(*frame));
     }
   }
+}
+
+bool LogTransport::complete(LogFrame& frame) {
+  auto* const shortened = std::get_if<log::ShortAppend>(&frame.message);
+  if (shortened == nullptr) {
+    return true;
+  }
+  std::optional<log::Append> append =
+      complete_append(std::move(*shortened), [&](const log::SubmissionId& id) {
+        return id.coordinator == node_.self()
+                   ? parts_.dispatcher.requests_of(frame.header.ballot, id.number)
+                   : std::string_view();
+      });
+  if (!append || !has_sound_content(*append)) {
+    return false;
+  }
+  frame.message = std::move(*append);
+  return true;
 }
 
 /// A log belongs to one epoch, so its ballot is enough to keep epochs apart.

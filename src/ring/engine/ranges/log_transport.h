@@ -59,6 +59,8 @@ class LogTransport {
   void announce_busy(std::size_t arriving_bytes);
   void keep_ticking();
   NodeId next_hop(NodeId to) const;
+  /// Turns a ShortAppend into an Append. Returns false if the frame must be dropped instead.
+  bool complete(LogFrame& frame);
   void deliver(LogFrame frame);
   void pump();
   void tick();

@@ -20,9 +20,6 @@ namespace {
 constexpr int kTimeoutsPerFailover = 2;
 /// A request that no leader has received fails after this many of them.
 constexpr int kTimeoutsWithoutLeaderMax = 10;
-/// Batches of this size show a load under which fewer messages save CPU time.
-constexpr std::size_t kBulkRequestsMin = 3;
-
 /// Converts between the outcomes of the engine and those of the peer protocol.
 template <typename To, typename From>
 To convert(From outcome) {
@@ -278,7 +275,7 @@ class PendingBatch final : public log::PendingSubmission,
 
   void submit(std::vector<Record> needs) {
     log::Submission submission{.is_read = batch_.is_read(),
-                               .is_bulk = batch_.size() >= kBulkRequestsMin && !is_dc_one(),
+                               .is_bulk = !is_dc_one(),
                                .home = range_->range->owners.front().id,
                                .needs = std::move(needs),
                                .requests = std::move(batch_.requests),

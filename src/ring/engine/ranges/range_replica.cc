@@ -66,9 +66,19 @@ void RangeReplica::stop() {
 }
 
 void RangeReplica::send(NodeId to, const log::Message& message) {
-  if (is_running()) {
-    parts_.transport.send(charter_.ballot, to, message);
+  if (!is_running()) {
+    return;
   }
+  const auto* const append = excerpts_.is_empty() ? nullptr : std::get_if<log::Append>(&message);
+  if (std::optional<log::ShortAppend> shortened =
+          append == nullptr ? std::nullopt : excerpts_.shorten(*append, to)) {
+    parts_.transport.send(charter_.ballot, to, std::move(*shortened));
+    return;
+  }
+  if (const auto* const answer = std::get_if<log::Answer>(&message)) {
+    excerpts_.forget({to, answer->number});
+  }
+  parts_.transport.send(charter_.ballot, to, message);
 }
 
 void RangeReplica::send_ahead(NodeId to, const log::Message& message) {
@@ -213,7 +223,15 @@ void RangeReplica::store(log::Work& work) {
 }
 
 void RangeReplica::execute(log::Work& work) {
-  executor_.run(work, is_forced_, [self = shared_from_this(), &work] { self->end(work); });
+  executor_.run(work, is_forced_, [this, self = shared_from_this(), &work] {
+    for (const log::Job& job : work.jobs) {
+      if (work.outcome == log::Work::Outcome::Done &&
+          job.submission.id.coordinator != node_.self() && node_.members.list().exists()) {
+        excerpts_.note(job);
+      }
+    }
+    end(work);
+  });
 }
 
 /// A full store would wait forever for the deletes that follow a rejected entry. A copy gets them.
@@ -309,6 +327,7 @@ void RangeReplica::forget_leader() {
   copy_source_ = 0;
   is_checked_ = false;
   applier_.forget_fetched();
+  excerpts_.clear();
   for (const log::SubmissionId& id : waitlist_.clear()) {
     send(id.coordinator, log::Answer{.number = id.number, .kind = log::Answer::Kind::Refused});
   }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "ring/engine/ranges/applier.h"
+#include "ring/engine/ranges/excerpts.h"
 #include "ring/engine/ranges/executor.h"
 #include "ring/engine/ranges/log_layout.h"
 #include "ring/engine/repair/puller.h"
@@ -54,6 +55,9 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void send_ahead(NodeId to, const log::Message& message) override;
   const Grace& grace() const override;
   void begin(log::Work& work) override;
+  bool may_write_watched(const log::Work& work, const log::Submission& submission) override {
+    return executor_.may_write_watched(work, submission);
+  }
   void copy(NodeId leader, std::uint64_t time) override;
   void forget_leader() override;
 
@@ -81,6 +85,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   Applier applier_;
   Waitlist waitlist_;
   Executor executor_;
+  Excerpts excerpts_;
 
   NodeId copy_source_ = 0;          // Set while a copy is wanted.
   std::uint64_t applied_time_ = 0;  // That of the last entry.

@@ -4,7 +4,38 @@
 #include <span>
 #include <utility>
 
+#include "ring/engine/ranges/command_head.h"
+
 namespace kvferry::convergence {
+
+namespace {
+
+/// Only a miss ends a supply of this size.
+constexpr std::int64_t kUnknownSupply = std::int64_t{1} << 40;
+
+/// Returns the most by which an effect's command can raise the number of a key's elements.
+std::int64_t supply_of(std::string_view command) {
+  const CommandHead head(command);
+  const std::int64_t arguments = static_cast<std::int64_t>(head.words) - 2;
+  if (head.is_among({"LPUSH", "RPUSH", "LPUSHX", "RPUSHX"})) {
+    return arguments;
+  }
+  if (head.is_among({"LPOP", "RPOP", "LMPOP", "ZPOPMIN", "ZPOPMAX", "ZMPOP"})) {
+    return -1;
+  }
+  if (head.is_among({"ZADD"})) {
+    return arguments / 2;
+  }
+  if (head.is_among({"XADD", "LMOVE", "RPOPLPUSH"})) {
+    return 1;
+  }
+  return head.is_among(
+             {"LREM", "LTRIM", "ZREM", "XACK", "XCLAIM", "XREADGROUP", "XTRIM", "PERSIST"})
+             ? 0
+             : kUnknownSupply;
+}
+
+}  // namespace
 
 Waitlist::Waiter& Waitlist::add(const log::SubmissionId& id, const LogRequest& request,
                                 const Attempt& attempt) {
@@ -40,11 +71,17 @@ void Waitlist::on_submission(log::Submission submission, base::SteadyTime now) {
   }
 }
 
-void Waitlist::mark_due(std::string_view key) {
+void Waitlist::change_supply(std::string_view key, std::string_view command) {
   sought_.first.assign(key);
   for (auto line = lines_.lower_bound(sought_); line != lines_.end() && line->first.first == key;
        ++line) {
-    due_.insert(line->first);
+    std::int64_t& supply = line->second.supply;
+    supply = std::clamp<std::int64_t>(supply + supply_of(command), 0, kUnknownSupply);
+    if (supply == 0) {
+      due_.erase(line->first);
+    } else {
+      due_.insert(line->first);
+    }
   }
 }
 
@@ -58,8 +95,10 @@ void Waitlist::on_executed(const log::Submission& submission, std::string_view r
   const bool is_miss = decode(replies, reply) && attempt.is_miss(reply);
   Waiter& waiter = add(submission.id, request, attempt);
   for (const LineName& name : waiter.lines) {
-    lines_.at(name).busy_until = {};
+    Line& line = lines_.at(name);
+    line.running = std::max<std::int64_t>(line.running - 1, 0);
     if (is_miss) {
+      line.supply = 0;
       due_.erase(name);
     }
   }
@@ -114,7 +153,9 @@ bool Waitlist::is_behind(const Waiter& waiter) const {
 /// The waiter leaves the list, because the log may refuse its attempt. A miss brings it back.
 void Waitlist::admit(Waiter& waiter, base::SteadyTime now) {
   for (const LineName& name : waiter.lines) {
-    lines_.at(name).busy_until = now + kTurnTimeMax;
+    Line& line = lines_.at(name);
+    line.running = now < line.busy_until ? line.running + 1 : 1;
+    line.busy_until = now + kTurnTimeMax;
   }
   admit_(std::move(waiter.submission));
   const auto [coordinator, ticket] = waiter.rank.second;
@@ -127,6 +168,18 @@ void Waitlist::call(Waiter& waiter, base::SteadyTime now) {
   waiter.state = State::Called;
   waiter.changed_at = now;
   active_[waiter.rank] = &waiter;
+}
+
+void Waitlist::call_first(const Line& line, base::SteadyTime now) {
+  std::int64_t open = std::min<std::int64_t>(line.supply, kCallsPerLineMax) -
+                      (now < line.busy_until ? line.running : 0);
+  for (auto next = line.waiters.begin(); next != line.waiters.end() && open > 0; ++next) {
+    Waiter& waiter = *next->second;
+    if (waiter.state == State::Parked) {
+      call(waiter, now);
+    }
+    open -= waiter.is_late ? 0 : 1;
+  }
 }
 
 void Waitlist::step(base::SteadyTime now) {
@@ -143,10 +196,7 @@ void Waitlist::step(base::SteadyTime now) {
     }
   }
   for (const LineName& name : due_) {
-    Waiter* first = now < lines_.at(name).busy_until ? nullptr : first_of(name);
-    for (; first != nullptr && first->state == State::Parked; first = first_of(name)) {
-      call(*first, now);
-    }
+    call_first(lines_.at(name), now);
   }
 }
 

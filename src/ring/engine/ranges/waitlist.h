@@ -1,8 +1,9 @@
 // Waitlist: the blocked requests of one range, on its leader, in the order in which they began.
 //
-// The leader never pops an element on its own. When a key changes, it calls the first waiter's
-// coordinator, which submits another attempt. That continues until an attempt misses. The list
-// therefore decides only who goes first, and a new leader can begin with an empty one.
+// The leader never pops an element on its own. When a key changes, it calls the coordinators of as
+// many waiters as the change may serve, and each submits another attempt. That continues until an
+// attempt misses, or until nothing can be left. The list therefore decides only who goes first, and
+// a new leader can begin with an empty one.
 //
 //   attempt --> Held --no earlier waiter is due--> the log --miss--> Parked --change--> Called
 //
@@ -25,6 +26,8 @@ inline constexpr base::Millis kTurnTimeMax{250};
 /// An attempt waits this long at most for those of earlier waiters.
 inline constexpr base::Millis kHoldTimeMax{500};
 inline constexpr base::Millis kCallRepeatInterval{1'000};
+/// At most this many waiters of one key are called at a time.
+inline constexpr std::size_t kCallsPerLineMax = 128;
 
 class Waitlist {
  public:
@@ -37,9 +40,10 @@ class Waitlist {
 
   /// Takes any submission, and admits it at once unless it is an attempt.
   void on_submission(log::Submission submission, base::SteadyTime now);
-  void on_written(std::string_view key) {
+  /// `command` is that of the effect. Without one, the key may have changed in any way.
+  void on_written(std::string_view key, std::string_view command = {}) {
     if (!lines_.empty()) {
-      mark_due(key);
+      change_supply(key, command);
     }
   }
   /// Follows on_written() for the submission's own effects.
@@ -66,11 +70,16 @@ class Waitlist {
   };
   struct Line {
     std::map<Rank, Waiter*> waiters{};
-    base::SteadyTime busy_until{};  // An admitted attempt has yet to show what is left.
+    /// No more attempts than this can succeed. It must never be too low, or a waiter would stay
+    /// blocked beside an element. A miss makes it 0.
+    std::int64_t supply = 0;
+    std::int64_t running = 0;       // The admitted attempts that have yet to take their share,
+    base::SteadyTime busy_until{};  // unless the log has not run them by this time.
   };
 
   Waiter& add(const log::SubmissionId& id, const LogRequest& request, const Attempt& attempt);
-  void mark_due(std::string_view key);
+  void change_supply(std::string_view key, std::string_view command);
+  void call_first(const Line& line, base::SteadyTime now);
   /// Returns the first waiter that is not late, or null.
   Waiter* first_of(const LineName& name) const;
   bool is_behind(const Waiter& waiter) const;
@@ -81,7 +90,7 @@ class Waitlist {
   Admit admit_;
   std::map<Id, Waiter> waiters_;
   std::map<LineName, Line> lines_;
-  std::set<LineName> due_;          // Their keys have changed since the last miss.
+  std::set<LineName> due_;          // Those that have a supply.
   std::map<Rank, Waiter*> active_;  // The waiters that are not parked.
   LineName sought_;                 // Scratch space.
 };

@@ -118,6 +118,63 @@ void LocalReplica::erase_if(const std::string& key,
   });
 }
 
+void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
+  struct Purging {
+    std::vector<Record> records;
+    StepDone done;
+    std::uint64_t generation;
+    std::vector<std::string> keys{};
+  };
+  // The locks need distinct keys. A store is faster if those of one segment are adjacent.
+  std::vector<std::pair<std::uint64_t, Record*>> by_hash;
+  by_hash.reserve(tombstones.size());
+  for (Record& record : tombstones) {
+    by_hash.emplace_back(hash_bytes(record.key), &record);
+  }
+  std::ranges::sort(by_hash);
+  by_hash.erase(std::ranges::unique(by_hash, {}, [](const auto& one) { return one.first; }).begin(),
+                by_hash.end());
+  const auto purging =
+      std::make_shared<Purging>(Purging{{}, std::move(done), node_.state.generation()});
+  for (const auto& [hash, record] : by_hash) {
+    purging->keys.push_back(purging->records.emplace_back(std::move(*record)).key);
+  }
+  const auto finish = [this, purging](StoreOutcome outcome) {
+    for (const Record& record :
+         std::span(purging->records)
+             .first(outcome == StoreOutcome::Done ? purging->records.size() : 0)) {
+      note_change(record.key, record.version, {});
+      ++node_.counters.purged;
+    }
+    locks_.release(purging->keys);
+    purging->done(outcome == StoreOutcome::Done);
+  };
+  const auto decide = [this, purging, finish](Inspection&& found) {
+    std::vector<std::string> keys;
+    std::vector<Record> kept;
+    for (std::size_t i = 0; found.outcome == StoreOutcome::Done &&
+                            node_.state.is_current(purging->generation) && i < found.keys.size();
+         ++i) {
+      if (found.keys[i].version == purging->records[i].version && !found.keys[i].is_present()) {
+        keys.push_back(kept.emplace_back(std::move(purging->records[i])).key);
+      }
+    }
+    purging->records = std::move(kept);
+    if (keys.empty()) {
+      finish(found.outcome);
+    } else {
+      node_.store.erase_tombstones(keys, finish);
+    }
+  };
+  if (purging->keys.empty()) {
+    purging->done(true);
+  } else {
+    locks_.acquire(purging->keys, [this, purging, decide] {
+      node_.store.inspect(purging->keys, Detail::WithPresence, decide);
+    });
+  }
+}
+
 void LocalReplica::tick() {
   if (suspects_.empty() || !node_.state.is_ready() || std::exchange(is_repairing_suspects_, true)) {
     return;

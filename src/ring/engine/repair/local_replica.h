@@ -54,6 +54,9 @@ class LocalReplica {
                 StepDone done);
   void erase(const std::string& key, const Version& before, Store::Done<StoreOutcome> done);
 
+  /// Removes those of the records that are still tombstones with that version. It takes the keys'
+  /// locks itself, and `done` may run before it returns.
+  void purge(std::vector<Record> tombstones, StepDone done);
   /// Must be called for each key to which a log has given a version.
   void note_logged(std::string_view key, const Version& before, const Version& after);
   /// Returns whether a value that was installed since the last call may still lack a version. That

@@ -111,15 +111,24 @@ class Pull : public std::enable_shared_from_this<Pull> {
   /// The join owns this object until every branch has ended.
   void lock(std::size_t at, const std::shared_ptr<Join>& join) {
     auto inspect = [this, at, step = join->branch()] {
-      // A round copies only higher versions, so it need not know whether the key is present.
-      const Detail detail =
-          options_.cause == RepairCause::AntiEntropy ? Detail::VersionOnly : Detail::WithExpiry;
-      node_.store.inspect(key_at(at), detail, [this, at, step](Inspection&& found) {
+      const auto on_found = [this, at, step](Inspection&& found) {
         decide(at, found, [this, at, step](StoreOutcome outcome) {
           unlock(at);
           step(outcome != StoreOutcome::Failed);
         });
-      });
+      };
+      // A versioned value replaces whatever a key without a record has.
+      const Item& theirs = reply_.items[at].item;
+      if (theirs.is_present() && !theirs.version.is_zero() &&
+          node_.records.lacks(key_at(at).front())) {
+        on_found({.outcome = StoreOutcome::Done, .keys = {{}}});
+        return;
+      }
+      // A round copies only higher versions, so it need not know whether the key is present.
+      node_.store.inspect(
+          key_at(at),
+          options_.cause == RepairCause::AntiEntropy ? Detail::VersionOnly : Detail::WithExpiry,
+          on_found);
     };
     if (options_.has_locks) {
       inspect();

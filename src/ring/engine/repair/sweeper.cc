@@ -68,7 +68,8 @@ void refill(RepairParts& parts, std::map<NodeId, std::vector<Record>> by_source,
 Sweeper::Sweeper(RepairParts& parts)
     : parts_(parts),
       node_(parts.node),
-      due_(parts.node.environment.now() + parts.node.settings.options.sweep_interval) {}
+      due_(parts.node.environment.now() + parts.node.settings.options.sweep_interval),
+      blocks_((parts.node.records.segment_count() + kSegmentsPerStep - 1) / kSegmentsPerStep) {}
 
 void Sweeper::step() {
   if (is_running_ || node_.environment.now() < due_ || !node_.state.is_whole()) {
@@ -78,22 +79,39 @@ void Sweeper::step() {
   generation_ = node_.state.generation();
   ring_hash_ = node_.layout().hash();
   count_ = 0;
-  sweep_from(node_.records.is_certainly_empty() ? node_.records.segment_count() : 0);
+  const auto& partners = node_.layout().partners();
+  const auto rank = static_cast<std::size_t>(
+      std::ranges::count_if(partners, [this](NodeId id) { return id < node_.self(); }));
+  first_block_ = blocks_.size() * rank / (partners.size() + 1);
+  sweep_from(node_.records.is_certainly_empty() ? blocks_.size() : 0);
 }
 
 bool Sweeper::is_valid() const {
   return node_.state.is_current(generation_) && node_.layout().hash() == ring_hash_;
 }
 
-void Sweeper::sweep_from(std::uint32_t first) {
-  if (!is_valid() || first >= node_.records.segment_count()) {
+Sweeper::Block& Sweeper::block_of(const std::string& key) {
+  return blocks_.at(segment_of(key, node_.settings.segment_bits) / kSegmentsPerStep);
+}
+
+void Sweeper::sweep_from(std::size_t step) {
+  for (; step < blocks_.size(); ++step) {
+    Block& block = blocks_[(first_block_ + step) % blocks_.size()];
+    block.was_passed = !block.was_passed && node_.environment.now() < block.confirmed_until;
+    if (!block.was_passed) {
+      break;
+    }
+    count_ += block.tombstones;
+  }
+  if (!is_valid() || step >= blocks_.size()) {
     is_running_ = false;
     last_count_ = is_valid() ? count_ : last_count_;
     due_ = node_.environment.now() + node_.settings.options.sweep_interval;
     return;
   }
-  node_.records.list_from(first, [this, first](std::vector<Record>* records) {
-    const std::uint32_t next = first + kSegmentsPerStep;
+  const auto first =
+      static_cast<std::uint32_t>((first_block_ + step) % blocks_.size() * kSegmentsPerStep);
+  node_.records.list_from(first, [this, next = step + 1](std::vector<Record>* records) {
     if (records == nullptr || records->empty()) {
       sweep_from(next);
       return;
@@ -109,7 +127,7 @@ void Sweeper::sweep_from(std::uint32_t first) {
 void Sweeper::examine(std::vector<Record> records, StepDone done) {
   const std::vector<std::string> keys = keys_of(records);
   node_.store.inspect(
-      keys, Detail::WithExpiry,
+      keys, Detail::WithPresence,
       [this, records = std::move(records), done = std::move(done)](Inspection&& found) mutable {
         std::map<std::uint32_t, Purge> by_range;
         for (std::size_t i = 0; found.outcome == StoreOutcome::Done && i < records.size(); ++i) {
@@ -221,7 +239,7 @@ void Sweeper::serve(Purge request, Respond<PurgeReply> respond) {
 void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
   const std::vector<std::string> keys = keys_of(request.tombstones);
   node_.store.inspect(
-      keys, Detail::WithExpiry,
+      keys, Detail::WithPresence,
       [this, request = std::move(request), respond = std::move(respond),
        generation = node_.state.generation()](Inspection&& found) mutable {
         if (found.outcome != StoreOutcome::Done || !node_.state.is_current(generation)) {
@@ -248,6 +266,11 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
             horizon = std::max(horizon, version.stamp);
           }
         }
+        if (std::ranges::count(reply.answers, PurgeReply::Answer::Confirms) >= kBulkTombstonesMin) {
+          Block& block = block_of(request.tombstones.front().key);
+          block.confirmed_until = node_.environment.now() + (2 * node_.settings.purge_delay);
+          block.tombstones = request.tombstones.size();
+        }
         if (horizon > node_.state.get().horizon) {
           node_.state.edit().horizon = horizon;
         }
@@ -256,22 +279,15 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
 }
 
 void Sweeper::commit(const Purge& request, Respond<PurgeReply> respond) {
-  const auto join = Join::start([respond = std::move(respond)](bool /*is_done*/) mutable {
-    PurgeReply reply;
-    respond(&reply);
-  });
-  for (const Record& tombstone : request.tombstones) {
-    parts_.replica.erase_if(
-        tombstone.key,
-        [this, version = tombstone.version](const KeyState& state) {
-          const bool is_purged = state.version == version && !state.is_present() &&
-                                 version.stamp <= node_.state.get().horizon;
-          node_.counters.purged += is_purged ? 1 : 0;
-          return is_purged;
-        },
-        join->branch());
-  }
-  join->close();
+  std::vector<Record> tombstones;
+  std::ranges::copy_if(
+      request.tombstones, std::back_inserter(tombstones),
+      [this](const Record& one) { return one.version.stamp <= node_.state.get().horizon; });
+  parts_.replica.purge(std::move(tombstones),
+                       [respond = std::move(respond)](bool /*is_done*/) mutable {
+                         PurgeReply reply;
+                         respond(&reply);
+                       });
 }
 
 }  // namespace kvferry::convergence

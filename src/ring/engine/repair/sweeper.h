@@ -7,6 +7,9 @@
 // A replica that confirms raises its horizon to the tombstone, so it accepts no older version
 // afterwards. The delay outlasts every reply that was composed before the confirmation.
 //
+// One proposal serves all replicas. So each node starts its sweep at another place, and passes over
+// the segments whose tombstones it has just confirmed.
+//
 // Threads: one.
 // Lifetime: RepairParts owns it.
 #pragma once
@@ -29,6 +32,8 @@ struct SharedState;
 inline constexpr std::size_t kPendingPurgesMax = 2'000'000;
 /// A node has one commit of this size in flight, so a client's write waits for no more than that.
 inline constexpr std::size_t kPurgeCommitKeysMax = 256;
+/// A sweep passes over a block only if this node has confirmed so many of its tombstones.
+inline constexpr std::ptrdiff_t kBulkTombstonesMin = 4;
 /// What one record counts toward `repair_rate`.
 inline constexpr std::size_t kSweepBytesPerRecord = 256;
 
@@ -51,8 +56,17 @@ class Sweeper {
     std::uint64_t ring_hash = 0;
   };
 
+  /// The segments of one step of a sweep.
+  struct Block {
+    base::SteadyTime confirmed_until{};  // Its confirmed tombstones may exist until then.
+    std::size_t tombstones = 0;
+    bool was_passed = false;  // The next sweep must look, because this replica may have others.
+  };
+
   bool is_valid() const;
-  void sweep_from(std::uint32_t first);
+  /// Sweeps the blocks from `step` on, counted from `first_block_`.
+  void sweep_from(std::size_t step);
+  Block& block_of(const std::string& key);
   void examine(std::vector<Record> records, StepDone done);
   void propose(const Range& range, Purge purge, StepDone done);
   void commit_later(const Range& range, std::vector<Record> tombstones);
@@ -65,6 +79,8 @@ class Sweeper {
   base::SteadyTime due_;
   std::uint64_t generation_ = 0;
   std::uint64_t ring_hash_ = 0;
+  std::vector<Block> blocks_;
+  std::size_t first_block_ = 0;
   std::uint64_t count_ = 0;
   std::uint64_t last_count_ = 0;
   std::size_t pending_ = 0;  // Confirmed tombstones whose commit has not been sent.

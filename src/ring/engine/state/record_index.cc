@@ -121,6 +121,11 @@ void RecordIndex::note(std::string_view key, const Version& before, const Versio
   }
 }
 
+bool RecordIndex::lacks(const std::string& key) const {
+  return is_valid() && are_counts_exact_ &&
+         counts_[segment_of(key, node_.settings.segment_bits)] == 0;
+}
+
 void RecordIndex::list(std::span<const std::uint16_t> segments, Listed done) {
   const auto all = std::make_shared<std::vector<Record>>();
   const auto join = Join::start([all, done = std::move(done)](bool is_listed) mutable {

@@ -54,6 +54,8 @@ class RecordIndex {
   /// Must be called from the callback of every store operation that has changed a record.
   void note(std::string_view key, const Version& before, const Version& after);
 
+  /// Whether the key certainly has no record. The caller holds the key's lock.
+  bool lacks(const std::string& key) const;
   /// Whether the key's version is certainly below `stamp`. The caller holds the key's lock.
   bool is_below(const std::string& key, const Stamp& stamp) const;
   /// Whether the key may have a version from `time` on that no log has given. REQUIRES: is_valid().

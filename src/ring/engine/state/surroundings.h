@@ -33,8 +33,10 @@ struct Routing {
   std::vector<NodeId> incomplete{};
   /// The members and the other addresses to connect to. It is null while discovery alone decides.
   std::shared_ptr<const Directory> directory{};
-  bool is_excluded = false;     // The node is foreign or replaced, and must refuse every request.
-  bool is_store_ready = false;  // The store is open, and belongs to this ring.
+  bool is_excluded = false;      // The node is foreign or replaced, and must refuse every request.
+  bool is_store_ready = false;   // The store is open, and belongs to this ring.
+  bool is_up_to_date = false;    // It also follows or leads the log of each own range.
+  bool has_member_list = false;  // All members therefore speak protocol 3.
   /// The sum of the ids of all nodes that have not left. A worker learns its ring
   /// separately, and `incomplete` says nothing about a ring with other members.
   std::uint64_t members_sum = 0;

@@ -1,17 +1,26 @@
-// The Lua code that RedisRecorder puts behind a client's script or function library.
+// The Lua code that RedisRecorder puts around a client's script or function library.
 //
 // The client's code is the function `body`. Its parameters hide every global through which it could
-// reach the server's own `redis` table. RedisRecorder::set_text() adds these locals:
+// reach the server's own `redis` table. Lua keeps nothing between two scripts, so each table and
+// function costs time in every call. The common commands therefore take a short way, and
+// `make_general` builds the rest only when a script needs it.
 //
-//   specs       For each command that the code names: false without keys, true for a read of one
-//               key, and 0 for another read. A write has its first and last key, their distance,
-//               the RedisProbe, whether the old expiry is needed, and whether the keys are a guess.
-//   last_line   The last line of the client's code; `tail_line` is the one blamed for a tail call.
-//   versions    The version database.
-//   mark        kDatabaseMark.
-//   bytes_max   kScriptEffectBytesMax.
-//   searches    kReplicableSearchCommands; `module_error` is kModuleWriteError.
-//   name        The function to call; nil for a script.
+// RedisRecorder::set_text() replaces these words:
+//
+//   $KINDS      An expression in `command`, for the commands that the code names. It is 0 for one
+//               that writes no key, and false for one that needs the general way. A write of one
+//               key has 1 + its RedisProbe + 8 * its ExpiryRule.
+//   $SPECS      The fields of a table, for the same commands in lower case: false without keys,
+//   true
+//               for a read of one key, and 0 for another read. A write has its first and last key,
+//               their distance, the RedisProbe, whether the old expiry is needed, and whether the
+//               keys are a guess.
+//   $LAST_LINE  The last line of the client's code; $TAIL_LINE is the one blamed for a tail call.
+//   $VERSIONS   The version database.
+//   $MARK       kDatabaseMark.
+//   $BYTES_MAX  kScriptEffectBytesMax.
+//   $SEARCHES   kReplicableSearchCommands; $MODULE_ERROR is kModuleWriteError.
+//   $NAME       The function to call.
 #pragma once
 
 #include <string_view>
@@ -24,156 +33,241 @@ inline constexpr std::string_view kReflectiveBodyHeadLua =
     "local body = function(redis, server, _G, getfenv, loadstring, load, getmetatable, "
     "setmetatable, ...) ";
 
-/// Takes the fields of ScriptTerms from the arguments, and checks the keys of a call.
-inline constexpr std::string_view kKeyGuardLua = R"lua(
-local run, pop, declared, homes = redis.pcall, table.remove, {}, {}
-local prefix, field, tags, database, mode = pop(ARGV), pop(ARGV), pop(ARGV), pop(ARGV), pop(ARGV)
-local function home_of(key)
-  local home = #tags == 1 and key or ''
-  for i = 1, #tags - 1, 2 do
-    local open = key:find(tags:sub(i, i), 1, true)
-    local close = open and key:find(tags:sub(i + 1, i + 1), open + 1, true)
-    local part = close and close > open + 1 and key:sub(open + 1, close - 1) or key
-    home = home .. #part .. ':' .. part
-  end
-  return home
+/// Defines `record`, which runs a write and adds it to `log` in the form of script_report.h.
+/// `written` has each written key, with its expiry if that is still known.
+inline constexpr std::string_view kRecordLua = R"lua(
 end
-for _, key in ipairs(KEYS) do declared[key], homes[home_of(key)] = true, true end
-local function keys_of(command, spec, words, ...)
-  if spec == true then return {words[2]} end
-  local keys = {}
-  if type(spec) == 'table' and not spec[6] then
-    for i = spec[1], spec[2] < 0 and #words + spec[2] + 1 or spec[2], spec[3] do
-      keys[#keys + 1] = words[i]
+local run, type = redis.pcall, type
+local terms, mode = table.remove(ARGV), table.remove(ARGV)
+local keys = #KEYS < 4000 and {unpack(KEYS)} or cmsgpack.unpack(cmsgpack.pack(KEYS))
+local log, count, report, written, bytes, general = {0, 0, 0, false, false, false, false, false}, 4, {false}, {}, 0
+
+-- Lua rounds larger integers.
+local function exact(number) return type(number) == 'number' and number < 2 ^ 53 and number end
+
+local function probe_with(probe, words)
+  if probe == 1 then return exact(run('PEXPIRETIME', words[2])) end
+  if probe == 2 then
+    for i = 3, #words do
+      if words[i] == '~' then return exact(run('XLEN', words[2])) end
     end
-    return keys
+  elseif probe == 3 then
+    local time = run('TIME')
+    return time[2] and time[1] * 1000 + math.floor(time[2] / 1000) or false
+  elseif probe == 4 and (redis.REDIS_VERSION_NUM >= 0x70400 or (redis.VALKEY_VERSION_NUM or 0) >= 0x90000) then
+    return exact(run('HPEXPIRETIME', words[2], 'FIELDS', 1, words[3])[1])
   end
-  keys = words[2] and run('COMMAND', 'GETKEYS', ...) or keys
-  if keys.err and not keys.err:find('Invalid') and not keys.err:find('no key') then
-    keys = {words[2]}
-  end
-  for i = 3, (command == 'sort' or command == 'sort_ro') and #words or 0 do
-    keys[#keys + 1] = words[i]:find('*', 1, true) and words[i]
-  end
-  return keys
+  return -1
 end
-local function check_keys(command, spec, words, ...)
-  for _, key in ipairs(keys_of(command, spec, words, ...)) do
-    if not declared[key] and not homes[home_of(key)] then
-      return {err = "ERR kvferry: the script has not declared the key '" ..
-        key:sub(1, 100):gsub('%c', '?') .. (mode == 'unordered' and
-        "', as it must while no log orders its keys; pass it in KEYS, or see kvferry ring status" or
-        "', which may be in another range or server; pass it in KEYS, or set hash_tag and give " ..
-        "it the hash tag of a declared key, as in {jobs}:1 and {jobs}:2")}
+
+local function record(words, size, before, probe, ...)
+  local reply = run(...)
+  local shown, found = reply or false, -1
+  if type(reply) == 'table' then
+    if reply.err then return reply end
+    shown = reply.ok == 'OK'
+  end
+  bytes = bytes + size
+  if bytes > $BYTES_MAX then return reply, false end
+  if reply and not shown then
+    local function copy(value)
+      if type(value) ~= 'table' then
+        bytes = bytes + (type(value) == 'string' and #value or 0)
+        return value
+      end
+      local result = {}
+      for k, v in pairs(value) do result[k] = copy(v) end
+      for i = 1, table.maxn(value) do result[i] = result[i] or copy end -- A function gives a null.
+      return result
     end
+    report[#report + 1], shown = copy(reply), {}
+  elseif type(shown) == 'string' then
+    bytes = bytes + #shown
+  end
+  local counts = probe == 4 or probe < 0 and words[1]:lower():sub(1, 7) == 'hincrby'
+  if counts and type(shown) == 'number' and math.abs(shown) >= 2 ^ 53 then
+    shown = run('HGET', words[2], words[3])
+  end
+  if probe > 0 then
+    found = probe_with(probe, words)
+  elseif probe < 0 then
+    found = {probe_with(1, words), probe_with(2, words), probe_with(3, words), counts and probe_with(4, words)}
+  end
+  log[count + 1], log[count + 2], log[count + 3], log[count + 4] = words, before, shown, found
+  count = count + 4
+  return reply, found
+end
+
+-- Every server spells a small integer alike. The others become text, which the followers get too.
+-- Returns the size of the words, or nothing if one has a wrong type, and whether one has changed.
+local function spell(words, length)
+  local size, has_changed = 16 * length, false
+  for i = 1, length do
+    local word = words[i]
+    local kind = type(word)
+    if kind == 'string' then
+      size = size + #word
+    elseif kind ~= 'number' then
+      return
+    elseif i < 3 or word % 1 ~= 0 or word >= 1e8 or word <= -1e8 then
+      local is_plain = length < 8000 and word % 1 == 0 and word <= 1e15 and word >= -1e15
+      local text = is_plain and ('%d'):format(word) or run('ECHO', word)
+      words[i], has_changed = type(text) == 'string' and text or ('%.17g'):format(word), true
+    end
+  end
+  return size, has_changed and length < 8000 -- Lua cannot unpack more values.
+end)lua";
+
+/// Defines `make_general`, whose result runs any command. It also keeps the script in its range,
+/// server and database, and collects its messages.
+inline constexpr std::string_view kGeneralLua = R"lua(
+local guessed
+local function make_general()
+  local specs, declared, homes, message_bytes = {$SPECS}, {}, {}, 0
+  local database, tags = terms:match('^(%d+) (.*)', 30)
+  local function home_of(key)
+    local home = #tags == 1 and key or ''
+    for i = 1, #tags - 1, 2 do
+      local open = key:find(tags:sub(i, i), 1, true)
+      local close = open and key:find(tags:sub(i + 1, i + 1), open + 1, true)
+      local part = close and close > open + 1 and key:sub(open + 1, close - 1) or key
+      home = home .. #part .. ':' .. part
+    end
+    return home
+  end
+  for _, key in ipairs(keys) do declared[key], homes[home_of(key)] = true, true end
+  local function keys_of(command, spec, words, ...)
+    if spec == true then return {words[2]} end
+    local found = {}
+    if type(spec) == 'table' and not spec[6] then
+      for i = spec[1], spec[2] < 0 and #words + spec[2] + 1 or spec[2], spec[3] do
+        found[#found + 1] = words[i]
+      end
+      return found
+    end
+    found = words[2] and run('COMMAND', 'GETKEYS', ...) or found
+    if found.err and not found.err:find('Invalid') and not found.err:find('no key') then
+      found = {words[2]}
+    end
+    for i = 3, (command == 'sort' or command == 'sort_ro') and #words or 0 do
+      found[#found + 1] = words[i]:find('*', 1, true) and words[i]
+    end
+    return found
+  end
+  local function check_keys(command, spec, words, ...)
+    for _, key in ipairs(keys_of(command, spec, words, ...)) do
+      if not declared[key] and not homes[home_of(key)] then
+        return {err = "ERR kvferry: the script has not declared the key '" ..
+          key:sub(1, 100):gsub('%c', '?') .. (mode == 'unordered' and
+          "', as it must while no log orders its keys; pass it in KEYS, or see kvferry ring status" or
+          "', which may be in another range or server; pass it in KEYS, or set hash_tag and give " ..
+          "it the hash tag of a declared key, as in {jobs}:1 and {jobs}:2")}
+      end
+    end
+  end
+  local function write(spec, words, size, ...)
+    local first, last, step, probe, looks, guesses = unpack(spec or {2, -1, 1, -1, true, true})
+    local before = {}
+    last = last < 0 and #words + last + 1 or math.min(last, #words)
+    for i = first, last, step do
+      if not declared[words[i]] and words[i]:find('$MARK', 1, true) == 1 then
+        return {err = 'ERR kvferry: the ring reserves the prefix of this key; choose another name'}
+      end
+    end
+    for i = 1, looks and last or 0 do
+      before[i] = (i < first or (i - first) % step ~= 0) and -1 or exact(run('PEXPIRETIME', words[i]))
+    end
+    if not words[2] then return run(...) end
+    local reply, found = record(words, size, before, probe, ...)
+    if found ~= nil and guesses then
+      guessed = guessed or {}
+      guessed[#guessed + 1] = words
+      for key in pairs(written) do written[key] = true end
+    elseif found ~= nil then
+      for i = first, last, step do written[words[i]] = true end
+    end
+    return reply
+  end
+  local function refuse(words)
+    return {err = 'ERR kvferry: a script on a ring cannot flush or leave its database, so it ' ..
+      'cannot make this call of ' .. words[1]:upper() .. '; send the command from the client'}
+  end
+  local function publish(words)
+    if mode ~= 'logged' and mode ~= 'free' or #words ~= 3 then return run(unpack(words)) end
+    message_bytes = message_bytes + #words[2] + #words[3] + 48
+    if message_bytes > $BYTES_MAX then
+      return {err = 'ERR kvferry: a script can publish at most $BYTES_MAX bytes; divide it'}
+    end
+    log[4] = log[4] or {}
+    table.insert(log[4], {words[1]:upper(), words[2], words[3]})
+    return 0
+  end
+  local special = {publish = publish, spublish = publish, swapdb = refuse, flushall = refuse,
+    flushdb = refuse, move = refuse, migrate = refuse,
+    pubsub = function()
+      return {err = "ERR kvferry: a script on a ring cannot count subscribers, because they are " ..
+        'on all nodes; send PUBSUB from the client'}
+    end,
+    select = function(words) return words[2] == database and {ok = 'OK'} or refuse(words) end,
+    copy = function(words)
+      for i = 4, #words do
+        if words[i]:lower() == 'db' then return refuse(words) end
+      end
+    end}
+  return function(...)
+    local command = tostring((...)):lower()
+    local spec, handler = specs[command], special[command]
+    if spec == nil and command:find('^_?ft%.') and not ('$SEARCHES'):find(' ' .. command .. ' ', 1, true) then
+      return {err = '$MODULE_ERROR'}
+    end
+    local reads = spec == true or spec == 0
+    if not handler and (spec == false or reads and tags == '') then return run(...) end
+    local words = {...}
+    local size = spell(words, select('#', ...))
+    if not size then return run(...) end
+    for i = 3, #words do words[i] = words[i] .. '' end
+    local answer = handler and handler(words) or tags ~= '' and check_keys(command, spec, words, ...)
+    if answer then return answer end
+    if reads or mode ~= 'logged' and mode ~= 'free' then return run(...) end
+    if #words >= 8000 then return write(spec, words, size, ...) end
+    return write(spec, words, size, unpack(words))
   end
 end)lua";
 
-/// Defines `api`, the client's `redis` table. An element of `calls` has the words of a write, its
-/// reply, the old expiry for each word, and the reply to each kind of probe. Once the calls are too
-/// large, `copies` is set, and the followers copy the written keys.
-inline constexpr std::string_view kRecorderLua = R"lua(
-local calls, written, guessed, messages, bytes, message_bytes, strays = {}, {}, {}, {}, 0, 0, false
-local function copy(value)
-  if type(value) ~= 'table' then
-    bytes = bytes + (type(value) == 'string' and #value or 0)
-    return value
+/// Defines `api`, the client's `redis` table.
+inline constexpr std::string_view kApiLua = R"lua(
+local function try(...)
+  local command, key = ...
+  local kind = mode == 'free' and ($KINDS)
+  if kind == 0 then return run(...) end
+  local before = kind and written[key]
+  if not before and not (kind and type(key) == 'string' and key:byte() ~= 254) then
+    general = general or make_general()
+    return general(...)
   end
-  local result = {}
-  for k, v in pairs(value) do result[k] = copy(v) end
-  for i = 1, table.maxn(value) do result[i] = result[i] or copy end -- A function gives a null.
-  return result
-end
-local exact_max = 2 ^ 53 -- Lua rounds larger integers.
-local function expiry_of(key)
-  local time = run('PEXPIRETIME', key)
-  return type(time) == 'number' and time >= exact_max and {err = 'ERR rounded'} or time
-end
-local expires_fields = redis.REDIS_VERSION_NUM >= 0x70400 or
-  (redis.VALKEY_VERSION_NUM or 0) >= 0x90000
-local copies
-local function record(spec, words, ...)
-  local first, last, step, probe, looks, guesses = unpack(spec or {2, -1, 1, -1, true, true})
-  local before, trims, size = {}, false, 0
-  last = last < 0 and #words + last + 1 or math.min(last, #words)
-  for i = first, last, step do
-    if not declared[words[i]] and words[i]:sub(1, #mark) == mark then
-      return {err = 'ERR kvferry: the ring reserves the prefix of this key; choose another name'}
-    end
+  local words, probe = {...}, (kind - 1) % 8
+  local size, has_changed = spell(words, select('#', ...))
+  if not size then return run(...) end
+  if kind > 24 then
+    before = -1
+  elseif not before or before == true then
+    before = exact(run('PEXPIRETIME', key))
   end
-  for i = 1, #words do size, trims = size + #words[i] + 16, trims or words[i] == '~' end
-  for i = 1, looks and last or 0 do
-    before[i] = i >= first and (i - first) % step == 0 and expiry_of(words[i]) or -1
-  end
-  local reply = run(...)
-  if not words[2] or type(reply) == 'table' and reply.err then return reply end
-  bytes = bytes + size
-  copies = bytes > bytes_max
-  if not copies then
-    local counts = probe == 4 or probe < 0 and words[1]:lower():sub(1, 7) == 'hincrby'
-    local is_rounded = counts and type(reply) == 'number' and math.abs(reply) >= exact_max
-    calls[#calls + 1] = {words, is_rounded and run('HGET', words[2], words[3]) or copy(reply) or {},
-      before, (probe == 1 or probe < 0) and expiry_of(words[2]) or 0,
-      (probe == 2 or probe < 0) and trims and
-        copy(run('XRANGE', words[2], '-', '+', 'COUNT', 1)) or 0,
-      (probe == 3 or probe < 0) and run('TIME') or 0,
-      counts and expires_fields and run('HPEXPIRETIME', words[2], 'FIELDS', 1, words[3]) or 0}
-  end
-  if guesses then
-    guessed[#guessed + 1], strays = words, true
+  local reply, found
+  if has_changed then
+    reply, found = record(words, size, before, probe, unpack(words))
   else
-    for i = first, last, step do
-      written[words[i]], strays = true, strays or not declared[words[i]]
-    end
+    reply, found = record(words, size, before, probe, ...)
+  end
+  if found == nil then return reply end
+  if probe == 1 then
+    written[key] = found or true
+  elseif before == -2 then
+    written[key] = kind > 16 and -1 or true
+  else
+    written[key] = kind > 8 and kind <= 24 and before or true
   end
   return reply
-end
-local function refuse(words)
-  return {err = 'ERR kvferry: a script on a ring cannot flush or leave its database, so it ' ..
-    'cannot make this call of ' .. words[1]:upper() .. '; send the command from the client'}
-end
-local function publish(words)
-  if mode ~= 'logged' or #words ~= 3 then return run(unpack(words)) end
-  message_bytes = message_bytes + #words[2] + #words[3] + 48
-  if message_bytes > bytes_max then
-    return {err = 'ERR kvferry: a script can publish at most ' .. bytes_max .. ' bytes; divide it'}
-  end
-  messages[#messages + 1] = {words[1]:upper(), words[2], words[3]}
-  return 0
-end
-local special = {publish = publish, spublish = publish, swapdb = refuse, flushall = refuse,
-  flushdb = refuse, move = refuse, migrate = refuse,
-  select = function(words) return words[2] == database and {ok = 'OK'} or refuse(words) end,
-  copy = function(words)
-    for i = 4, #words do
-      if words[i]:lower() == 'db' then return refuse(words) end
-    end
-  end}
-local function try(...)
-  local command = tostring((...)):lower()
-  local spec, handler = specs[command], special[command]
-  if spec == nil and command:find('^_?ft%.') and not searches:find(' ' .. command .. ' ', 1, true) then
-    return {err = module_error}
-  end
-  local reads = spec == true or spec == 0
-  if not handler and (spec == false or reads and tags == '') then return run(...) end
-  local words = {...}
-  local is_wide = #words >= 8000 -- Lua cannot unpack so many values.
-  for i = 1, select('#', ...) do
-    local word = words[i]
-    if type(word) == 'number' then
-      local text = (is_wide or word % 1 ~= 0 or math.abs(word) > 1e15) and run('ECHO', word)
-      words[i] = type(text) == 'string' and text or ('%.17g'):format(word)
-    elseif type(word) ~= 'string' then
-      return run(...)
-    end
-  end
-  local answer = handler and handler(words) or
-    tags ~= '' and check_keys(command, spec, words, ...)
-  if answer then return answer end
-  if reads or mode ~= 'logged' then return run(...) end
-  if is_wide then return record(spec, words, ...) end
-  return record(spec, words, unpack(words))
 end
 local methods = setmetatable({pcall = try, call = function(...)
   local reply = try(...)
@@ -181,9 +275,9 @@ local methods = setmetatable({pcall = try, call = function(...)
   return reply
 end}, {__index = redis})
 local api = setmetatable({}, {__index = methods, __newindex = redis, __metatable = false})
-local given = {api, api})lua";
+local given)lua";
 
-/// Adds the further arguments of kReflectiveBodyHeadLua to `given`.
+/// Sets `given` to the arguments of kReflectiveBodyHeadLua.
 inline constexpr std::string_view kReflectionLua = R"lua(
 local hidden = {redis = 1, server = 2, _G = 3, getfenv = 4, loadstring = 5, load = 6}
 local globals = setmetatable({}, {__newindex = _G, __metatable = false,
@@ -211,53 +305,70 @@ given = {api, api, globals,
   function(value) return getmetatable(value == globals and _G or value) end,
   function(value, meta) return setmetatable(value == globals and _G or value, meta) end})lua";
 
-/// Runs the client's code. The reply has the calls, or instead the value for `kvf:pending` if they
-/// are too large; whether that value was stored; the line of an error or 0; the messages; and the
-/// result.
-inline constexpr std::string_view kRunnerLua = R"lua(
-local line = 0
-local _, result = xpcall(function()
-  if not name then return (body(unpack(given))) end
+/// These define `start`, which runs the client's code.
+inline constexpr std::string_view kScriptStartLua = R"lua(
+local function start()
+  if given then return (body(unpack(given))) end
+  return (body(api, api))
+end)lua";
+inline constexpr std::string_view kFunctionStartLua = R"lua(
+local function start()
   local callback
   function methods.register_function(entry, code)
     if type(entry) == 'table' then entry, code = entry.function_name, entry.callback end
-    if entry == name then callback = code end
+    if entry == '$NAME' then callback = code end
   end
-  if not redis.acl_check_cmd('FCALL', name, 0) and mode ~= 'read' then
+  if mode ~= 'read' and not redis.acl_check_cmd('FCALL', '$NAME', 0) then
     return {err = "NOPERM this user has no permissions to run the 'fcall' command"}
   end
-  body(unpack(given))
-  methods.register_function = nil
+  body(unpack(given or {api, api}))
+  function methods.register_function()
+    error({err = 'ERR redis.register_function can only be called on FUNCTION LOAD command'})
+  end
   return (callback(KEYS, ARGV))
-end, function(problem)
-  line = tail_line
+end)lua";
+
+/// Runs `start`, and returns the report. Lua cannot find the records of undeclared keys, so it
+/// stores commands that name them in `kvf:pending`. If the writes are too large to report, that
+/// value names all written keys, and replaces the calls.
+inline constexpr std::string_view kRunnerLua = R"lua(
+local _, result = xpcall(start, function(problem)
+  log[1] = $TAIL_LINE
   for level = 3, 5 do
     local at = tonumber(select(2, pcall(error, '', level)):match(':(%d+): $') or '')
-    if at and at <= last_line then line = at break end
+    if at and at <= $LAST_LINE then log[1] = at break end
   end
   if type(problem) ~= 'table' then return {err = 'ERR ' .. tostring(problem)} end
   return {err = type(problem.err) == 'string' and problem.err or 'ERR unknown error'}
 end)
 if mode == 'unordered' then return result end
-if strays or copies then
-  local pending = {prefix}
-  local function defer(words)
-    pending[#pending + 1] = '*' .. #words .. '\r\n'
-    for _, word in ipairs(words) do
-      pending[#pending + 1] = '$' .. #word .. '\r\n' .. word .. '\r\n'
-    end
-  end
-  if database ~= '0' then defer({'SELECT', database}) end
-  for _, words in ipairs(guessed) do defer(words) end
-  for key in pairs(written) do
-    if copies or not declared[key] then defer({'DEL', key}) end
-  end
-  pending, strays = table.concat(pending), true
-  calls = copies and pending or calls
-  redis.call('SELECT', versions)
-  run('DEL', 'kvf:staging')
-  run('HSET', 'kvf:pending', field, pending)
+local copies = bytes > $BYTES_MAX
+for i = 1, copies and 0 or #keys do
+  if written[keys[i]] then written[keys[i]] = nil end
 end
-return {calls, strays and 1 or 0, line, messages, result})lua";
+if guessed or next(written) then
+  local database = terms:match('^%d+', 30)
+  local pending = {terms:sub(13, 29), database == '0' and '' or
+    '*2\r\n$6\r\nSELECT\r\n$' .. #database .. '\r\n' .. database .. '\r\n'}
+  for key in pairs(written) do
+    pending[#pending + 1] = ('*2\r\n$3\r\nDEL\r\n$%d\r\n'):format(#key) .. key .. '\r\n'
+  end
+  for i = 1, guessed and #guessed or 0 do
+    pending[#pending + 1] = '*' .. #guessed[i] .. '\r\n'
+    for _, word in ipairs(guessed[i]) do pending[#pending + 1] = '$' .. #word .. '\r\n' .. word .. '\r\n' end
+  end
+  pending, log[2] = table.concat(pending), 1
+  redis.call('SELECT', '$VERSIONS')
+  if type(run('HSET', 'kvf:pending', terms:sub(1, 12), pending)) == 'table' then
+    run('DEL', 'kvf:staging')
+    run('HSET', 'kvf:pending', terms:sub(1, 12), pending)
+  end
+  if copies then log, report, count = {log[1], 2, 0, log[4], pending}, {false}, 5 end
+end
+for i = count + 1, 8 do log[i] = nil end
+log[3] = #report - 1
+report[1] = cmsgpack.pack(log)
+report[#report + 1] = result
+return report)lua";
 
 }  // namespace kvferry::convergence

@@ -63,11 +63,16 @@ void RedisApply::compose(bool merges_sets) {
   reuse(words_);
   reuse(checks_);
   reuse(first_uses_);
+  kept_.reset();
   std::size_t count = 0;
   for (const LogStep& step : work_.steps) {
     for_each_in(step.bytes, effect_, [&] { add_effect(count++, step.version); });
   }
-  add_records(false);
+  restore_expiry();
+  add_records(false, work_.hard_state);
+  for (const Key& key : keys_) {
+    link_.recent.forget(key.hash);
+  }
 }
 
 std::string& RedisApply::add_command(std::size_t effect, std::string_view reply) {
@@ -86,7 +91,24 @@ bool RedisApply::is_runnable() {
          found.command->key_rule != redis::KeyRule::None;
 }
 
+void RedisApply::restore_expiry() {
+  if (const std::optional<KeptExpiry> kept = std::exchange(kept_, std::nullopt)) {
+    append_expiry_change(add_command(kept->effect), plain_key_of(kept->key), kept->expiry);
+  }
+}
+
+// Time stands still in a transaction. So the effects that follow each other on one key can share
+// the question whether it exists, and only the last must restore its expiry.
 void RedisApply::add_effect(std::size_t number, const Version& version) {
+  const bool is_runnable = this->is_runnable();
+  const bool continues = kept_ && is_runnable && effect_.kind != Effect::Kind::Overwrite &&
+                         effect_.keys.size() == 1 && effect_.keys.front().name == kept_->key &&
+                         effect_.keys.front().expiry == kept_->expiry;
+  if (continues) {
+    checks_.push_back({number, exists_at_, ":1\r\n"});
+    kept_.reset();
+  }
+  restore_expiry();
   for (const EffectKey& key : effect_.keys) {
     use_database(database_of(key.name));
     if (key.is_written && !version.is_zero()) {
@@ -96,16 +118,17 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
     if (key.is_written) {
       applied_.had_record.push_back(true);
     }
-    if (effect_.kind == Effect::Kind::Overwrite) {
+    if (effect_.kind == Effect::Kind::Overwrite || continues) {
       continue;
     }
     if (key.expiry == kAbsent && !key.version.is_zero()) {
       append_command(add_command(number), {"UNLINK", plain_key_of(key.name)});
     } else if (key.expiry >= 0 || (key.expiry == kPersistent && link_.evicts_persistent_keys)) {
+      exists_at_ = commands_.count;
       append_command(add_command(number, ":1\r\n"), {"EXISTS", plain_key_of(key.name)});
     }
   }
-  if (is_runnable()) {
+  if (is_runnable) {
     add_own_command(number);
   } else if (!effect_.command.empty() || effect_.kind == Effect::Kind::Opaque) {
     applied_.missed.push_back(number);
@@ -126,7 +149,7 @@ void RedisApply::add_own_command(std::size_t number) {
                      !effect_.note.empty() && is_among(words_[0], {"hpexpireat", "hexpireat"})});
   const EffectKey& key = effect_.keys.front();
   if (effect_.kind == Effect::Kind::KeepsExpiry && key.expiry >= 0) {
-    append_expiry_change(add_command(number), plain_key_of(key.name), key.expiry);
+    kept_ = {key.name, key.expiry, number};
   }
 }
 

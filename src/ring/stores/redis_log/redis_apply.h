@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -33,11 +34,19 @@ class RedisApply : public RedisWork {
     bool expires_fields = false;
   };
 
+  /// The last effect may have created its key anew, which must then get this expiry time again.
+  struct KeptExpiry {
+    std::string_view key{};
+    Expiry expiry = kPersistent;
+    std::size_t effect = 0;
+  };
+
   void begin();
   void send_deadline();
   void compose(bool merges_sets);
   void add_effect(std::size_t number, const Version& version);
   void add_own_command(std::size_t number);
+  void restore_expiry();
   std::string& add_command(std::size_t effect, std::string_view reply = {});
   bool is_runnable();
   void on_transaction(Replies replies);
@@ -50,6 +59,8 @@ class RedisApply : public RedisWork {
   Effect effect_;
   std::vector<std::string_view> words_;
   std::vector<Check> checks_;
+  std::optional<KeptExpiry> kept_;
+  std::size_t exists_at_ = 0;            // The last EXISTS in `commands_`.
   std::vector<std::size_t> first_uses_;  // For each of `keys_`, an index in `had_record`.
 };
 

@@ -1,6 +1,7 @@
 #include "ring/stores/redis_log/redis_effects.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <optional>
 
@@ -33,7 +34,7 @@ RedisWords leading_options(RedisWords words, std::size_t begin,
 
 /// The recorder of scripts gives an empty array for every null.
 bool is_null_or_empty(std::string_view reply) noexcept {
-  return reply == kNullBulk || reply == "*-1\r\n" || reply == "*0\r\n";
+  return reply == kNullBulk || reply == "_\r\n" || reply == "*-1\r\n" || reply == "*0\r\n";
 }
 
 /// Whether this is a SET that always succeeds, and has no relative expiry.
@@ -67,14 +68,13 @@ RedisProbe probe_for(const redis::Command& command) noexcept {
   if (command.id == Id::Hincrby || command.id == Id::Hincrbyfloat) {
     return RedisProbe::FieldExpiry;
   }
-  return command.id == Id::Xadd || command.id == Id::Xtrim ? RedisProbe::FirstEntry
-                                                           : RedisProbe::None;
+  return command.id == Id::Xadd || command.id == Id::Xtrim ? RedisProbe::Length : RedisProbe::None;
 }
 
 RedisProbe probe_for(const redis::Command& command, RedisWords words) noexcept {
   const RedisProbe probe = probe_for(command);
   const bool is_needless = (command.id == Id::Set && is_absolute_set(words)) ||
-                           (probe == RedisProbe::FirstEntry && !has_among(words, 2, {"~"}));
+                           (probe == RedisProbe::Length && !has_among(words, 2, {"~"}));
   return is_needless ? RedisProbe::None : probe;
 }
 
@@ -83,8 +83,8 @@ void append_probe(std::string& out, RedisProbe probe, std::string_view key,
   if (probe == RedisProbe::ExpiryTime) {
     out += "*2\r\n$11\r\nPEXPIRETIME\r\n";
     append_bulk(out, key);
-  } else if (probe == RedisProbe::FirstEntry) {
-    append_command(out, {"XRANGE", key, "-", "+", "COUNT", "1"});
+  } else if (probe == RedisProbe::Length) {
+    append_command(out, {"XLEN", key});
   } else if (probe == RedisProbe::Clock) {
     append_command(out, {"TIME"});
   } else if (probe == RedisProbe::FieldExpiry) {
@@ -93,7 +93,24 @@ void append_probe(std::string& out, RedisProbe probe, std::string_view key,
 }
 
 bool needs_old_expiry(const redis::Command& command) noexcept {
-  return !command.has(Trait::Overwrites) && command.key_rule != redis::KeyRule::Script;
+  // A removal does not bring a key back that has expired, and its reply shows whether it had one.
+  constexpr std::array kRemovals = {Id::Hdel,
+                                    Id::Lmpop,
+                                    Id::Lpop,
+                                    Id::Lrem,
+                                    Id::Rpop,
+                                    Id::Srem,
+                                    Id::Xack,
+                                    Id::Zmpop,
+                                    Id::Zpopmax,
+                                    Id::Zpopmin,
+                                    Id::Zrem,
+                                    Id::Zremrangebyrank,
+                                    Id::Zremrangebyscore};
+  const bool only_removes =
+      command.has(Trait::ReportsChange) && std::ranges::count(kRemovals, command.id) != 0;
+  return !only_removes && !command.has(Trait::Overwrites) &&
+         command.key_rule != redis::KeyRule::Script;
 }
 
 bool is_counter(const redis::Command& command) noexcept {

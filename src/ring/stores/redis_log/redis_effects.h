@@ -23,7 +23,7 @@
 namespace kvferry::convergence {
 
 /// What must be read after a command. The recorder of scripts uses the same numbers.
-enum class RedisProbe : std::uint8_t { None, ExpiryTime, FirstEntry, Clock, FieldExpiry };
+enum class RedisProbe : std::uint8_t { None, ExpiryTime, Length, Clock, FieldExpiry };
 
 /// Returns the probe that some forms of `command` need.
 RedisProbe probe_for(const redis::Command& command) noexcept;

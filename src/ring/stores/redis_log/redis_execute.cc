@@ -92,9 +92,9 @@ void RedisExecute::run() {
 }
 
 void RedisExecute::run_transaction() {
+  owed_.has_odd_fields = !link_.settlements.of(work_.slot).has_odd_fields;
   compose(Mode::Transaction);
-  records_.clear();
-  add_records(true);
+  compose_records();
   send_transaction();
   then<&RedisExecute::on_transaction>();
 }
@@ -103,9 +103,13 @@ bool RedisExecute::take_records(ReplyList replies) {
   if (!accept_records(replies)) {
     return false;
   }
+  link_.settlements.of(work_.slot).clear();
+  replies = replies.subspan(settled_count_);
   for (Key& key : keys_) {
-    key.current = link_.decode_reply(key.hash, replies.front());
-    replies = replies.subspan(key.stored.is_zero() ? 1 : 2);
+    if (!key.is_known) {
+      key.current = link_.decode_reply(key.hash, replies.front());
+    }
+    replies = replies.subspan((key.is_known ? 0U : 1U) + (key.stored.is_zero() ? 0U : 1U));
   }
   return link_.session.is_open();
 }
@@ -217,7 +221,7 @@ void RedisExecute::on_results(ReplyList replies) {
     request_ = &request;
     std::string_view reply = request.refusal;
     if (reply.empty()) {
-      rest.all = rest.all.subspan(request.selects ? 1 : 0);
+      rest.all = rest.all.subspan(request.switches);
       reply = request.command == nullptr ? rest.next() : take_write(request, rest);
     }
     executed_.is_full = executed_.is_full || (mode_ == Mode::OneByOne && is_out_of_memory(reply));
@@ -276,7 +280,7 @@ std::string_view RedisExecute::take_script(const Request& request, std::string_v
       script->is_loaded = true;
       report_.derive(effects_, uses_of(request), unix_ms_);
       if (report_.has_pending_keys()) {
-        append_command(settlement_.add(), {"HDEL", kPendingKey, pending_field(request)});
+        owed_.pending_fields.push_back(pending_field(request));
       }
       return report_.client_reply();
     }
@@ -304,7 +308,10 @@ void RedisExecute::on_effect(Effect& effect) {
     Key& key = key_of(request_->database, plain_key_of(use.name));
     use.name = key.name;
     if (keys_.size() != known_count) {
-      key.current = kUnreadVersion;
+      const Version* const recent = link_.recent.find(key.name, key.hash);
+      key.is_known = recent != nullptr;
+      key.is_busy = true;
+      key.current = key.is_known ? *recent : kUnreadVersion;
     }
     use.version = key.current;
     if (use.is_written) {
@@ -323,32 +330,60 @@ void RedisExecute::on_effect(Effect& effect) {
   Encoder(out).put(effect);
 }
 
-void RedisExecute::settle() {
+void RedisExecute::owe_records() {
   for (const Key& key : keys_) {
     if ((key.is_changed || !key.stored.is_zero()) && key.current != key.stored) {
-      append_record_change(settlement_.add(), key.name, key.current);
+      owed_.records.push_back({std::string(key.name), key.current});
+    }
+    // A wipe that waits for this work has already emptied the recent versions.
+    if (key.is_busy && key.current != kUnreadVersion && wipes_ == link_.wipes) {
+      link_.recent.put(key.name, key.hash, key.current);
+    } else {
+      link_.recent.forget(key.hash);
     }
   }
+}
+
+void RedisExecute::settle() {
+  owe_records();
   for (const Key& key : std::span(keys_).subspan(declared_count_)) {
-    append_record_read(lookups_.add(), key.name, key.hash);
+    if (!key.is_known) {
+      append_record_read(lookups_.add(), key.name, key.hash);
+    }
+  }
+  if (is_provisional_ && link_.session.is_open()) {
+    owed_.hard_state = work_.hard_state;
+    std::swap(owed_, link_.settlements.of(work_.slot));
+    link_.settlements.send_later();
+  } else {
+    settlement_.count = owed_.append_commands(settlement_.bytes, work_.slot);
   }
   if (settlement_.count + lookups_.count == 0) {
     check_for_flush();
     return;
   }
   send(lookups_);
-  send_forced(settlement_.bytes);
+  if (settlement_.count != 0) {
+    send_forced(settlement_.bytes);
+  }
   then<&RedisExecute::on_settled>();
 }
 
 void RedisExecute::on_settled(ReplyList replies) {
-  if (take_results(replies.back(), settlement_.count) && !link_.accept({.all = results_})) {
+  if (settlement_.count != 0 && take_results(replies.back(), settlement_.count) &&
+      !link_.accept({.all = results_})) {
     spoil_keys();
   }
+  // The effects have the new versions, so `current` can now hold the old ones.
+  for (Key& key : std::span(keys_).subspan(declared_count_)) {
+    if (!key.is_known) {
+      key.current = link_.decode_reply(key.hash, replies.front());
+      replies = replies.subspan(1);
+    }
+  }
   const auto complete = [&](EffectKey& use) {
-    const std::size_t index = key_index(use.name);
-    if (index >= declared_count_ && use.version == kUnreadVersion) {
-      use.version = link_.decode_reply(keys_[index].hash, replies[index - declared_count_]);
+    if (use.version == kUnreadVersion) {
+      use.version = keys_[key_index(use.name)].current;
     }
   };
   Effect effect;
@@ -392,6 +427,7 @@ void RedisExecute::finish(StoreOutcome outcome) {
   reuse(uses_);
   texts_.clear();
   settlement_.clear();
+  owed_.clear();
   lookups_.clear();
   pending_prefix_.clear();
   end_work();

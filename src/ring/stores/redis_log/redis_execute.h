@@ -9,7 +9,9 @@
 //   stores the records and the hard state, and the commands follow one by one. Clients'
 //   transactions that could stop halfway are left out, and without forbidden commands the others
 //   get a new attempt.
-// - A key has not changed and gets its old version back, or a script has written an undeclared key.
+// - A script has written an undeclared key whose old version is not among the recent ones.
+// - A write that normally changes its key has failed, and the key gets its old version back. After
+//   other writes, that can wait for the next transaction (settlements.h).
 // - The database has lost half of its keys, so the server is asked whether it was flushed.
 //
 // If the connection ends in between, some keys may have a new version for their old value. No key
@@ -29,6 +31,7 @@
 #include "ring/stores/redis_identity.h"
 #include "ring/stores/redis_log/redis_recorder.h"
 #include "ring/stores/redis_log/redis_work.h"
+#include "ring/stores/redis_log/script_report.h"
 
 namespace kvferry::convergence {
 
@@ -42,8 +45,9 @@ class RedisExecute : public RedisWork {
 
  private:
   enum class Mode : std::uint8_t { Transaction, OneByOne, ReadsOnly };
-  /// Its commands are SELECT if it has `selects`, a probe of each key if it has `probes_keys`, the
-  /// request, and `probe`. With `probes_additions`, a probe for each key encloses the last two.
+  /// Its commands are `switches` times SELECT or HELLO, a probe of each key if it has
+  /// `probes_keys`, the request, and `probe`. With `probes_additions`, a probe for each key
+  /// encloses the last two.
   struct Request {
     std::size_t step = 0;
     std::string_view bytes{};
@@ -60,7 +64,8 @@ class RedisExecute : public RedisWork {
     bool is_understood = false;  // It is a built-in command whose keys were found.
     bool is_script = false;
     bool is_wrapped = false;
-    bool selects = false;
+    bool wants_resp3 = false;
+    std::uint32_t switches = 0;
     bool probes_keys = false;
     bool probes_additions = false;
     bool is_merged = false;  // It shares the command and the reply of the last one that was sent.
@@ -88,6 +93,13 @@ class RedisExecute : public RedisWork {
   /// Refuses requests for their replies in an aborted transaction.
   void note_refusals(ReplyList queued, bool is_full);
   bool may_skip_counter_probes() const;
+  /// Whether some write is likely to need a settlement.
+  bool expects_settlement() const;
+  /// Fills `records_`, beginning with the settlement of the previous work.
+  void compose_records();
+  /// Makes the next of `commands_` get a reply in that protocol. Returns whether it has added
+  /// HELLO.
+  bool use_resp3(bool is_resp3);
   void compose(Mode mode);
   void add_commands(Request& request, std::uint64_t texts_before);
   void add_addition_probes(const Request& request);
@@ -110,6 +122,8 @@ class RedisExecute : public RedisWork {
   void run_plainly(Mode mode);
   void on_results(ReplyList replies);
   void settle();
+  /// Notes the records that differ from the versions which the keys have in the end.
+  void owe_records();
   void on_settled(ReplyList replies);
   void check_for_flush();
   void on_statistics(ReplyList replies);
@@ -135,7 +149,10 @@ class RedisExecute : public RedisWork {
   std::size_t declared_count_ = 0;  // The other `keys_` are undeclared ones of scripts.
   std::deque<std::string> texts_;   // Their names, and refusals.
   std::string name_;
-  CommandList settlement_;
+  std::size_t settled_count_ = 0;  // The first of `records_`, which belong to the previous work.
+  Settlement owed_;                // By this work.
+  bool is_provisional_ = false;    // The transaction stores LogWork::provisional_state.
+  CommandList settlement_;         // `owed_`, if it cannot wait.
   CommandList lookups_;
   std::string pending_prefix_;
   int aborts_ = 0;  // How often the server has refused the transaction.

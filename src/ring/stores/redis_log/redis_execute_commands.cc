@@ -60,6 +60,7 @@ void RedisExecute::add_request(std::size_t step) {
   request.bytes = decoded_.command;
   request.database = decoded_.keys.empty() ? 0 : database_of(decoded_.keys.front());
   request.is_joined = decoded_.is_joined;
+  request.wants_resp3 = decoded_.wants_resp3;
   if (!resp::split_words(request.bytes, results_) || !is_sendable(results_)) {
     request.refusal = kUnframedCommandError;
     return;
@@ -69,8 +70,7 @@ void RedisExecute::add_request(std::size_t step) {
     return;
   }
   request.is_write = decoded_.kind != LogRequest::Kind::Read;
-  if (!request.is_write && (recorder_.tags(work_.has_other_ranges).empty() ||
-                            !is_among(results_[0], {"eval_ro", "evalsha_ro", "fcall_ro"}))) {
+  if (!request.is_write && !is_among(results_[0], {"eval_ro", "evalsha_ro", "fcall_ro"})) {
     return;
   }
   const redis::Command& command = *redis::resolve(results_).command;
@@ -114,6 +114,7 @@ void RedisExecute::add_write(Request& request) {
   for (const EffectKey& use : uses_of(request)) {
     Key& key =
         request.database == 0 ? keys_[key_index(use.name)] : key_of(request.database, use.name);
+    key.is_busy = key.is_busy || decoded_.kind == LogRequest::Kind::Update;
     key.stored = use.is_written ? work_.steps[request.step].version : key.stored;
   }
 }
@@ -139,7 +140,8 @@ void RedisExecute::find_scripts() {
     }
     const WrappedScript* const script = request.script.get();
     request.is_wrapped =
-        script != nullptr && !script->text.empty() && (is_confined || !script->is_read_only);
+        script != nullptr && !script->text.empty() &&
+        (is_confined || script->names_pubsub || (request.is_write && !script->is_read_only));
     has_one_script_ = has_one_script_ && request.is_write && request.is_wrapped &&
                       script->is_loaded && (last == nullptr || last->script == request.script);
     last = &request;
@@ -206,6 +208,47 @@ bool RedisExecute::may_skip_counter_probes() const {
   return counters >= kProbesPerInfo;
 }
 
+bool RedisExecute::expects_settlement() const {
+  return std::ranges::any_of(requests_, [](const Request& request) {
+    return request.is_write && request.command != nullptr &&
+           !request.command->has(redis::Trait::AlwaysWrites) &&
+           !request.command->has(redis::Trait::Overwrites);
+  });
+}
+
+void RedisExecute::compose_records() {
+  const Settlement& earlier = link_.settlements.of(work_.slot);
+  records_.clear();
+  for (Key& key : keys_) {
+    const Version* const recent = key.is_busy ? link_.recent.find(key.name, key.hash) : nullptr;
+    key.is_known = recent != nullptr;
+    key.current = key.is_known ? *recent : Version{};
+  }
+  for (const Record& record : earlier.records) {
+    if (Key* const key = find_key(record.key); key != nullptr && !key->stored.is_zero()) {
+      key->is_known = true;
+      key->current = record.version;
+    } else {
+      append_record_change(records_.add(), record.key, record.version);
+    }
+  }
+  if (!earlier.pending_fields.empty()) {
+    earlier.append_removal(records_.add());
+  }
+  settled_count_ = records_.count;
+
+  is_provisional_ = !work_.provisional_state.empty() && expects_settlement();
+  add_records(true, is_provisional_ ? work_.provisional_state : work_.hard_state);
+}
+
+bool RedisExecute::use_resp3(bool is_resp3) {
+  if (std::exchange(commands_.is_resp3, is_resp3) == is_resp3) {
+    return false;
+  }
+  append_command(commands_.add(), {"HELLO", is_resp3 ? "3" : "2"});
+  return true;
+}
+
 void RedisExecute::compose(Mode mode) {
   mode_ = mode;
   discard_transactions();
@@ -223,10 +266,12 @@ void RedisExecute::compose(Mode mode) {
       add_commands(request, texts_before);
     }
   }
+  use_resp3(false);
 }
 
 void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
-  request.selects = use_database(request.database);
+  request.switches = use_database(request.database) ? 1U : 0U;
+  request.switches += use_resp3(request.wants_resp3 && link_.allows_hello) ? 1U : 0U;
   request.is_merged = false;
   request.probes_keys = request.is_understood && needs_old_expiry(*request.command) &&
                         !(skips_counter_probes_ && is_counter(*request.command));
@@ -269,7 +314,9 @@ void RedisExecute::add_addition_probes(const Request& request) {
 }
 
 std::string RedisExecute::pending_field(const Request& request) const {
-  return encode(work_.slot) + encode(static_cast<std::uint32_t>(&request - requests_.data()));
+  constexpr std::uint32_t kOdd = 1U << 31U;
+  return encode(work_.slot) + encode(static_cast<std::uint32_t>(&request - requests_.data()) |
+                                     (owed_.has_odd_fields ? kOdd : 0));
 }
 
 // A script that the server has forgotten cannot run after the writes that follow it. So its text is

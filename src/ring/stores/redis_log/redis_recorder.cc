@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <set>
 
 #include "core/base/number_text.h"
@@ -18,6 +19,8 @@ namespace kvferry::convergence {
 namespace {
 
 constexpr char kPendingFormat = 1;
+/// The recorder compares the name of each command with this many spellings at most.
+constexpr std::size_t kShortWaysMax = 64;
 
 /// Returns the element of `specs` for `command`.
 std::string lua_spec_of(const redis::Command& command) {
@@ -43,9 +46,60 @@ std::string lua_spec_of(const redis::Command& command) {
   return spec + (needs_old_expiry(command) ? "true}" : "}");
 }
 
+/// What a write leaves of its key's expiry, so that the recorder need not ask for it again.
+enum class ExpiryRule : std::uint8_t {
+  Unknown,
+  Keeps,       // A key that exists keeps it.
+  Creates,     // In addition, a missing key now exists without one.
+  Irrelevant,  // The old one does not matter.
+};
+
+ExpiryRule expiry_rule_of(const redis::Command& command) {
+  if (!needs_old_expiry(command)) {
+    return ExpiryRule::Irrelevant;
+  }
+  if (is_counter(command) ||
+      is_among(command.name, {"hset", "hmset", "hincrby", "lpush", "rpush", "sadd"})) {
+    return ExpiryRule::Creates;
+  }
+  return is_among(command.name, {"zadd", "xadd", "xack", "xtrim"}) ? ExpiryRule::Keeps
+                                                                   : ExpiryRule::Unknown;
+}
+
+/// Returns the value of $KINDS for `command`, or -1 if it needs the general way.
+int lua_kind_of(const redis::Command& command) {
+  if (!command.subcommands.empty() ||
+      is_among(command.name, {"publish", "spublish", "select", "move"})) {
+    return -1;
+  }
+  if (!command.is_write()) {
+    return 0;
+  }
+  constexpr int kRuleFactor = 8;
+  const bool is_simple = command.sole_key == 1 && (command.flags & redis::kMovableKeys) == 0;
+  return is_simple ? 1 + static_cast<int>(probe_for(command)) +
+                         (kRuleFactor * static_cast<int>(expiry_rule_of(command)))
+                   : -1;
+}
+
+/// Appends `code` with each placeholder replaced. A value is not searched for placeholders.
+void append_filled(std::string& out, std::string_view code,
+                   const std::map<std::string_view, std::string>& values) {
+  for (std::size_t at = code.find('$'); at != std::string_view::npos; at = code.find('$')) {
+    const std::string_view word =
+        code.substr(at, code.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_", at + 1) - at);
+    const auto value = values.find(word);
+    out.append(code.substr(0, at)).append(value == values.end() ? word : value->second);
+    code.remove_prefix(at + word.size());
+  }
+  out += code;
+}
+
 /// What the words of a script reveal. A false match only costs time.
 struct CodeSurvey {
+  std::string kinds{};
   std::string specs{};
+  bool names_pubsub = false;
   bool is_reflective = false;
   bool is_repeatable = true;
 };
@@ -54,6 +108,7 @@ CodeSurvey survey_code(std::string_view code) {
   constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_";
   CodeSurvey survey;
   std::set<redis::CommandId> named;
+  std::set<std::string_view> spellings;
   while (!code.empty()) {
     const std::string_view word = code.substr(0, code.find_first_not_of(kLetters));
     code.remove_prefix(std::max<std::size_t>(word.size(), 1));
@@ -65,12 +120,21 @@ CodeSurvey survey_code(std::string_view code) {
     const bool is_quoted = !word.empty() && (code.starts_with('\'') || code.starts_with('"'));
     if (const redis::Command* command = is_quoted ? redis::find_command(word) : nullptr) {
       named.insert(command->id);
+      if (const int kind = lua_kind_of(*command);
+          kind >= 0 && spellings.size() < kShortWaysMax && spellings.insert(word).second) {
+        survey.kinds.append("command=='")
+            .append(word)
+            .append("' and ")
+            .append(std::to_string(kind))
+            .append(" or ");
+      }
     }
   }
   for (const redis::CommandId id : named) {
     const redis::Command& command = redis::command(id);
     survey.specs.append("['").append(command.name).append("']=").append(lua_spec_of(command));
     survey.specs += ',';
+    survey.names_pubsub = survey.names_pubsub || command.name == "pubsub";
     survey.is_repeatable =
         survey.is_repeatable &&
         redis::facts(command).tips.find("nondeterministic") == std::string_view::npos;
@@ -133,7 +197,12 @@ bool is_call_by_digest(const redis::Command& command) noexcept {
 void append_script_call(std::string& out, std::array<std::string_view, 2> head, RedisWords words,
                         const ScriptTerms& terms) {
   const Decimal database(terms.database);
-  const std::array tail = {terms.mode, database.text(), terms.tags, terms.field, terms.prefix};
+  constexpr std::size_t kFieldAndPrefixBytes = 12 + 1 + kVersionBytes;
+  std::string rest = std::string(terms.field).append(terms.prefix);
+  rest.resize(kFieldAndPrefixBytes);
+  rest.append(database.text()).append(" ").append(terms.tags);
+  const std::array<std::string_view, 2> tail = {
+      terms.mode == "logged" && terms.tags.empty() ? "free" : terms.mode, rest};
   const std::size_t tail_size = terms.mode.empty() ? 0 : tail.size();
   append_array_header(out, words.size() + tail_size);
   for (const RedisWords part :
@@ -163,10 +232,11 @@ void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
   if (bytes_ > kWrappedScriptBytesMax) {
     forget_scripts();
   }
-  bytes_ += (2 * (shebang.size() + code.size())) + (2 * kRecorderLua.size());
+  bytes_ += (2 * (shebang.size() + code.size())) + (2 * kGeneralLua.size());
   script.is_read_only = shebang.find("no-writes") != std::string_view::npos;
   const CodeSurvey survey = survey_code(code);
   script.is_repeatable = survey.is_repeatable;
+  script.names_pubsub = survey.names_pubsub;
   if (code.starts_with("#!")) {
     return;
   }
@@ -176,14 +246,23 @@ void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
   };
   std::string& text = script.text;
   text.append(shebang).append(survey.is_reflective ? kReflectiveBodyHeadLua : kBodyHeadLua);
-  text.append(code).append("\nend local specs, last_line, tail_line, versions, mark, bytes_max, ");
-  text += "searches, module_error, name = {" + survey.specs + "}," + line_at(code.size()) + "," +
-          line_at(code.find("return redis.call")) + "," + version_db_ + ",'" +
-          std::string(kDatabaseMark) + "'," + std::to_string(kScriptEffectBytesMax) + ",'" +
-          std::string(kReplicableSearchCommands) + "','" + std::string(kModuleWriteError) + "'" +
-          (script.is_function ? ",'" + script.name + "'" : "");
-  text.append(kKeyGuardLua).append(kRecorderLua);
-  text.append(survey.is_reflective ? kReflectionLua : "").append(kRunnerLua);
+  text += code;
+  const std::map<std::string_view, std::string> values = {
+      {"$KINDS", survey.kinds + "false"},
+      {"$SPECS", survey.specs},
+      {"$LAST_LINE", line_at(code.size())},
+      {"$TAIL_LINE", line_at(code.find("return redis.call"))},
+      {"$VERSIONS", version_db_},
+      {"$MARK", std::string(kDatabaseMark)},
+      {"$BYTES_MAX", std::to_string(kScriptEffectBytesMax)},
+      {"$SEARCHES", std::string(kReplicableSearchCommands)},
+      {"$MODULE_ERROR", std::string(kModuleWriteError)},
+      {"$NAME", script.name}};
+  for (const std::string_view part :
+       {kRecordLua, kGeneralLua, kApiLua, survey.is_reflective ? kReflectionLua : "",
+        script.is_function ? kFunctionStartLua : kScriptStartLua, kRunnerLua}) {
+    append_filled(text, part, values);
+  }
   script.digest = pool::ScriptDigest::of(script.text).text();
 }
 
@@ -287,101 +366,6 @@ WrappedScriptPtr RedisRecorder::wrap_function(std::string_view name) {
     }
   }
   return nullptr;
-}
-
-bool ScriptReport::read(std::string_view reply, const WrappedScript& script) {
-  constexpr std::size_t kResultAt = 4;
-  calls_.clear();
-  copied_.clear();
-  if (!resp::split_array(reply, parts_) || parts_.size() < kResultAt ||
-      !resp::split_array(parts_[3], messages_)) {
-    return false;
-  }
-  const std::optional<std::string_view> pending = resp::bulk_of(parts_[0]);
-  if (pending ? !read_pending(*pending, copied_) : !resp::split_array(parts_[0], calls_)) {
-    return false;
-  }
-  has_pending_keys_ = resp::integer_of(parts_[1]) != 0;
-  client_reply_ = parts_.size() > kResultAt ? parts_[kResultAt] : kNullBulk;
-  if (const std::int64_t line = resp::integer_of(parts_[2]).value_or(0); line != 0) {
-    constexpr std::string_view kScriptSource = "user_script:";
-    const std::string_view source = script.is_function ? "user_function:" : kScriptSource;
-    error_ = client_reply_.substr(0, client_reply_.size() - 2);
-    if (const std::size_t at = error_.find(kScriptSource); at != std::string::npos) {
-      error_.replace(at, kScriptSource.size(), source);
-    }
-    error_.append(" script: ").append(script.name).append(", on @").append(source);
-    client_reply_ = error_.append(Decimal(line).text()).append(".\r\n");
-  }
-  if (!messages_.empty()) {
-    recycle(with_messages_);
-    for (const std::string_view message : messages_) {
-      with_messages_.append(">").append(message.substr(1));
-    }
-    client_reply_ = with_messages_.append(client_reply_);
-  }
-  return true;
-}
-
-// The compiler meets the wrapper where an unfinished script ends.
-std::string_view ScriptReport::read_failure(std::string_view reply, const WrappedScript& script) {
-  constexpr std::string_view kHead = "-ERR Error compiling script (new function): user_script:";
-  const std::string_view rest = reply.starts_with(kHead) ? reply.substr(kHead.size()) : "";
-  const std::int64_t last_line = rest.empty() ? 0 : std::ranges::count(script.body, '\n') + 1;
-  const std::size_t begin = rest.find(':');
-  const std::size_t end = rest.rfind(" near '");
-  if (base::leading_number<std::int64_t>(rest) <= last_line || end == std::string_view::npos ||
-      begin > end) {
-    return reply;
-  }
-  error_.assign(kHead).append(Decimal(last_line).text()).append(rest.substr(begin, end - begin));
-  return error_.append(" near '<eof>'\r\n");
-}
-
-void ScriptReport::derive(RedisEffects& effects, std::span<const EffectKey> declared,
-                          std::int64_t unix_ms) {
-  constexpr std::size_t kCallParts = 7;
-  std::set<std::string_view> reported;
-  for (const Record& record : copied_) {
-    if (reported.insert(record.key).second) {
-      effects.report_opaque(std::array{EffectKey{.name = plain_key_of(record.key)}});
-    }
-  }
-  for (const std::string_view call : calls_) {
-    if (!resp::split_array(call, parts_) || parts_.size() != kCallParts ||
-        !resp::split_words(parts_[0], words_) || words_.size() < 2 ||
-        !resp::split_array(parts_[2], probes_)) {
-      effects.report_opaque(declared);
-      continue;
-    }
-    expiry_.clear();
-    for (const std::string_view probe : probes_) {
-      expiry_.push_back(resp::integer_of(probe).value_or(kUncertainExpiry));
-    }
-    expiry_.resize(words_.size(), kPersistent);
-    keys_.clear();
-    const redis::Command& command = *redis::resolve(words_).command;
-    if (!command.is_write() && command.id != redis::Id::Unknown) {
-      continue;
-    }
-    if (effects.add_keys(command, words_, expiry_, keys_)) {
-      const auto probe = static_cast<std::size_t>(probe_for(command, words_));
-      effects.derive({.command = &command,
-                      .words = words_,
-                      .bytes = parts_[0],
-                      .keys = keys_,
-                      .reply = parts_[1],
-                      .probe = probe == 0 ? std::string_view() : parts_[2 + probe],
-                      .unix_ms = unix_ms,
-                      .is_from_script = true});
-    } else if (command.id == redis::Id::Unknown || command.key_rule != redis::KeyRule::None) {
-      keys_.push_back({.name = words_[1]});
-      std::ranges::copy_if(declared, std::back_inserter(keys_), [this](const EffectKey& key) {
-        return key.name != words_[1] && std::ranges::count(words_, key.name) != 0;
-      });
-      effects.report_opaque(keys_);
-    }
-  }
 }
 
 std::string pending_prefix(const Version& version) {

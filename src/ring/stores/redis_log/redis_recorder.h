@@ -49,8 +49,8 @@ struct ScriptTerms {
   /// The delimiters of each hash tag that an undeclared key must share with a declared one, or
   /// kDeclaredKeysOnly. If it is empty, the script may use any key.
   std::string_view tags{};
-  std::string_view field{};   // In `kvf:pending`.
-  std::string_view prefix{};  // Of that field's value.
+  std::string_view field{};   // In `kvf:pending`; 12 bytes or none.
+  std::string_view prefix{};  // Of that field's value; 17 bytes or none.
 };
 
 /// Whether this is EVAL, FCALL or a similar command with a valid number of keys.
@@ -68,6 +68,7 @@ struct WrappedScript {
   std::string digest{};  // The SHA-1 of the text.
   bool is_function = false;
   bool is_read_only = false;
+  bool names_pubsub = false;   // Even a script that only reads must then be wrapped.
   bool is_repeatable = false;  // It names nothing that depends on chance or on the clock.
   bool is_loaded = false;      // The server has run the text, and probably still has it.
   std::uint64_t sent_at = 0;   // The value of RedisRecorder::texts_sent when it was last sent.
@@ -116,34 +117,6 @@ class RedisRecorder {
   std::unordered_map<std::string_view, WrappedScriptPtr> by_body_;
   std::unordered_map<std::string_view, WrappedScriptPtr> by_digest_;
   std::unordered_map<std::string_view, WrappedScriptPtr> functions_;
-};
-
-/// Reads the replies of wrapped scripts.
-class ScriptReport {
- public:
-  /// Returns false if the wrapper has not produced `reply`, which must outlive the calls below.
-  bool read(std::string_view reply, const WrappedScript& script);
-  /// Returns the client's reply if read() has failed.
-  std::string_view read_failure(std::string_view reply, const WrappedScript& script);
-  /// What the server would have answered without the wrapper, after the messages (see LogRequest).
-  std::string_view client_reply() const noexcept { return client_reply_; }
-  bool has_pending_keys() const noexcept { return has_pending_keys_; }
-  /// Passes the script's writes to `effects`. `declared` has its KEYS.
-  void derive(RedisEffects& effects, std::span<const EffectKey> declared, std::int64_t unix_ms);
-
- private:
-  std::string_view client_reply_;
-  bool has_pending_keys_ = false;
-  std::string error_;
-  std::string with_messages_;
-  std::vector<std::string_view> messages_;
-  std::vector<Record> copied_;  // The written keys, if the calls were too large to report.
-  std::vector<std::string_view> calls_;
-  std::vector<std::string_view> parts_;
-  std::vector<std::string_view> words_;
-  std::vector<std::string_view> probes_;
-  std::vector<Expiry> expiry_;
-  std::vector<EffectKey> keys_;
 };
 
 /// Returns the prefix of a value in `kvf:pending` whose keys are to get `version`.

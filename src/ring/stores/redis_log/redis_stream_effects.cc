@@ -162,14 +162,14 @@ std::size_t exact_trim_words(RedisWords words) {
 void RedisEffects::derive_trim() {
   const RedisWords words = write_->words;
   words_ = {words[0], words[1]};
+  const Decimal length(resp::integer_of(write_->probe).value_or(0));
   bool is_approximate = false;
   RedisWords producer_and_id;
   std::size_t at = 2;
   while (at < words.size()) {
     const bool is_trim = at + 1 < words.size() && is_among(words[at], {"maxlen", "minid"});
     if (is_trim && words[at + 1] == "~") {
-      const std::optional<std::string_view> first_id = first_text_in(write_->probe);
-      words_.insert(words_.end(), {first_id ? "MINID" : "MAXLEN", first_id.value_or("0")});
+      words_.insert(words_.end(), {"MAXLEN", length.text()});
       is_approximate = true;
       at += 3;
     } else if (is_trim) {

@@ -75,6 +75,11 @@ std::size_t RedisWork::key_index(std::string_view name) {
   return bucket - 1;
 }
 
+RedisWork::Key* RedisWork::find_key(std::string_view name) {
+  const std::uint32_t bucket = buckets_.empty() ? 0 : bucket_of(name, hash_bytes(name));
+  return bucket == 0 ? nullptr : &keys_[bucket - 1];
+}
+
 bool RedisWork::use_database(std::uint32_t database) {
   if (std::exchange(commands_.database, database) == database) {
     return false;
@@ -83,20 +88,20 @@ bool RedisWork::use_database(std::uint32_t database) {
   return true;
 }
 
-void RedisWork::add_records(bool reads_old) {
+void RedisWork::add_records(bool reads_old, std::string_view hard_state) {
   for (const Key& key : keys_) {
-    if (reads_old) {
+    if (reads_old && !key.is_known) {
       append_record_read(records_.add(), key.name, key.hash);
     }
     if (!key.stored.is_zero()) {
       append_record_change(records_.add(), key.name, key.stored);
     }
   }
-  if (work_.hard_state.empty()) {
+  if (hard_state.empty()) {
     append_command(records_.add(), {"HDEL", kHardStatesKey, Decimal(work_.slot).text()});
   } else {
     append_command(records_.add(),
-                   {"HSET", kHardStatesKey, Decimal(work_.slot).text(), work_.hard_state});
+                   {"HSET", kHardStatesKey, Decimal(work_.slot).text(), hard_state});
   }
 }
 
@@ -137,24 +142,8 @@ void RedisWork::send_transaction() {
 }
 
 void RedisWork::send_forced(std::string_view commands) {
-  std::string arguments;
-  for (const std::string_view word : std::initializer_list<std::string_view>{
-           "EVAL", kForcedCommandsScript, "0", link_.version_db_text}) {
-    append_bulk(arguments, word);
-  }
-  std::int64_t total = 4;
-  resp::ReplyCursor cursor(commands);
-  for (std::string_view command; cursor.value(command);) {
-    std::int64_t count = 0;
-    resp::ReplyCursor(command).array(count);
-    append_bulk(arguments, Decimal(count).text());
-    arguments += command.substr(command.find('\n') + 1);
-    total += 1 + count;
-  }
-  std::string header;
-  append_array_header(header, static_cast<std::size_t>(total));
-  send(header, 1);
-  send(arguments, 0);
+  link_.send_forced(commands);
+  ++unawaited_;
 }
 
 void RedisWork::await(StoreChannel::OnReplies done) {
@@ -188,6 +177,7 @@ bool RedisWork::note_abort(ReplyList replies) {
     };
     link_.allows_evalsha = link_.allows_evalsha && !names("'evalsha'");
     link_.allows_mset = link_.allows_mset && (!names("'mset'") || names("number of arguments"));
+    link_.allows_hello = link_.allows_hello && !names("'hello'");
     const bool is_own = i < 2 || (i >= 2 + commands_.count && i + 1 < replies.size());
     if (is_out_of_memory(cause)) {
       is_full = true;

@@ -26,6 +26,7 @@ struct CommandList {
   std::size_t set_count = 0;   // The plain SETs for which the last command stands.
   std::size_t sets_begin = 0;  // Its offset in `bytes`.
   std::uint32_t database = 0;  // The one that the commands have selected.
+  bool is_resp3 = false;       // The same for the protocol.
 
   /// Returns the buffer, to which the caller must append one command.
   std::string& add() noexcept {
@@ -41,6 +42,7 @@ struct CommandList {
     recycle(bytes);
     count = 0;
     database = 0;
+    is_resp3 = false;
   }
 };
 
@@ -56,6 +58,8 @@ class RedisWork {
     Version stored{};   // What add_records() writes, unless it is zero.
     Version current{};  // On the leader, the version after the effects so far.
     bool is_changed = false;
+    bool is_known = false;  // `current` was set without reading the record.
+    bool is_busy = false;   // An update has it, so its version is worth remembering.
   };
 
   explicit RedisWork(RedisLink& link) noexcept : link_(link) {}
@@ -70,10 +74,12 @@ class RedisWork {
   /// Makes the next of `commands_` run in the clients' `database`. Returns whether it has added a
   /// command for that.
   bool use_database(std::uint32_t database);
-  /// Fills `records_` with the commands that store the versions and the hard state. With
-  /// `reads_old`, HGET comes just before each key's HSET, which then finds the record in the
-  /// server's CPU cache.
-  void add_records(bool reads_old);
+  /// Returns the element of `keys_` with this name, or null.
+  Key* find_key(std::string_view name);
+  /// Adds the commands that store the versions and `hard_state` to `records_`. With `reads_old`,
+  /// HGET comes just before the HSET of each key whose version is not known, which then finds the
+  /// record in the server's CPU cache.
+  void add_records(bool reads_old, std::string_view hard_state);
   /// Checks the replies to `records_`, and returns false if that closes the store.
   bool accept_records(ReplyList replies);
 
@@ -83,8 +89,7 @@ class RedisWork {
   /// Sends `commands_` between two SELECTs.
   void send_commands();
   void send_transaction();
-  /// Sends one script that runs `commands` from the version database, in a full server too. Its
-  /// reply is like that of EXEC.
+  /// As RedisLink::send_forced().
   void send_forced(std::string_view commands);
   void await(StoreChannel::OnReplies done);
 

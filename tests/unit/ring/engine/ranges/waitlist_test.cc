@@ -5,6 +5,8 @@
 namespace kvferry::convergence {
 namespace {
 
+constexpr std::string_view kPushOne = "*3\r\n$5\r\nRPUSH\r\n$3\r\nkey\r\n$1\r\na\r\n";
+
 /// Each waiter has its ticket as its rank and as its coordinator.
 class WaitlistTest : public testing::Test {
  protected:
@@ -52,16 +54,24 @@ TEST_F(WaitlistTest, CallsNobodyElseAfterAMiss) {
   park(1);
   list_.on_written("other");
   EXPECT_EQ(events_after(), "");
-  list_.on_written("key");
+  list_.on_written("key", kPushOne);
   EXPECT_EQ(events_after(), "call1");
   park(1);
   EXPECT_EQ(events_after(kCallRepeatInterval), "");
 }
 
+TEST_F(WaitlistTest, CallsAsManyWaitersAsAPushHasElements) {
+  for (const std::uint64_t ticket : {1U, 2U, 3U}) {
+    park(ticket);
+  }
+  list_.on_written("key", "*4\r\n$5\r\nRPUSH\r\n$3\r\nkey\r\n$1\r\na\r\n$1\r\nb\r\n");
+  EXPECT_EQ(events_after(), "call1call2");
+}
+
 TEST_F(WaitlistTest, PassesOverASilentWaiterAndCallsItAgain) {
   park(1);
   park(2);
-  list_.on_written("key");
+  list_.on_written("key", kPushOne);
   EXPECT_EQ(events_after(), "call1");
   EXPECT_EQ(events_after(kTurnTimeMax), "call2");
   list_.withdraw(2, 2);

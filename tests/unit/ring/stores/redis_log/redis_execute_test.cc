@@ -65,6 +65,21 @@ TEST_P(RedisLog, ANodeThatDiesAfterAScriptFindsItsUndeclaredKeysVersioned) {
   EXPECT_EQ(node.step_of(key_name(2, "u")), 1U);
 }
 
+TEST_P(RedisLog, TheHardStateIsProvisionalUntilTheRecordsAreCorrected) {
+  LogNode node;
+  node.provisional_state = "provisional";
+  const std::vector<Line> lines = {"SET changed 1", "LPOP unchanged"};
+  node.lead(lines);
+  EXPECT_EQ(node.step_of("unchanged"), 0U);
+  EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("1"));
+
+  // The connection ends before the corrections are due.
+  node.lead(lines);
+  node.ask("CLIENT KILL TYPE normal");
+  EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("provisional"));
+  EXPECT_EQ(node.step_of("changed"), 2U);
+}
+
 TEST_P(RedisLog, OtherOperationsSeeOnlySettledRecords) {
   LogNode node;
   rig::Awaited<LogExecuted> executed;

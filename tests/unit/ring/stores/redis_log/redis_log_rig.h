@@ -86,7 +86,9 @@ class LogNode : public rig::StoreRig {
     batch_ = batch_of(lines);
     step_ = {batch_, rig::version(++step_count, kLoggedCount)};
     hard_state_ = only_reads ? "" : std::to_string(step_count);
-    store->execute({kSlot, hard_state_, {&step_, 1}, is_forced, has_other_ranges}, std::move(done));
+    store->execute(
+        {kSlot, hard_state_, provisional_state, {&step_, 1}, is_forced, has_other_ranges},
+        std::move(done));
   }
   /// Returns the replies, and sets `executed` and `effects`.
   std::vector<std::string> lead(const std::vector<Line>& lines) {
@@ -103,7 +105,7 @@ class LogNode : public rig::StoreRig {
   LogApplied follow(const LogNode& leader) {
     const LogStep step{leader.executed.steps[0].effects, leader.step_.version};
     return run<LogApplied>([&](auto done) {
-      store->apply({kSlot, leader.hard_state_, {&step, 1}, is_forced}, std::move(done));
+      store->apply({kSlot, leader.hard_state_, {}, {&step, 1}, is_forced}, std::move(done));
     });
   }
 
@@ -120,6 +122,7 @@ class LogNode : public rig::StoreRig {
     return all;
   }
 
+  std::string provisional_state;
   bool is_forced = false;
   bool has_other_ranges = false;
   bool only_reads = false;

@@ -1,0 +1,28 @@
+// ClientPorts: where the clients of a node with `sentinel_listen` reach it. Nodes exchange these,
+// so that each can name the others.
+//
+// Threads: plain values.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <tuple>
+
+namespace kvferry::convergence {
+
+struct HostPort {
+  std::string host{};
+  std::uint16_t port = 0;  // It is 0 if the node has no `sentinel_listen`.
+
+  static auto fields(auto& self) { return std::tie(self.host, self.port); }
+  friend bool operator==(const HostPort&, const HostPort&) = default;
+};
+
+struct ClientPorts {
+  HostPort data{};
+  HostPort sentinel{};
+
+  static auto fields(auto& self) { return std::tie(self.data, self.sentinel); }
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,189 @@
+#include "ring/stores/redis_log/script_report.h"
+
+#include <algorithm>
+#include <array>
+#include <set>
+
+#include "core/base/number_text.h"
+#include "core/protocol/resp/reply_cursor.h"
+#include "ring/model/key_name.h"
+#include "ring/stores/channel.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+
+bool ScriptReport::read(std::string_view reply, const WrappedScript& script) {
+  constexpr std::int64_t kHeadElements = 4;
+  constexpr std::int64_t kCallElements = 4;
+  copied_.clear();
+  if (!resp::split_array(reply, parts_) || parts_.empty()) {
+    return false;
+  }
+  log_ = PackedReader(resp::bulk_of(parts_.front()).value_or(""));
+  const Packed whole = log_.next();
+  const std::int64_t line = log_.next().integer_or(0);
+  const std::int64_t pending = log_.next().integer_or(0);
+  const auto table_count = static_cast<std::size_t>(log_.next().integer_or(-1));
+  take_messages();
+  if (whole.kind != Packed::Kind::Array || log_.has_failed() || table_count >= parts_.size() ||
+      (pending == 2 && !read_pending(log_.next().text, copied_))) {
+    return false;
+  }
+  call_count_ = (whole.number - kHeadElements) / kCallElements;
+  tables_ = std::span(parts_).subspan(1, table_count);
+  has_pending_keys_ = pending != 0;
+  client_reply_ = parts_.size() > 1 + table_count ? parts_[1 + table_count] : kNullBulk;
+  if (line != 0) {
+    locate_error(line, script);
+  }
+  if (!with_messages_.empty()) {
+    client_reply_ = with_messages_.append(client_reply_);
+  }
+  return true;
+}
+
+void ScriptReport::locate_error(std::int64_t line, const WrappedScript& script) {
+  constexpr std::string_view kScriptSource = "user_script:";
+  const std::string_view source = script.is_function ? "user_function:" : kScriptSource;
+  error_ = client_reply_.substr(0, client_reply_.size() - 2);
+  if (const std::size_t at = error_.find(kScriptSource); at != std::string::npos) {
+    error_.replace(at, kScriptSource.size(), source);
+  }
+  error_.append(" script: ").append(script.name).append(", on @").append(source);
+  client_reply_ = error_.append(Decimal(line).text()).append(".\r\n");
+}
+
+// The compiler meets the wrapper where an unfinished script ends.
+std::string_view ScriptReport::read_failure(std::string_view reply, const WrappedScript& script) {
+  constexpr std::string_view kHead = "-ERR Error compiling script (new function): user_script:";
+  const std::string_view rest = reply.starts_with(kHead) ? reply.substr(kHead.size()) : "";
+  const std::int64_t last_line = rest.empty() ? 0 : std::ranges::count(script.body, '\n') + 1;
+  const std::size_t begin = rest.find(':');
+  const std::size_t end = rest.rfind(" near '");
+  if (base::leading_number<std::int64_t>(rest) <= last_line || end == std::string_view::npos ||
+      begin > end) {
+    return reply;
+  }
+  error_.assign(kHead).append(Decimal(last_line).text()).append(rest.substr(begin, end - begin));
+  return error_.append(" near '<eof>'\r\n");
+}
+
+void ScriptReport::take_messages() {
+  recycle(with_messages_);
+  const Packed messages = log_.next();
+  for (std::int64_t i = 0; messages.kind == Packed::Kind::Array && i < messages.number; ++i) {
+    const std::size_t begin = with_messages_.size();
+    take_command(with_messages_);
+    with_messages_[begin] = '>';
+  }
+}
+
+void ScriptReport::take_command(std::string& out) {
+  const Packed words = log_.next();
+  const std::int64_t count = words.kind == Packed::Kind::Array ? words.number : 0;
+  append_array_header(out, static_cast<std::size_t>(count));
+  for (std::int64_t i = 0; i < count; ++i) {
+    const Packed word = log_.next();
+    append_bulk(out, word.kind == Packed::Kind::Text ? word.text : Decimal(word.number).text());
+  }
+}
+
+void ScriptReport::take_expiry() {
+  const Packed before = log_.next();
+  expiry_.clear();
+  if (before.kind != Packed::Kind::Array) {
+    expiry_ = {kPersistent, before.integer_or(kUncertainExpiry)};
+  }
+  for (std::int64_t i = 0; before.kind == Packed::Kind::Array && i < before.number; ++i) {
+    expiry_.push_back(log_.next().integer_or(kUncertainExpiry));
+  }
+  expiry_.resize(words_.size(), kPersistent);
+}
+
+std::string_view ScriptReport::take_reply() {
+  const Packed reply = log_.next();
+  recycle(reply_);
+  if (reply.kind == Packed::Kind::Array && !tables_.empty()) {
+    return std::exchange(tables_, tables_.subspan(1)).front();
+  }
+  if (reply.kind == Packed::Kind::Text) {
+    append_bulk(reply_, reply.text);
+  } else if (reply.kind == Packed::Kind::Integer) {
+    reply_.append(":").append(Decimal(reply.number).text()).append("\r\n");
+  } else {
+    reply_ = reply.kind == Packed::Kind::True ? "+OK\r\n" : kNullBulk;
+  }
+  return reply_;
+}
+
+/// Returns what the server would have answered to append_probe().
+std::string_view ScriptReport::take_probe(RedisProbe probe) {
+  constexpr std::int64_t kThousand = 1'000;
+  const Packed first = log_.next();
+  Packed found = first;
+  for (std::int64_t i = 1; first.kind == Packed::Kind::Array && i <= first.number; ++i) {
+    const Packed one = log_.next();
+    found = i == static_cast<std::int64_t>(probe) ? one : found;
+  }
+  probe_.clear();
+  if (probe == RedisProbe::None) {
+    return {};
+  }
+  if (found.kind != Packed::Kind::Integer) {
+    return "-ERR\r\n";
+  }
+  if (probe == RedisProbe::Clock) {
+    append_command(probe_, {Decimal(found.number / kThousand).text(),
+                            Decimal(found.number % kThousand * kThousand).text()});
+    return probe_;
+  }
+  return probe_.append(probe == RedisProbe::FieldExpiry ? "*1\r\n:" : ":")
+      .append(Decimal(found.number).text())
+      .append("\r\n");
+}
+
+void ScriptReport::derive(RedisEffects& effects, std::span<const EffectKey> declared,
+                          std::int64_t unix_ms) {
+  std::set<std::string_view> reported;
+  for (const Record& record : copied_) {
+    if (reported.insert(record.key).second) {
+      effects.report_opaque(std::array{EffectKey{.name = plain_key_of(record.key)}});
+    }
+  }
+  for (; call_count_ > 0; --call_count_) {
+    recycle(command_);
+    take_command(command_);
+    const bool is_command = resp::split_words(command_, words_) && words_.size() >= 2;
+    const redis::Command& command =
+        is_command ? *redis::resolve(words_).command : redis::unknown_command();
+    take_expiry();
+    const std::string_view reply = take_reply();
+    const std::string_view probe = take_probe(probe_for(command, words_));
+    if (!is_command || log_.has_failed()) {
+      effects.report_opaque(declared);
+      return;
+    }
+    keys_.clear();
+    if (!command.is_write() && command.id != redis::Id::Unknown) {
+      continue;
+    }
+    if (effects.add_keys(command, words_, expiry_, keys_)) {
+      effects.derive({.command = &command,
+                      .words = words_,
+                      .bytes = command_,
+                      .keys = keys_,
+                      .reply = reply,
+                      .probe = probe,
+                      .unix_ms = unix_ms,
+                      .is_from_script = true});
+    } else if (command.id == redis::Id::Unknown || command.key_rule != redis::KeyRule::None) {
+      keys_.push_back({.name = words_[1]});
+      std::ranges::copy_if(declared, std::back_inserter(keys_), [this](const EffectKey& key) {
+        return key.name != words_[1] && std::ranges::count(words_, key.name) != 0;
+      });
+      effects.report_opaque(keys_);
+    }
+  }
+}
+
+}  // namespace kvferry::convergence
