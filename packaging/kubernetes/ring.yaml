@@ -1,7 +1,7 @@
 # A ring of three racks, with one pod for each, that Redis clients reach at kvferry:6379. Replace the image.
-# The nodes keep their keys in memory, and a restarted node copies them from the other two. For durability and for all of Redis's
-# data types, add a Redis container to the pod, and replace `store: memory` by `servers: ["127.0.0.1:PORT:1"]`. Give it a volume
-# from volumeClaimTemplates, and list it under initContainers with `restartPolicy: Always`, so that it stops after kvferry.
+# The nodes keep their keys in memory, and a restarted node copies them from the other two. ring-durable.yaml keeps them on disk.
+# For all of Redis's data types, add a Redis container to the pod, and replace `store: memory` by `servers: ["127.0.0.1:PORT:1"]`.
+# Give it a volume from volumeClaimTemplates, and list it under initContainers with `restartPolicy: Always`, so that it stops last.
 apiVersion: v1
 kind: ConfigMap
 metadata:

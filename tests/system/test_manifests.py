@@ -66,11 +66,16 @@ class Pod:
         spec = objects[workload]["spec"]["template"]["spec"]
         self.host = host
         self.container, = [each for each in spec["containers"] + spec.get("initContainers", []) if each["name"] == "kvferry"]
-        (volume,), (mount,) = spec["volumes"], self.container["volumeMounts"]
-        assert volume["name"] == mount["name"]
+        (volume,), (mount, *claimed) = spec["volumes"], self.container["volumeMounts"]
+        claims = objects[workload]["spec"].get("volumeClaimTemplates", [])
+        assert [each["name"] for each in (mount, *claimed)] == [volume["name"], *(each["metadata"]["name"] for each in claims)]
         folder = cluster.folder / host.address
-        folder.mkdir()
+        folder.mkdir(exist_ok=True)
         for file, text in objects["ConfigMap", volume["configMap"]["name"]]["data"].items():
+            for each in claimed:
+                claim = cluster.folder / f"{each['name']}-{name}"
+                claim.mkdir(exist_ok=True)
+                text = text.replace(f" {each['mountPath']}/", f" {claim}/")
             (folder / file).write_text(text)
         fields = {"metadata.name": name, "metadata.namespace": "shop", None: "a secret"}
         env = {each["name"]: fields[each["valueFrom"].get("fieldRef", {}).get("fieldPath")] for each in self.container["env"]}
@@ -120,8 +125,9 @@ def test_the_sidecar_proxies_to_its_pool(cluster):
     assert pod.process.terminate() == 0
 
 
-def test_the_ring_forbids_two_replicas_on_one_host():
-    pod = manifest("ring.yaml")["StatefulSet", "kvferry"]["spec"]["template"]
+@pytest.mark.parametrize("file", ["ring.yaml", "ring-durable.yaml"])
+def test_the_ring_forbids_two_replicas_on_one_host(file):
+    pod = manifest(file)["StatefulSet", "kvferry"]["spec"]["template"]
     assert pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] == [
         {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": pod["metadata"]["labels"]}}]
 
@@ -169,3 +175,16 @@ def test_the_ring_forms_and_refills_a_pod_that_returns_at_another_address(cluste
     wait_for(lambda: pods[2].passes("readinessProbe"), WAIT_SECONDS, "the new pod is ready")
     pods[0].process.kill()
     wait_for(lambda: pods[2].redis("GET", "k") == b"$1\r\nv\r\n", WAIT_SECONDS, "the new pod completes a quorum")
+
+
+def test_the_durable_ring_keeps_its_keys_when_all_pods_are_killed_and_move(cluster):
+    objects = manifest("ring-durable.yaml")
+    for hosts, command, reply in ((cluster.hosts[:3], ["SET", "k", "v"], b"+OK\r\n"), (cluster.hosts[1:], ["GET", "k"], b"$1\r\nv\r\n")):
+        pods = [Pod(cluster, host, objects, ("StatefulSet", "kvferry"), f"kvferry-{number}") for number, host in enumerate(hosts)]
+        cluster.publish({f"kvferry-{number}.kvferry-peers": host for number, host in enumerate(hosts)})
+        for pod in pods:
+            for probe in ("startupProbe", "readinessProbe"):
+                wait_for(lambda: pod.passes(probe), WAIT_SECONDS, "the pod passes its " + probe)
+        wait_for(lambda: pods[0].redis(*command) == reply, WAIT_SECONDS, "the ring serves the key")
+        for pod in pods:
+            pod.process.kill()

@@ -1,0 +1,158 @@
+# A ring of three racks, with one pod for each, that Redis clients reach at kvferry:6379. Replace the image.
+# Each node keeps its keys on a volume of its own, so they survive the loss of all pods. Set the volume's size at the end of the
+# StatefulSet. The store holds strings only.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: kvferry-ring
+data:
+  kvferry.yml: |
+    kvferry:
+      expand_env: true
+      shutdown_delay: 10s  # The Service needs time to drop a pod that stops.
+      drain_timeout: 15s
+      memory_limit: 256mb
+      store: {memory: 512mb}
+      log: {format: json}
+      admin:
+        listen: 0.0.0.0:9115
+        token: env:ADMIN_TOKEN
+    ring:
+      datacenter: dc1
+      rack: ${POD_NAME}
+      tokens: '0'
+      listen: 0.0.0.0:6379
+      dyn_listen: 0.0.0.0:8101
+      stats_listen: 127.0.0.1:22222  # kubectl exec kvferry-0 -- kvferry ring status 127.0.0.1:22222
+      dyn_seeds:
+        - kvferry-0.kvferry-peers.${POD_NAMESPACE}.svc.cluster.local:8101:kvferry-0:dc1:0
+        - kvferry-1.kvferry-peers.${POD_NAMESPACE}.svc.cluster.local:8101:kvferry-1:dc1:0
+        - kvferry-2.kvferry-peers.${POD_NAMESPACE}.svc.cluster.local:8101:kvferry-2:dc1:0
+      convergence: on
+      read_consistency: DC_QUORUM
+      write_consistency: DC_QUORUM
+      hint_dir: /data/hints
+      durable: /data/store
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: kvferry
+spec:
+  selector: {app: kvferry}
+  ports:
+    - {name: redis, port: 6379}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: kvferry-peers
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true  # A node must reach its peers to become ready.
+  selector: {app: kvferry}
+  ports:
+    - {name: peer, port: 8101}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: kvferry
+spec:
+  serviceName: kvferry-peers
+  replicas: 3  # dyn_seeds names each of them.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {app: kvferry}
+  template:
+    metadata:
+      labels: {app: kvferry}
+    spec:
+      terminationGracePeriodSeconds: 30  # Keep it above shutdown_delay and drain_timeout together.
+      securityContext: {fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}  # The image's user must write to the volume.
+      # Two replicas on one host would lose their majority with it, so the cluster needs three hosts. Zones are used if it has them.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: kvferry}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: kvferry}
+      containers:
+        - name: kvferry
+          image: kvferry:0.2.0
+          args: [-c, /config/kvferry.yml, --workers, "2"]
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            # kubectl create secret generic kvferry-admin --from-literal=token=TOKEN
+            - name: ADMIN_TOKEN
+              valueFrom: {secretKeyRef: {name: kvferry-admin, key: token}}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: peer, containerPort: 8101}
+            - {name: admin, containerPort: 9115}
+          # A node is not ready while it recovers or lacks a quorum, so a rolling update waits for each replica.
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            periodSeconds: 2
+          # Opening a large store takes time.
+          startupProbe:
+            httpGet: {path: /healthz, port: admin}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+            limits: {memory: 2Gi}
+          securityContext:
+            runAsNonRoot: true
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+            seccompProfile: {type: RuntimeDefault}
+          volumeMounts:
+            - {name: config, mountPath: /config, readOnly: true}
+            - {name: data, mountPath: /data}
+      volumes:
+        - name: config
+          configMap: {name: kvferry-ring}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kvferry
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: kvferry}
+---
+# The peer port has no password, so only the ring's own pods may reach it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: kvferry
+spec:
+  podSelector:
+    matchLabels: {app: kvferry}
+  ingress:
+    - ports: [{port: redis}, {port: admin}]
+    - ports: [{port: peer}]
+      from:
+        - podSelector:
+            matchLabels: {app: kvferry}
