@@ -76,6 +76,7 @@ set(restore_sources backup/backup_file.cc backup/staged_file.cc redis_connection
 list(TRANSFORM restore_sources PREPEND "${PROJECT_SOURCE_DIR}/src/server/cli/")
 kvferry_fuzz_target(ring_backup SOURCES ring_backup_fuzz.cc ${restore_sources} DEPS ring_stores http)
 kvferry_fuzz_target(seed_answers SOURCES seed_answers_fuzz.cc DEPS ring_discovery)
+kvferry_fuzz_target(sentinel_session SOURCES sentinel_session_fuzz.cc DEPS ring_node)
 kvferry_fuzz_target(snapshot SOURCES snapshot_fuzz.cc DEPS store)
 kvferry_fuzz_target(srv_answer SOURCES srv_answer_fuzz.cc DEPS topology)
 kvferry_fuzz_target(store_formats SOURCES store_formats_fuzz.cc DEPS ring_stores)

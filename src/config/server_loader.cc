@@ -83,6 +83,7 @@ PoolConfig ring_pool(const RingNodeFile& file) {
                                                         .mode = {}},
                                            .backlog = node.backlog,
                                            .max_clients = node.clients_max,
+                                           .tls = file.tls,
                                            .where = file.where});
   backend::PoolOptions& options = pool.options;
   options.name = node.name;
@@ -141,6 +142,9 @@ void adjust_to_node(const RingNodeFile& file, Model& model) {
     }
     if (pool.name == file.node.store_name()) {
       pool.options.sends_large_apart = false;
+      if (file.node.convergence.is_on && pool.is_redis()) {
+        pool.options.redis.version_db = file.node.convergence.version_db;
+      }
       // What follows a large write must find room behind it. The memory limit still holds.
       pool.options.max_queue_bytes += kLargeWriteRoomBytes;
     }
@@ -208,7 +212,7 @@ LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
       [&](std::optional<PoolConfig> ring) {
         return ring ? load_beside_ring(paths, *std::move(ring)) : load(paths);
       },
-      [&] { return load_nodes(paths); });
+      [&] { return load_nodes(paths, true); });
 }
 
 LoadedServer load_server(const std::vector<std::string>& paths) {

@@ -66,12 +66,12 @@ class FaultyRing(ConvergingRing):
     def __init__(self, folder, io, racks=THREE_RACKS, kind="redis", has_network=False, has_clocks=False, **keys):
         count = sum(racks.values())
         self.commands = STRINGS + LISTS if kind == "redis" else STRINGS
-        self.network = namespaces.Network(count) if has_network else None
+        self.network = namespaces.Network(count + 1) if has_network else None
         library = folder / "stepped_clock.so" if has_clocks else None
         if has_clocks:
             source = Path(__file__).with_name("stepped_clock.c")
             subprocess.run(["gcc", "-shared", "-fPIC", "-DSTEP_SECONDS=60", "-o", library, source], check=True)
-        hosts = self.network.hosts if has_network else [None] * count
+        hosts = self.network.hosts[:count] if has_network else [None] * count
         machines = (Machine(host, library, folder / ("clock%d" % number)) for number, host in enumerate(hosts * 2))
         if kind == "redis":
             keys["store"] = lambda _: RedisOnMachine(folder, next(machines))
@@ -88,6 +88,10 @@ class FaultyRing(ConvergingRing):
 
     def inside(self, node):
         return node.machine.entered()
+
+    def outside(self):
+        """Returns the context of a host that no partition separates from any node."""
+        return self.network.hosts[-1].entered() if self.network else contextlib.nullcontext()
 
     def start(self, node, **more):
         with node.machine.launching():

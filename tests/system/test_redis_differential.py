@@ -138,8 +138,6 @@ def judge(intended, name: str, differences, count: int):
 @pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["routing"] != "refused"])
 def test_is_answered_alike(pair, name):
     requests = requests_for(name, random.Random("%d %s" % (SEED, name)))
-    if pair.is_ring and pair.version == 3:
-        requests = [words for words in requests if "setresp(3)" not in repr(words)]  # A ring's scripts reply in RESP2.
     differences, count, served = [], 0, 0
     for send, some in ((whole, requests), (byte_by_byte, requests[:FEW]), (as_lines, requests[:FEW]))[:1 if pair.is_ring else None]:
         theirs, ours = pair.ask(some, send)

@@ -1,6 +1,7 @@
 """Checks the files that `kvferry ring init` writes, and what it refuses. test_ring_guide.py runs such files."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -59,6 +60,21 @@ def test_secrets_are_private_with_any_umask_and_certificates_are_valid():
     for purpose in ("sslserver", "sslclient"):
         subprocess.run(["openssl", "verify", "-x509_strict", "-purpose", purpose, "-CAfile", "ring/ca.crt",
                         *Path("ring").glob("*/node.crt")], check=True)
+
+
+@pytest.mark.parametrize("words, port", [(["127.0.0.1:a:dc1"], "8103"), (["127.0.0.1:9113:a:dc1"], None),
+                                         (["--store=memcached", "127.0.0.1:a:dc1"], None)])
+def test_a_node_gets_a_sentinel_port_if_it_can_use_one(words, port):
+    init(*words)
+    assert re.findall(r"sentinel_listen: \S+:(\d+)", contents("ring")["127.0.0.1/kvferry.yml"]) == ([port] if port else [])
+
+
+def test_tls_for_clients_is_independent_of_tls_between_nodes_and_survives_a_change():
+    init("--client-tls", *TRIAL_HOSTS)
+    init("--from", "ring", "--out", "next", "127.0.0.4:d:dc1")
+    text = contents("next")["127.0.0.4/kvferry.yml"]
+    assert "\n  tls: {cert: " in text and "peer_tls" not in text and "127.0.0.4/node.key" in contents("next")
+    assert run("check", "--strict", "ring/127.0.0.1/kvferry.yml").returncode == 0
 
 
 def test_nothing_is_overwritten():

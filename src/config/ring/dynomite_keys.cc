@@ -14,6 +14,7 @@
 #include "config/ring/dynomite_reader.h"
 #include "config/ring/dynomite_writer.h"
 #include "config/ring/seed_reader.h"
+#include "config/tls_reader.h"
 
 namespace kvferry::config {
 namespace {
@@ -101,6 +102,25 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       [](const RingNodeFile&, const Writer&) { return yaml_plain(kNodeDialectWords.front()); }}},
     {{.name = "listen", .type = ValueType::Endpoint, .doc = "Client address. Required."},
      kAddressField<&NodeConfig::listen>},
+    {{.name = "tls",
+      .type = ValueType::Mapping,
+      .hint = "write tls: {cert: FILE, key: FILE}",
+      .doc = "[TLS for clients](#tls-of-a-listener), at `listen` and at `sentinel_listen`."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_tls(value, net::TlsRole::Server, reader, draft.file.tls);
+      },
+      [](const RingNodeFile& file, const Writer& writer) { return write_tls(file.tls, writer); }}},
+    {{.name = "sentinel_listen",
+      .type = ValueType::Endpoint,
+      .doc =
+          "Address at which clients that are set up for Redis Sentinel learn which node to use."},
+     kAddressField<&NodeConfig::sentinel_listen>},
+    {{.name = "sentinel_name",
+      .type = ValueType::Text,
+      .least = 1,
+      .most = 255,
+      .doc = "Name of the primary that those clients ask for; by default the ring's name."},
+     kNodeField<&NodeConfig::sentinel_name>},
     {{.name = "dyn_listen",
       .type = ValueType::Endpoint,
       .doc = "Address for peers. Required if there are any."},

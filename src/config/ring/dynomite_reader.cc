@@ -141,10 +141,11 @@ void check_required(NodeDraft& draft, Reader& reader) {
 
 void check_addresses(const NodeDraft& draft, Reader& reader) {
   const NodeConfig& node = draft.file.node;
-  const std::array<std::pair<std::string_view, const ring::NodeAddress*>, 3> listeners = {
+  const std::array<std::pair<std::string_view, const ring::NodeAddress*>, 4> listeners = {
       {{"listen", &node.listen},
        {"dyn_listen", &node.peer_listen},
-       {"stats_listen", &node.admin_listen}}};
+       {"stats_listen", &node.admin_listen},
+       {"sentinel_listen", &node.sentinel_listen}}};
   std::map<std::string, std::string_view> taken;
   for (const auto& [key, address] : listeners) {
     if (!address->is_set()) {
@@ -316,6 +317,36 @@ void check_peer_options(const NodeDraft& draft, Reader& reader) {
   }
 }
 
+void check_sentinel(const NodeDraft& draft, Reader& reader) {
+  constexpr std::string_view kKey = "sentinel_listen";
+  const NodeConfig& node = draft.file.node;
+  if (!node.sentinel_listen.is_set()) {
+    if (!node.sentinel_name.empty()) {
+      reader.note(Severity::Warning, place_of(draft, "sentinel_name"), kIdleCode, "sentinel_name",
+                  "'sentinel_name' has no effect without 'sentinel_listen'");
+    }
+    return;
+  }
+  const auto is_reachable = [&node](const ring::NodeAddress& address) {
+    return address.path.empty() && (address.names_host() || node.peer_address().names_host());
+  };
+  if (!node.convergence.is_on || node.protocol != ring::StoreProtocol::Redis) {
+    reader.fail(place_of(draft, kKey), "E-unsupported", kKey,
+                "'sentinel_listen' needs a ring for Redis clients with 'convergence: on'",
+                "remove the key, or use Redis's protocol and turn convergence on");
+  } else if (!is_reachable(node.listen) || !is_reachable(node.sentinel_listen)) {
+    reader.fail(place_of(draft, kKey), "E-addr", kKey,
+                "'sentinel_listen' needs a host and port that it can give to clients",
+                "write this machine's address in listen and sentinel_listen, or in advertise");
+  }
+  if (const std::string& name = node.sentinel_name.empty() ? node.name : node.sentinel_name;
+      name.find_first_of(" \t\r\n") != std::string::npos) {
+    reader.fail(place_of(draft, "sentinel_name"), "E-range", "sentinel_name",
+                "the name that Sentinel's clients ask for cannot contain a space",
+                "write one word in sentinel_name");
+  }
+}
+
 /// Checks the rules that span several keys.
 void check_node(NodeDraft& draft, Reader& reader) {
   NodeConfig& node = draft.file.node;
@@ -335,6 +366,7 @@ void check_node(NodeDraft& draft, Reader& reader) {
   check_tokens(draft, reader);
   check_ring(draft, reader);
   check_convergence(draft, reader);
+  check_sentinel(draft, reader);
   complete_seed_options(draft, reader);
 }
 
@@ -365,6 +397,13 @@ class NodesLoading {
                          .where = {path},
                          .message = std::move(message),
                          .hint = std::string(hint)});
+  }
+
+  /// Reads the files of certificates and keys.
+  void check_tls() {
+    for (const TlsUse& use : state_.tls_uses) {
+      check_tls_files(use, state_.problems);
+    }
   }
 
   LoadedNodes finish() {
@@ -569,7 +608,7 @@ LoadedNodes load_node_text(std::string name, std::string text) {
   return loading.finish();
 }
 
-LoadedNodes load_nodes(const std::vector<std::string>& paths) {
+LoadedNodes load_nodes(const std::vector<std::string>& paths, bool is_on_host) {
   NodesLoading loading;
   for (const std::string& path : paths) {
     base::Result<std::string> text = base::read_text_file(path, kFileBytesMax);
@@ -578,6 +617,9 @@ LoadedNodes load_nodes(const std::vector<std::string>& paths) {
     } else {
       loading.fail_file(path, "E-file", text.error().text());
     }
+  }
+  if (is_on_host) {
+    loading.check_tls();
   }
   return loading.finish();
 }

@@ -35,7 +35,8 @@ inline constexpr std::int64_t kBucketReplicasMax = 255;
 struct RingNodeFile {
   ring::NodeConfig node{};
   Secret store_password{};
-  DurableOptions durable{};  // On if the node itself has the database.
+  std::optional<net::TlsOptions> tls{};  // For clients, also at `sentinel_listen`.
+  DurableOptions durable{};              // On if the node itself has the database.
   bool logs_json = false;
   TracingOptions tracing{};
   Position where{};
@@ -92,7 +93,8 @@ struct LoadedNodes {
 };
 
 /// Reads each of `paths`. A file without a ring node is an error.
-LoadedNodes load_nodes(const std::vector<std::string>& paths);
+/// With `is_on_host`, it also checks the files that `tls` names.
+LoadedNodes load_nodes(const std::vector<std::string>& paths, bool is_on_host = false);
 /// Does the same for a file that is in memory.
 LoadedNodes load_node_text(std::string name, std::string text);
 

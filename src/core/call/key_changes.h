@@ -75,7 +75,7 @@ class Trackable {
 };
 
 inline constexpr std::string_view kNotTrackableError =
-    "ERR kvferry: CLIENT TRACKING needs Redis servers behind a pool or YAML routes; the embedded "
-    "store, rings, bridges and Lua routes do not report changed keys";
+    "ERR kvferry: CLIENT TRACKING needs Redis servers behind a pool, a ring or YAML routes; the "
+    "embedded store, bridges and Lua routes do not report changed keys";
 
 }  // namespace kvferry::call

@@ -74,6 +74,9 @@ struct RedisOptions {
   std::string password;          // Empty: connections do not authenticate. Never printed.
   std::uint32_t databases = 16;  // The number that clients may select.
   std::uint32_t db_base = 0;     // The backend's database for database 0 of clients.
+  /// It is set if the pool is the store of a ring with convergence. Subscribers and tracking
+  /// clients then learn nothing about that database, or about the ring's own keys.
+  std::optional<std::uint32_t> version_db{};
   SameSlot same_slot = SameSlot::Backend;
   ErrorDetail error_detail = ErrorDetail::Pool;
   OnGap on_gap = OnGap::Resubscribe;

@@ -92,6 +92,9 @@ struct RespOptions {
   bool is_routed = false;
   /// The listener belongs to a ring, and `pool` is the store of this node.
   bool is_ring = false;
+  /// It is set for a ring with convergence over Redis servers: their number for database 0.
+  std::optional<std::uint32_t> store_db_base{};
+  std::uint32_t store_version_db = 0;
   /// Operators may send commands to a single backend with KVFERRY BACKEND.
   bool has_servers = false;
   /// If this is set, the listener emulates a Redis Cluster instead of a single server.

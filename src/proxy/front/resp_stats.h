@@ -50,6 +50,9 @@ class RespStats {
 
   ErrorCounts errors;
   base::Counter tracking_clients;
+  // They count only with RespOptions::store_db_base, where the servers also look up versions.
+  base::Counter hits;
+  base::Counter misses;
 
  private:
   std::atomic<RespCommandStats*> rows_{nullptr};

@@ -342,6 +342,21 @@ void Coordinator::send_to_site(Site site, Call& call, const Request& request,
   if (is_taken(site, call, request, terms)) {
     return;
   }
+  if (request.version != resp::Version::Two) [[unlikely]] {
+    // Peers answer in RESP2, so the own store may use RESP3 only where nothing is compared.
+    Request plain = request;
+    const bool is_own = !terms.is_write && terms.level == Consistency::DcOne &&
+                        replicas_.front().node == view_.self() &&
+                        replicas_.front().failure == Failure::None;
+    plain.version = is_own ? request.version : resp::Version::Two;
+    send_to_replicas(call, plain, terms, is_alone || is_own);
+  } else {
+    send_to_replicas(call, request, terms, is_alone);
+  }
+}
+
+void Coordinator::send_to_replicas(Call& call, const Request& request, const Quorum::Terms& terms,
+                                   bool is_alone) {
   if (request.database != 0) [[unlikely]] {
     reject_redis(call,
                  "ERR kvferry: a key whose bucket type has an n_val can be only in database 0");

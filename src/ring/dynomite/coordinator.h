@@ -166,6 +166,9 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
     return versioned_ != nullptr && site.copies_max() == 0 &&
            versioned_->take(call, request, terms, {site.group, site.bucket, replicas_, this});
   }
+  /// Sends a request without a version to replicas_, or with `is_alone` to the first of them.
+  void send_to_replicas(call::Call& call, const redis::Request& request, const Quorum::Terms& terms,
+                        bool is_alone);
   void send_home(call::Call& call, const redis::Request& request);
   /// Fills replicas_ for `site`. Returns true if only the first replica is needed and it is
   /// available.

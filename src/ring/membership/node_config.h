@@ -62,7 +62,9 @@ struct NodeConfig {
   NodeAddress peer_listen{};  // For peers; optional.
   NodeAddress advertised{};   // The address that peers connect to; defaults to peer_listen.
   NodeAddress admin_listen{};
-  NodeAddress store{};       // Unset if store_pool names the store.
+  NodeAddress sentinel_listen{};  // For clients that speak Sentinel's protocol; optional.
+  std::string sentinel_name{};    // If it is empty, those clients ask for `name`.
+  NodeAddress store{};            // Unset if store_pool names the store.
   std::string store_pool{};  // A pool in the same file; if empty, the server at `store` is used.
   StoreProtocol protocol = StoreProtocol::Redis;
   std::uint32_t backlog = 512;

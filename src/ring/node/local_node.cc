@@ -11,6 +11,7 @@
 #include "proxy/pool/redis/resp3_upgrader.h"
 #include "ring/dynomite/c_compat.h"
 #include "ring/node/peer_options.h"
+#include "ring/service/redis_operation.h"
 
 namespace kvferry::ring {
 
@@ -31,6 +32,13 @@ bool is_whole(const redis::Request& request) {
 
 bool is_whole(const memcache::Request& request) {
   return request.has_complete_value;
+}
+
+bool holds_all_keys(const NodePlan& plan) {
+  const Ring& ring = *plan.whole.ring;
+  return ring.group_count() == 1 && std::ranges::count(ring.owners(0), plan.whole.self) != 0 &&
+         std::ranges::all_of(plan.config.bucket_types,
+                             [](const BucketType& type) { return type.copies_max == 0; });
 }
 
 bool is_level_command(std::string_view name) {
@@ -181,7 +189,9 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
     return;
   }
   redis::Request asked = request;
-  asked.version = resp::Version::Two;
+  if (convergence_ == nullptr || !convergence::has_own_reply_types(request.command)) {
+    asked.version = resp::Version::Two;
+  }
   send_in_order(pool::Resp3Upgrader::always(context_, call, request), asked, wanted);
 }
 
@@ -312,6 +322,9 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
   service_.set_tls(plan->tls.listener);
   if (convergence_ != nullptr) {
     convergence_->set_buckets({plan->config.bucket_types, plan->config.default_bucket_type});
+    if (!holds_all_keys(*plan)) {
+      convergence_->guard().dismiss();
+    }
     if (convergence::EngineRunner* const runner = convergence_->runner()) {
       runner->follow(engine_plan_of(*plan));
     }
@@ -323,6 +336,16 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
 call::SubscriptionHub* LocalNode::hub(std::string_view channel) {
   const bool is_served = convergence_ != nullptr && is_redis(epochs_.back()->plan->config);
   return is_served ? channels_.hub(channel) : nullptr;
+}
+
+std::string_view LocalNode::list_sources(std::vector<call::ReachedSource>& sources) {
+  if (convergence_ == nullptr || !holds_all_keys(*epochs_.back()->plan)) {
+    return "ERR kvferry: CLIENT TRACKING on a ring needs 'convergence: on', one node in each rack, "
+           "and no bucket type with an n_val";
+  }
+  auto* const store = dynamic_cast<call::Trackable*>(&store_.target());
+  sources.push_back({.source = &convergence_->guard()});
+  return store == nullptr ? call::kNotTrackableError : store->list_sources(sources);
 }
 
 void LocalNode::gossip(std::string_view host, std::string_view payload) {

@@ -5,8 +5,9 @@
 //   peers --peer_port()--> PeerService --> local store
 //                            \--> Coordinator (local datacenter), for forwarded writes
 //
-// Requests within the ring always use RESP2, which all nodes know, so that replies can be compared.
-// The reply that the client receives is converted to the client's version.
+// Requests within the ring use RESP2, which all nodes know, so that replies can be compared. The
+// reply is then converted to the client's version. With convergence, a store answers scripts and
+// modules' commands in that version itself.
 //
 // Threads: one worker.
 #pragma once
@@ -94,6 +95,8 @@ class LocalNode final : private PeerNodeHost,
   bool refuse_if_not_member(call::Call& call) const;
   /// Works like call::Target::hub(). Returns null with `convergence: off`.
   call::SubscriptionHub* hub(std::string_view channel);
+  /// Works like call::Trackable::list_sources().
+  std::string_view list_sources(std::vector<call::ReachedSource>& sources);
   /// Returns the handler for incoming peer connections.
   PeerService& peer_port() { return service_; }
 

@@ -41,6 +41,7 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
 
   /// Applies to future requests. The new store must use the same protocol as the old one.
   void set_store(const OwnStore& store) noexcept { store_ = &store.target; }
+  call::Target& target() const noexcept { return *store_; }
   void set_state(NodeState state);
   /// Whether the node's state refuses writes (if `is_write`) or reads.
   bool is_refused(bool is_write) const noexcept {

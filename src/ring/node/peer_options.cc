@@ -82,6 +82,13 @@ convergence::Settings engine_settings_of(const NodeConfig& config) {
   convergence::Settings settings{.options = config.convergence,
                                  .local_timeout = peer_times_of(config, true).read,
                                  .remote_timeout = peer_times_of(config, false).read};
+  if (config.sentinel_listen.is_set()) {
+    const auto reachable = [&config](const NodeAddress& address) {
+      return convergence::HostPort{address.names_host() ? address.host : config.peer_address().host,
+                                   address.port};
+    };
+    settings.client_ports = {reachable(config.listen), reachable(config.sentinel_listen)};
+  }
   settings.repair_timeout = std::max(settings.repair_timeout, settings.remote_timeout);
   settings.purge_delay =
       settings.repair_timeout +

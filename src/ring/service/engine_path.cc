@@ -252,6 +252,8 @@ const LogRequest& EnginePath::describe(const call::Origin& origin, const redis::
 }
 
 void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
+  request_.wants_resp3 = request.version != resp::Version::Two && routing_.has_member_list &&
+                         has_own_reply_types(request.command);
   if (request.database != 0) {
     names_.clear();
     for (const std::string_view key : request_.keys) {

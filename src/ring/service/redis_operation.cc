@@ -172,6 +172,11 @@ std::string_view refusal_of(const redis::Request& request, bool needs_leader) {
   return {};
 }
 
+bool has_own_reply_types(const redis::Command& command) {
+  return command.id >= redis::Id::Unknown || command.key_rule == redis::KeyRule::Script ||
+         redis::facts(command).group == "module";
+}
+
 bool is_flush(const redis::Request& request) {
   return request.command.has(redis::Trait::Flushes) && is_flush_mode(request.args.subspan(1));
 }

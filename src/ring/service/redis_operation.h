@@ -40,6 +40,10 @@ std::string_view module_refusal_of(const redis::Request& request);
 /// Answers SCRIPT EXISTS with the scripts that EVALSHA would run.
 std::string script_exists_reply(const redis::Request& request, ScriptCatalog& scripts);
 
+/// Whether only a store knows the RESP3 types of the command's reply, as for a script or a module.
+/// All other replies are translated from RESP2.
+bool has_own_reply_types(const redis::Command& command);
+
 /// Whether the request is FLUSHALL or FLUSHDB, with valid arguments.
 bool is_flush(const redis::Request& request);
 

@@ -40,6 +40,7 @@ void WorkerService::start_engine(ring::PeerStats& stats, const EngineSetup& setu
 
 void WorkerService::on_routing(Routing routing) {
   routing_ = std::move(routing);
+  guard_.set_up_to_date(routing_.is_up_to_date);
   if (routing_.phase != Phase::Starting || routing_.refuses_requests) {
     order_.open();
   }

@@ -13,6 +13,7 @@
 #include "ring/service/engine_runner.h"
 #include "ring/service/hub.h"
 #include "ring/service/peer_gate.h"
+#include "ring/service/replica_guard.h"
 #include "ring/service/request_order.h"
 #include "ring/service/sessions/client_sessions.h"
 
@@ -52,6 +53,7 @@ class WorkerService {
   /// Returns the path for a Coordinator of `ring`. It must not outlive the service.
   std::unique_ptr<EnginePath> make_path(const ring::Ring& ring);
   ClientSessions& sessions() noexcept { return sessions_; }
+  ReplicaGuard& guard() noexcept { return guard_; }
   ring::PeerTargets peer_targets() { return {&store_gate_, &datacenter_gate_, &port_}; }
 
   /// Makes the engine hand its ranges over, and returns whether it has finished. It acts only on
@@ -82,6 +84,7 @@ class WorkerService {
   RequestOrder order_;
   ScriptMessages messages_;
   ClientSessions sessions_;
+  ReplicaGuard guard_;
   PeerGate store_gate_;
   PeerGate datacenter_gate_;
   std::unique_ptr<EngineRunner> runner_;

@@ -394,6 +394,9 @@ base::Result<void> Server::apply(Configuration next) {
     if (auto prepared = ring_.prepare(*next.node); !prepared) {
       return prepared;
     }
+    if (auto prepared = sentinel_.prepare(*next.node); !prepared) {
+      return prepared;
+    }
   }
   if (auto retired = store_.retire_snapshot(); !retired) {
     return retired;
@@ -557,6 +560,7 @@ void Server::step_down() {
   status_.is_draining = true;
   admin_.stop_listening();
   ring_.stop_listening();
+  sentinel_.stop_listening();
   nutcracker_stats_.reset();
 }
 

@@ -43,6 +43,7 @@
 #include "server/runtime/reload/plan_publisher.h"
 #include "server/runtime/ring_service.h"
 #include "server/runtime/scripts/script_control.h"
+#include "server/runtime/sentinel_service.h"
 #include "server/runtime/stores/durable_stores.h"
 #include "server/runtime/stores/shared_store.h"
 #include "server/runtime/takeover/handover.h"
@@ -179,6 +180,7 @@ class Server {
   RingService ring_;
   PoolSet pools_;
   PlanPublisher plans_;
+  SentinelService sentinel_{{control_, workers_, ring_, plans_, client_limit_}};
   std::unique_ptr<ScriptControl> scripts_;  // Null if the configuration has no scripts.
   StatsCommand stats_;
   OperatorCommands operators_;

@@ -45,6 +45,8 @@ FrontFigures FrontFigures::of(const front::ServiceStats& stats) {
   figures.connections_accepted = stats.connections_accepted.get();
   figures.connections_rejected = stats.connections_rejected.get();
   figures.bytes_received = stats.bytes_received.get();
+  figures.hits = stats.resp.hits.get();
+  figures.misses = stats.resp.misses.get();
   figures.bytes_sent = stats.bytes_sent.get();
   return figures;
 }
@@ -57,6 +59,8 @@ void FrontFigures::add(const FrontFigures& other) {
     errors[kind] += count;
   }
   memcached_requests += other.memcached_requests;
+  hits += other.hits;
+  misses += other.misses;
   connections_accepted += other.connections_accepted;
   connections_rejected += other.connections_rejected;
   bytes_received += other.bytes_received;
@@ -74,6 +78,8 @@ void FrontFigures::remove(const FrontFigures& earlier) {
                 [](const auto& entry) { return entry.second.calls + entry.second.rejected == 0; });
   std::erase_if(errors, [](const auto& entry) { return entry.second == 0; });
   memcached_requests -= earlier.memcached_requests;
+  hits -= earlier.hits;
+  misses -= earlier.misses;
   connections_accepted -= earlier.connections_accepted;
   connections_rejected -= earlier.connections_rejected;
   bytes_received -= earlier.bytes_received;

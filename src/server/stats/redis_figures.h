@@ -42,6 +42,8 @@ struct FrontFigures {
   std::map<redis::CommandId, CommandFigures> commands;       // Only those that were used.
   std::map<std::string, std::uint64_t, std::less<>> errors;  // By kind.
   std::uint64_t memcached_requests = 0;
+  std::uint64_t hits = 0;  // As in front::RespStats.
+  std::uint64_t misses = 0;
   std::uint64_t connections_accepted = 0;
   std::uint64_t connections_rejected = 0;
   std::uint64_t bytes_received = 0;

@@ -108,7 +108,7 @@ void persistence(const Sources& sources, std::string& out) {
 
 /// Hits and misses cover the embedded store and all Redis servers, as the other counts cover the
 /// whole process. Only those servers know what they have expired or evicted.
-void key_counts(const Sources& sources, std::string& out) {
+void key_counts(const Sources& sources, const FrontFigures& fronts, std::string& out) {
   StoreFigures keys = sources.figures.embedded_store();
   for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
     const BackendFigures server = sources.figures.backend(entry.stats);
@@ -119,8 +119,8 @@ void key_counts(const Sources& sources, std::string& out) {
     figure_line(out, "expired_keys", keys.expired);
     figure_line(out, "evicted_keys", keys.evicted);
   }
-  figure_line(out, "keyspace_hits", keys.hits);
-  figure_line(out, "keyspace_misses", keys.misses);
+  figure_line(out, "keyspace_hits", sources.asker.store_db_base ? fronts.hits : keys.hits);
+  figure_line(out, "keyspace_misses", sources.asker.store_db_base ? fronts.misses : keys.misses);
 }
 
 void stats(const Sources& sources, std::string& out) {
@@ -147,7 +147,7 @@ void stats(const Sources& sources, std::string& out) {
   figure_line(out, "instantaneous_input_kbps", kilobytes(rates[1]));
   figure_line(out, "instantaneous_output_kbps", kilobytes(rates[2]));
   figure_line(out, "rejected_connections", fronts.connections_rejected);
-  key_counts(sources, out);
+  key_counts(sources, fronts, out);
   const auto pubsubs = sources.registry.pubsubs();
   figure_line(out, "pubsub_channels", count_channels(pubsubs, call::ChannelKind::Channel));
   figure_line(out, "pubsub_patterns", count_channels(pubsubs, call::ChannelKind::Pattern));

@@ -7,6 +7,7 @@
 #include "core/base/line_end.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "proxy/front/redis/commands/ring_store_info.h"
 #include "proxy/front/redis/resp_lookup.h"
 #include "proxy/front/redis/resp_subscriber.h"
 #include "proxy/front/redis/tracking/resp_tracking.h"
@@ -283,6 +284,9 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
       counts.failed.add(1);
       stats().forward_errors.add(part.failure ? 1 : 0);
       stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");
+    }
+    if (options().store_db_base && part.is_first) {
+      count_lookups(call.redis_command, part.bytes, stats().resp);
     }
     stats().replies[static_cast<std::size_t>(part.code)].add(1);
     if (transaction_ != nullptr) [[unlikely]] {

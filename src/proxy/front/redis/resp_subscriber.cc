@@ -5,6 +5,9 @@
 #include <utility>
 
 #include "core/call/target.h"
+#include "core/protocol/resp/glob.h"
+#include "core/protocol/resp/reply_cursor.h"
+#include "core/protocol/resp/request_writer.h"
 #include "proxy/front/redis/resp_client.h"
 #include "proxy/front/session.h"
 
@@ -85,6 +88,53 @@ class RespSubscriber::Ear final : public call::Subscriber {
   bool is_over_ = false;  // The client has left too much unread, and is about to be closed.
 };
 
+/// A ring's messages come from the node, and its keyspace notifications from the node's store. This
+/// receives all of the latter, for a client with a pattern such as * that is subscribed at the
+/// node.
+class RespSubscriber::NotificationEar final : public call::Subscriber {
+ public:
+  NotificationEar(RespSubscriber& owner, SubscriptionHub& hub) : owner_(owner), hub_(&hub) {}
+  ~NotificationEar() override {
+    if (hub_ != nullptr) {
+      hub_->forget(*this);
+    }
+  }
+
+  void start() {
+    hub_->subscribe(*this, ChannelKind::Pattern, std::array<std::string_view, 1>{"__key*@*__:*"});
+  }
+
+ private:
+  void on_message(call::MessageText& message) override {
+    std::vector<std::string_view> words;
+    if (!resp::split_words(message.in(resp::Version::Two), words) || words.size() != 4) {
+      return;
+    }
+    for (const auto& ear : owner_.ears_) {
+      for (const call::Channel* const pattern : ear->channels(ChannelKind::Pattern)) {
+        if (ear->hub() != hub_ && resp::matches_glob(pattern->name, words[2])) {
+          words[1] = pattern->name;
+          std::string bytes;
+          std::string scratch;
+          resp::append_request(words, bytes);
+          call::MessageText own(bytes, scratch);
+          ear->on_message(own);
+        }
+      }
+    }
+  }
+  void on_joined(const call::Channel& /*channel*/) override {}
+  /// A store that is down must not keep the client from the node's messages.
+  void on_subscribed(std::string_view error) override {
+    hub_ = error.empty() ? hub_ : nullptr;
+    owner_.on_subscribed({});
+  }
+  void on_dropped() override { hub_ = nullptr; }
+
+  RespSubscriber& owner_;
+  SubscriptionHub* hub_;
+};
+
 RespSubscriber::RespSubscriber(Session& session, RespClient& client)
     : session_(session), client_(client), version_(client.version()) {}
 
@@ -140,6 +190,7 @@ RespSubscriber::Ear& RespSubscriber::ear_at(SubscriptionHub& hub) {
 
 bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& target) {
   std::vector<Part> parts;
+  SubscriptionHub* notifying = nullptr;
   for (const std::string_view name : names) {
     SubscriptionHub* const hub = target.hub(beginning_of(kind, name));
     if (hub == nullptr) {
@@ -150,6 +201,12 @@ bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& targ
       part = parts.insert(part, Part{.hub = hub, .names = {}});
     }
     part->names.emplace_back(name);
+    if (kind == ChannelKind::Pattern && notifying == nullptr && client_.options().store_db_base) {
+      notifying = notification_hub_of(name, target);
+    }
+  }
+  if (notifying != nullptr && notification_ear_ == nullptr) {
+    parts.insert(parts.begin(), Part{.hub = notifying, .names = {}});
   }
   std::erase_if(ears_, [](const auto& ear) { return ear->hub() == nullptr; });
   std::ranges::reverse(parts);
@@ -163,9 +220,23 @@ bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& targ
   return true;
 }
 
+SubscriptionHub* RespSubscriber::notification_hub_of(std::string_view pattern,
+                                                     call::Target& target) {
+  constexpr std::string_view kPrefix = "__key";
+  const std::string_view prefix = beginning_of(ChannelKind::Pattern, pattern);
+  return kPrefix.starts_with(prefix) && target.hub(prefix) != target.hub(kPrefix)
+             ? target.hub(kPrefix)
+             : nullptr;
+}
+
 void RespSubscriber::ask_next() {
   const Part part = std::move(parts_.back());
   parts_.pop_back();
+  if (part.names.empty()) {
+    notification_ear_ = std::make_unique<NotificationEar>(*this, *part.hub);
+    notification_ear_->start();
+    return;
+  }
   const std::vector<std::string_view> names(part.names.begin(), part.names.end());
   part.hub->subscribe(ear_at(*part.hub), kind_, names);
 }
@@ -210,6 +281,9 @@ void RespSubscriber::unsubscribe(ChannelKind kind, Names names, std::string& tex
       ear->leave(kind, name);
     }
     write_left(kind, &name, writer);
+  }
+  if (count(ChannelKind::Pattern) == 0) {
+    notification_ear_.reset();
   }
   if (all.empty()) {
     write_left(kind, nullptr, writer);

@@ -57,10 +57,11 @@ class RespSubscriber final {
 
  private:
   class Ear;
+  class NotificationEar;
   /// The names that the current SUBSCRIBE has yet to send to one hub.
   struct Part {
     call::SubscriptionHub* hub;
-    std::vector<std::string> names;
+    std::vector<std::string> names;  // It is empty for the NotificationEar.
   };
 
   std::size_t count(call::ChannelKind kind) const noexcept;
@@ -70,6 +71,8 @@ class RespSubscriber final {
   void write_left(call::ChannelKind kind, const std::string_view* name,
                   resp::ReplyWriter& writer) const;
   Ear& ear_at(call::SubscriptionHub& hub);
+  /// Returns the hub that a pattern needs for keyspace notifications besides its own, or null.
+  static call::SubscriptionHub* notification_hub_of(std::string_view pattern, call::Target& target);
   void ask_next();
   void on_joined(const call::Channel& channel);
   void on_subscribed(std::string_view error);
@@ -77,6 +80,7 @@ class RespSubscriber final {
   Session& session_;
   RespClient& client_;
   std::vector<std::unique_ptr<Ear>> ears_;
+  std::unique_ptr<NotificationEar> notification_ear_;
   resp::Version version_;
   bool is_waiting_ = false;   // A hub has yet to confirm.
   call::ChannelKind kind_{};  // The kind of the current SUBSCRIBE.

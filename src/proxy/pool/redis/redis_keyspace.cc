@@ -26,6 +26,9 @@ std::uint64_t number_after(std::string_view line, std::string_view name) {
 /// The calls to the servers share it, and it reports at the latest when the last has ended.
 struct KeyspaceCount {
   void tell() {
+    if (hidden) {
+      sums.erase(*hidden);
+    }
     std::string lines = keyspace_lines(sums, db_base, databases);
     if (missing != 0) {
       lines += "servers_missing:" + std::to_string(missing) + "\r\n";
@@ -42,6 +45,7 @@ struct KeyspaceCount {
 
   std::uint32_t db_base = 0;
   std::uint32_t databases = 0;
+  std::optional<std::uint32_t> hidden{};
   std::function<void(std::string_view lines)> done;  // Empty once it has been called.
   KeyspaceSums sums;
   std::size_t missing = 0;  // Servers that are not in the sums.
@@ -86,6 +90,7 @@ void sum_keyspaces(const PoolContext& context, const KeptBackends<RedisBackend>&
   const auto count = std::make_shared<KeyspaceCount>();
   count->db_base = options.redis.db_base;
   count->databases = options.redis.databases;
+  count->hidden = options.redis.version_db;
   count->done = std::move(done);
   count->missing = servers.size();
   count->open += servers.size();

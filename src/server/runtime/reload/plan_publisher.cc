@@ -18,6 +18,11 @@ void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& opti
   options.resp.has_servers = store.is_redis();
   options.resp.is_ring = true;
   options.resp.sums_keyspace = store.is_redis();
+  if (const std::optional<std::uint32_t>& version_db = store.options.redis.version_db;
+      version_db && store.has_servers()) {
+    options.resp.store_db_base = store.options.redis.db_base;
+    options.resp.store_version_db = *version_db;
+  }
   options.resp.password.reset();  // The password is for the store, not for clients of the ring.
   // A value goes to several replicas, so it cannot be streamed.
   options.resp.streams_values = false;

@@ -80,12 +80,15 @@ class WorkerNode final : private ring::LocalNodeHost {
  private:
   /// Sends requests to the ring at fixed consistency levels. It refuses the protocol that the
   /// ring's stores do not speak.
-  class RingTarget final : public call::Target {
+  class RingTarget final : public call::Target, public call::Trackable {
    public:
     RingTarget(WorkerNode& owner, const ring::LevelOverride& levels)
         : owner_(owner), levels_(levels) {}
     call::SubscriptionHub* hub(std::string_view channel) override {
       return owner_.node_->hub(channel);
+    }
+    std::string_view list_sources(std::vector<call::ReachedSource>& sources) override {
+      return owner_.node_->list_sources(sources);
     }
     void send(call::Call& call, const memcache::Request& request) override;
     void send(call::Call& call, const redis::Request& request) override;

@@ -7,7 +7,9 @@ const readline = require('node:readline');
 const { FlowProducer, Queue, QueueEvents, Worker } = require('bullmq');
 
 const NAME = 'squares';
-const options = { connection: { url: process.env.REDIS_URL }, ...JSON.parse(process.env.BULLMQ_OPTIONS ?? '{}') };
+const connection = process.env.SENTINELS
+  ? { name: 'ring', sentinels: require('../sentinel/writes').sentinels } : { url: process.env.REDIS_URL };
+const options = { connection, ...JSON.parse(process.env.BULLMQ_OPTIONS ?? '{}') };
 
 function work() {
   const worker = new Worker(NAME, async (job) => {

@@ -7,6 +7,11 @@ require 'sidekiq/api'
 # Debian's redis-rb warns about each pipeline of Debian's Sidekiq.
 Redis.silence_deprecations = true
 
+if ENV['SENTINELS']
+  sentinels = ENV['SENTINELS'].split(',').map { |text| text.split(':') }.map { |host, port| { host: host, port: port.to_i } }
+  Sidekiq.redis = { url: ENV.fetch('REDIS_URL'), sentinels: sentinels }
+end
+
 class Record
   include Sidekiq::Worker
 
@@ -22,6 +27,7 @@ def enqueue
     puts "acknowledged #{line.to_i}"
   rescue Redis::BaseError => e
     puts "failed #{line.to_i} #{e.inspect}"
+    sleep 0.1
   end
 end
 

@@ -130,6 +130,9 @@ TEST_F(DynomiteWriterTest, WritesConvergenceSoThatItReadsBackEqual) {
   std::string text(kFullNode);
   const std::string_view compat = "gossip_compat: c";
   expect_round_trip(text.replace(text.find(compat), compat.size(), "convergence: on"));
+  expect_round_trip(
+      "ring: {listen: h:1, rack: r, servers: [h:2:1], convergence: on, sentinel_listen: h:3,\n"
+      "       sentinel_name: main, tls: {cert: /a.crt, key: /a.key}}\n");
 }
 
 TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
@@ -144,10 +147,10 @@ TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
 }
 
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
-  // `observability` is written only where it is set, and the last three in a durable node.
-  const std::set<std::string_view> others = {"store",   "transport",     "membership",
-                                             "riak",    "observability", "noxu_path",
-                                             "durable", "durable_fsync", "durable_memory"};
+  // The last seven are written only where they are set, or in a durable node.
+  const std::set<std::string_view> others = {
+      "store", "transport",       "membership",    "riak",    "noxu_path",     "observability",
+      "tls",   "sentinel_listen", "sentinel_name", "durable", "durable_fsync", "durable_memory"};
   const std::string shown = show(kFullNode);
   for (const Key<NodeDraft>& key : node_keys()) {
     const bool is_expected =

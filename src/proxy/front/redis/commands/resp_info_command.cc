@@ -15,6 +15,7 @@
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
 #include "proxy/front/redis/commands/resp_operator_commands.h"
+#include "proxy/front/redis/commands/ring_store_info.h"
 #include "proxy/front/redis/redis_host.h"
 
 namespace kvferry::front {
@@ -62,41 +63,24 @@ void defer_for_keyspace(const CommandContext& context, RedisHost& host, Keyspace
   }
 }
 
-/// Returns the digits of `blocked_clients` within `text`, or an empty view.
-std::string_view blocked_count_in(std::string_view text) {
-  constexpr std::string_view kField = "\nblocked_clients:";
-  const std::size_t field = text.find(kField);
-  text.remove_prefix(field == std::string_view::npos ? text.size() : field + kField.size());
-  return text.substr(0, text.find('\r'));
-}
-
-/// A ring's clients block in the node, so the store does not count them.
-std::string with_own_blocked_clients(std::string_view store_text, std::string_view own_text) {
-  std::string text(store_text);
-  const std::string_view digits = blocked_count_in(store_text);
-  std::int64_t stored = 0;
-  std::int64_t own = 0;
-  if (resp::read_integer(digits, stored) && resp::read_integer(blocked_count_in(own_text), own) &&
-      !__builtin_add_overflow(stored, own, &own)) {
-    text.replace(static_cast<std::size_t>(digits.data() - store_text.data()), digits.size(),
-                 std::to_string(own));
-  }
-  return text;
-}
-
 /// Answers with the store's reply to INFO, or with `own_text` if the store fails or refuses it.
 void ask_store_for_info(const CommandContext& context, RedisHost& host, CommandArgs args,
                         std::string own_text) {
   call::Call& client = context.connection.defer_reply();
   call::Call& call = call::collect_reply(
       context.worker.calls, client.origin,
-      [&client, version = context.version,
+      [&client, &options = context.options, version = context.version,
+       address = context.connection.local_address(),
        own = std::move(own_text)](const call::WholeReply& reply) {
         std::string_view text;
         const bool is_text = !reply.is_broken && resp::ReplyCursor(reply.bytes).text(text);
-        call::answer(client,
-                     info_reply(version, is_text ? with_own_blocked_clients(text, own) : own),
-                     memcache::ReplyCode::Value);
+        std::string merged(is_text ? text : own);
+        if (is_text && options.store_db_base) {
+          const std::size_t colon = address.rfind(':');
+          merged = merge_ring_info(text, own, options,
+                                   colon == std::string::npos ? "0" : address.substr(colon + 1));
+        }
+        call::answer(client, info_reply(version, merged), memcache::ReplyCode::Value);
       });
   call.redis_command = redis::Id::Info;
   std::string request;

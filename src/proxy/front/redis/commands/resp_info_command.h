@@ -3,7 +3,7 @@
 // kvferry composes the reply itself, except on a ring whose store is one Redis server. As behind
 // Dynomite, that server then answers for all sections that Redis has. If it cannot, the client gets
 // kvferry's own sections, because client libraries send INFO before they use a connection and the
-// other racks can still serve them.
+// other racks can still serve them. With convergence, ring_store_info.h corrects the store's reply.
 //
 // Threads:   the worker that owns the connection.
 #pragma once

@@ -6,6 +6,7 @@
 
 #include "core/base/check.h"
 #include "proxy/backend/failure_text.h"
+#include "proxy/pool/redis/ring_keys.h"
 
 namespace kvferry::pool {
 
@@ -211,6 +212,12 @@ std::size_t RedisHub::on_feed_message(SubscriberFeed& feed, const PushFrame& fra
     return 1;  // The last one has just left.
   }
   if (is_cluster() && is_duplicate(*channel, feed, frame)) {
+    return 1;
+  }
+  if (const std::optional<std::uint32_t>& version_db = options().redis.version_db;
+      version_db &&
+      is_ring_notification(frame.kind == call::ChannelKind::Pattern ? frame.channel : frame.name,
+                           bytes, *version_db)) {
     return 1;
   }
   call::MessageText message(bytes, scratch_);

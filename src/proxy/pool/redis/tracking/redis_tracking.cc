@@ -6,6 +6,7 @@
 
 #include "core/base/check.h"
 #include "proxy/backend/failure_text.h"
+#include "proxy/pool/redis/ring_keys.h"
 
 namespace kvferry::pool {
 
@@ -101,7 +102,7 @@ void RedisTracking::leave(ListenerId id) {
 }
 
 bool RedisTracking::watch(ListenerId id, std::string_view key) {
-  if (!is_covered(key)) {
+  if (is_hidden(key) || !is_covered(key)) {
     return false;
   }
   if (!listeners_of_all_.contains(id)) {
@@ -115,6 +116,10 @@ bool RedisTracking::unwatch(ListenerId id, std::string_view key) {
   const bool was_watched = keys_.remove(key, id);
   publish_size();
   return was_watched;
+}
+
+bool RedisTracking::is_hidden(std::string_view key) const {
+  return snapshot_->options.redis.version_db && may_be_ring_key(key);
 }
 
 bool RedisTracking::is_covered(std::string_view key) {
@@ -182,9 +187,12 @@ void RedisTracking::on_feed_attempt(InvalidationFeed& feed) {
 }
 
 void RedisTracking::on_feed_keys(std::span<const std::string_view> keys) {
-  std::uint64_t reports = keys.size() * listeners_of_all_.size();
+  std::uint64_t reports = 0;
   for (const std::string_view key : keys) {
-    reports += report(key, keys_.take(key));
+    if (is_hidden(key)) {
+      continue;
+    }
+    reports += listeners_of_all_.size() + report(key, keys_.take(key));
     for (const auto& [id, listener] : listeners_of_all_) {
       listener->on_key_changed(key);
     }

@@ -76,6 +76,7 @@ class RedisTracking final : public call::ChangeSource, private InvalidationFeed:
   void update_status();
   void stop();
   bool is_present(ListenerId id) const { return listeners_.contains(id); }
+  bool is_hidden(std::string_view key) const;
   bool is_covered(std::string_view key);
   void evict_excess();
   std::uint64_t report(std::string_view key, std::span<const ListenerId> ids);

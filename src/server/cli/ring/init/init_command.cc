@@ -65,9 +65,10 @@ base::Result<void> settle_init_request(InitRequest& request, const std::string& 
   if (request.from.empty() && request.added.empty()) {
     return init_error("give the hosts, such as 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1");
   }
-  if (!request.from.empty() &&
-      (!store.empty() || !setup.home.empty() || setup.has_tls || setup.has_passwords)) {
-    return init_error("--from keeps --store, --home, --tls and --passwords; leave them out");
+  if (!request.from.empty() && (!store.empty() || !setup.home.empty() || setup.has_tls ||
+                                setup.has_client_tls || setup.has_passwords)) {
+    return init_error(
+        "--from keeps --store, --home, --tls, --client-tls and --passwords; leave them out");
   }
   if (!store.empty() && !parse_setup_store(store, setup)) {
     return init_error(fmt::format(
@@ -101,6 +102,7 @@ std::optional<int> parse_init_request(std::span<const std::string> arguments,
   Subcommand command{"ring init",
                      std::string(kRingInitUsage),
                      {{"--tls", &request.setup.has_tls},
+                      {"--client-tls", &request.setup.has_client_tls},
                       {"--passwords", &request.setup.has_passwords},
                       {"--remove", &request.removed}}};
   for (const auto& [name, target] : targets) {
@@ -242,7 +244,7 @@ class RingInit {
   }
 
   base::Result<void> add_certificates() {
-    if (!setup_.has_tls) {
+    if (!setup_.has_tls && !setup_.has_client_tls) {
       return {};
     }
     const base::Result<CertifiedKey> authority = find_authority();
@@ -335,7 +337,15 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
   if (setup.has_passwords) {
     fmt::print("Clients log in with the password in {}/app.pw.\n", out);
   }
-  if (setup.has_tls) {
+  if (setup.has_client_tls) {
+    fmt::print("Clients connect with TLS, and trust the certificate in {}/ca.crt.\n", out);
+  }
+  if (setup.sentinel_port_of(setup.nodes.front())) {
+    fmt::print(
+        "A client that is set up for Sentinel finds a working node by itself. Give it the name "
+        "'ring',\nand each host with the port after that for clients.\n");
+  }
+  if (setup.has_tls || setup.has_client_tls) {
     fmt::print("Keep {}/ca.key secret and off the hosts: it admits nodes to the ring.\n", out);
   }
 }

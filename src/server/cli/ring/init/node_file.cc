@@ -35,8 +35,8 @@ class NodeFileText {
                                            : config_directory_) {}
 
   std::string text() const {
-    return "ring:\n" + identity() + seeds() + replication() + store() + tls() + "kvferry:\n" +
-           process() + access() +
+    return "ring:\n" + identity() + seeds() + replication() + store() + tls() + client_tls() +
+           "kvferry:\n" + process() + access() +
            (setup_.store == SetupStore::Memory ? "memory:\n  protocol: store\n" : "");
   }
 
@@ -57,6 +57,7 @@ class NodeFileText {
     return setting_line("datacenter", node_.datacenter) + setting_line("rack", node_.rack) +
            fmt::format("  tokens: '{}'\n", token_list(node_)) +
            setting_line("listen", public_listener(client_address_of(node_).port), "for clients") +
+           sentinel() +
            setting_line("dyn_listen", public_listener(peer_.port), "for the other nodes") +
            setting_line("stats_listen", local_address(kSetupConsolePort),
                         "for kvferry ring status; it has no password");
@@ -100,6 +101,24 @@ class NodeFileText {
     return setting_line("peer_tls_cert", config_directory_ + "/node.crt") +
            setting_line("peer_tls_key", config_directory_ + "/node.key") +
            setting_line("peer_tls_ca", config_directory_ + "/ca.crt");
+  }
+
+  std::string sentinel() const {
+    const auto port = setup_.sentinel_port_of(node_);
+    if (!port) {
+      return {};
+    }
+    return setting_line("sentinel_listen", public_listener(*port),
+                        "for clients that are set up for Sentinel");
+  }
+
+  std::string client_tls() const {
+    if (!setup_.has_client_tls) {
+      return {};
+    }
+    return fmt::format("  tls: {{cert: {}, key: {}}}\n",
+                       config::yaml_scalar(config_directory_ + "/node.crt").text,
+                       config::yaml_scalar(config_directory_ + "/node.key").text);
   }
 
   std::string process() const {

@@ -58,9 +58,7 @@ std::string_view find_address_problem(const ring::RingNode& node, const RingSetu
     return "other hosts cannot reach a loopback address; for a trial on one machine, give all "
            "nodes addresses such as 127.0.0.1 and 127.0.0.2";
   }
-  const std::set<int> ports = {peer.port, peer.port + 1};
-  if (peer.port == UINT16_MAX || ports.contains(kSetupAdminPort) ||
-      ports.contains(kSetupConsolePort) || ports.contains(setup.store_port)) {
+  if (!setup.is_free_port(peer.port) || !setup.is_free_port(peer.port + 1)) {
     return "a node needs this port for its peers and the next one for its clients, beside those of "
            "its store, admin server and console; choose another";
   }
@@ -89,6 +87,17 @@ SetupStore setup_store_of(const config::RingNodeFile& file) {
 }
 
 }  // namespace
+
+bool RingSetup::is_free_port(int port) const {
+  return port <= UINT16_MAX && port != kSetupAdminPort && port != kSetupConsolePort &&
+         port != store_port;
+}
+
+std::optional<std::uint16_t> RingSetup::sentinel_port_of(const ring::RingNode& node) const {
+  const int port = peer_address_of(node).port + 2;
+  const bool has_port = has_sentinel && store != SetupStore::Memcached && is_free_port(port);
+  return has_port ? std::optional(static_cast<std::uint16_t>(port)) : std::nullopt;
+}
 
 bool RingSetup::is_trial() const {
   return !nodes.empty() && has_loopback_address(nodes.front());
@@ -177,6 +186,8 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                   .store = setup_store_of(files.nodes.front()),
                   .store_port = node.store.port,
                   .has_tls = !node.peer_tls.cert.empty(),
+                  .has_client_tls = files.nodes.front().tls.has_value(),
+                  .has_sentinel = node.sentinel_listen.is_set(),
                   .has_passwords = text->find("/app.pw") != std::string::npos ||
                                    text->find("/admin.pw") != std::string::npos};
   const auto data = std::filesystem::path(node.convergence.hint_dir).parent_path();

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,10 +38,16 @@ struct RingSetup {
   /// of the Debian package. In a trial, each node has a subdirectory of it.
   std::string home{};
   bool has_tls = false;
+  bool has_client_tls = false;
+  bool has_sentinel = true;  // It has no effect with memcached. Release 0.2.0 did not write it.
   bool has_passwords = false;
 
   /// Whether the nodes have loopback addresses, and therefore share one machine.
   bool is_trial() const;
+  /// Whether the port exists, and belongs neither to the store nor to the admin server or console.
+  bool is_free_port(int port) const;
+  /// Returns nothing if the node gets no `sentinel_listen`.
+  std::optional<std::uint16_t> sentinel_port_of(const ring::RingNode& node) const;
 };
 
 ring::NodeAddress peer_address_of(const ring::RingNode& node);
