@@ -1,7 +1,7 @@
 # The embedded store, whose items survive a restart.
 #
 # kvferry saves the items to the file on SIGTERM, and loads them at the next start before clients can
-# connect. See docs/operations.md, "Warm start".
+# connect. See docs/store.md, "Warm start".
 kvferry:
   drain_timeout: 10s
   store:

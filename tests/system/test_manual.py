@@ -10,9 +10,11 @@ import pytest
 
 from support.kvferry import program
 from support.ports import free_port
+from support.process import Process
 
 ROOT = Path(__file__).resolve().parents[2]
 STORE = ROOT / "docs/store.md"
+COMMANDS = ROOT / "docs/commands.md"
 sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
@@ -34,8 +36,23 @@ def test_the_store_requires_its_password(client):
     assert client.command("AUTH", "secret") == client.command("SET", "a", 1) == b"+OK\r\n"
 
 
+def test_the_durable_store_requires_its_password_and_keeps_a_key_through_a_kill(redis_wire, tmp_path, cleanup):
+    (tmp_path / "app.pw").write_text("secret\n")
+    for value in (b":1\r\n", b":2\r\n"):
+        port = free_port()  # The listener of a killed process can accept connections for a moment.
+        (tmp_path / "store.yml").write_text(document_block(STORE, "store-durable").replace("6379", str(port)))
+        store = Process([program(), "-c", "store.yml"], tmp_path / "log", cwd=tmp_path)
+        cleanup.add(store.kill)
+        store.wait_listening(port)
+        connection = redis_wire(port)
+        assert connection.command("INCR", "orders").startswith(b"-NOAUTH")
+        assert connection.command("AUTH", "secret") == b"+OK\r\n"
+        assert connection.command("INCR", "orders") == value
+        store.kill()
+
+
 def test_the_store_has_the_listed_commands_and_no_others_for_data(client):
-    table = STORE.read_text().partition("| Group | Commands |")[2].partition("\n\n")[0]
+    table = COMMANDS.read_text().partition("| Group | Commands |")[2].partition("\n\n")[0]
     listed = set(re.findall(r"`(\w+)`", table.lower()))
     client.command("AUTH", "secret")
     served = set()

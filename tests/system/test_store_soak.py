@@ -19,7 +19,7 @@ from support.wire import Wire, storage
 SECONDS = float(os.environ.get("KVFERRY_SOAK_SECONDS", "10"))
 WRITERS = 4
 LIMIT_MB = 64
-# docs/operations.md states it: the program itself, its buffers, and what clients have in flight.
+# docs/store.md states it: the program itself, its buffers, and what clients have in flight.
 MARGIN_MB = 32
 KEYS = 20_000
 ITEM_BYTES_MAX = (1 << 20) - 100
