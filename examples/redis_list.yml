@@ -2,7 +2,7 @@
 sessions:
   listen: 127.0.0.1:22121
   redis: true
-  hash: fnv1a_64
+  hash: murmur
   hash_tag: "{}"
   distribution: ketama
   timeout: 400

@@ -59,7 +59,7 @@ def pair(kvferry, memcached, wire):
 
 def test_the_manuals_example_passes_ten_megabytes_through_servers_of_one(kvferry, memcached, wire):
     servers = [memcached("-I", "1m") for _ in range(2)]
-    text = re.search(r"```yaml\n(.*?)```", (ROOT / "docs/large-values.md").read_text(), re.DOTALL).group(1)
+    text = re.search(r"## Large values\n.*?```yaml\n(.*?)```", (ROOT / "docs/routes.md").read_text(), re.DOTALL).group(1)
     text = text.replace("127.0.0.1:11211", "127.0.0.1:0").replace("timeout: 2s", "timeout: 60s")
     text = re.sub(r"servers: .*", "servers: [%s]" % ", ".join(server.address for server in servers), text)
     port = kvferry(text).port()

@@ -1,4 +1,4 @@
-"""The example of each deployment in docs/redis.md runs against real servers. test_dns_pools.py runs the one for DNS."""
+"""The example of each deployment in docs/proxy.md runs against real servers. test_dns_pools.py runs the one for DNS."""
 
 import re
 from pathlib import Path
