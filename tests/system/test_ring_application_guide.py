@@ -1,4 +1,4 @@
-"""The files of docs/ring-applications.md work as that page says. Its hosts 10.0.N.2 are 127.0.0.N here."""
+"""The files of docs/ring.md work as that page says. Its hosts 10.0.N.2 are 127.0.0.N here."""
 
 import re
 import shutil
@@ -14,8 +14,8 @@ from support.ports import free_port
 from support.process import Process, wait_for
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/ring-applications.md"
-GUIDE = ROOT / "docs/cluster.md"
+PAGE = ROOT / "docs/ring.md"
+SECURITY = ROOT / "docs/security.md"
 sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
@@ -24,7 +24,7 @@ from check_docs import document_block  # noqa: E402
 class Deployment:
     def __init__(self, folder, start_node, cleanup):
         self.folder, self.nodes = folder, []
-        self.ports = {documented: free_port() for documented in (6380, 8101, 8102, 9115)}
+        self.ports = {documented: free_port() for documented in (6380, 8101, 8102, 8103, 9115)}
         assert run(*document_block(PAGE, "application-init").split()[1:], "--out", folder / "ring").returncode == 0
         # The nodes share one /etc/kvferry here.
         shutil.copytree(folder / "ring/10.0.1.2", folder, dirs_exist_ok=True)
@@ -37,7 +37,7 @@ class Deployment:
             consoles.append("127.0.0.1:%d" % self.ports[22222])
             home = folder / rack
             home.mkdir()
-            (home / "redis.conf").write_text(self.localized(document_block(GUIDE, "guide-redis")) + "requirepass store-secret\n")
+            (home / "redis.conf").write_text(self.localized(document_block(PAGE, "guide-redis")) + "requirepass store-secret\n")
             store = Process(["redis-server", home / "redis.conf"], home / "redis.log", cwd=home)
             cleanup.add(store.kill)
             store.wait_listening(self.ports[6379])
@@ -88,7 +88,7 @@ def test_clients_need_the_password_and_it_can_be_changed(deployment):
 def test_applications_reach_another_node_through_the_balancer(deployment, tmp_path):
     port = deployment.ports[6380]
     url = url_of(port, 1, ":app-secret")
-    deployment.replace_and_reload("+@all", re.search(r"`(\+@all -@dangerous.*?)`", PAGE.read_text())[1])
+    deployment.replace_and_reload("+@all", re.search(r"`(\+@all -@dangerous.*?)`", SECURITY.read_text())[1])
     with pytest.raises(redis.exceptions.NoPermissionError):
         deployment.client(":app-secret").flushall()
     with haproxy(tmp_path, deployment.localized(document_block(PAGE, "application-balancer")), port):

@@ -1,4 +1,4 @@
-"""`kvferry ring backup` and `restore`: what docs/ring-backup.md promises."""
+"""`kvferry ring backup` and `restore`: what docs/ring-runbook.md promises."""
 
 import contextlib
 import os

@@ -1,4 +1,4 @@
-"""`kvferry ring failover`, as docs/ring-failover.md describes it, and rings over Redis servers that sync every write."""
+"""`kvferry ring failover`, as docs/ring-runbook.md describes it, and rings over Redis servers that sync every write."""
 
 import itertools
 import shutil
@@ -15,7 +15,7 @@ from support.ring import engine_in_turn
 from support.serial_history import ALL_FORMS, UPDATES, SerialWorkload
 
 RACKS = {"%s/%s" % (datacenter, rack): 1 for datacenter in ("east", "west") for rack in "abc"}
-MANUAL = (ROOT / "docs" / "ring-failover.md").read_text()
+MANUAL = (ROOT / "docs" / "ring-runbook.md").read_text()
 
 
 class TwoDatacenters(FaultyRing):

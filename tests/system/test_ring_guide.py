@@ -1,4 +1,4 @@
-"""Types the commands of docs/cluster.md on a workstation beside hosts in network namespaces, and compares what they print."""
+"""Types the commands of docs/ring.md and its runbook on a workstation beside hosts in network namespaces, and compares the output."""
 
 import re
 import socket
@@ -13,8 +13,8 @@ from support.packaged_hosts import COMMAND_SECONDS, PackagedHosts
 from support.process import Process
 from support.wire import Wire
 
-GUIDE = ROOT / "docs/cluster.md"
-APPLICATIONS = ROOT / "docs/ring-applications.md"
+GUIDE = ROOT / "docs/ring.md"
+RUNBOOK = ROOT / "docs/ring-runbook.md"
 sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
@@ -61,20 +61,20 @@ def start_and_write(reader):
 
 
 def change_the_members(reader):
-    reader.follow(document_block(GUIDE, "guide-failure"))
-    reader.follow(document_block(GUIDE, "guide-replace"))
-    reader.follow(document_block(GUIDE, "guide-publish"))
-    reader.follow(document_block(GUIDE, "guide-add"))
-    reader.follow(document_block(GUIDE, "guide-remove"))
+    reader.follow(document_block(RUNBOOK, "guide-failure"))
+    reader.follow(document_block(RUNBOOK, "guide-replace"))
+    reader.follow(document_block(RUNBOOK, "guide-publish"))
+    reader.follow(document_block(RUNBOOK, "guide-add"))
+    reader.follow(document_block(RUNBOOK, "guide-remove"))
     assert reader.type("redis-cli -h 10.0.4.2 -p 8102 mget order:1 orders") == '1) "paid"\n2) "1"\n'
 
 
 def test_the_guide_works_word_for_word(reader):
     reader.follow(document_block(GUIDE, "guide-init"))
     start_and_write(reader)
-    reader.follow(document_block(GUIDE, "guide-status"), without_figures)
+    reader.follow(document_block(RUNBOOK, "guide-status"), without_figures)
     assert reader.type("ssh root@10.0.1.2 kvferry check --strict /etc/kvferry/kvferry.yml").count("\n") == 1
-    reader.follow(document_block(GUIDE, "guide-backup"))
+    reader.follow(document_block(RUNBOOK, "guide-backup"))
     change_the_members(reader)
 
 
@@ -86,7 +86,7 @@ def test_a_ring_of_redis_servers_admits_only_its_own_clients_and_nodes(reader, t
             server = Process(["redis-server", home / "redis.conf"], home / "redis.log", cwd=home)
             cleanup.add(server.kill)
             server.wait_listening(6379)
-    reader.type(document_block(APPLICATIONS, "application-init"))
+    reader.type(document_block(GUIDE, "application-init"))
     start_and_write(reader)
     assert "NOAUTH" in reader.site.run("redis-cli -h 10.0.1.2 -p 8102 get order:1")
 
@@ -113,7 +113,7 @@ def test_a_trial_of_two_datacenters_serves_memcached_clients_on_one_machine(read
     with reader.site.hosts[0].entered():
         for file in tmp_path.glob("ring/*/kvferry.yml"):
             if store == "durable":
-                file.write_text(file.read_text().replace("  durable:", "  data_store: memcache\n  durable:"))
+                file.write_text(re.sub("sentinel_listen: .*", "data_store: memcache", file.read_text()))
             else:
                 cleanup.add(Process(["memcached", "-u", "nobody", "-t", "1", "-l", file.parent.name], tmp_path / "log").kill)
             cleanup.add(Process([program(), "-c", file], file.with_name("log")).kill)

@@ -1,6 +1,6 @@
 """A ring on a real network, each node in a namespace: a rack, then a datacenter is cut off and healed under load.
 
-With `-s` it prints for how long each level was unavailable: the table of docs/cluster-reference.md. KVFERRY_CUT_SECONDS makes each cut
+With `-s` it prints for how long each level was unavailable. KVFERRY_CUT_SECONDS makes each cut
 last at least so long.
 """
 

@@ -1,6 +1,6 @@
 """kvferry in the place of each node of recorded conversations of Netflix Dynomite.
 
-All that is meant to differ is in DIFFERENCES; docs/cluster-wire.md tells why.
+All that is meant to differ is in DIFFERENCES; tests/data/dnode/conversations/README.md tells why.
 """
 
 import functools
