@@ -80,7 +80,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Listener {{ $labels.listener }} on {{ $labels.instance }} keeps refusing or disconnecting clients ({{ $labels.kind }}).
-          description: The troubleshooting table in operations.md explains each kind.
+          description: The troubleshooting table in docs/monitoring.md explains each kind.
 
       - alert: KvferryRedisRefusesRequests
         expr: rate(kvferry_redis_errors_total{code=~"OOM|MISCONF|READONLY|NOREPLICAS|MASTERDOWN|CLUSTERDOWN|LOADING|BUSY"}[2m]) > 0

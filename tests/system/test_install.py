@@ -87,7 +87,7 @@ def test_the_installed_program_serves_a_route_of_the_built_in_lua_library(prefix
 def test_installed_examples_work_from_their_own_folder(prefix):
     documents = prefix / "share/doc/kvferry"
     call(prefix / "bin/kvferry", "check", "--strict", "examples/ring/embedded.yml", cwd=documents)
-    assert os.access(documents / "examples/ring/demo", os.X_OK) and (documents / "docs/operations.md").exists()
+    assert os.access(documents / "examples/ring/demo", os.X_OK) and (documents / "docs/install.md").exists()
     assert (prefix / "share/kvferry/monitoring/alerts.yml").exists()
 
 

@@ -185,7 +185,7 @@ def check_the_source_install():
     call("dpkg", "--purge", "kvferry")
     call("userdel", "kvferry")
     call("cp", "--recursive", PACKAGES / "source/usr/local", "/usr")
-    blocks = Path("/usr/local/share/doc/kvferry/docs/operations.md").read_text().split("```")
+    blocks = Path("/usr/local/share/doc/kvferry/docs/install.md").read_text().split("```")
     call("sh", "-ec", next(block for block in blocks if "systemd-sysusers" in block).removeprefix("sh").replace("sudo ", ""))
     assert Path("/proc", show("MainPID"), "exe").resolve() == Path("/usr/local/bin/kvferry")
     cache = Keys(CACHE_PORT)
