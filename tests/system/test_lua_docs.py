@@ -8,6 +8,7 @@ A block is a whole configuration, or begins with a comment that says where it st
   -- redis routes:, -- redis function:   the same as two of these, with a redis-server behind pools a and b
 
 A routes block may call forward(pool), which the first block of the document defines.
+In a document, all these comments are hidden above their block, between the lines `<!-- test` and `-->`.
 
 Comments at the left edge say what happens then, in this order from top to bottom:
 
@@ -36,7 +37,7 @@ DOCUMENT = Path(__file__).resolve().parents[2] / "docs" / "lua.md"
 EXAMPLES = DOCUMENT.parents[1] / "examples" / "api"
 LIBRARY_EXAMPLES = EXAMPLES / "routelib.lua"  # test_routelib_docs.py runs these.
 EXAMPLE = re.compile(r"^-- Example: [^\n]*\n(.*?)(?=^-- Example: |\Z)", re.DOTALL | re.MULTILINE)
-BLOCK = re.compile(r"^```lua\n(.*?)^```$", re.DOTALL | re.MULTILINE)
+BLOCK = re.compile(r"^(?:<!-- test\n((?:-- [^\n]*\n)*)-->\n)?```lua\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 STEP = re.compile(r"^-- (start|fails|watch|send|answer|ask a|ask b|line|stat|redis|redis a|redis b|reply): (.*)$", re.MULTILINE)
 # Ports of the two memcached in the document, and of the two redis-server.
 PORTS = {"a": "11311", "b": "11312"}
@@ -87,7 +88,7 @@ def blocks_of(*files):
         found = list((BLOCK if file.suffix == ".md" else EXAMPLE).finditer(text))
         assert found, "%s has no example" % file
         for each in found:
-            yield pytest.param(each[1], id="%s-%d" % (file.name, text.count("\n", 0, each.start()) + 1))
+            yield pytest.param("".join(each.groups("")), id="%s-%d" % (file.name, text.count("\n", 0, each.start()) + 1))
 
 
 def blocks():
