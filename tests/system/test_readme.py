@@ -1,4 +1,4 @@
-"""The commands of README.md, as they stand there.
+"""The commands of README.md, and those of the manual that run from the repository, as they stand there.
 
 They use fixed ports, so they run in a network namespace of their own, where nothing else listens. Where the kernel does
 not let us make one, they are skipped.
@@ -16,6 +16,9 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 README = ROOT / "README.md"
+PROXY = ROOT / "docs/proxy.md"
+LUA = ROOT / "docs/lua.md"
+STORE = ROOT / "docs/store.md"
 sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
@@ -96,12 +99,12 @@ def test_the_quick_start_answers_what_it_says():
 
 
 def test_the_proxy_of_the_example_stores_and_reads():
-    output = run_script(start(document_block(README, "proxy"), "proxy", 11212, 11213, 22121) + set_and_get(22121))
+    output = run_script(start(document_block(PROXY, "proxy"), "proxy", 11212, 11213, 22121) + set_and_get(22121))
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
 
 
 def test_the_proxy_of_the_example_spreads_similar_keys_over_both_servers():
-    servers = start(document_block(README, "proxy"), "spread", 11212, 11213, 22121)
+    servers = start(document_block(PROXY, "proxy"), "spread", 11212, 11213, 22121)
     write = r"{ printf 'set %s 0 0 1\r\nx\r\n' user:{1..100}; printf 'quit\r\n'; } | nc 127.0.0.1 22121"
     count = r"for port in 11212 11213; do printf 'stats\r\nquit\r\n' | nc 127.0.0.1 $port; done"
     output = run_script(servers + once_connected(write) + count)
@@ -123,7 +126,7 @@ def test_the_proxy_without_a_file_stores_and_reads():
 
 
 def test_the_lua_example_stores_and_reads():
-    servers = start(document_block(README, "lua"), "lua", 11341, 11342, 11321, 11322, 22122)
+    servers = start(document_block(LUA, "lua"), "lua", 11341, 11342, 11321, 11322, 22122)
     output = run_script(servers + once_connected(set_and_get(22122)))
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
 
@@ -136,11 +139,11 @@ def test_the_ring_example_answers_what_it_says():
 
 
 def test_the_store_example_stores_and_reads():
-    output = run_script(start(document_block(README, "store"), "store", 11214) + set_and_get(11214))
+    output = run_script(start(document_block(STORE, "store"), "store", 11214) + set_and_get(11214))
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
 
 
 def test_check_and_explain_answer():
-    output = run_script("set -e\n" + document_block(README, "explain"))
+    output = run_script("set -e\n" + document_block(PROXY, "explain"))
     assert "user:42" in output and "user:43" in output
     assert "alpha" in output and "beta" in output
