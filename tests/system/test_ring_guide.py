@@ -1,4 +1,4 @@
-"""Types the commands of docs/ring.md and its runbook on a workstation beside hosts in network namespaces, and compares the output."""
+"""Types the commands of docs/ring.md and its runbook beside hosts in network namespaces, and compares what they print."""
 
 import re
 import socket
