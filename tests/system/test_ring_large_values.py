@@ -1,6 +1,7 @@
 """Large values and slow commands take longer, but fail no request and depose no leader.
 
-With KVFERRY_SLOW=1 the values have the sizes that docs/ring-guarantees.md names. With `-s` the tests print what they have measured.
+With KVFERRY_SLOW=1 the values have the sizes that docs/ring-guarantees.md names.
+With `-s` the tests print what they have measured.
 """
 
 import contextlib
