@@ -62,7 +62,7 @@ for those about servers. A [ring node](#ring-node) has keys of its own.
 
 A pool's dialect sets its defaults. Unless `dialect:` names it, it is
 
-- `dynomite` if the pool has a key that only Dynomite has, which makes it the file's one [ring node](cluster.md);
+- `dynomite` if the pool has a key that only Dynomite has, which makes it the file's one [ring node](ring.md);
 - `kvferry` if the pool has `protocol:`;
 - `nutcracker` otherwise.
 

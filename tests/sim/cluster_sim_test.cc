@@ -4,7 +4,7 @@
 //
 // Stores keep no versions, which sets one limit: an earlier write that is still on its way over
 // another connection may reach a copy after a later one. Where writers race so, an older value is
-// accepted if, and only if, the history of a store shows just that (docs/cluster.md).
+// accepted if, and only if, the history of a store shows just that (docs/dynomite.md).
 #include <algorithm>
 #include <array>
 #include <iostream>

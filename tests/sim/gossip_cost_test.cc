@@ -1,4 +1,5 @@
-// What gossip costs a node, and how fast it is, by the size of the ring (docs/cluster.md).
+// What gossip costs a node, and how fast it is, by the size of the ring
+// (docs/cluster-reference.md).
 #include <cstdio>
 #include <vector>
 

@@ -65,7 +65,7 @@ constexpr Key<Pool> kGuardKeys[] = {
       .type = ValueType::Duration,
       .most = 30 * kDayMillis,
       .default_text = "0s",
-      .doc = "[Age](redis.md#rebalancing-clients) at which a client is closed between two "
+      .doc = "[Age](proxy.md#rebalancing-clients) at which a client is closed between two "
              "requests, less up to 20% of jitter; 0s disables it."},
      kPoolField<&PoolConfig::client_max_age>},
     {{.name = "server_auth",

@@ -59,7 +59,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       }}},
     {{.name = "servers",
       .type = ValueType::Servers,
-      .doc = "1 to 4096 servers or cluster seeds, or [DNS entries](redis.md#dns): `dns+NAME:PORT` "
+      .doc = "1 to 4096 servers or cluster seeds, or [DNS entries](proxy.md#dns): `dns+NAME:PORT` "
              "and `dnssrv+NAME`. An [embedding program](library.md) may add `dispatcher+NAME`. "
              "Required except with `protocol: store`, `masters` or `groups`.",
       .origin = Origin::Twemproxy},
@@ -364,7 +364,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .default_text = "16",
       .nutcracker_default_text = "1",
       .doc = "Number of databases that clients may `SELECT`. A "
-             "[cluster](redis.md#databases-in-a-cluster) defaults to 1.",
+             "[cluster](proxy.md#databases-in-a-cluster) defaults to 1.",
       .scope = Scope::RedisServers,
       .lua = InLua::Accepted,
       .lua_most = 65536},

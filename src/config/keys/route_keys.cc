@@ -418,7 +418,7 @@ constexpr RouteKindInfo kKinds[] = {
     {"coalesce", RouteKind::Coalesce, kCoalesceKeys, kNeedsChild,
      "The route merges identical concurrent reads into one.", RouteClients::Memcached},
     {"chunks", RouteKind::Chunks, kChunksKeys, kNeedsChild,
-     "The route stores [large values](large-values.md) in chunks.", RouteClients::Memcached},
+     "The route stores [large values](routes.md#large-values) in chunks.", RouteClients::Memcached},
     {"bridge", RouteKind::Bridge, kBridgeKeys, kNeedsChild,
      "The route [translates](lua.md#bridges) between the memcached and Redis protocols."},
     {"null", RouteKind::Null, {}, {}, "The route replies as an empty server would."},

@@ -9,7 +9,7 @@
 //
 // A target is a pool or another receiver of requests. A way is the target that a route chooses.
 //
-// Source:  docs/redis.md, "Routes".
+// Source:  docs/routes.md, "Routes for Redis".
 // Threads: One worker.
 #pragma once
 

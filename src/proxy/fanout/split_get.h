@@ -7,7 +7,7 @@
 //
 // By default call::kGetWindowKeys parts are in flight. Each reply makes room for the next key.
 //
-// Source:    docs/protocols.md, "Multi-key gets".
+// Source:    docs/commands.md, "Multi-key gets".
 // Lifetime:  It owns itself until the last part is answered.
 // Threads:   One worker.
 #pragma once

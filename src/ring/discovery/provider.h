@@ -27,7 +27,7 @@ namespace kvferry::ring {
 /// The other nodes of the ring. No value means that this node is not a member, and must not serve.
 using Peers = std::optional<std::vector<Seed>>;
 
-/// The metrics that docs/seeds.md lists.
+/// The metrics that docs/cluster-reference.md lists.
 struct ProviderFigures {
   std::uint64_t answers = 0;
   std::uint64_t failures = 0;

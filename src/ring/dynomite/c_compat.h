@@ -2,7 +2,7 @@
 // connection on such a request, which fails the requests of all clients that share it.
 // The returned texts have static storage.
 //
-// Source:    observed on running nodes; docs/cluster-wire.md, "Beside C nodes".
+// Source:    observed on running nodes; docs/dynomite.md, "Beside Dynomite nodes".
 // Threads:   pure.
 #pragma once
 

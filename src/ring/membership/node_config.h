@@ -1,6 +1,6 @@
 // NodeConfig holds the settings of one ring node's file, with all defaults filled in.
 //
-// The keys and defaults are Netflix Dynomite's, and docs/cluster-reference.md lists where their
+// The keys and defaults are Netflix Dynomite's, and docs/dynomite.md lists where their
 // meaning differs. config/ring/dynomite_reader.h parses the file.
 //
 // Units: times are in milliseconds unless their type says otherwise, and sizes are in bytes.

@@ -4,7 +4,7 @@
 // connection to encryption permanently. Gossip therefore needs its own connection without the ring
 // key.
 //
-// Source: core/protocol/dnode; docs/cluster-wire.md.
+// Source: core/protocol/dnode; docs/cluster-reference.md.
 // Threads: one worker.
 #pragma once
 

@@ -18,7 +18,7 @@
 // The link refuses requests once the backlog of a late peer takes an eighth of `memory_limit`, or
 // three quarters of that limit are in use, so that one peer cannot make the node refuse clients.
 //
-// Source: core/protocol/dnode; docs/cluster-wire.md.
+// Source: core/protocol/dnode; docs/cluster-reference.md.
 // Lifetime: a call must stay alive until it is answered. The host must outlive the link, and must
 // not destroy it inside a callback.
 // Threads: one worker.

@@ -13,7 +13,7 @@
 // A malformed request gets an error and ends the connection. If the peer encrypts its requests, the
 // replies are encrypted too.
 //
-// Source: core/protocol/dnode; docs/cluster-wire.md.
+// Source: core/protocol/dnode; docs/cluster-reference.md.
 // Lifetime: the session owns its calls, and lives until the last is answered, even if the peer has
 // disconnected.
 // Threads: one worker.

@@ -9,7 +9,7 @@
 // memory as stubs. The store never reads the disk: an operation that needs such a value borrows it
 // from the caller (loan.h). If it cannot, it changes nothing and sets `is_on_flash` in its result.
 //
-// Source:    Operations follow memcached; docs/protocols.md lists the differences.
+// Source:    Operations follow memcached; docs/commands.md lists the differences.
 // Threads:   any. One thread must call maintain() about every 100 ms.
 #pragma once
 

@@ -5,7 +5,7 @@
 //
 // All chunks have the same size, except that the last may be shorter.
 //
-// Source:  docs/large-values.md, "Stored format". tests/data/chunks pins it.
+// Source:  FORMATS.md. tests/data/chunks pins it.
 // Threads: The functions are pure.
 #pragma once
 

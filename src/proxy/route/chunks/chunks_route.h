@@ -5,7 +5,7 @@
 // ChunkJob. While a job delays a client's request, that client's later requests for the same key
 // wait, so that they cannot overtake it.
 //
-// Source:    docs/large-values.md.
+// Source:    docs/routes.md, "Large values".
 // Threads:   It is used on one worker.
 #pragma once
 

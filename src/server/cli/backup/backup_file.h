@@ -1,6 +1,6 @@
 // The file of a ring's backup: a preamble, and frames whose checksums form a chain.
 //
-// Source:   docs/ring-backup.md.
+// Source:   FORMATS.md.
 // Lifetime: The FILE must outlive its reader or writer.
 // Errors:   The reader accepts any bytes. Its texts continue a sentence that begins with the name
 //           of the file.
