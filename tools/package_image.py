@@ -19,6 +19,7 @@ from pathlib import Path, PurePosixPath
 ROOT = Path(__file__).resolve().parents[1]
 USER_ID = 10001  # The Containerfile and the Kubernetes manifests use this number too.
 DATA = "var/lib/kvferry"
+TEMPORARY = ("tmp", "var/tmp")
 MEDIA_TYPE = "application/vnd.oci.image."
 SETTINGS = {
     "User": f"{USER_ID}:{USER_ID}",
@@ -44,7 +45,7 @@ def archive_of(files: dict[str, bytes], empty_folders: list[str], created: int) 
             if name in files:
                 entry.mode = 0o755 if content.startswith(b"\x7fELF") else 0o644
             else:
-                entry.type, entry.mode = tarfile.DIRTYPE, 0o1777 if name == "tmp" else 0o755
+                entry.type, entry.mode = tarfile.DIRTYPE, 0o1777 if name in TEMPORARY else 0o755
             archive.addfile(entry, io.BytesIO(content))
     return result.getvalue()
 
@@ -81,7 +82,8 @@ def image_files(layer: bytes, version: str, architecture: str, created: int) -> 
     manifest = add_blob("manifest.v1+json", encode(
         {"schemaVersion": 2, "mediaType": MEDIA_TYPE + "manifest.v1+json", "config": config, "layers": [packed]}))
     name = "kvferry:" + version
-    manifest["annotations"] = {"org.opencontainers.image.ref.name": name}
+    # Kubernetes expands a short name like this, and containerd finds the image only under the result.
+    manifest["annotations"] = {"org.opencontainers.image.ref.name": name, "io.containerd.image.name": "docker.io/library/" + name}
     return {
         **files,
         "oci-layout": encode({"imageLayoutVersion": "1.0.0"}),
@@ -98,7 +100,7 @@ def main() -> None:
     parser.add_argument("output", type=Path)
     arguments = parser.parse_args()
     created = int(os.environ.get("SOURCE_DATE_EPOCH", time.time()))
-    layer = archive_of(root_files(arguments.prefix), [DATA, "tmp"], created)
+    layer = archive_of(root_files(arguments.prefix), [DATA, *TEMPORARY], created)
     arguments.output.write_bytes(archive_of(image_files(layer, arguments.version, arguments.architecture, created), [], created))
 
 

@@ -19,7 +19,7 @@ _kvferry() {
     memcached:*) options='--listen --port --unix-socket --user --memory-limit --conn-limit --threads --daemon --pidfile --extended' ;;
     ring:) words='init backup restore status repair scrub leave join force add remove failover' options='--add --remove' ;;
     ring:init)
-      options='--out --store --tls --passwords --home --ordering-datacenter --from --remove'
+      options='--out --store --tls --client-tls --passwords --home --ordering-datacenter --from --remove'
       [[ $previous != --store ]] || words='durable memory redis memcached'
       ;;
     ring:backup) options='--token-file' ;;
@@ -30,8 +30,8 @@ _kvferry() {
     ring:*) options='--add --remove' ;;
     upgrade:*) options='' ;;
     *)
-      options='--config --listen --backend --admin --memory --workers --io --test-conf --daemonize --output --verbose --pid-file
-        --stats-port --stats-addr --describe-stats --version'
+      options='--config --listen --backend --data-dir --password-file --admin --memory --workers --io --test-conf --daemonize
+        --output --verbose --pid-file --stats-port --stats-addr --describe-stats --version'
       [[ -n $command ]] || words='check config explain mcrouter memcached ring upgrade help version'
       [[ $previous != --io ]] || words='auto uring epoll'
       ;;

@@ -19,7 +19,8 @@ _kvferry_ring() {
   case $words[2] in
     init)
       _arguments '--out[where to write]:directory:_files -/' '--store[kind of store]:kind:(durable memory redis memcached)' \
-        '--tls[make certificates]' '--passwords[make passwords]' '--home[directory on each host]:directory:' \
+        '--tls[make certificates]' '--client-tls[use TLS for clients]' \
+        '--passwords[make passwords]' '--home[directory on each host]:directory:' \
         '--ordering-datacenter[datacenter that orders updates]:name:' '--from[change this ring]:directory:_files -/' \
         '*--remove[drop a node]:host:' '*:node:'
       ;;
@@ -75,6 +76,8 @@ _kvferry() {
     '*'{-c,--config}'[configuration file or directory]:file:_files' \
     '--listen[address to listen on without a configuration]:address:' \
     '*--backend[server of a proxy without a configuration]:address:' \
+    '--data-dir[directory of a durable store]:directory:_files -/' \
+    '--password-file[file with the password of the store]:file:_files' \
     '--admin[address of the dashboard and metrics]:address:' \
     '--memory[memory of the embedded store]:size:' \
     '--workers[worker threads]:count:' \

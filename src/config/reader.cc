@@ -451,7 +451,9 @@ bool Reader::convert_number(const KeyInfo& info, Value& value) {
 }
 
 bool Reader::convert_enum(const KeyInfo& info, Value& value) {
-  const auto choice = std::find(info.choices.begin(), info.choices.end(), value.text);
+  const bool means_redis = info.name == "protocol" && value.text == "valkey";
+  const auto choice =
+      std::ranges::find(info.choices, means_redis ? "redis" : std::string_view(value.text));
   if (choice != info.choices.end()) {
     value.choice = static_cast<std::size_t>(choice - info.choices.begin());
     return true;

@@ -51,6 +51,19 @@ def test_the_durable_store_requires_its_password_and_keeps_a_key_through_a_kill(
         store.kill()
 
 
+def test_the_flags_and_the_file_describe_the_same_store(redis_wire, tmp_path, cleanup):
+    flags = document_block(STORE, "store-one-line").replace("kvferry ", "exec %s " % program())
+    for value, is_file in enumerate((False, True), 1):
+        port = free_port()
+        (tmp_path / "store.yml").write_text(document_block(STORE, "store-durable").replace("6379", str(port)))
+        argv = [program(), "-c", "store.yml"] if is_file else ["sh", "-c", flags.replace("6379", str(port))]
+        store = Process(argv, tmp_path / "log", cwd=tmp_path)
+        cleanup.add(store.kill)
+        store.wait_listening(port)
+        assert redis_wire(port, (tmp_path / "app.pw").read_text().strip()).value("INCR", "orders") == value
+        store.kill()
+
+
 def test_the_store_has_the_listed_commands_and_no_others_for_data(client):
     table = COMMANDS.read_text().partition("| Group | Commands |")[2].partition("\n\n")[0]
     listed = set(re.findall(r"`(\w+)`", table.lower()))

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 
 import pytest
 
@@ -64,6 +65,10 @@ def test_the_image_serves_a_cache_and_a_durable_store_as_its_user(made, tmp_path
     call("umoci", "unpack", "--image", "%s/image:it" % tmp_path, tmp_path / "bundle")
     process = json.loads((tmp_path / "bundle/config.json").read_text())["process"]
     assert process["user"]["uid"] == 10001
+    assert (tmp_path / "bundle/rootfs/var/tmp").stat().st_mode & 0o7777 == 0o1777
+    index = subprocess.check_output(["tar", "-xOf", made("*.oci.tar"), "index.json"])
+    names = json.loads(index)["manifests"][0]["annotations"]
+    assert names["io.containerd.image.name"].endswith("/library/" + names["org.opencontainers.image.ref.name"])
     root, ports = tmp_path / "bundle/rootfs", {name: free_port() for name in ("6379", "9115", "11211", "durable")}
     file = root / "etc/kvferry/kvferry.yml"
     file.write_text(re.sub(r"0\.0\.0\.0:(\d+)", lambda match: "127.0.0.1:%d" % ports[match[1]], file.read_text())

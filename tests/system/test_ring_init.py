@@ -77,6 +77,15 @@ def test_tls_for_clients_is_independent_of_tls_between_nodes_and_survives_a_chan
     assert run("check", "--strict", "ring/127.0.0.1/kvferry.yml").returncode == 0
 
 
+def test_each_node_of_a_trial_runs_from_the_directory_that_first_had_it():
+    init(*TRIAL_HOSTS)
+    assert "each new node" in init("--from", "ring", "--out", "next", "127.0.0.4:d:dc1").stdout
+    assert "edited" not in init("--from", "next", "--out", "last", "127.0.0.5:e:dc1").stderr
+    for number, folder in ((1, "ring"), (4, "next"), (5, "last")):
+        assert f"durable: {Path.cwd()}/{folder}/127.0.0.{number}/data" in contents("last")[f"127.0.0.{number}/kvferry.yml"]
+    assert run("check", "--strict", "next/127.0.0.4/kvferry.yml").returncode == 0
+
+
 def test_nothing_is_overwritten():
     init("--tls", *HOSTS)
     before = contents(".")

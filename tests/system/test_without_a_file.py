@@ -14,14 +14,15 @@ from support.ports import free_port
 from support.process import Process, wait_for, wait_idle
 from support.redis_cluster import RedisCluster
 from support.redis_sentinel import SentinelSetup
+from support.wire import Wire, storage
 
 KEYS = ["user:%d" % number for number in range(1, 101)]
 
 
 @pytest.fixture(name="serve")
 def fixture_serve(tmp_path, cleanup):
-    def serve(*args, **variables):
-        port = free_port()
+    def serve(*args, port=None, **variables):
+        port = port or free_port()
         process = Process([program(), "--listen", f"127.0.0.1:{port}", *args], tmp_path / f"{port}.log",
                           env={**os.environ, **variables})
         cleanup.add(process.kill)
@@ -182,3 +183,70 @@ def test_check_takes_lua_files(tmp_path):
     routes.write_text("function mcp_config_pools()\n  return = 1\nend\n")
     assert "routes.lua:2" in run("check", routes).stderr
     assert run("check", routes, ROOT / "examples/pools.yml").returncode == 2
+
+
+def test_the_converted_file_places_keys_as_the_flags_do(serve, tmp_path):
+    backends = ["127.0.0.1:%d" % serve().port for _ in range(2)]
+    with Wire(serve("--backend", *backends).port) as client:
+        for key in KEYS:
+            client.ask(storage("set", key, b"v"), b"STORED\r\n")
+    port = free_port()
+    (tmp_path / "proxy.yml").write_text(run("config", "convert", "--listen", f"127.0.0.1:{port}", "--backend", *backends).stdout)
+    serve("-c", tmp_path / "proxy.yml", port=port)
+    with Wire(port) as client:
+        assert {client.ask_line(b"touch %s 0\r\n" % key.encode()) for key in KEYS} == {b"TOUCHED\r\n"}
+
+
+def test_the_port_of_redis_without_its_scheme_gets_a_warning(serve):
+    assert "write redis://127.77.0.1:6379" in serve("--backend", "127.77.0.1:6379").output()
+
+
+def test_a_listener_may_leave_out_its_host(serve):
+    port = free_port()
+    assert f"listening address=0.0.0.0:{port}" in serve("--listen", f":{port}", port=port).output()
+
+
+def test_a_data_directory_serves_both_protocols_and_outlives_a_kill(serve, redis_wire, tmp_path):
+    first = serve("--data-dir", tmp_path / "a: #store", "--memory", "32mb")
+    with Wire(first.port) as client:
+        client.ask(storage("set", "k", b"v"), b"STORED\r\n")
+    first.kill()
+    assert redis_wire(serve("--data-dir", tmp_path / "a: #store").port).value("GET", "k") == b"v"
+
+
+def test_a_password_file_keeps_out_memcached_clients_too(serve, redis_wire, tmp_path):
+    (tmp_path / "pw").write_text("secret\n")
+    (tmp_path / "pw").chmod(0o600)
+    port = serve("--password-file", tmp_path / "pw").port
+    client = redis_wire(port)
+    assert client.command("SET", "k", "v").startswith(b"-NOAUTH")
+    assert client.value("AUTH", "secret") == client.value("SET", "k", "v") == b"OK"
+    with Wire(port) as other:
+        assert other.ask_line(b"get k\r\n").startswith(b"-NOAUTH")
+
+
+@pytest.mark.parametrize("words, status, message", [
+    (["--password-file", "/missing"], 1, "/missing"), (["--password-file", "/dev/null"], 1, "/dev/null"),
+    (["--password-file", ""], 2, "must be a path"), (["--data-dir", ""], 2, "must be a path"),
+    (["--data-dir", "/dev/null/data"], 1, "/dev/null"), (["--data-dir", "data", "-c", "a.yml"], 2, "'durable'"),
+    (["--password-file", "pw", "--backend", "127.0.0.1:1"], 2, "neither with --backend"),
+    (["--data-dir", "data", "-t"], 2, "only files")])
+def test_a_store_does_not_start_without_its_disk_or_its_password(words, status, message):
+    done = run("--listen", "127.0.0.1:0", *words)
+    assert done.returncode == status and message in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("words", [["--da"], ["--p", "pid"], ["--de"]])
+def test_abbreviations_of_older_flags_keep_their_meaning(words):
+    assert run(*words, "--version").returncode == 0
+
+
+def test_a_mistyped_ring_command_gets_a_suggestion():
+    done = run("ring", "stauts", "127.0.0.1:1")
+    assert done.returncode == 2 and "did you mean 'status'?" in done.stderr
+
+
+def test_valkey_is_a_word_for_the_protocol(tmp_path):
+    (tmp_path / "a.yml").write_text("a: {protocol: valkey, listen: {address: '127.0.0.1:1', protocol: valkey}, servers: ['127.0.0.1:2']}\n")
+    assert "\n  protocol: redis\n" in run("config", "convert", "--config", tmp_path / "a.yml").stdout
+    assert "127.0.0.1:2" in run("explain", "--config", tmp_path / "a.yml", "key").stdout

@@ -218,7 +218,8 @@ constexpr Key<Pool> kOurKeys[] = {
     {{.name = "protocol",
       .type = ValueType::Enum,
       .default_text = "memcache",
-      .doc = "Kind of servers. `redis` includes Valkey, and `store` is the embedded store.",
+      .doc =
+          "Kind of servers. `valkey` means the same as `redis`, and `store` is the embedded store.",
       .choices = kProtocolWords,
       .later_choices = kLaterProtocolWords},
      {read_protocol,

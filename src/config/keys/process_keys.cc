@@ -132,10 +132,9 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "batching",
       .type = ValueType::Text,
       .default_text = "auto",
-      .doc = "Wait between event-loop iterations, to save CPU time. `auto` waits up to 500us while "
-             "requests queue at every backend in use or while waiting raises throughput, `off` "
-             "never, and a time (`1us` to `5ms`) "
-             "whenever waiting gathers several events, even if it adds latency."},
+      .doc = "Wait between event-loop iterations, which saves CPU time. `auto` waits up to 500us, "
+             "and only while all backends have queues or waiting raises throughput. `off` never "
+             "waits. A time from `1us` to `5ms` applies even if it adds latency."},
      {set_batching, write_batching}},
     {{.name = "memory_limit",
       .type = ValueType::Bytes,

@@ -188,8 +188,8 @@ std::string obstacle_of(const Node& node, Condition condition) {
   }
   if (node.shared.phases.is_undecided()) {
     return node.shared.phases.obstacle() +
-           "; requests fail meanwhile, unless you declare the ring new with `kvferry ring force`, "
-           "which can lose writes if a missing member has data";
+           "; start it, because requests fail until this node has reached a serving member or all "
+           "members";
   }
   if (node.shared.state.get().phase < Phase::Enforced) {
     return node.shared.phases.obstacle();

@@ -209,14 +209,17 @@ base::Result<void> add_redis_servers(config::YamlEntries& pool, std::vector<Redi
 
 }  // namespace
 
+std::string listener_text(const config::Endpoint& listen) {
+  return listen.to_string() + (listen.mode ? fmt::format(" 0{:o}", *listen.mode) : "");
+}
+
 base::Result<std::string> describe_proxy(const config::Endpoint& listen,
                                          const std::vector<std::string>& backends) {
   if (std::ranges::any_of(backends, &config::AddressScheme::has_tls, config::scheme_of)) {
     return backend_error("servers with TLS need the key 'tls' of a configuration file (-c)");
   }
   config::YamlEntries pool;
-  add_pool_key(pool, "listen",
-               listen.to_string() + (listen.mode ? fmt::format(" 0{:o}", *listen.mode) : ""));
+  add_pool_key(pool, "listen", listener_text(listen));
   const auto is_redis = [](const config::AddressScheme& scheme) {
     return scheme.protocol == "redis";
   };

@@ -11,6 +11,9 @@
 
 namespace kvferry::cli {
 
+/// Returns `listen` as a configuration has it.
+std::string listener_text(const config::Endpoint& listen);
+
 /// Returns the configuration as YAML. For redis:// addresses it asks the servers whether they are
 /// independent, nodes of a cluster or Sentinels, and fails if none answers within a few seconds.
 base::Result<std::string> describe_proxy(const config::Endpoint& listen,

@@ -8,6 +8,8 @@
 #include "config/ring/dynomite_writer.h"
 #include "config/server_loader.h"
 #include "config/show.h"
+#include "server/cli/backend_flags.h"
+#include "server/cli/command_line.h"
 #include "server/cli/mcrouter_mode.h"
 #include "server/cli/subcommand.h"
 
@@ -17,7 +19,28 @@ namespace {
 constexpr std::string_view kConfigUsage =
     "usage: kvferry config show -c FILE      every setting, defaults included\n"
     "       kvferry config convert -c FILE   the file in kvferry's own form\n"
-    "       kvferry config keys              the reference of all keys, in Markdown\n";
+    "       kvferry config convert [--listen ADDRESS] --backend ADDRESS...\n"
+    "                                        the file that does what these flags do\n"
+    "       kvferry config keys               the reference of all keys, in Markdown\n";
+
+int convert_backends(const Subcommand& command, const std::string& listen,
+                     const std::vector<std::string>& backends) {
+  const std::optional<config::Endpoint> endpoint = parse_listen_flag(listen);
+  if (!endpoint) {
+    return command.refuse("--listen must be host:port, :port, [v6]:port or /path");
+  }
+  const base::Result<std::string> text = describe_proxy(*endpoint, backends);
+  if (!text) {
+    return fail_start(text.error().text());
+  }
+  if (const config::Loaded loaded = config::load_server_text({"--backend", *text}).loaded;
+      !loaded.model) {
+    fmt::print(stderr, "{}", loaded.text());
+    return 1;
+  }
+  fmt::print("{}{}", *text, text->ends_with('\n') ? "" : "\n");
+  return 0;
+}
 
 }  // namespace
 
@@ -60,7 +83,11 @@ int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, st
 
 int run_config(const std::vector<std::string>& arguments) {
   std::vector<std::string> paths;
-  const Subcommand command{"config", std::string(kConfigUsage), with_config_options({}, paths)};
+  std::vector<std::string> backends;
+  std::string listen;
+  const Subcommand command{
+      "config", std::string(kConfigUsage),
+      with_config_options({{"--backend", &backends}, {"--listen", &listen}}, paths)};
   if (const std::optional<int> status = command.parse(arguments, paths)) {
     return *status;
   }
@@ -73,6 +100,15 @@ int run_config(const std::vector<std::string>& arguments) {
     return command.refuse("expected show, convert or keys");
   }
   paths.erase(paths.begin());
+  if (what == "convert" && !backends.empty()) {
+    backends.insert(backends.end(), paths.begin(), paths.end());
+    return convert_backends(
+        command, listen.empty() ? fmt::format("127.0.0.1:{}", kDefaultProxyPort) : listen,
+        backends);
+  }
+  if (!backends.empty() || !listen.empty()) {
+    return command.refuse("--backend goes only with convert, and --listen only with --backend");
+  }
   if (paths.empty()) {
     return command.refuse("no configuration given; add -c FILE");
   }

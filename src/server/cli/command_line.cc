@@ -1,8 +1,10 @@
 #include "server/cli/command_line.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <cstdlib>
+#include <fmt/format.h>
 #include <getopt.h>
 #include <netdb.h>
 #include <string_view>
@@ -12,6 +14,7 @@
 #include "core/admin/nutcracker_stats.h"
 #include "core/base/number_text.h"
 #include "core/base/result.h"
+#include "server/cli/store_flags.h"
 #include "server/stats/version.h"
 
 namespace kvferry::cli {
@@ -30,7 +33,7 @@ constexpr const char* kUsage =
     "  memcached [options]            serve with memcached's command line\n"
     "  ring init HOST:RACK:DC...      write the files of a new ring\n"
     "  ring FILE...                   show the ring that the files of its nodes describe\n"
-    "  ring status ADDRESS            show whether a running ring is healthy\n"
+    "  ring status [ADDRESS]          show whether a running ring is healthy\n"
     "  ring repair|scrub|leave|join|force|add|remove|failover ADDRESS ...\n"
     "                                 operate a running node of a ring\n"
     "  ring backup|restore ADDRESS FILE\n"
@@ -42,12 +45,16 @@ constexpr const char* kUsage =
     "or with --backend a proxy on 127.0.0.1:22121.\n"
     "\n"
     "  -c, --config FILE      configuration file or folder of *.yml; may be repeated\n"
-    "      --listen ADDRESS   without a configuration: where to listen\n"
+    "      --listen ADDRESS   without a configuration: where to listen; :PORT is all interfaces\n"
     "      --backend ADDRESS...\n"
     "                         HOST:PORT of memcached, or "
     "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
     "                         of Redis servers, cluster nodes or Sentinels\n"
-    "      --admin ADDRESS    serve the dashboard and metrics there, e.g. 127.0.0.1:9115\n"
+    "      --data-dir PATH    keep the store's keys on disk, in this directory\n"
+    "      --password-file FILE\n"
+    "                         serve only Redis clients with this password, by default on port "
+    "6379\n"
+    "      --admin ADDRESS     serve the dashboard and metrics there, e.g. 127.0.0.1:9115\n"
     "      --memory SIZE      memory of the embedded store, e.g. 256mb (64mb)\n"
     "      --workers N        worker threads (one per CPU)\n"
     "      --io ENGINE        auto, uring or epoll (auto)\n"
@@ -72,7 +79,16 @@ constexpr const char* kUsage =
 constexpr std::uint64_t kStoreBytesMin = std::uint64_t{1} << 20;
 constexpr std::int64_t kStoreBytesMax = std::int64_t{1} << 50;
 
-enum LongOnly : int { kListen = 256, kMemory, kWorkers, kIo, kBackend, kAdmin };
+enum LongOnly : int {
+  kListen = 256,
+  kMemory,
+  kWorkers,
+  kIo,
+  kBackend,
+  kAdmin,
+  kDataDir,
+  kPasswordFile
+};
 
 constexpr auto kOptions = std::to_array<option>({
     {"config", required_argument, nullptr, 'c'},
@@ -80,6 +96,11 @@ constexpr auto kOptions = std::to_array<option>({
     {"listen", required_argument, nullptr, kListen},
     {"backend", required_argument, nullptr, kBackend},
     {"admin", required_argument, nullptr, kAdmin},
+    {"data-dir", required_argument, nullptr, kDataDir},
+    {"password-file", required_argument, nullptr, kPasswordFile},
+    // These two abbreviations would be ambiguous, and service files may use them.
+    {"da", no_argument, nullptr, 'd'},
+    {"p", required_argument, nullptr, 'p'},
     {"memory", required_argument, nullptr, kMemory},
     {"workers", required_argument, nullptr, kWorkers},
     {"io", required_argument, nullptr, kIo},
@@ -186,9 +207,18 @@ std::optional<CommandLine> take_other(CommandLine& line, int option) {
 }
 
 std::optional<CommandLine> take_endpoint(const char* flag, config::Endpoint& endpoint) {
-  return config::parse_endpoint(optarg, {.port_zero_allowed = true}, endpoint).is_set()
-             ? std::optional(refuse_option(flag, optarg, "host:port, [v6]:port or /path"))
-             : std::nullopt;
+  const std::optional<config::Endpoint> parsed = parse_listen_flag(optarg);
+  if (!parsed) {
+    return refuse_option(flag, optarg, "host:port, :port, [v6]:port or /path");
+  }
+  endpoint = *parsed;
+  return std::nullopt;
+}
+
+/// An unset shell variable must not start a store without its disk or its password.
+std::optional<CommandLine> take_path(const char* flag, std::string& path) {
+  path = optarg;
+  return path.empty() ? std::optional(refuse_option(flag, optarg, "a path")) : std::nullopt;
 }
 
 /// Takes one option over; a value is what to do instead of going on.
@@ -222,6 +252,10 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
       return take_endpoint("--listen", line.server.listen);
     case kAdmin:
       return take_endpoint("--admin", line.server.admin.emplace());
+    case kDataDir:
+      return take_path("--data-dir", line.server.data_directory);
+    case kPasswordFile:
+      return take_path("--password-file", line.server.password_file);
     case kBackend:
       line.server.backends.emplace_back(optarg);
       return std::nullopt;
@@ -261,7 +295,34 @@ base::Result<net::Address> resolve_stats_address(const std::string& host, std::u
   return address;
 }
 
+/// Returns an empty text if the flags fit together.
+std::string_view find_conflict(const CommandLine& line) {
+  const ServerFlags& flags = line.server;
+  if (!flags.backends.empty() && !flags.config_paths.empty()) {
+    return "give either --backend or -c; a file lists its backends in 'servers'";
+  }
+  if (flags.describes_store() && (!flags.backends.empty() || !flags.config_paths.empty())) {
+    return "--data-dir and --password-file start a store, and go neither with --backend nor with "
+           "-c; a file has the keys 'durable' and 'redis_auth'";
+  }
+  if (line.action == CommandLine::Action::Check && !flags.backends.empty()) {
+    return "-t checks only files; leave it out to try --backend";
+  }
+  if (line.action == CommandLine::Action::Check && flags.describes_store()) {
+    return "-t checks only files; leave it out to start the store";
+  }
+  return {};
+}
+
 }  // namespace
+
+std::optional<config::Endpoint> parse_listen_flag(const std::string& text) {
+  const bool lacks_host = text.starts_with(':') && base::to_number<std::uint16_t>(text.substr(1));
+  config::Endpoint endpoint;
+  const auto error = config::parse_endpoint(lacks_host ? "0.0.0.0" + text : text,
+                                            {.port_zero_allowed = true}, endpoint);
+  return error.is_set() ? std::nullopt : std::optional(endpoint);
+}
 
 CommandLine parse_command_line(int argc, char** argv) {
   CommandLine line;
@@ -288,15 +349,12 @@ CommandLine parse_command_line(int argc, char** argv) {
     return exit_with(2);
   }
   apply_defaults_of(line.program, flags);
-  if (!flags.backends.empty() && !flags.config_paths.empty()) {
-    static_cast<void>(std::fputs(
-        "kvferry: give either --backend or -c; a file lists its backends in 'servers'\n", stderr));
+  if (const std::string_view conflict = find_conflict(line); !conflict.empty()) {
+    fmt::print(stderr, "kvferry: {}\n", conflict);
     return exit_with(2);
   }
-  if (!flags.backends.empty() && line.action == CommandLine::Action::Check) {
-    static_cast<void>(
-        std::fputs("kvferry: -t checks only files; leave it out to try --backend\n", stderr));
-    return exit_with(2);
+  if (!flags.password_file.empty() && flags.listen_count == 0) {
+    flags.listen.port = kDefaultRedisPort;
   }
   return line;
 }
@@ -317,7 +375,8 @@ runtime::ConfigSource config_source_of(const ServerFlags& flags) {
   return {.paths = flags.config_paths,
           .model = runtime::make_store_model(
               {config::ListenerOptions{.endpoint = flags.listen, .where = {}}}),
-          .apply_overrides = apply_flags};
+          .apply_overrides = apply_flags,
+          .text = flags.describes_store() ? std::optional(describe_store(flags)) : std::nullopt};
 }
 
 ServeOptions serve_options_of(const CommandLine& line) {
@@ -345,6 +404,17 @@ ServeOptions serve_options_of(const CommandLine& line) {
     options.warnings.emplace_back(
         "--memory is below the minimum, so the store gets 1mb; a number without a unit counts "
         "bytes, so write a size such as 256mb");
+  }
+  const auto has_scheme = [](const std::string& backend) {
+    return backend.find("://") != std::string::npos;
+  };
+  for (const std::string& backend : flags.backends) {
+    if (backend.ends_with(":6379") && std::ranges::none_of(flags.backends, has_scheme)) {
+      options.warnings.push_back(
+          fmt::format("--backend {0} has the port of Redis, but is taken for a memcached server; "
+                      "for Redis, write redis://{0}",
+                      backend));
+    }
   }
   if (flags.stats_port || flags.stats_host) {
     const auto address = resolve_stats_address(flags.stats_host.value_or("127.0.0.1"),

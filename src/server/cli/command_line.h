@@ -19,6 +19,7 @@ namespace kvferry::cli {
 
 inline constexpr std::uint16_t kNutcrackerStatsPort = 22222;
 inline constexpr std::uint16_t kDefaultProxyPort = 22121;
+inline constexpr std::uint16_t kDefaultRedisPort = 6379;
 
 /// The flags for serving. A flag takes precedence over the same option in a file.
 struct ServerFlags {
@@ -26,6 +27,8 @@ struct ServerFlags {
   std::vector<std::string> backends;  // That pool's servers. If empty, it is the embedded store.
   std::vector<std::string> replaced_config_paths;  // A later -c has taken their place.
   config::Endpoint listen{.host = "127.0.0.1", .port = 11211, .path = {}, .mode = {}};
+  std::string data_directory;  // If set, the store is durable.
+  std::string password_file;
   std::uint32_t listen_count = 0;  // How often --listen was given.
   std::optional<config::Endpoint> admin;
   std::optional<std::uint64_t> store_memory_bytes;
@@ -39,6 +42,8 @@ struct ServerFlags {
   std::optional<std::uint16_t> stats_port;  // 0 if the value of -s is not a port.
   std::optional<std::string> stats_host;
   std::string idle_flags;  // Flags of other programs that have no effect here, such as "-m -i".
+
+  bool describes_store() const { return !data_directory.empty() || !password_file.empty(); }
 };
 
 struct CommandLine {
@@ -49,6 +54,9 @@ struct CommandLine {
   bool is_daemon = false;
   ServerFlags server;
 };
+
+/// Reads the value of --listen or --admin, in which `:PORT` stands for all IPv4 interfaces.
+std::optional<config::Endpoint> parse_listen_flag(const std::string& text);
 
 /// Takes the arguments of main(). It uses the global state of getopt_long(), so call it only once.
 CommandLine parse_command_line(int argc, char** argv);

@@ -14,6 +14,7 @@
 #include "ring/topology/ring.h"
 #include "ring/topology/ring_changes.h"
 #include "server/cli/backup/backup_command.h"
+#include "server/cli/exit_status.h"
 #include "server/cli/ring/file_survey.h"
 #include "server/cli/ring/init/init_command.h"
 #include "server/cli/ring/node_plan.h"
@@ -283,6 +284,14 @@ int run_ring(const std::vector<std::string>& arguments) {
   }
   if (options.paths.empty()) {
     return command.refuse("no file given");
+  }
+  const std::string& first = options.paths.front();
+  if (std::error_code error; !std::filesystem::exists(first, error)) {
+    if (const std::string_view verb = suggest_ring_verb(first); !verb.empty() && verb != first) {
+      fmt::print(stderr, "kvferry ring: '{}' is neither a command nor a file; did you mean '{}'?\n",
+                 base::printable(first), verb);
+      return kExitUsage;
+    }
   }
   return run_ring(options, stdout, stderr);
 }

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "config/syntax/address_text.h"
+#include "config/syntax/suggest.h"
 #include "core/base/check.h"
 #include "core/base/printable.h"
 #include "ring/membership/node_config.h"
@@ -29,6 +30,7 @@ using convergence::OperatorCommand;
 constexpr int kExitUnhealthy = 1;  // Also for a command that was refused or has failed.
 constexpr int kExitNoReport = 3;
 
+constexpr std::string_view kDefaultConsoleAddress = "127.0.0.1:22222";
 constexpr base::Millis kProgressPollInterval{200};
 /// How long a node may fail to report while a command waits for it.
 constexpr base::Millis kNodeSilenceMax{10'000};
@@ -233,6 +235,14 @@ bool is_ring_operator_command(const std::vector<std::string>& arguments) {
   return next != arguments.end() && is_node_address(*next);
 }
 
+std::string_view suggest_ring_verb(std::string_view word) {
+  std::vector<std::string_view> words = {"init", "backup", "restore"};
+  for (const RingVerb& verb : kRingVerbs) {
+    words.push_back(verb.word);
+  }
+  return config::suggest(word, words);
+}
+
 int run_ring_operator_command(const std::vector<std::string>& arguments) {
   const RingVerb* const verb = find_ring_verb(arguments.front());
   KVF_CHECK(verb != nullptr);
@@ -247,6 +257,9 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   std::vector<std::string> operands;
   if (const std::optional<int> status = command.parse(std::span(arguments).subspan(1), operands)) {
     return *status;
+  }
+  if (operands.empty() && !verb->kind) {
+    operands.emplace_back(kDefaultConsoleAddress);
   }
   if (const auto read = read_node_operands(*verb, is_forced, operands, request); !read) {
     return command.refuse(read.error().text());

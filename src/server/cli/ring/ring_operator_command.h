@@ -10,13 +10,13 @@
 namespace kvferry::cli {
 
 inline constexpr std::string_view kRingOperatorUsage =
-    "usage: kvferry ring status [--json] ADDRESS\n"
+    "usage: kvferry ring status [--json] [ADDRESS]\n"
     "       kvferry ring repair|scrub|leave|join|force [--no-wait] ADDRESS\n"
     "       kvferry ring add [--force] [--no-wait] ADDRESS SEED\n"
     "       kvferry ring remove [--force] [--no-wait] ADDRESS NODE\n"
     "       kvferry ring failover [--force] [--no-wait] ADDRESS DATACENTER\n"
     "Operates a running node that has 'convergence: on'. ADDRESS is its stats_listen.\n"
-    "  status     shows every member, its state, and how far it is behind\n"
+    "  status     shows every member, its state, and how far it is behind (127.0.0.1:22222)\n"
     "  repair     compares the node's versions with every peer, and copies what is newer\n"
     "  scrub      compares the content of the node's keys with the other replicas\n"
     "  leave      hands the node's keys over, and takes it out of the ring\n"
@@ -39,5 +39,8 @@ bool is_ring_operator_command(const std::vector<std::string>& arguments);
 
 /// Returns the exit status. is_ring_operator_command() must be true for `arguments`.
 int run_ring_operator_command(const std::vector<std::string>& arguments);
+
+/// Returns the command of `kvferry ring` that `word` resembles, or an empty text.
+std::string_view suggest_ring_verb(std::string_view word);
 
 }  // namespace kvferry::cli

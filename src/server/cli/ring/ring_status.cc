@@ -119,7 +119,12 @@ std::string leader_counts_table(const std::vector<RangeReport>& ranges) {
 
 std::string ranges_text(const convergence::Report& report) {
   if (report.ranges.empty()) {
-    return fmt::format("The ring speaks protocol {}, and has no range leaders.\n", report.protocol);
+    // A node that has yet to meet the others does not know their protocol.
+    const bool is_new = report.condition == convergence::Condition::Starting ||
+                        report.condition == convergence::Condition::Waiting;
+    return is_new ? "The ring has no range leaders yet.\n"
+                  : fmt::format("The ring speaks protocol {}, and has no range leaders.\n",
+                                report.protocol);
   }
   std::vector<const RangeReport*> shown;
   shown.reserve(report.ranges.size());

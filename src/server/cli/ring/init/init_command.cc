@@ -196,7 +196,8 @@ class RingInit {
     if (setup_.ordering_datacenter.empty() && !setup_.nodes.empty()) {
       setup_.ordering_datacenter = setup_.nodes.front().datacenter;
     }
-    if (std::error_code error; setup_.is_trial() && setup_.home.empty()) {
+    if (std::error_code error;
+        setup_.is_trial() && (setup_.home.empty() || !request_.from.empty())) {
       setup_.home = std::filesystem::absolute(request_.out, error);
     }
     if (setup_.has_passwords && setup_.home.find(' ') != std::string::npos) {
@@ -388,6 +389,11 @@ int run_ring_init(std::span<const std::string> arguments) {
   print_setup_table(init.layout(), out);
   if (request.from.empty()) {
     print_next_steps(init.setup(), out);
+  } else if (init.setup().is_trial()) {
+    fmt::print(
+        "Start each new node with: kvferry -c {}/HOST/{}\nRunning nodes need only the file '{}', "
+        "and no restart.\n",
+        out, kNodeFileName, kSeedFileName);
   } else {
     fmt::print(
         "Install all files on a new host. Running nodes need only the file '{}', and no restart.\n",

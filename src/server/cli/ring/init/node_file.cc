@@ -21,7 +21,11 @@ std::string node_config_directory(const RingSetup& setup, const ring::RingNode& 
   if (setup.home.empty()) {
     return "/etc/kvferry";
   }
-  return setup.is_trial() ? setup.home + "/" + peer_address_of(node).host : setup.home;
+  const std::string host = peer_address_of(node).host;
+  if (const auto kept = setup.kept_directories.find(host); kept != setup.kept_directories.end()) {
+    return kept->second;
+  }
+  return setup.is_trial() ? setup.home + "/" + host : setup.home;
 }
 
 class NodeFileText {

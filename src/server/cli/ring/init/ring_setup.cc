@@ -194,6 +194,12 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
   if (data != kPackageDataDirectory || text->find("takeover_socket") == std::string::npos) {
     setup.home = setup.is_trial() ? data.parent_path() : data;
   }
+  for (const config::RingNodeFile& file : files.nodes) {
+    if (setup.is_trial()) {
+      setup.kept_directories[file.node.peer_address().host] =
+          std::filesystem::path(file.node.convergence.hint_dir).parent_path();
+    }
+  }
   return setup;
 }
 

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -35,8 +36,9 @@ struct RingSetup {
   SetupStore store = SetupStore::Durable;
   std::uint16_t store_port = 0;  // Of the Redis or memcached server beside each node.
   /// The directory of a node's files and data on its host. If it is empty, the node uses the paths
-  /// of the Debian package. In a trial, each node has a subdirectory of it.
+  /// of the Debian package. In a trial, each new node has a subdirectory of it.
   std::string home{};
+  std::map<std::string, std::string> kept_directories{};  // Of a trial's earlier nodes, by host.
   bool has_tls = false;
   bool has_client_tls = false;
   bool has_sentinel = true;  // It has no effect with memcached. Release 0.2.0 did not write it.
