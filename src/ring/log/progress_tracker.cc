@@ -96,8 +96,10 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
     follower.fit_since.reset();
   }
   Append append{.term = context_.hard_state().term, .round = round_, .stable = stable()};
+  // The tail must not drop what is held back, or the follower would have to copy it.
   const bool is_held = follower.awaited <= follower.sent && follower.sent < last &&
-                       now - follower.sent_at < tuning.spare_interval;
+                       now - follower.sent_at < tuning.spare_interval &&
+                       tail.bytes_after(follower.sent) < tuning.tail_bytes_max / 4;
   is_holding_back_ = is_holding_back_ || is_held;
   const bool can_continue = follower.wants_entries && follower.sent >= tail.oldest();
   while (!is_held && can_continue && follower.sent < last &&

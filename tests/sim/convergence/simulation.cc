@@ -244,8 +244,12 @@ void Simulation::probe() {
   for (const Kind kind : {Kind::Append, Kind::Get, Kind::Set, Kind::Get, Kind::Delete}) {
     const std::string& key = clients_.keys()[run_.below(clients_.keys().size())];
     const Command command{.kind = kind, .keys = {key}};
+    // A tail without room makes the other datacenters copy after a handover, and that may outlast a
+    // request.
+    const bool has_tail = cluster_.layout().settings.log.tail_bytes_max > 1;
     const auto level =
-        run_.one_of({ring::Consistency::DcQuorum, ring::Consistency::DcEachSafeQuorum});
+        run_.one_of({ring::Consistency::DcQuorum,
+                     has_tail ? ring::Consistency::DcEachSafeQuorum : ring::Consistency::DcQuorum});
     const Clients::Request* const request = clients_.send(cluster_.any_member(), command, level);
     const bool has_ended =
         request != nullptr &&
