@@ -298,7 +298,7 @@ void RedisIdentity::finish_opening(const RedisState& found, std::string value, b
   refused_state_.reset();
   link_.spoiled_keys.clear();
   link_.allows_evalsha = true;
-  link_.allows_mset = true;
+  link_.allows_mset = link_.allows_hmget = true;
   link_.session.set_open();
   on_opened_(opening_);
 }

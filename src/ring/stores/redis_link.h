@@ -125,6 +125,7 @@ struct RedisLink {
   bool allows_evalsha = true;
   bool allows_mset = true;
   bool allows_hello = true;
+  bool allows_hmget = true;
   /// The most keys since a range's leader last made sure that the server has not been flushed.
   std::uint64_t keys_seen = 0;
   std::set<std::uint64_t> slots;  // The slots that have a hard state.

@@ -28,6 +28,11 @@ void RedisReads::inspect_in_bulk(std::span<const std::string> keys, Store::Done<
       runs + 3, {},
       [this, runs, names = std::vector(keys.begin(), keys.end()),
        finish = std::move(done)](Replies replies) mutable {
+        if (!replies.is_lost && replies.all.front().starts_with("-NOPERM")) {
+          link_.allows_hmget = false;
+          inspect(names, Detail::WithExpiry, std::move(finish));
+          return;
+        }
         if (!link_.accept(replies)) {
           finish({});
           return;
@@ -56,7 +61,7 @@ void RedisReads::inspect_in_bulk(std::span<const std::string> keys, Store::Done<
 
 void RedisReads::inspect(std::span<const std::string> keys, Detail detail,
                          Store::Done<Inspection> done) {
-  if (detail == Detail::WithPresence && keys.size() >= kBulkKeysMin &&
+  if (detail == Detail::WithPresence && keys.size() >= kBulkKeysMin && link_.allows_hmget &&
       std::ranges::none_of(keys, has_database)) {
     inspect_in_bulk(keys, std::move(done));
     return;

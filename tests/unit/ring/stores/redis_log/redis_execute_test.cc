@@ -283,6 +283,9 @@ TEST_P(RedisLog, TheDocumentedPermissionsSuffice) {
   EXPECT_THAT(follower.follow(leader).missed, ElementsAre(1));
   EXPECT_EQ(leader.lead_one("FCALL f 1 k"), ":1\r\n");
   EXPECT_EQ(leader.effects.at(0).kind, Effect::Kind::Opaque);
+  const Inspection many = leader.inspect(std::vector<std::string>(100, "a"), Detail::WithPresence);
+  EXPECT_EQ(many.outcome, StoreOutcome::Done) << leader.reason;
+  EXPECT_THAT(many.keys, testing::Each(testing::Property(&KeyState::is_present, true)));
 }
 
 TEST_P(RedisLog, ALeaderServesNothingFromAFlushedServer) {
