@@ -45,6 +45,8 @@ def test_several_servers_refuse_them(kvferry, redis_server, redis_wire):
     proxy.reload(pool("main", ports, protocol="redis"))
     proxy.wait_log("configuration applied version=2")
     assert client.command("EXEC").startswith(b"-EXECABORT"), "the pool has grown since DBSIZE was queued"
+    assert client.value("MULTI") == b"OK" and client.command("SAVE") == b"-ERR Command not allowed inside a transaction\r\n"
+    assert client.command("EXEC").startswith(b"-EXECABORT")
     for words in KEYLESS + [("INFO",)]:
         assert client.value("MULTI") == b"OK"
         assert b"is not allowed inside a transaction" in client.command(*words)

@@ -140,3 +140,15 @@ def test_a_stopping_node_disconnects_its_waiters_instead_of_waiting_for_them(tmp
             assert client.value("RPUSH", "jobs", "a") == 1
             waiter.expect_closed()
             assert client.value("LLEN", "jobs") == 1
+
+
+@pytest.mark.parametrize("change, error", [(["DEL", "lost"], "NOGROUP the consumer group"), (["SET", "lost", 1], "UNBLOCKED the stream")])
+def test_a_consumer_learns_that_its_group_is_gone(ring, block, change, error):
+    line = "XREADGROUP GROUP group me BLOCK 0 STREAMS lost >"
+    with ring.client(ring.nodes[0]) as client:
+        client.value("DEL", "lost")
+        assert client.value("XGROUP", "CREATE", "lost", "group", "$", "MKSTREAM") == b"OK"
+        consumer = block(ring, ring.nodes[1], line)
+        client.value(*change)
+        assert str(value_of(consumer.receive_reply())).startswith(error)
+        assert "no longer" not in str(client.value(*line.split()))

@@ -94,6 +94,7 @@ def test_a_write_through_any_node_invalidates_a_cached_key(ring):
             for number, writer in enumerate(ring.nodes):
                 key = "%s%d" % (node.rack, number)
                 assert cache.value("GET", key) is None
+                assert [info_of(cache, "stats")["tracking_total_" + name] for name in ("keys", "items", "prefixes")] == ["1", "1", "0"]
                 with ring.client(writer) as client:
                     assert client.value("SET", key, "new") == b"OK"
                 assert value_of(cache.receive_reply()) == [b"invalidate", [key.encode()]]

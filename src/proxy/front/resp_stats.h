@@ -50,6 +50,7 @@ class RespStats {
 
   ErrorCounts errors;
   base::Counter tracking_clients;
+  base::Counter tracking_prefixes;  // Of clients in BCAST mode.
   // They count only with RespOptions::store_db_base, where the servers also look up versions.
   base::Counter hits;
   base::Counter misses;

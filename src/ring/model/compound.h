@@ -52,7 +52,7 @@ struct Attempt {
   std::uint32_t awaited_keys = 0;    // Only a change of the first keys can end the wait.
   bool outlasts_wrong_type = false;  // Once it waits, the error WRONGTYPE does not end the wait.
   std::string_view command{};
-  // The coordinator's engine sets these.
+  // The coordinator's engine sets these, but leaves `is_repeated` set if it is.
   std::uint64_t since = 0;  // When the wait began, as in Stamp.
   bool is_repeated = false;
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string_view>
 
+#include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/resp/integer.h"
@@ -156,6 +157,11 @@ std::string_view refusal_of(const redis::Request& request, bool needs_leader) {
     return module_refusal_of(request);
   }
   const auto is_db = [](std::string_view word) { return resp::is_word(word, "db"); };
+  if (std::int64_t number = 0; id == redis::Id::Copy && request.args.size() == 5 &&
+                               is_db(request.args[3]) &&
+                               !base::read_number(request.args[4], number)) {
+    return "ERR value is not an integer or out of range";
+  }
   // Even DB 0 would name another database in a pool with a db_base.
   if (id == redis::Id::Move || (id == redis::Id::Copy && request.args.size() > 3 &&
                                 std::ranges::any_of(request.args.subspan(3), is_db))) {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <fmt/format.h>
 #include <map>
+#include <set>
 #include <unistd.h>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "core/base/process_usage.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/words.h"
+#include "proxy/pool/redis/redis_shared.h"
 #include "server/stats/counter_sums.h"
 #include "server/stats/version.h"
 
@@ -123,6 +125,25 @@ void key_counts(const Sources& sources, const FrontFigures& fronts, std::string&
   figure_line(out, "keyspace_misses", sources.asker.store_db_base ? fronts.misses : keys.misses);
 }
 
+void tracking_figures(StatsRegistry& registry, std::string& out) {
+  std::set<std::shared_ptr<const pool::RedisShared>> seen = {nullptr};
+  std::uint64_t keys = 0;
+  std::uint64_t items = 0;
+  std::uint64_t prefixes = 0;
+  for (const auto& entry : registry.pubsubs()) {
+    if (seen.insert(entry.redis).second) {
+      keys += entry.redis->tracking.keys.load();
+      items += entry.redis->tracking.items.load();
+    }
+  }
+  for (const auto& entry : registry.services()) {
+    prefixes += entry.stats->resp.tracking_prefixes.get();
+  }
+  figure_line(out, "tracking_total_keys", keys);
+  figure_line(out, "tracking_total_items", items);
+  figure_line(out, "tracking_total_prefixes", prefixes);
+}
+
 void stats(const Sources& sources, std::string& out) {
   const FrontFigures fronts = sources.figures.fronts();
   std::uint64_t commands = fronts.memcached_requests;
@@ -152,6 +173,7 @@ void stats(const Sources& sources, std::string& out) {
   figure_line(out, "pubsub_channels", count_channels(pubsubs, call::ChannelKind::Channel));
   figure_line(out, "pubsub_patterns", count_channels(pubsubs, call::ChannelKind::Pattern));
   figure_line(out, "pubsubshard_channels", count_channels(pubsubs, call::ChannelKind::Shard));
+  tracking_figures(sources.registry, out);
   figure_line(out, "total_error_replies", errors);
   figure_line(out, "monitor_lines_dropped", sources.console.monitor_lines_lost.load());
 }

@@ -26,6 +26,10 @@
 #include "server/stats/route_counter.h"
 #include "store/local/store_command_stats.h"
 
+namespace kvferry::pool {
+struct RedisShared;
+}  // namespace kvferry::pool
+
 namespace kvferry::stats {
 
 class StatsRegistry {
@@ -62,6 +66,7 @@ class StatsRegistry {
     std::string pool;  // Empty for the embedded store.
     std::shared_ptr<const pubsub::PubsubStats> stats;
     std::shared_ptr<pubsub::SharedSubscriptionCounts> counts;
+    std::shared_ptr<const pool::RedisShared> redis{};  // All workers share it. The store has none.
   };
 
   /// Adding the same counters again only updates the other members of their entry.

@@ -134,6 +134,10 @@ void RespClient::run(const Command& command, Args args, std::string_view bytes) 
 }
 
 void RespClient::run_in_transaction(const redis::Request& request) {
+  if ((request.command.flags & redis::kNoMulti) != 0) {
+    reject(request.command, "ERR Command not allowed inside a transaction");
+    return;
+  }
   if (request.command.in_multi == InMulti::Refused &&
       !runs_on_sole_server(target(), request, options().is_ring)) {
     reject(request.command, std::string("ERR kvferry: ")

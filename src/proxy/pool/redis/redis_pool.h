@@ -115,6 +115,7 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
 
   const backend::PoolOptions& options() const { return kept_.options(); }
   const Backends& backends() const { return kept_.list(); }
+  const std::shared_ptr<RedisShared>& shared() const { return kept_.snapshot().redis; }
   std::size_t shard_count() const { return kept_.snapshot().shard_count(); }
 
  private:

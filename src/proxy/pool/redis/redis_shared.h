@@ -54,10 +54,11 @@ class RedisCounts {
   std::array<std::atomic<std::uint64_t>, kRedisEventNames.size()> counts_{};
 };
 
-/// The counters of CLIENT TRACKING and tracked near caches. All but `keys` count invalidations,
-/// once for each client or near cache that receives one.
+/// The counters of CLIENT TRACKING and tracked near caches. All but the first two count
+/// invalidations, once for each client or near cache that receives one.
 struct TrackingCounts {
-  std::atomic<std::uint64_t> keys{0};  // In the tables of all workers.
+  std::atomic<std::uint64_t> keys{0};   // In the tables of all workers.
+  std::atomic<std::uint64_t> items{0};  // Each of those keys counts once for each of its listeners.
   std::atomic<std::uint64_t> changed{0};
   std::atomic<std::uint64_t> evicted{0};
   std::atomic<std::uint64_t> reset{0};

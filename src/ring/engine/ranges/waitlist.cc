@@ -43,8 +43,11 @@ Waitlist::Waiter& Waitlist::add(const log::SubmissionId& id, const LogRequest& r
   Waiter& waiter = waiters_[name];
   if (waiter.lines.empty()) {
     waiter.rank = {attempt.since, name};
-    const std::string queue = attempt.queue.empty() ? encode(name.first) + encode(name.second)
-                                                    : std::string(attempt.queue);
+    std::string queue(attempt.queue);
+    if (queue.empty()) {
+      Encoder(queue).put(name.first);
+      Encoder(queue).put(name.second);
+    }
     for (const std::string_view key : std::span(request.keys).first(attempt.awaited_keys)) {
       lines_[waiter.lines.emplace_back(key, queue)].waiters[waiter.rank] = &waiter;
     }

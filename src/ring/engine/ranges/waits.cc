@@ -49,7 +49,10 @@ void Waits::submit_attempt(std::uint64_t ticket, Wait& wait) {
     leaders_.try_emplace(range.shape, leadership_of(range));
   }
   attempt.since = wait.since;
-  attempt.is_repeated = !wait.miss.empty();
+  attempt.is_repeated = attempt.is_repeated || !wait.miss.empty();
+  if (wait.batch.waiter != nullptr) {
+    wait.batch.waiter->has_waited = attempt.is_repeated;
+  }
   const std::string command = encode(attempt);
   request.command = command;
   wait.batch.requests = encode(request);

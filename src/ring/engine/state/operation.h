@@ -58,6 +58,8 @@ struct RequestBatch {
     /// Whether it has closed its connection, even if its own thread has yet to notice.
     std::function<bool()> has_left;
     bool polls = false;  // Time alone may let the request succeed.
+    /// Whether the request has found nothing before. Only the engine uses it until the result.
+    bool has_waited = false;
   };
   /// How a request runs if the batch needs no log.
   struct Unordered {
@@ -75,7 +77,7 @@ struct RequestBatch {
   bool is_compound = false;
   /// One for each request, or none. Without them, each request runs alone at the batch's level.
   std::vector<Unordered> unordered{};
-  std::shared_ptr<const Waiter> waiter{};  // Only an Attempt may have one.
+  std::shared_ptr<Waiter> waiter{};  // Only an Attempt may have one.
 
   std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }
   bool is_read() const noexcept { return reads == size(); }

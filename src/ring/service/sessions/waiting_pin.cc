@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/protocol/redis_commands/reply_lifter.h"
+#include "core/protocol/resp/words.h"
 #include "ring/dynomite/failure.h"
 #include "ring/engine/ranges/pending_batch.h"
 #include "ring/model/compound.h"
@@ -31,6 +32,15 @@ std::string_view first_stream_id(std::string_view reply) {
   std::int64_t fields = 0;
   std::string_view id;
   return cursor.array(entries) && cursor.array(fields) && cursor.text(id) ? id : "0-0";
+}
+
+/// The errors of a repeated attempt would say that the command was wrong from the start.
+void explain_lost_group(std::string& reply) {
+  if (reply.starts_with("-NOGROUP")) {
+    reply = "-NOGROUP the consumer group this client was blocked on no longer exists\r\n";
+  } else if (reply.starts_with("-WRONGTYPE")) {
+    reply = "-UNBLOCKED the stream key no longer exists\r\n";
+  }
 }
 
 }  // namespace
@@ -102,7 +112,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
     RequestBatch batch{.level = terms_.level};
     add_request(batch, {.kind = kind, .keys = names_, .command = command});
     if (kind == LogRequest::Kind::Attempt) {
-      batch.waiter = std::make_shared<RequestBatch::Waiter>(RequestBatch::Waiter{
+      batch.waiter = waiter_ = std::make_shared<RequestBatch::Waiter>(RequestBatch::Waiter{
           .has_left = [fd = client_fd_] { return is_hung_up(fd); }, .polls = form_.polls});
     }
     context_.port.submit(std::move(batch), [self = shared_from_this(), next](BatchResult&& result) {
@@ -146,11 +156,13 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
     all_.waiting_.insert(this);
     ticket_ = context_.port.next_ticket();
     submit(LogRequest::Kind::Attempt,
-           encode(Attempt{.ticket = ticket_,
-                          .queue = form_.queue,
-                          .awaited_keys = form_.awaited_keys,
-                          .outlasts_wrong_type = form_.outlasts_wrong_type,
-                          .command = command}),
+           encode(Attempt{
+               .ticket = ticket_,
+               .queue = form_.queue,
+               .awaited_keys = form_.awaited_keys,
+               .outlasts_wrong_type = form_.outlasts_wrong_type,
+               .command = command,
+               .is_repeated = !form_.last_ids.empty()}),  // The wait has begun with the lookup.
            &BlockedCommand::finish);
     if (is_ending_ || all_.is_interrupted_) {
       end();
@@ -160,7 +172,10 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   void finish(OperationResult&& result) {
     timer_.cancel();
     all_.waiting_.erase(this);
-    const bool is_miss = Attempt{}.is_miss(result.reply);
+    const bool has_waited = waiter_ != nullptr && waiter_->has_waited;
+    const bool is_miss =
+        Attempt{.outlasts_wrong_type = form_.outlasts_wrong_type, .is_repeated = has_waited}
+            .is_miss(result.reply);
     if (asker_ != nullptr) {
       call::answer(*asker_, is_miss ? ":1\r\n" : ":0\r\n", memcache::ReplyCode::Number);
     }
@@ -177,6 +192,9 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
       return;
     }
     std::string reply = is_miss ? std::string(miss_) : std::move(result.reply);
+    if (has_waited && resp::is_word(form_.words.front(), "xreadgroup")) {
+      explain_lost_group(reply);
+    }
     if (form_.needs_flat_reply) {
       reply = flat_pop_reply(reply);
     }
@@ -198,6 +216,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   std::vector<std::string_view> names_;
   RequestBatcher::Terms terms_;
   std::string_view miss_ = "*-1\r\n";
+  std::shared_ptr<RequestBatch::Waiter> waiter_;
   std::uint64_t ticket_ = 0;
   net::Timer timer_{net::Timer::Callback::to<&BlockedCommand::end>(this)};
   bool is_ending_ = false;

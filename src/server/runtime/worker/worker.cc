@@ -309,7 +309,8 @@ void Worker::take_over_pools(const Plan& plan) {
     announce_backends(pool->options(), pool->backends());
     setup_.registry->add(stats::StatsRegistry::PubsubEntry{.pool = pool->options().name,
                                                            .stats = pool->hub()->shared_stats(),
-                                                           .counts = pool->hub()->shared_counts()});
+                                                           .counts = pool->hub()->shared_counts(),
+                                                           .redis = pool->shared()});
   }
   join_pools();
   if (const ring::NodeConfig* const node = room_->node.config()) {

@@ -23,6 +23,7 @@ RespClient::Tracking::Tracking(RespClient& client)
 
 RespClient::Tracking::~Tracking() {
   client_.stats().resp.tracking_clients.sub(1);
+  client_.stats().resp.tracking_prefixes.sub(mode_.prefixes.size());
 }
 
 /// Returns the target of the client's requests, apart from a slow lane, or null if it is gone.
@@ -67,6 +68,8 @@ bool RespClient::Tracking::holds_for_start() {
 }
 
 void RespClient::Tracking::set_mode(TrackingMode mode) {
+  client_.stats().resp.tracking_prefixes.add(mode.prefixes.size());
+  client_.stats().resp.tracking_prefixes.sub(mode_.prefixes.size());
   mode_ = std::move(mode);
   is_redirect_broken_ = false;
   publish_mode();
@@ -149,6 +152,7 @@ void RespClient::Tracking::use_key(KeyUse use, std::string_view key) {
     on_own_write(use, key);
   } else if ((mode_.is_broadcast && !may_read(key)) || !watch_.watch(key)) {
     // STRLEN and its like need only the right to write, but such a key is not broadcast.
+    watch_.unwatch(key);  // Another source may have taken it.
     invalidate(key);
   }
 }

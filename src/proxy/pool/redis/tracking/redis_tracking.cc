@@ -234,6 +234,10 @@ void RedisTracking::report_all() {
 }
 
 void RedisTracking::publish_size() {
+  if (const std::size_t items = keys_.id_count(); items != published_items_) {
+    counts_.items.fetch_add(items - std::exchange(published_items_, items),
+                            std::memory_order_relaxed);
+  }
   if (const std::size_t size = keys_.size(); size != published_size_) {
     // The unsigned difference wraps around when the table has shrunk, and so does the sum.
     counts_.keys.fetch_add(size - std::exchange(published_size_, size), std::memory_order_relaxed);

@@ -92,7 +92,8 @@ class RedisTracking final : public call::ChangeSource, private InvalidationFeed:
   Listeners listeners_;
   Listeners listeners_of_all_;  // Those of listeners_ with WatchScope::AllKeys.
   WatchedKeys keys_;
-  std::size_t published_size_ = 0;  // This worker's part of TrackingCounts::keys.
+  std::size_t published_size_ = 0;   // This worker's part of TrackingCounts::keys,
+  std::size_t published_items_ = 0;  // and of TrackingCounts::items.
   std::string refusal_;
   net::Timer linger_timer_;
   ListenerId last_id_ = 0;

@@ -12,17 +12,17 @@ void WatchedKeys::add(std::string_view key, Id id) {
   if (found == index_.end()) {
     const auto entry = entries_.insert(entries_.end(), Entry{.key = std::string(key), .ids = {}});
     found = index_.emplace(entry->key, entry).first;
-    bytes_ += key.size();
+    key_bytes_ += key.size();
   }
   std::vector<Id>& ids = found->second->ids;
   if (std::ranges::binary_search(ids, id)) {
     return;
   }
   if (ids.size() == ids.capacity()) {
-    bytes_ -= sizeof(Id) * std::erase_if(ids, [this](Id other) { return !is_present_(other); });
+    id_count_ -= std::erase_if(ids, [this](Id other) { return !is_present_(other); });
   }
   ids.insert(std::ranges::lower_bound(ids, id), id);
-  bytes_ += sizeof(Id);
+  ++id_count_;
 }
 
 bool WatchedKeys::remove(std::string_view key, Id id) {
@@ -30,7 +30,7 @@ bool WatchedKeys::remove(std::string_view key, Id id) {
   if (found == index_.end() || std::erase(found->second->ids, id) == 0) {
     return false;
   }
-  bytes_ -= sizeof(Id);
+  --id_count_;
   if (found->second->ids.empty()) {
     extract(found->second);
   }
@@ -50,12 +50,13 @@ WatchedKeys::Entry WatchedKeys::take_oldest() {
 void WatchedKeys::clear() {
   index_ = decltype(index_)();
   entries_.clear();
-  bytes_ = 0;
+  key_bytes_ = id_count_ = 0;
 }
 
 WatchedKeys::Entry WatchedKeys::extract(Entries::iterator entry) {
   index_.erase(entry->key);
-  bytes_ -= entry->key.size() + sizeof(Id) * entry->ids.size();
+  key_bytes_ -= entry->key.size();
+  id_count_ -= entry->ids.size();
   Entry taken = std::move(*entry);
   entries_.erase(entry);
   return taken;

@@ -39,8 +39,9 @@ class WatchedKeys {
   void clear();
 
   std::size_t size() const { return index_.size(); }
+  std::size_t id_count() const { return id_count_; }
   /// Returns the size of all names and ids.
-  std::size_t bytes() const { return bytes_; }
+  std::size_t bytes() const { return key_bytes_ + (sizeof(Id) * id_count_); }
 
  private:
   using Entries = std::list<Entry>;
@@ -50,7 +51,8 @@ class WatchedKeys {
   base::Delegate<bool(Id)> is_present_;
   Entries entries_;
   std::unordered_map<std::string_view, Entries::iterator> index_;  // The views are into entries_.
-  std::size_t bytes_ = 0;
+  std::size_t key_bytes_ = 0;
+  std::size_t id_count_ = 0;
 };
 
 }  // namespace kvferry::pool
