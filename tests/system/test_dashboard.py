@@ -64,6 +64,25 @@ def test_hits_of_the_embedded_store_are_counted(page, kvferry, wire):
     assert page.text("#verdict") == "healthy"
 
 
+def test_only_the_roles_of_the_process_have_cards(page, kvferry, memcached):
+    optional = {"Evictions per second", "Pools and backends", "Stores", "Ring", "Ranges"}
+    admin, proxy = AdminPort(), pool("main", [memcached().port])
+    settings = "kvferry:\n" + admin.settings
+
+    def wait_cards(*titles):
+        page.wait(lambda: any(readout(page, "memory")) and page.text("#slow-log")
+                  and optional.intersection(page.texts("h2")) == set(titles), "the cards are %s" % (titles,))
+
+    server = kvferry(proxy + settings)
+    page.driver.get(admin.url)
+    wait_cards("Pools and backends")
+    server.stop()
+    kvferry(store() + settings)
+    wait_cards("Stores", "Evictions per second")
+    save_screenshot(page, "store")
+    check_phone_layout(page, "store")
+
+
 def test_a_durable_store_and_a_flash_tier_are_shown(page, kvferry, wire, tmp_path):
     admin = AdminPort()
     server = kvferry(store("orders") + "  durable: %s\n" % (tmp_path / "data") + store() + "kvferry:\n" + admin.settings
@@ -161,7 +180,7 @@ def test_what_is_off_or_hidden_names_its_setting(page, kvferry, wire):
     client = Strings(wire(server.port("store")))
     page.driver.get(admin.url)
     for section, advice in (("#hot-keys", "hot_keys: { sampling: 0.01 }"), ("#big-keys", "hot_keys: { sampling: 0.01 }"),
-                            ("#slow-log", "slowlog_us: 10000"), ("#ring", "not a node of a ring")):
+                            ("#slow-log", "slowlog_us: 10000")):
         page.wait_text(section, advice)
     server.reload(config + "  slowlog_us: 0\n  hot_keys: { sampling: 1 }\n")
     page.wait_text("#hot-keys", "No key is hot")

@@ -98,7 +98,6 @@ def test_commands_are_added_up_over_the_listeners(page, kvferry, memcached, redi
                      + pool("three", [redis_server().port], protocol="redis", timeout=0) + "kvferry:\n" + admin.settings)
     page.driver.get(admin.url)
     page.wait_text("#commands", "No client has sent a command yet")
-    assert "Backends count their own evictions" in page.text("#evictions")
     assert all(Strings(wire(server.port(name))).set("a", b"x") for name in ("one", "two", "two"))
     client = redis_wire(server.port("three"))
     client.value("CLIENT", "ID")

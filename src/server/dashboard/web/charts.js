@@ -15,13 +15,12 @@ import { note } from "./widgets.js";
  * @property {string} label
  * @property {string} color A name in style.css.
  * @property {(rates: Rates, stats: Stats) => Value} of
- * @property {boolean} [isOptional] The series is shown only if the history has a value for it.
+ * @property {boolean} [isOptional] The series is shown only if the history has a value for it. A panel without a series is hidden.
  *
  * @typedef {object} Panel
  * @property {string} id
  * @property {(value: Value) => string} format
  * @property {Series[]} series
- * @property {string} [emptyText] It is shown while no series is.
  */
 
 /** chart.min.js defines this global, unless the build had no Chart.js. */
@@ -57,7 +56,7 @@ const PANELS = [
     { label: "process", color: "accent", of: (_, stats) => stats.process.resident_memory_bytes },
     { label: "embedded store", color: "violet", isOptional: true, of: (_, stats) => stats.store.bytes },
     { label: "near caches", color: "good", isOptional: true, of: (_, stats) => stats.near_caches?.bytes }] },
-  { id: "evictions", format: count, emptyText: "No store or near cache is in use. Backends count their own evictions.", series: [
+  { id: "evictions", format: count, series: [
     evictionSeries("embedded store", "violet", (stats) => stats.store.evictions),
     evictionSeries("flash tier", "warn", (stats) => stats.store.extstore_objects_evicted),
     evictionSeries("near caches", "good", (stats) => stats.near_caches?.evictions),
@@ -147,8 +146,8 @@ function drawPanel(panel, index) {
   const valuesOf = (/** @type {string} */ label) => history.map(({ atMs, values }) => ({ x: atMs, y: values[nameOf(panel, label)] ?? null }));
   const shown = panel.series.map((series) => ({ ...series, data: valuesOf(series.label) }))
     .filter(({ isOptional, data }) => !isOptional || data.some(({ y }) => y !== null));
-  const isEmpty = shown.length === 0 && history.some(({ values }) => Object.keys(values).length > 0);
-  render(`#${panel.id} .readout`, isEmpty && note(panel.emptyText), ...shown.map(({ label, color, data }) => element("div", "",
+  find(`#${panel.id}`, HTMLElement).hidden = shown.length === 0;
+  render(`#${panel.id} .readout`, ...shown.map(({ label, color, data }) => element("div", "",
     element("b", "", panel.format(data.at(-1)?.y)),
     element("small", "", element("span", `swatch ${color}`), label))));
 

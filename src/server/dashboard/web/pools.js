@@ -101,8 +101,6 @@ export function showPools({ backends, script_backends: scripted, topologies = []
   render("#pools",
     backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends), outageText),
     ...topologies.map(topologyNote),
-    backends.length === 0 && topologies.length === 0 && !scripted &&
-      note("No pool has backends. To proxy memcached or Redis, list them under a pool's ", code("servers"), " and reload."),
     scripted && note("The memcached backends of Lua scripts count towards the hit rate, but are not listed here. The command ",
       code("stats proxybe"), " reports on them."));
 }

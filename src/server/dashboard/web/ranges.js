@@ -1,6 +1,6 @@
 // Shows the leader of each range of the ring, and how far each follower is behind.
 
-import { element, find, render } from "./dom.js";
+import { element, render } from "./dom.js";
 import { count, plural } from "./format.js";
 import { BEHIND_ENTRIES_MAX } from "./health.js";
 import { badge, code, note, stateBadge, table } from "./widgets.js";
@@ -37,8 +37,8 @@ function urgency({ leader, replicas }) {
 
 /** @param {Ring} ring */
 export function showRanges({ report }) {
-  find("#ranges-card", HTMLElement).hidden = !report;
   if (!report) {
+    render("#ranges");
     return;
   }
   const { protocol, ranges, counters } = report;

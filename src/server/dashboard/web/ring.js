@@ -58,7 +58,7 @@ function ringRows({ nodes, report }) {
 export function showRing(ring) {
   showRanges(ring);
   if (ring.nodes.length === 0) {
-    render("#ring", note("This server is not a node of a ring. To replicate keys between servers, see docs/ring.md."));
+    render("#ring");
     return;
   }
   const { node, state, place, behind, compared, records, hints, missed } = COLUMNS;

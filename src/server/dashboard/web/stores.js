@@ -1,6 +1,6 @@
 // Shows the size and state of the embedded store, its flash tier, the durable stores and a ring node's store.
 
-import { element, find, render } from "./dom.js";
+import { element, render } from "./dom.js";
 import { NO_VALUE, bytes, count } from "./format.js";
 import { badge, failures, muted, share, table } from "./widgets.js";
 
@@ -82,8 +82,7 @@ export function showStores({ store, durable_stores: durable = [], ring_store: ri
     ..."curr_items" in store ? [embeddedRow(store)] : [],
     ..."extstore_failing" in store ? [flashRow(store)] : [],
   ];
-  find("#stores-card", HTMLElement).hidden = rows.length === 0;
-  render("#stores", table([
+  render("#stores", rows.length > 0 && table([
     { title: "Store", cell: (row) => element("b", "", row.name) },
     { title: "State", cell: (row) => row.state },
     { title: "Kind", classes: "detail", cell: (row) => muted(row.kind) },
