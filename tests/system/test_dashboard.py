@@ -4,7 +4,7 @@ import copy
 
 from support import flash
 from support.admin_port import AdministeredRing, AdminPort, traffic
-from support.converging_ring import Strings
+from support.converging_ring import Strings, name_of
 from support.dashboard import check_phone_layout, readout, save_screenshot
 from support.dashboard import fixture_chromium, fixture_engine, fixture_kvferry, fixture_page  # noqa: F401
 from support.kvferry import pool, store
@@ -210,21 +210,22 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
         ring.fill(first, 20)
         page.driver.get(first.admin.url)
         page.wait(lambda: [row["State"] for row in page.rows("#ring").values()] == ["serving"] * 3, "all nodes serve")
-        page.wait(lambda: page.rows("#ring")[third.address]["Behind"].endswith(" s"), "the third node has been compared")
+        page.wait(lambda: page.rows("#ring")[name_of(third)]["Behind"].endswith(" s"), "the third node has been compared")
         ring.take_down(third)
 
         def is_behind():
             rows = page.rows("#ring")
-            healthy, failed = [seconds_of(rows[node.address]["Compared"]) for node in (second, third)]
-            return rows[third.address]["State"] == "down" and failed > healthy + 2
+            healthy, failed = [seconds_of(rows[name_of(node)]["Compared"]) for node in (second, third)]
+            return rows[name_of(third)]["State"] == "down" and failed > healthy + 2
 
         page.wait(is_behind, "the failed node falls behind")
         assert "1 of 3 ring nodes cannot serve" in page.text("#banners")
-        assert first.address + " (this node)" in page.rows("#ring")
+        assert page.rows("#ring")["dc/a/0 (this node)"]["Address"] == first.address
         page.wait(lambda: any(row["Leader"] in ("dc/a/0", "dc/b/0") and "dc/c/0 down" in row["Followers (entries behind)"]
                               for row in page.rows("#ranges").values()), "the range has a leader and a failed follower")
         page.submit("#key", "key:1")
         page.wait(lambda: page.texts("#explanation .badge") == ["serving", "serving", "down"], "the key has three replicas")
+        assert page.texts("#explanation .place b") == ["dc/a/0", "dc/b/0", "dc/c/0"]
         save_screenshot(page, "ring")
         check_phone_layout(page, "ring")
 

@@ -2,6 +2,7 @@
 
 import { HttpError, read, toByteString } from "./api.js";
 import { element, find, render } from "./dom.js";
+import { nodeName } from "./ring.js";
 import { badge, code, muted, note, stateBadge } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
@@ -34,7 +35,8 @@ function placesOf({ target, backend, replicas = [], gutter }) {
   }
   switch (target) {
     case "ring":
-      return replicas.map((node) => place(node.address, muted(`${node.datacenter} / ${node.rack}`), stateBadge(node.state)));
+      return replicas.map(({ address, datacenter, rack, state }) =>
+        place(nodeName(address), muted(nodeName(address) === address ? `${datacenter} / ${rack}` : address), stateBadge(state)));
     case "store":
       return [place("The embedded store")];
     case "route":

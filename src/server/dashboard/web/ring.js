@@ -14,6 +14,17 @@ import { code, muted, note, share, stateBadge, table } from "./widgets.js";
 // A member in one of these states reports no figures to this node.
 const SILENT_STATES = ["down", "foreign", "stranger"];
 
+/** @type {Member[]} From the latest report. */
+let members = [];
+
+/**
+ * Returns the name by which the ranges, the banners and `kvferry ring` know a node. Without convergence, that is its address.
+ * @param {string} address
+ */
+export function nodeName(address) {
+  return members.find((member) => member.address === address)?.name ?? address;
+}
+
 /** @param {number | null | undefined} age In seconds. */
 function ageCell(age) {
   const rounded = typeof age === "number" ? Math.round(age * 10) / 10 : null;
@@ -22,8 +33,9 @@ function ageCell(age) {
 
 /** @type {Record<string, Column<Row>>} */
 const COLUMNS = {
-  node: { title: "Node", cell: ({ node, member }) => [node?.address ?? member?.name, node?.self && element("span", "muted detail", " (this node)")] },
+  node: { title: "Node", cell: ({ node, member }) => [member?.name ?? node?.address, node?.self && element("span", "muted detail", " (this node)")] },
   state: { title: "State", cell: (row) => stateBadge(row.state) },
+  address: { title: "Address", classes: "detail", cell: ({ node, member }) => muted(node?.address ?? (member?.address || NO_VALUE)) },
   place: { title: "Datacenter / rack", classes: "detail", cell: (row) => muted(row.place) },
   share: { title: "Share of rack", classes: "number detail", cell: ({ node }) => node ? share(node.share_ppm / 1e6) : NO_VALUE },
   behind: { title: "Behind", classes: "number detail", cell: ({ member }) => ageCell(member?.behind_seconds),
@@ -43,8 +55,7 @@ const COLUMNS = {
  * @param {Ring} ring
  * @returns {Row[]}
  */
-function ringRows({ nodes, report }) {
-  const members = report?.members ?? [];
+function ringRows({ nodes }) {
   const owners = nodes.map((node) => ({
     place: `${node.datacenter} / ${node.rack}`, state: node.state, node,
     member: members.find((member) => member.address === node.address),
@@ -56,13 +67,14 @@ function ringRows({ nodes, report }) {
 
 /** @param {Ring} ring */
 export function showRing(ring) {
+  members = ring.report?.members ?? [];
   showRanges(ring);
   if (ring.nodes.length === 0) {
     render("#ring");
     return;
   }
-  const { node, state, place, behind, compared, records, hints, missed } = COLUMNS;
-  const columns = ring.report ? [node, state, place, COLUMNS.share, records, hints, compared, behind] : [node, state, place, COLUMNS.share, missed];
+  const { node, state, address, place, behind, compared, records, hints, missed } = COLUMNS;
+  const columns = ring.report ? [node, state, address, COLUMNS.share, records, hints, compared, behind] : [node, state, place, COLUMNS.share, missed];
   render("#ring",
     table(columns, ringRows(ring)),
     note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`,
