@@ -219,6 +219,9 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
             return rows[name_of(third)]["State"] == "down" and failed > healthy + 2
 
         page.wait(is_behind, "the failed node falls behind")
+        rows = page.rows("#ring")
+        assert seconds_of(rows.pop(name_of(third))["Behind"]) > 2
+        assert [row["Behind"] for row in rows.values()] == ["–", "–"], "the healthy nodes are not behind"
         assert "1 of 3 ring nodes cannot serve" in page.text("#banners")
         assert page.rows("#ring")["dc/a/0 (this node)"]["Address"] == first.address
         page.wait(lambda: any(row["Leader"] in ("dc/a/0", "dc/b/0") and "dc/c/0 down" in row["Followers (entries behind)"]

@@ -2,7 +2,7 @@
 
 import { element, render } from "./dom.js";
 import { NO_VALUE, bytes, count, seconds } from "./format.js";
-import { BEHIND_SECONDS_MAX, FAILED_RING_STATES } from "./health.js";
+import { BEHIND_SECONDS_MAX } from "./health.js";
 import { showRanges } from "./ranges.js";
 import { code, muted, note, share, stateBadge, table } from "./widgets.js";
 
@@ -13,6 +13,7 @@ import { code, muted, note, share, stateBadge, table } from "./widgets.js";
 
 // A member in one of these states reports no figures to this node.
 const SILENT_STATES = ["down", "foreign", "stranger"];
+const SETTLED_STATES = ["serving", "left"];
 
 /** @type {Member[]} From the latest report. */
 let members = [];
@@ -31,6 +32,15 @@ function ageCell(age) {
   return element("span", (rounded ?? 0) > BEHIND_SECONDS_MAX ? "bad" : "", seconds(rounded));
 }
 
+/**
+ * A member's age counts from its last repair round with all its peers, so it grows on every healthy member while one peer cannot take part.
+ * @param {Row} row
+ */
+function behindCell({ member }) {
+  const waitsForPeer = member?.state === "serving" && members.some(({ state }) => !SETTLED_STATES.includes(state));
+  return ageCell(waitsForPeer ? null : member?.behind_seconds);
+}
+
 /** @type {Record<string, Column<Row>>} */
 const COLUMNS = {
   node: { title: "Node", cell: ({ node, member }) => [member?.name ?? node?.address, node?.self && element("span", "muted detail", " (this node)")] },
@@ -38,8 +48,8 @@ const COLUMNS = {
   address: { title: "Address", classes: "detail", cell: ({ node, member }) => muted(node?.address ?? (member?.address || NO_VALUE)) },
   place: { title: "Datacenter / rack", classes: "detail", cell: (row) => muted(row.place) },
   share: { title: "Share of rack", classes: "number detail", cell: ({ node }) => node ? share(node.share_ppm / 1e6) : NO_VALUE },
-  behind: { title: "Behind", classes: "number detail", cell: ({ member }) => ageCell(member?.behind_seconds),
-    help: "The node has every write that is older than this." },
+  behind: { title: "Behind", classes: "number detail", cell: behindCell,
+    help: "The node has every write that is older than this. It is not known for a serving node while another node does not serve." },
   compared: { title: "Compared", classes: "number", cell: ({ member }) => ageCell(member?.synced_age_seconds),
     help: "Time since this node began its last complete repair round with that node." },
   records: { title: "Records", classes: "number detail",
@@ -77,9 +87,7 @@ export function showRing(ring) {
   const columns = ring.report ? [node, state, address, COLUMNS.share, records, hints, compared, behind] : [node, state, place, COLUMNS.share, missed];
   render("#ring",
     table(columns, ringRows(ring)),
-    note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`,
-      ring.nodes.some((each) => FAILED_RING_STATES.includes(each.state)) &&
-        " The other nodes count as behind too, because a failed node may hold writes that they lack."),
+    note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`),
     ring.report && note(`Since this node started: ${count(ring.report.counters.conflicts)} writes lost to concurrent ones at most, `,
       `${count(ring.report.counters.store_resets)} losses of its store's data, and ${count(ring.report.hints.dropped)} dropped hints.`),
     !ring.report && note("Missed writes are not repaired. To repair them, and to see each node's state and how far it is behind, set ",
