@@ -2,6 +2,8 @@
 
 import copy
 
+import pytest
+
 from support import flash
 from support.admin_port import AdministeredRing, AdminPort, traffic
 from support.converging_ring import Strings, name_of
@@ -250,6 +252,19 @@ class SmallRing(AdministeredRing):
     def config(self, node, **more) -> str:
         text = super().config(node, **more).replace("kvferry:\n", "kvferry:\n  store: { memory: 4mb }\n")
         return text + store("orders") + "  durable: %s\n" % (self.folder / ("data%d" % node.client_port))
+
+
+@pytest.mark.parametrize(("kind", "evicting"), [
+    ("embedded-redis", ["ring store"]), ("durable-redis", []), ("redis", ["ring store"])])
+def test_the_store_of_a_ring_is_listed_once(page, tmp_path, engine, kind, evicting):
+    with SmallRing(tmp_path, engine, {"dc/a": 1}, kind=kind) as ring:
+        node, = ring.wait_serving().nodes
+        ring.fill(node, 3)
+        page.driver.get(node.admin.url)
+        page.wait(lambda: any(readout(page, "memory")) and page.rows("#stores")["Ring store"]["Items"] == "3", "the keys are counted")
+        assert list(page.rows("#stores")) == ["Ring store", "orders"]
+        assert page.texts("#evictions small") == evicting
+        assert "Pools and backends" not in page.texts("h2")
 
 
 def test_a_ring_that_evicts_is_not_healthy(page, tmp_path, engine):

@@ -106,6 +106,7 @@ def test_explain_names_the_nodes_that_hold_a_key(tmp_path, io):
             [path] = paths_of(first.admin, key)
             assert [(each["rack"], each["state"]) for each in path["replicas"]] == [("a", "serving"), ("b", "serving")]
             ring.wait_stored({key: value}, [nodes[each["address"]] for each in path["replicas"]])
+        assert first.admin.json("stats.json")["ring_now"]["store_pool"] == "dyn_o_mite"
         shown = first.admin.json("ring.json")
         assert {node["address"]: (node["self"], node["share_ppm"]) for node in shown["nodes"]} == {
             node.address: (node is first, share) for node, share in zip(ring.nodes, (500_000, 500_000, 1_000_000))}

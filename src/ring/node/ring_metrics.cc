@@ -71,7 +71,8 @@ constexpr auto kRingConnectionMetrics = metric_table<RingTotals>(
       "Further failures that every `read`, `write` or `update` would survive; -1 while some fail",
       "request"},
      {missing_replicas, "missing_replicas", "kvferry_ring_missing_replicas",
-      "Replicas that cannot confirm a write, for the keys that have the fewest", "datacenter"}});
+      "Replicas that cannot confirm a write, for the keys that have the fewest", "datacenter"},
+     {field<&RingTotals::store_pool>, "store_pool"}});
 
 constexpr auto kMissedWriteMetrics = metric_table<std::uint64_t>(
     {.section = "Ring", .key = "missed_writes", .labels = "node, command, reason, scope"},

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <cstdint>
+#include <string>
 
 #include "core/admin/metrics_model.h"
 #include "ring/discovery/provider.h"
@@ -16,11 +17,12 @@
 
 namespace kvferry::ring {
 
-/// The sums of all workers' RingFigures, and the node's availability.
+/// The sums of all workers' RingFigures, the node's availability, and its store's pool.
 struct RingTotals {
   std::array<std::uint64_t, kRingFigureNames.size()> figures{};
   RingDetails details{};
   Availability availability{};
+  std::string store_pool{};
 };
 
 void add_ring_metrics(const RingTotals& totals, admin::MetricsModel& model);

@@ -144,7 +144,7 @@ void RingService::add_metrics_to(admin::MetricsModel& model) const {
     return;
   }
   const std::optional<convergence::Report> engine = convergence_report();
-  ring::RingTotals totals{.details = details()};
+  ring::RingTotals totals{.details = details(), .store_pool = node_->config().store_name()};
   totals.availability = availability(totals.details, engine);
   for (std::size_t i = 0; i < totals.figures.size(); ++i) {
     totals.figures.at(i) = node_->sum(static_cast<ring::RingFigure>(i));

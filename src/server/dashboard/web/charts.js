@@ -3,6 +3,7 @@
 import { element, find, render } from "./dom.js";
 import { bytes, count, microseconds, percent, timeOfDay } from "./format.js";
 import { HISTORY_MS, extendHistory, history } from "./history.js";
+import { ringStoreOf } from "./ring_store.js";
 import { note } from "./widgets.js";
 
 /** @import { Chart as ChartClass, ChartOptions } from "chart.js" */
@@ -57,10 +58,10 @@ const PANELS = [
     { label: "embedded store", color: "violet", isOptional: true, of: (_, stats) => stats.store.bytes },
     { label: "near caches", color: "good", isOptional: true, of: (_, stats) => stats.near_caches?.bytes }] },
   { id: "evictions", format: count, series: [
-    evictionSeries("embedded store", "violet", (stats) => stats.store.evictions),
+    evictionSeries("embedded store", "violet", (stats) => ringStoreOf(stats).isEmbedded ? undefined : stats.store.evictions),
     evictionSeries("flash tier", "warn", (stats) => stats.store.extstore_objects_evicted),
     evictionSeries("near caches", "good", (stats) => stats.near_caches?.evictions),
-    evictionSeries("ring store", "bad", (stats) => stats.ring_store?.evictions)] },
+    evictionSeries("ring store", "bad", (stats) => ringStoreOf(stats).durable ? undefined : stats.ring_store?.evictions)] },
 ];
 
 /** @type {ChartClass<"line">[]} */

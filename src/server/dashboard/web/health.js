@@ -2,6 +2,7 @@
 // Each has an alert rule, and monitoring/README.md lists them all.
 
 import { bytes, percent, plural, seconds } from "./format.js";
+import { ringStoreOf } from "./ring_store.js";
 import { code } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
@@ -263,12 +264,16 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
  * @param {Stats} stats
  * @returns {Finding[]}
  */
-function ringStoreFindings({ ring_store: store }) {
+function ringStoreFindings(stats) {
+  const { ring_store: store } = stats;
+  // A durable store has findings of its own for its state and its room.
+  const { durable } = ringStoreOf(stats);
   return store ? [
     store.evictions > 0 && problem("bad", `This node's store has evicted ${plural(store.evictions, "key")} of the ring.`,
       "Unless the ring is meant as a cache, give its stores more memory or add nodes."),
-    store.refuses_writes && problem("bad", "This node's store refuses writes.", store.write_refusal),
-    store.evictions === 0 && isNearLimit(store.bytes, store.limit_bytes) &&
+    store.refuses_writes && (!durable || durable.writable && !durable.full) &&
+      problem("bad", "This node's store refuses writes.", store.write_refusal),
+    !durable && store.evictions === 0 && isNearLimit(store.bytes, store.limit_bytes) &&
       problem("warn", `This node's store uses ${percent(store.bytes / store.limit_bytes)} of its limit.`, "Give it more room, or add nodes."),
   ] : [];
 }

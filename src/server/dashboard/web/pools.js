@@ -4,6 +4,7 @@ import { element, render } from "./dom.js";
 import { count, instant, microseconds, percent, plural, seconds } from "./format.js";
 import { SLOT_COUNT } from "./health.js";
 import { hitRateOf } from "./rates.js";
+import { ringStoreOf } from "./ring_store.js";
 import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets.js";
 
 /** @import { BackendRates, Rates } from "./rates.js" */
@@ -96,7 +97,12 @@ function topologyNote({ pool, source, shards, slots_covered: slots, age_seconds:
  * @param {Stats} stats
  * @param {Rates | null} rates
  */
-export function showPools({ backends, script_backends: scripted, topologies = [] }, rates) {
+export function showPools(stats, rates) {
+  const { script_backends: scripted, topologies = [] } = stats;
+  // The table of stores lists the servers of a ring's store. They appear here only to explain a failure.
+  const { servers } = ringStoreOf(stats);
+  const omitted = servers.every((server) => isHealthy(server) && !rates?.backends.get(server)?.failures) ? servers : [];
+  const backends = stats.backends.filter((backend) => !omitted.includes(backend));
   const hasRoles = topologies.some(({ source }) => source !== "dns");
   render("#pools",
     backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends), outageText),

@@ -2,6 +2,7 @@
 
 import { element, render } from "./dom.js";
 import { NO_VALUE, bytes, count } from "./format.js";
+import { ringStoreOf } from "./ring_store.js";
 import { badge, failures, muted, share, table } from "./widgets.js";
 
 /** @import { Counts, DurableStore, RingStore, Stats } from "./types.js" */
@@ -43,12 +44,17 @@ function flashRow(store) {
   };
 }
 
+/** @param {DurableStore} store */
+function durableFault(store) {
+  return store.damaged && "damaged" || store.full && "full" || !store.writable && "read-only";
+}
+
 /**
  * @param {DurableStore} store
  * @returns {Row}
  */
 function durableRow(store) {
-  const fault = store.damaged && "damaged" || store.full && "full" || !store.writable && "read-only";
+  const fault = durableFault(store);
   return {
     name: store.pool, kind: "durable", state: fault ? badge("bad", fault) : badge("good", "serving"), items: store.items,
     usedBytes: store.disk_bytes, limitBytes: store.disk_bytes + store.room_bytes, evictions: NO_VALUE,
@@ -58,15 +64,18 @@ function durableRow(store) {
 
 /**
  * @param {RingStore} store
- * @param {string | undefined} nodeState
+ * @param {Stats} stats
  * @returns {Row}
  */
-function ringRow(store, nodeState) {
-  const fault = nodeState === "store_down" && "down" || store.refuses_writes && "refuses writes" || store.evictions > 0 && "has evicted";
-  return {
-    name: "Ring store", kind: "this node's replicas", state: fault ? badge("bad", fault) : badge("good", "serving"),
+function ringRow(store, stats) {
+  const { durable, servers } = ringStoreOf(stats);
+  const fault = stats.convergence?.state === "store_down" && "down" || durable && durableFault(durable) ||
+    store.refuses_writes && "refuses writes" || store.evictions > 0 && "has evicted";
+  const figures = durable ? { ...durableRow(durable), kind: `durable, pool ${durable.pool}` } : {
+    kind: servers.map(({ address }) => address).join(", ") || "embedded store",
     items: store.items, usedBytes: store.bytes, limitBytes: store.limit_bytes, evictions: failures(store.evictions),
   };
+  return { ...figures, name: "Ring store", state: fault ? badge("bad", fault) : badge("good", "serving") };
 }
 
 /** @param {Row} row */
@@ -75,17 +84,19 @@ function usageCell({ usedBytes, limitBytes }) {
 }
 
 /** @param {Stats} stats */
-export function showStores({ store, durable_stores: durable = [], ring_store: ring, convergence }) {
+export function showStores(stats) {
+  const { store, durable_stores: durable = [], ring_store: ring } = stats;
+  const ofRing = ringStoreOf(stats);
   const rows = [
-    ...ring ? [ringRow(ring, convergence?.state)] : [],
-    ...durable.map(durableRow),
-    ..."curr_items" in store ? [embeddedRow(store)] : [],
+    ...ring ? [ringRow(ring, stats)] : [],
+    ...durable.filter((each) => each !== ofRing.durable).map(durableRow),
+    ..."curr_items" in store && !ofRing.isEmbedded ? [embeddedRow(store)] : [],
     ..."extstore_failing" in store ? [flashRow(store)] : [],
   ];
   render("#stores", rows.length > 0 && table([
     { title: "Store", cell: (row) => element("b", "", row.name) },
     { title: "State", cell: (row) => row.state },
-    { title: "Kind", classes: "detail", cell: (row) => muted(row.kind) },
+    { title: "Kind", classes: "text detail", cell: (row) => muted(row.kind) },
     { title: "Items", classes: "number", cell: (row) => count(row.items) },
     { title: "Size", classes: "number", cell: (row) => bytes(row.usedBytes) },
     { title: "Limit", classes: "number detail", cell: (row) => bytes(row.limitBytes || null),

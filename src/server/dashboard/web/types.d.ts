@@ -130,7 +130,7 @@ export interface Stats {
   durable_stores?: DurableStore[];
   /** Only a ring node has the remaining members. */
   ring?: Counts;
-  ring_now?: { spare_replicas?: Counts; missing_replicas?: Counts };
+  ring_now?: { spare_replicas?: Counts; missing_replicas?: Counts; store_pool: string };
   gossip?: Counts;
   seeds?: { state: { up: boolean } };
   convergence?: Convergence;
