@@ -62,6 +62,16 @@ def readout(page, chart: str) -> list:
     return [float(re.match(r"[\d.]*", text)[0] or 0) for text in page.texts("#%s .readout b" % chart)]
 
 
+def check_first_screen(page, selector: str, text: str):
+    """The first match must have the text, and be visible without scrolling on a laptop and on a phone."""
+    for width, height in ((390, 660), (1280, 600)):
+        page.emulate(width, height)
+        page.wait(lambda: page.run("const found = document.querySelector(arguments[0]); return innerWidth === arguments[2]"
+                                   " && found.innerText.includes(arguments[1])"
+                                   " && found.getBoundingClientRect().bottom + scrollY <= innerHeight", selector, text, width),
+                  "%s is on the first screen at %d pixels" % (text, width))
+
+
 def check_phone_layout(page, name: str):
     """Narrows the window to 390 pixels, where neither the page nor any table may overflow sideways."""
     page.emulate(390, 900)

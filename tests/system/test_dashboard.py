@@ -7,7 +7,7 @@ import pytest
 from support import flash
 from support.admin_port import AdministeredRing, AdminPort, traffic
 from support.converging_ring import Strings, name_of
-from support.dashboard import check_phone_layout, readout, save_screenshot
+from support.dashboard import check_first_screen, check_phone_layout, readout, save_screenshot
 from support.dashboard import fixture_chromium, fixture_engine, fixture_kvferry, fixture_page  # noqa: F401
 from support.kvferry import pool, store
 
@@ -43,6 +43,7 @@ def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, me
         assert [(name, row["State"]) for name, row in page.rows("#pools").items()] == [("failing", "down"), ("steady", "up")]
         page.wait(lambda: page.rows("#listeners")["main"]["Errors/s"] != "0", "the listener has errors")
         assert page.run("return Chart.getChart(document.querySelector('#errors canvas')).data.datasets[0].data.some((p) => p.y)")
+        check_first_screen(page, "#pools .remark", "Down since")
         for width, scheme in ((1280, "light"), (375, "dark")):
             page.emulate(width, 900, scheme)
             page.wait(lambda: page.run("const root = document.documentElement; return root.scrollWidth === root.clientWidth"),
@@ -51,6 +52,7 @@ def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, me
 
         failing.start()
         page.wait(lambda: page.text("#banners") == "" and readout(page, "errors") == [0, 0], "the backend has recovered")
+        page.wait(lambda: page.find("#requests").location["y"] < page.find("#pools").location["y"], "the charts are first again")
     loaded = page.run("return performance.getEntriesByType('resource').map((entry) => entry.name)")
     assert loaded and all(url.startswith(admin.url) for url in loaded)
 
@@ -225,6 +227,7 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
         assert seconds_of(rows.pop(name_of(third))["Behind"]) > 2
         assert [row["Behind"] for row in rows.values()] == ["–", "–"], "the healthy nodes are not behind"
         assert "1 of 3 ring nodes cannot serve" in page.text("#banners")
+        check_first_screen(page, "#ring tbody tr", name_of(third))
         assert page.rows("#ring")["dc/a/0 (this node)"]["Address"] == first.address
         page.wait(lambda: any(row["Leader"] in ("dc/a/0", "dc/b/0") and "dc/c/0 down" in row["Followers (entries behind)"]
                               for row in page.rows("#ranges").values()), "the range has a leader and a failed follower")

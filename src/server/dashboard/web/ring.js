@@ -2,7 +2,7 @@
 
 import { element, render } from "./dom.js";
 import { NO_VALUE, bytes, count, seconds } from "./format.js";
-import { BEHIND_SECONDS_MAX } from "./health.js";
+import { BEHIND_SECONDS_MAX, FAILED_RING_STATES } from "./health.js";
 import { showRanges } from "./ranges.js";
 import { code, muted, note, share, stateBadge, table } from "./widgets.js";
 
@@ -61,7 +61,7 @@ const COLUMNS = {
 };
 
 /**
- * Joins the nodes that own keys with the members of the report, which also has those that have left.
+ * Joins the nodes that own keys with the members of the report, which also has those that have left. Failed nodes come first.
  * @param {Ring} ring
  * @returns {Row[]}
  */
@@ -71,8 +71,9 @@ function ringRows({ nodes }) {
     member: members.find((member) => member.address === node.address),
   }));
   const others = members.filter((member) => !owners.some((row) => row.member === member));
+  const hasFailed = (/** @type {Row} */ { state }) => Number(FAILED_RING_STATES.includes(state));
   return [...owners.sort((left, right) => left.place.localeCompare(right.place)),
-    ...others.map((member) => ({ place: NO_VALUE, state: member.state, member }))];
+    ...others.map((member) => ({ place: NO_VALUE, state: member.state, member }))].sort((left, right) => hasFailed(right) - hasFailed(left));
 }
 
 /** @param {Ring} ring */
