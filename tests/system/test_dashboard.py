@@ -238,6 +238,17 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
         check_phone_layout(page, "ring")
 
 
+def test_a_node_without_its_store_does_not_show_its_peers_as_behind(page, tmp_path, engine):
+    with AdministeredRing(tmp_path, engine) as ring:
+        first, *peers = ring.wait_serving().nodes
+        page.driver.get(first.admin.url)
+        first.store.kill()
+        page.wait_text("#ring", "store down")
+        rows = page.rows("#ring")
+        assert [rows[name_of(peer)][title] for peer in peers for title in ("Compared", "Behind")] == ["–"] * 4
+        check_first_screen(page, "#stores .badge", "down")
+
+
 def test_a_ring_without_convergence_shows_missed_writes(page, tmp_path, engine):
     with AdministeredRing(tmp_path, engine, convergence=None, repair_interval=None) as ring:
         first, _, third = ring.nodes
@@ -354,6 +365,13 @@ def test_each_problem_changes_the_verdict(page, tmp_path, engine):
                 holder = holder[step]
             holder[last] = value
             assert [title in each for each in titles(healthy, edited)] == [True], path
+
+        # A failed node causes no further banners about lag, whether it is this node or its peer.
+        for failed in (lambda stats: stats["convergence"], lambda stats: stats["ring_peers"][0]):
+            edited = copy.deepcopy(healthy)
+            edited["convergence"]["ranges"]["behind_entries_max"] = edited["ring_peers"][0]["synced_age_seconds"] = 5000
+            failed(edited)["state"] = "store_down"
+            assert titles(healthy, edited) == ["1 of 2 ring nodes cannot serve."]
 
         # Each notice appears once and as text, and a replaced node does not blame the members.
         notices = ["a reason", *MARKUP_KEYS]

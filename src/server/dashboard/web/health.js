@@ -236,15 +236,18 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
   if (!own) {
     return [];
   }
+  // A failed node falls behind and stops the comparisons with it. Its own finding already says so.
+  const hasFailed = (/** @type {string} */ state) => FAILED_RING_STATES.includes(state);
+  const isAnyFailed = [own, ...peers].some(({ state }) => hasFailed(state));
   return [
     ...memberFindings(own, peers),
     own.ranges.without_leader > 0 && problem("bad", `There is no leader for ${plural(own.ranges.without_leader, "range")} of this node.`,
       "An election needs a majority of the replicas. Bring the failed nodes back."),
-    (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX) &&
+    (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX && !isAnyFailed) &&
       problem("warn", "A follower is far behind its leader.", "If it does not catch up, check its store and its network."),
-    ...peers.flatMap(({ name, synced_age_seconds: age = 0, clock_offset_seconds: offset, refuses_writes: refuses }) => [
-      age > BEHIND_SECONDS_MAX && problem("warn", `This node has not compared its keys with ${name} for ${seconds(age)}.`,
-        code("kvferry ring status"), " names the cause."),
+    ...peers.flatMap(({ name, state, synced_age_seconds: age = 0, clock_offset_seconds: offset, refuses_writes: refuses }) => [
+      age > BEHIND_SECONDS_MAX && !hasFailed(own.state) && !hasFailed(state) &&
+        problem("warn", `This node has not compared its keys with ${name} for ${seconds(age)}.`, code("kvferry ring status"), " names the cause."),
       refuses && problem("warn", `The store of ${name} refuses writes.`, "It is full or read-only."),
       Math.abs(offset) > CLOCK_OFFSET_SECONDS_MAX && problem("warn", `The clock of ${name} is off by ${seconds(Math.abs(offset))}.`,
         "Synchronise the nodes' clocks."),

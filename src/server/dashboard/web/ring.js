@@ -41,6 +41,14 @@ function behindCell({ member }) {
   return ageCell(waitsForPeer ? null : member?.behind_seconds);
 }
 
+/**
+ * A node without its store compares nothing, which says nothing about its peers.
+ * @param {Row} row
+ */
+function comparedCell({ member }) {
+  return ageCell(members.some(({ self, state }) => self && state === "store_down") ? null : member?.synced_age_seconds);
+}
+
 /** @type {Record<string, Column<Row>>} */
 const COLUMNS = {
   node: { title: "Node", cell: ({ node, member }) => [member?.name ?? node?.address, node?.self && element("span", "muted detail", " (this node)")] },
@@ -50,7 +58,7 @@ const COLUMNS = {
   share: { title: "Share of rack", classes: "number detail", cell: ({ node }) => node ? share(node.share_ppm / 1e6) : NO_VALUE },
   behind: { title: "Behind", classes: "number detail", cell: behindCell,
     help: "The node has every write that is older than this. It is not known for a serving node while another node does not serve." },
-  compared: { title: "Compared", classes: "number", cell: ({ member }) => ageCell(member?.synced_age_seconds),
+  compared: { title: "Compared", classes: "number", cell: comparedCell,
     help: "Time since this node began its last complete repair round with that node." },
   records: { title: "Records", classes: "number detail",
     cell: ({ member }) => count(member && SILENT_STATES.includes(member.state) ? null : member?.records) },

@@ -149,6 +149,7 @@ export interface RingNode {
 export interface Member {
   name: string;
   address: string;
+  self: boolean;
   state: string;
   behind_seconds: number | null;
   synced_age_seconds: number | null;
