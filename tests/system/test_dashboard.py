@@ -258,6 +258,7 @@ def test_a_ring_without_convergence_shows_missed_writes(page, tmp_path, engine):
         page.driver.get(first.admin.url)
         page.wait(lambda: page.rows("#ring").get(third.address, {}).get("Missed writes") == "5", "five writes were missed")
         assert "convergence: on" in page.text("#ring")
+        check_first_screen(page, "#ring tbody", third.address)
 
 
 class SmallRing(AdministeredRing):

@@ -20,7 +20,8 @@ function followersCell({ replicas }) {
 
 /** @type {Column<RingRange>[]} */
 const COLUMNS = [
-  { title: "Range", cell: ({ name }) => name, help: "The keys that have the same owners, named by the place on the ring at which they end." },
+  { title: "Range", classes: "unbroken", cell: ({ name }) => name,
+    help: "The keys that have the same owners, named by the place on the ring at which they end." },
   { title: "Leader", cell: ({ leader }) => leader || badge("bad", "none") },
   { title: "Followers (entries behind)", classes: "text", cell: followersCell },
   { title: "Term", classes: "number detail", cell: ({ term }) => String(term), help: "It grows with each election." },

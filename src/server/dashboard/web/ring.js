@@ -4,7 +4,7 @@ import { element, render } from "./dom.js";
 import { NO_VALUE, bytes, count, seconds } from "./format.js";
 import { BEHIND_SECONDS_MAX, FAILED_RING_STATES } from "./health.js";
 import { showRanges } from "./ranges.js";
-import { code, muted, note, share, stateBadge, table } from "./widgets.js";
+import { code, failures, muted, note, share, stateBadge, table } from "./widgets.js";
 
 /** @import { Member, Ring } from "./types.js" */
 /** @import { Column } from "./widgets.js" */
@@ -64,7 +64,7 @@ const COLUMNS = {
     cell: ({ member }) => count(member && SILENT_STATES.includes(member.state) ? null : member?.records) },
   hints: { title: "Hints", classes: "number detail", cell: ({ member }) => bytes(member?.hint_bytes),
     help: "Writes that this node keeps for that node." },
-  missed: { title: "Missed writes", classes: "number", cell: ({ node }) => count(node?.missed_writes),
+  missed: { title: "Missed writes", classes: "number", cell: ({ node }) => failures(node?.missed_writes),
     help: "Writes from this node that the node has not acknowledged, since this node started." },
 };
 
