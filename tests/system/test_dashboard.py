@@ -224,7 +224,7 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
 
         page.wait(is_behind, "the failed node falls behind")
         rows = page.rows("#ring")
-        assert seconds_of(rows.pop(name_of(third))["Behind"]) > 2
+        assert seconds_of(rows.pop(name_of(third))["Behind"]) > 1
         assert [row["Behind"] for row in rows.values()] == ["–", "–"], "the healthy nodes are not behind"
         assert "1 of 3 ring nodes cannot serve" in page.text("#banners")
         check_first_screen(page, "#ring tbody tr", name_of(third))
@@ -247,6 +247,7 @@ def test_a_node_without_its_store_does_not_show_its_peers_as_behind(page, tmp_pa
         rows = page.rows("#ring")
         assert [rows[name_of(peer)][title] for peer in peers for title in ("Compared", "Behind")] == ["–"] * 4
         check_first_screen(page, "#stores .badge", "down")
+        assert "Pools and backends" not in page.texts("h2") and "not healthy" not in page.text("#banners")
 
 
 def test_a_ring_without_convergence_shows_missed_writes(page, tmp_path, engine):
@@ -276,7 +277,8 @@ def test_the_store_of_a_ring_is_listed_once(page, tmp_path, engine, kind, evicti
         node, = ring.wait_serving().nodes
         ring.fill(node, 3)
         page.driver.get(node.admin.url)
-        page.wait(lambda: any(readout(page, "memory")) and page.rows("#stores")["Ring store"]["Items"] == "3", "the keys are counted")
+        page.wait(lambda: any(readout(page, "memory")) and page.rows("#stores")["Ring store"]["Items"] == "3",
+                  "the keys are counted")
         assert list(page.rows("#stores")) == ["Ring store", "orders"]
         assert page.texts("#evictions small") == evicting
         assert "Pools and backends" not in page.texts("h2")

@@ -2,7 +2,7 @@
 // Each has an alert rule, and monitoring/README.md lists them all.
 
 import { bytes, percent, plural, seconds } from "./format.js";
-import { ringStoreOf } from "./ring_store.js";
+import { listedBackends, ringStoreOf } from "./ring_store.js";
 import { code } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
@@ -116,10 +116,14 @@ function listenerFindings({ listeners }, grows, rates) {
  * @param {Rates | null} rates
  * @returns {Finding[]}
  */
-function backendFindings({ backends, failing_script_backends: scripted = [] }, grows, rates) {
+function backendFindings(stats, grows, rates) {
+  const { failing_script_backends: scripted = [] } = stats;
+  const backends = listedBackends(stats, rates);
   const failed = backends.filter((backend) => backend.state !== "up" || backend.circuit_open).length;
-  const failing = [...rates?.backends ?? []].filter(([backend, { requests, failures }]) =>
-    backend.state === "up" && !backend.circuit_open && failures > FAILED_SHARE_MAX * requests).length;
+  const failing = backends.filter((backend) => {
+    const { requests = 0, failures = 0 } = rates?.backends.get(backend) ?? {};
+    return backend.state === "up" && !backend.circuit_open && failures > FAILED_SHARE_MAX * requests;
+  }).length;
   return [
     failed > 0 && problem("bad", `${failed} of ${plural(backends.length, "backend")} ${failed === 1 ? "is" : "are"} not healthy.`,
       "The table of backends says why. kvferry uses a failed server again once it answers."),

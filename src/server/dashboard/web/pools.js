@@ -4,7 +4,7 @@ import { element, render } from "./dom.js";
 import { count, instant, microseconds, percent, plural, seconds } from "./format.js";
 import { SLOT_COUNT } from "./health.js";
 import { hitRateOf } from "./rates.js";
-import { ringStoreOf } from "./ring_store.js";
+import { listedBackends } from "./ring_store.js";
 import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets.js";
 
 /** @import { BackendRates, Rates } from "./rates.js" */
@@ -99,10 +99,7 @@ function topologyNote({ pool, source, shards, slots_covered: slots, age_seconds:
  */
 export function showPools(stats, rates) {
   const { script_backends: scripted, topologies = [] } = stats;
-  // The table of stores lists the servers of a ring's store. They appear here only to explain a failure.
-  const { servers } = ringStoreOf(stats);
-  const omitted = servers.every((server) => isHealthy(server) && !rates?.backends.get(server)?.failures) ? servers : [];
-  const backends = stats.backends.filter((backend) => !omitted.includes(backend));
+  const backends = listedBackends(stats, rates);
   const hasRoles = topologies.some(({ source }) => source !== "dns");
   render("#pools",
     backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends), outageText),
