@@ -2,10 +2,12 @@
 
 import copy
 
+import pytest
+
 from support import flash
 from support.admin_port import AdministeredRing, AdminPort, traffic
-from support.converging_ring import Strings
-from support.dashboard import check_phone_layout, readout, save_screenshot
+from support.converging_ring import Strings, name_of
+from support.dashboard import check_first_screen, check_phone_layout, readout, save_screenshot
 from support.dashboard import fixture_chromium, fixture_engine, fixture_kvferry, fixture_page  # noqa: F401
 from support.kvferry import pool, store
 
@@ -41,6 +43,7 @@ def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, me
         assert [(name, row["State"]) for name, row in page.rows("#pools").items()] == [("failing", "down"), ("steady", "up")]
         page.wait(lambda: page.rows("#listeners")["main"]["Errors/s"] != "0", "the listener has errors")
         assert page.run("return Chart.getChart(document.querySelector('#errors canvas')).data.datasets[0].data.some((p) => p.y)")
+        check_first_screen(page, "#pools .remark", "Down since")
         for width, scheme in ((1280, "light"), (375, "dark")):
             page.emulate(width, 900, scheme)
             page.wait(lambda: page.run("const root = document.documentElement; return root.scrollWidth === root.clientWidth"),
@@ -49,6 +52,7 @@ def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, me
 
         failing.start()
         page.wait(lambda: page.text("#banners") == "" and readout(page, "errors") == [0, 0], "the backend has recovered")
+        page.wait(lambda: page.find("#requests").location["y"] < page.find("#pools").location["y"], "the charts are first again")
     loaded = page.run("return performance.getEntriesByType('resource').map((entry) => entry.name)")
     assert loaded and all(url.startswith(admin.url) for url in loaded)
 
@@ -62,6 +66,25 @@ def test_hits_of_the_embedded_store_are_counted(page, kvferry, wire):
         page.wait(lambda: 70 < sum(readout(page, "hit-rate")) < 80, "three of four reads are hits")
     assert page.rows("#stores")["Embedded store"]["Items"] == "1"
     assert page.text("#verdict") == "healthy"
+
+
+def test_only_the_roles_of_the_process_have_cards(page, kvferry, memcached):
+    optional = {"Evictions per second", "Pools and backends", "Stores", "Ring", "Ranges"}
+    admin, proxy = AdminPort(), pool("main", [memcached().port])
+    settings = "kvferry:\n" + admin.settings
+
+    def wait_cards(*titles):
+        page.wait(lambda: any(readout(page, "memory")) and page.text("#slow-log")
+                  and optional.intersection(page.texts("h2")) == set(titles), "the cards are %s" % (titles,))
+
+    server = kvferry(proxy + settings)
+    page.driver.get(admin.url)
+    wait_cards("Pools and backends")
+    server.stop()
+    kvferry(store() + settings)
+    wait_cards("Stores", "Evictions per second")
+    save_screenshot(page, "store")
+    check_phone_layout(page, "store")
 
 
 def test_a_durable_store_and_a_flash_tier_are_shown(page, kvferry, wire, tmp_path):
@@ -161,7 +184,7 @@ def test_what_is_off_or_hidden_names_its_setting(page, kvferry, wire):
     client = Strings(wire(server.port("store")))
     page.driver.get(admin.url)
     for section, advice in (("#hot-keys", "hot_keys: { sampling: 0.01 }"), ("#big-keys", "hot_keys: { sampling: 0.01 }"),
-                            ("#slow-log", "slowlog_us: 10000"), ("#ring", "not a node of a ring")):
+                            ("#slow-log", "slowlog_us: 10000")):
         page.wait_text(section, advice)
     server.reload(config + "  slowlog_us: 0\n  hot_keys: { sampling: 1 }\n")
     page.wait_text("#hot-keys", "No key is hot")
@@ -191,23 +214,40 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
         ring.fill(first, 20)
         page.driver.get(first.admin.url)
         page.wait(lambda: [row["State"] for row in page.rows("#ring").values()] == ["serving"] * 3, "all nodes serve")
-        page.wait(lambda: page.rows("#ring")[third.address]["Behind"].endswith(" s"), "the third node has been compared")
+        page.wait(lambda: page.rows("#ring")[name_of(third)]["Behind"].endswith(" s"), "the third node has been compared")
         ring.take_down(third)
 
         def is_behind():
             rows = page.rows("#ring")
-            healthy, failed = [seconds_of(rows[node.address]["Compared"]) for node in (second, third)]
-            return rows[third.address]["State"] == "down" and failed > healthy + 2
+            healthy, failed = [seconds_of(rows[name_of(node)]["Compared"]) for node in (second, third)]
+            return rows[name_of(third)]["State"] == "down" and failed > healthy + 2
 
         page.wait(is_behind, "the failed node falls behind")
+        rows = page.rows("#ring")
+        assert seconds_of(rows.pop(name_of(third))["Behind"]) > 1
+        assert [row["Behind"] for row in rows.values()] == ["–", "–"], "the healthy nodes are not behind"
         assert "1 of 3 ring nodes cannot serve" in page.text("#banners")
-        assert first.address + " (this node)" in page.rows("#ring")
+        check_first_screen(page, "#ring tbody tr", name_of(third))
+        assert page.rows("#ring")["dc/a/0 (this node)"]["Address"] == first.address
         page.wait(lambda: any(row["Leader"] in ("dc/a/0", "dc/b/0") and "dc/c/0 down" in row["Followers (entries behind)"]
                               for row in page.rows("#ranges").values()), "the range has a leader and a failed follower")
         page.submit("#key", "key:1")
         page.wait(lambda: page.texts("#explanation .badge") == ["serving", "serving", "down"], "the key has three replicas")
+        assert page.texts("#explanation .place b") == ["dc/a/0", "dc/b/0", "dc/c/0"]
         save_screenshot(page, "ring")
         check_phone_layout(page, "ring")
+
+
+def test_a_node_without_its_store_does_not_show_its_peers_as_behind(page, tmp_path, engine):
+    with AdministeredRing(tmp_path, engine) as ring:
+        first, *peers = ring.wait_serving().nodes
+        page.driver.get(first.admin.url)
+        first.store.kill()
+        page.wait_text("#ring", "store down")
+        rows = page.rows("#ring")
+        assert [rows[name_of(peer)][title] for peer in peers for title in ("Compared", "Behind")] == ["–"] * 4
+        check_first_screen(page, "#stores .badge", "down")
+        assert "Pools and backends" not in page.texts("h2") and "not healthy" not in page.text("#banners")
 
 
 def test_a_ring_without_convergence_shows_missed_writes(page, tmp_path, engine):
@@ -219,6 +259,7 @@ def test_a_ring_without_convergence_shows_missed_writes(page, tmp_path, engine):
         page.driver.get(first.admin.url)
         page.wait(lambda: page.rows("#ring").get(third.address, {}).get("Missed writes") == "5", "five writes were missed")
         assert "convergence: on" in page.text("#ring")
+        check_first_screen(page, "#ring tbody", third.address)
 
 
 class SmallRing(AdministeredRing):
@@ -227,6 +268,20 @@ class SmallRing(AdministeredRing):
     def config(self, node, **more) -> str:
         text = super().config(node, **more).replace("kvferry:\n", "kvferry:\n  store: { memory: 4mb }\n")
         return text + store("orders") + "  durable: %s\n" % (self.folder / ("data%d" % node.client_port))
+
+
+@pytest.mark.parametrize(("kind", "evicting"), [
+    ("embedded-redis", ["ring store"]), ("durable-redis", []), ("redis", ["ring store"])])
+def test_the_store_of_a_ring_is_listed_once(page, tmp_path, engine, kind, evicting):
+    with SmallRing(tmp_path, engine, {"dc/a": 1}, kind=kind) as ring:
+        node, = ring.wait_serving().nodes
+        ring.fill(node, 3)
+        page.driver.get(node.admin.url)
+        page.wait(lambda: any(readout(page, "memory")) and page.rows("#stores")["Ring store"]["Items"] == "3",
+                  "the keys are counted")
+        assert list(page.rows("#stores")) == ["Ring store", "orders"]
+        assert page.texts("#evictions small") == evicting
+        assert "Pools and backends" not in page.texts("h2")
 
 
 def test_a_ring_that_evicts_is_not_healthy(page, tmp_path, engine):
@@ -313,6 +368,13 @@ def test_each_problem_changes_the_verdict(page, tmp_path, engine):
                 holder = holder[step]
             holder[last] = value
             assert [title in each for each in titles(healthy, edited)] == [True], path
+
+        # A failed node causes no further banners about lag, whether it is this node or its peer.
+        for failed in (lambda stats: stats["convergence"], lambda stats: stats["ring_peers"][0]):
+            edited = copy.deepcopy(healthy)
+            edited["convergence"]["ranges"]["behind_entries_max"] = edited["ring_peers"][0]["synced_age_seconds"] = 5000
+            failed(edited)["state"] = "store_down"
+            assert titles(healthy, edited) == ["1 of 2 ring nodes cannot serve."]
 
         # Each notice appears once and as text, and a replaced node does not blame the members.
         notices = ["a reason", *MARKUP_KEYS]

@@ -2,6 +2,7 @@
 // Each has an alert rule, and monitoring/README.md lists them all.
 
 import { bytes, percent, plural, seconds } from "./format.js";
+import { listedBackends, ringStoreOf } from "./ring_store.js";
 import { code } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
@@ -115,10 +116,14 @@ function listenerFindings({ listeners }, grows, rates) {
  * @param {Rates | null} rates
  * @returns {Finding[]}
  */
-function backendFindings({ backends, failing_script_backends: scripted = [] }, grows, rates) {
+function backendFindings(stats, grows, rates) {
+  const { failing_script_backends: scripted = [] } = stats;
+  const backends = listedBackends(stats, rates);
   const failed = backends.filter((backend) => backend.state !== "up" || backend.circuit_open).length;
-  const failing = [...rates?.backends ?? []].filter(([backend, { requests, failures }]) =>
-    backend.state === "up" && !backend.circuit_open && failures > FAILED_SHARE_MAX * requests).length;
+  const failing = backends.filter((backend) => {
+    const { requests = 0, failures = 0 } = rates?.backends.get(backend) ?? {};
+    return backend.state === "up" && !backend.circuit_open && failures > FAILED_SHARE_MAX * requests;
+  }).length;
   return [
     failed > 0 && problem("bad", `${failed} of ${plural(backends.length, "backend")} ${failed === 1 ? "is" : "are"} not healthy.`,
       "The table of backends says why. kvferry uses a failed server again once it answers."),
@@ -235,15 +240,18 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
   if (!own) {
     return [];
   }
+  // A failed node falls behind and stops the comparisons with it. Its own finding already says so.
+  const hasFailed = (/** @type {string} */ state) => FAILED_RING_STATES.includes(state);
+  const isAnyFailed = [own, ...peers].some(({ state }) => hasFailed(state));
   return [
     ...memberFindings(own, peers),
     own.ranges.without_leader > 0 && problem("bad", `There is no leader for ${plural(own.ranges.without_leader, "range")} of this node.`,
       "An election needs a majority of the replicas. Bring the failed nodes back."),
-    (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX) &&
+    (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX && !isAnyFailed) &&
       problem("warn", "A follower is far behind its leader.", "If it does not catch up, check its store and its network."),
-    ...peers.flatMap(({ name, synced_age_seconds: age = 0, clock_offset_seconds: offset, refuses_writes: refuses }) => [
-      age > BEHIND_SECONDS_MAX && problem("warn", `This node has not compared its keys with ${name} for ${seconds(age)}.`,
-        code("kvferry ring status"), " names the cause."),
+    ...peers.flatMap(({ name, state, synced_age_seconds: age = 0, clock_offset_seconds: offset, refuses_writes: refuses }) => [
+      age > BEHIND_SECONDS_MAX && !hasFailed(own.state) && !hasFailed(state) &&
+        problem("warn", `This node has not compared its keys with ${name} for ${seconds(age)}.`, code("kvferry ring status"), " names the cause."),
       refuses && problem("warn", `The store of ${name} refuses writes.`, "It is full or read-only."),
       Math.abs(offset) > CLOCK_OFFSET_SECONDS_MAX && problem("warn", `The clock of ${name} is off by ${seconds(Math.abs(offset))}.`,
         "Synchronise the nodes' clocks."),
@@ -263,12 +271,16 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
  * @param {Stats} stats
  * @returns {Finding[]}
  */
-function ringStoreFindings({ ring_store: store }) {
+function ringStoreFindings(stats) {
+  const { ring_store: store } = stats;
+  // A durable store has findings of its own for its state and its room.
+  const { durable } = ringStoreOf(stats);
   return store ? [
     store.evictions > 0 && problem("bad", `This node's store has evicted ${plural(store.evictions, "key")} of the ring.`,
       "Unless the ring is meant as a cache, give its stores more memory or add nodes."),
-    store.refuses_writes && problem("bad", "This node's store refuses writes.", store.write_refusal),
-    store.evictions === 0 && isNearLimit(store.bytes, store.limit_bytes) &&
+    store.refuses_writes && (!durable || durable.writable && !durable.full) &&
+      problem("bad", "This node's store refuses writes.", store.write_refusal),
+    !durable && store.evictions === 0 && isNearLimit(store.bytes, store.limit_bytes) &&
       problem("warn", `This node's store uses ${percent(store.bytes / store.limit_bytes)} of its limit.`, "Give it more room, or add nodes."),
   ] : [];
 }

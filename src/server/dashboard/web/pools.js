@@ -4,6 +4,7 @@ import { element, render } from "./dom.js";
 import { count, instant, microseconds, percent, plural, seconds } from "./format.js";
 import { SLOT_COUNT } from "./health.js";
 import { hitRateOf } from "./rates.js";
+import { listedBackends } from "./ring_store.js";
 import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets.js";
 
 /** @import { BackendRates, Rates } from "./rates.js" */
@@ -96,13 +97,13 @@ function topologyNote({ pool, source, shards, slots_covered: slots, age_seconds:
  * @param {Stats} stats
  * @param {Rates | null} rates
  */
-export function showPools({ backends, script_backends: scripted, topologies = [] }, rates) {
+export function showPools(stats, rates) {
+  const { script_backends: scripted, topologies = [] } = stats;
+  const backends = listedBackends(stats, rates);
   const hasRoles = topologies.some(({ source }) => source !== "dns");
   render("#pools",
     backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends), outageText),
     ...topologies.map(topologyNote),
-    backends.length === 0 && topologies.length === 0 && !scripted &&
-      note("No pool has backends. To proxy memcached or Redis, list them under a pool's ", code("servers"), " and reload."),
     scripted && note("The memcached backends of Lua scripts count towards the hit rate, but are not listed here. The command ",
       code("stats proxybe"), " reports on them."));
 }

@@ -1,6 +1,6 @@
 // Shows the leader of each range of the ring, and how far each follower is behind.
 
-import { element, find, render } from "./dom.js";
+import { element, render } from "./dom.js";
 import { count, plural } from "./format.js";
 import { BEHIND_ENTRIES_MAX } from "./health.js";
 import { badge, code, note, stateBadge, table } from "./widgets.js";
@@ -20,7 +20,8 @@ function followersCell({ replicas }) {
 
 /** @type {Column<RingRange>[]} */
 const COLUMNS = [
-  { title: "Range", cell: ({ name }) => name, help: "The keys that have the same owners, named by the place on the ring at which they end." },
+  { title: "Range", classes: "unbroken", cell: ({ name }) => name,
+    help: "The keys that have the same owners, named by the place on the ring at which they end." },
   { title: "Leader", cell: ({ leader }) => leader || badge("bad", "none") },
   { title: "Followers (entries behind)", classes: "text", cell: followersCell },
   { title: "Term", classes: "number detail", cell: ({ term }) => String(term), help: "It grows with each election." },
@@ -37,8 +38,8 @@ function urgency({ leader, replicas }) {
 
 /** @param {Ring} ring */
 export function showRanges({ report }) {
-  find("#ranges-card", HTMLElement).hidden = !report;
   if (!report) {
+    render("#ranges");
     return;
   }
   const { protocol, ranges, counters } = report;

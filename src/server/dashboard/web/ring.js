@@ -4,7 +4,7 @@ import { element, render } from "./dom.js";
 import { NO_VALUE, bytes, count, seconds } from "./format.js";
 import { BEHIND_SECONDS_MAX, FAILED_RING_STATES } from "./health.js";
 import { showRanges } from "./ranges.js";
-import { code, muted, note, share, stateBadge, table } from "./widgets.js";
+import { code, failures, muted, note, share, stateBadge, table } from "./widgets.js";
 
 /** @import { Member, Ring } from "./types.js" */
 /** @import { Column } from "./widgets.js" */
@@ -13,6 +13,18 @@ import { code, muted, note, share, stateBadge, table } from "./widgets.js";
 
 // A member in one of these states reports no figures to this node.
 const SILENT_STATES = ["down", "foreign", "stranger"];
+const SETTLED_STATES = ["serving", "left"];
+
+/** @type {Member[]} From the latest report. */
+let members = [];
+
+/**
+ * Returns the name by which the ranges, the banners and `kvferry ring` know a node. Without convergence, that is its address.
+ * @param {string} address
+ */
+export function nodeName(address) {
+  return members.find((member) => member.address === address)?.name ?? address;
+}
 
 /** @param {number | null | undefined} age In seconds. */
 function ageCell(age) {
@@ -20,54 +32,71 @@ function ageCell(age) {
   return element("span", (rounded ?? 0) > BEHIND_SECONDS_MAX ? "bad" : "", seconds(rounded));
 }
 
+/**
+ * A member's age counts from its last repair round with all its peers, so it grows on every healthy member while one peer cannot take part.
+ * @param {Row} row
+ */
+function behindCell({ member }) {
+  const waitsForPeer = member?.state === "serving" && members.some(({ state }) => !SETTLED_STATES.includes(state));
+  return ageCell(waitsForPeer ? null : member?.behind_seconds);
+}
+
+/**
+ * A node without its store compares nothing, which says nothing about its peers.
+ * @param {Row} row
+ */
+function comparedCell({ member }) {
+  return ageCell(members.some(({ self, state }) => self && state === "store_down") ? null : member?.synced_age_seconds);
+}
+
 /** @type {Record<string, Column<Row>>} */
 const COLUMNS = {
-  node: { title: "Node", cell: ({ node, member }) => [node?.address ?? member?.name, node?.self && element("span", "muted detail", " (this node)")] },
+  node: { title: "Node", cell: ({ node, member }) => [member?.name ?? node?.address, node?.self && element("span", "muted detail", " (this node)")] },
   state: { title: "State", cell: (row) => stateBadge(row.state) },
+  address: { title: "Address", classes: "detail", cell: ({ node, member }) => muted(node?.address ?? (member?.address || NO_VALUE)) },
   place: { title: "Datacenter / rack", classes: "detail", cell: (row) => muted(row.place) },
   share: { title: "Share of rack", classes: "number detail", cell: ({ node }) => node ? share(node.share_ppm / 1e6) : NO_VALUE },
-  behind: { title: "Behind", classes: "number detail", cell: ({ member }) => ageCell(member?.behind_seconds),
-    help: "The node has every write that is older than this." },
-  compared: { title: "Compared", classes: "number", cell: ({ member }) => ageCell(member?.synced_age_seconds),
+  behind: { title: "Behind", classes: "number detail", cell: behindCell,
+    help: "The node has every write that is older than this. It is not known for a serving node while another node does not serve." },
+  compared: { title: "Compared", classes: "number", cell: comparedCell,
     help: "Time since this node began its last complete repair round with that node." },
   records: { title: "Records", classes: "number detail",
     cell: ({ member }) => count(member && SILENT_STATES.includes(member.state) ? null : member?.records) },
   hints: { title: "Hints", classes: "number detail", cell: ({ member }) => bytes(member?.hint_bytes),
     help: "Writes that this node keeps for that node." },
-  missed: { title: "Missed writes", classes: "number", cell: ({ node }) => count(node?.missed_writes),
+  missed: { title: "Missed writes", classes: "number", cell: ({ node }) => failures(node?.missed_writes),
     help: "Writes from this node that the node has not acknowledged, since this node started." },
 };
 
 /**
- * Joins the nodes that own keys with the members of the report, which also has those that have left.
+ * Joins the nodes that own keys with the members of the report, which also has those that have left. Failed nodes come first.
  * @param {Ring} ring
  * @returns {Row[]}
  */
-function ringRows({ nodes, report }) {
-  const members = report?.members ?? [];
+function ringRows({ nodes }) {
   const owners = nodes.map((node) => ({
     place: `${node.datacenter} / ${node.rack}`, state: node.state, node,
     member: members.find((member) => member.address === node.address),
   }));
   const others = members.filter((member) => !owners.some((row) => row.member === member));
+  const hasFailed = (/** @type {Row} */ { state }) => Number(FAILED_RING_STATES.includes(state));
   return [...owners.sort((left, right) => left.place.localeCompare(right.place)),
-    ...others.map((member) => ({ place: NO_VALUE, state: member.state, member }))];
+    ...others.map((member) => ({ place: NO_VALUE, state: member.state, member }))].sort((left, right) => hasFailed(right) - hasFailed(left));
 }
 
 /** @param {Ring} ring */
 export function showRing(ring) {
+  members = ring.report?.members ?? [];
   showRanges(ring);
   if (ring.nodes.length === 0) {
-    render("#ring", note("This server is not a node of a ring. To replicate keys between servers, see docs/ring.md."));
+    render("#ring");
     return;
   }
-  const { node, state, place, behind, compared, records, hints, missed } = COLUMNS;
-  const columns = ring.report ? [node, state, place, COLUMNS.share, records, hints, compared, behind] : [node, state, place, COLUMNS.share, missed];
+  const { node, state, address, place, behind, compared, records, hints, missed } = COLUMNS;
+  const columns = ring.report ? [node, state, address, COLUMNS.share, records, hints, compared, behind] : [node, state, place, COLUMNS.share, missed];
   render("#ring",
     table(columns, ringRows(ring)),
-    note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`,
-      ring.nodes.some((each) => FAILED_RING_STATES.includes(each.state)) &&
-        " The other nodes count as behind too, because a failed node may hold writes that they lack."),
+    note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`),
     ring.report && note(`Since this node started: ${count(ring.report.counters.conflicts)} writes lost to concurrent ones at most, `,
       `${count(ring.report.counters.store_resets)} losses of its store's data, and ${count(ring.report.hints.dropped)} dropped hints.`),
     !ring.report && note("Missed writes are not repaired. To repair them, and to see each node's state and how far it is behind, set ",
