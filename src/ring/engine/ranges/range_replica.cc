@@ -142,7 +142,10 @@ void RangeReplica::step() {
     node_.log(base::LogLevel::Info, "this node now leads a range",
               {{"range", name_of(places_)}, {"term", std::to_string(log_.hard_state().term)}});
   }
-  if (std::exchange(announced_, state) != state) {
+  // Clients may cache keys again as soon as the workers know.
+  const bool has_caught_up =
+      !std::exchange(was_up_to_date_, log_.is_up_to_date()) && was_up_to_date_;
+  if (std::exchange(announced_, state) != state || has_caught_up) {
     node_.wake();
   }
 }

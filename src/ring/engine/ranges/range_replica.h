@@ -100,6 +100,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   bool is_forced_ = false;
   bool is_touched_ = false;
   bool has_timer_ = false;
+  bool was_up_to_date_ = false;
   bool is_stopped_ = false;
 };
 
