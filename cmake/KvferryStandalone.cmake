@@ -19,3 +19,10 @@ target_link_libraries(kvferry-standalone PRIVATE kvferry_archive kvf_fmt_archive
 target_link_options(kvferry-standalone PRIVATE -static-libstdc++ -static-libgcc
   LINKER:--undefined=rocksdb_open "LINKER:--export-dynamic-symbol=rocksdb_*")
 set_target_properties(kvferry-standalone PROPERTIES LINKER_LANGUAGE CXX RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
+
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  add_subdirectory("${PROJECT_SOURCE_DIR}/packaging/glibc" "${PROJECT_BINARY_DIR}/glibc")
+  target_link_libraries(kvferry-standalone PRIVATE kvf_old_glibc)
+  # With a run path, the program would load the stub libraries in place of glibc's.
+  set_target_properties(kvferry-standalone PROPERTIES SKIP_BUILD_RPATH ON)
+endif()
