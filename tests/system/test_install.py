@@ -206,6 +206,7 @@ def test_the_stand_ins_are_links_that_take_the_other_programs_options(unpacked):
     (["--build-dir", "/nonexistent"], 1, "there is no program at /nonexistent/kvferry"),
     (["--binary", "/bin/true"], 1, "does not print a version of kvferry"),
     (["--revision", "1 2"], 1, "a revision has only"),
+    (["--glibc", "new"], 1, "a version of glibc has the form"),
     (["--colour"], 2, "unknown argument"),
 ])
 def test_the_packaging_tool_explains_wrong_arguments(arguments, status, message):
