@@ -86,7 +86,7 @@ spec:
             matchLabels: {app: kvferry}
       containers:
         - name: kvferry
-          image: kvferry:0.2.0
+          image: kvferry:0.3.0
           args: [-c, /config/kvferry.yml, --workers, "2"]
           env:
             - name: POD_NAME
