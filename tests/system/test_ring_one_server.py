@@ -41,7 +41,8 @@ def test_scripts_and_functions_reply_with_the_types_of_a_server(ring, tmp_path, 
     requests = []
     for script in SCRIPTS:
         requests += [["EVAL", script, 1, "k"], ["MULTI"], ["EVAL", script, 1, "k"], ["TYPE", "k"], ["EXEC"],
-                     ["FUNCTION", "LOAD", "REPLACE", LIBRARY % script.replace("KEYS", "keys")], ["FCALL", "scores", 1, "k"], ["DEL", "k"]]
+                     ["FUNCTION", "LOAD", "REPLACE", LIBRARY % script.replace("KEYS", "keys")], ["FCALL", "scores", 1, "k"],
+                     ["DEL", "k"]]
     with server.client(version=version) as client:
         expected = [client.command(*words) for words in requests]
     for node in ring.nodes:
@@ -73,13 +74,21 @@ def test_notifications_name_only_the_keys_of_clients(ring, pattern):
     for node in ring.nodes:
         with ring.client(node) as subscriber, ring.client(ring.others(node)[0]) as client:
             assert subscriber.value("PSUBSCRIBE", pattern)[2] == 1
-            for words in (["SET", "a", 1], ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "a"], ["DEL", "a"], ["SET", "end", node.rack]):
+            for words in (["SET", "a", 1], ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "a"], ["DEL", "a"],
+                          ["SET", "end", node.rack]):
                 assert not isinstance(client.value(*words), ReplyError)
             channels = []
             while b"__keyspace@0__:end" not in channels:
                 channels.append(value_of(subscriber.receive_reply())[2])
             assert channels == [b"__keyspace@0__:a"] * 3 + [b"__keyspace@0__:end"]
             ring.wait_stored({"end": node.rack.encode()})
+
+
+@pytest.mark.parametrize("script", ["redis = 1", "_G={}"])
+def test_a_script_cannot_replace_a_global(ring, script):
+    with ring.client(ring.nodes[0]) as client:
+        assert "Attempt to modify a readonly table" in str(client.value("EVAL", script, 0))
+        assert client.value("EVAL", "local %s return 7" % script, 0) == 7
 
 
 def test_a_script_cannot_ask_for_subscribers(ring):
@@ -94,7 +103,8 @@ def test_a_write_through_any_node_invalidates_a_cached_key(ring):
             for number, writer in enumerate(ring.nodes):
                 key = "%s%d" % (node.rack, number)
                 assert cache.value("GET", key) is None
-                assert [info_of(cache, "stats")["tracking_total_" + name] for name in ("keys", "items", "prefixes")] == ["1", "1", "0"]
+                assert [info_of(cache, "stats")["tracking_total_" + name] for name in ("keys", "items", "prefixes")] == ["1", "1",
+                                                                                                                         "0"]
                 with ring.client(writer) as client:
                     assert client.value("SET", key, "new") == b"OK"
                 assert value_of(cache.receive_reply()) == [b"invalidate", [key.encode()]]

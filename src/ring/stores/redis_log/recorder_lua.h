@@ -28,10 +28,18 @@
 namespace kvferry::convergence {
 
 inline constexpr std::string_view kBodyHeadLua = "local body = function(redis, server, ...) ";
-/// Replaces kBodyHeadLua if the code names one of the next four parameters.
+/// Replaces kBodyHeadLua if the code names one of the next four parameters, or assigns to one of
+/// the first two. A server refuses that assignment at once, and the tail does so at the end.
 inline constexpr std::string_view kReflectiveBodyHeadLua =
     "local body = function(redis, server, _G, getfenv, loadstring, load, getmetatable, "
-    "setmetatable, ...) ";
+    "setmetatable, ...) local kvferry_api, kvferry_globals = redis, _G "
+    "local kvferry_result = (function(...) ";
+inline constexpr std::string_view kReflectiveBodyTailLua = R"lua(
+end)(...)
+if redis ~= kvferry_api or server ~= kvferry_api or _G ~= kvferry_globals then
+  error({err = 'ERR Attempt to modify a readonly table'})
+end
+return kvferry_result)lua";
 
 /// Defines `record`, which runs a write and adds it to `log` in the form of script_report.h.
 /// `written` has each written key, with its expiry if that is still known.

@@ -104,16 +104,22 @@ struct CodeSurvey {
   bool is_repeatable = true;
 };
 
+bool is_reflective(std::string_view previous, std::string_view word, std::string_view rest) {
+  const bool is_assigned = previous != "local" && (rest.starts_with(" =") || rest.starts_with('='));
+  return word == "_G" || word == "getfenv" || word == "loadstring" || word == "load" ||
+         (is_assigned && (word == "redis" || word == "server"));
+}
+
 CodeSurvey survey_code(std::string_view code) {
   constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_";
   CodeSurvey survey;
   std::set<redis::CommandId> named;
   std::set<std::string_view> spellings;
-  while (!code.empty()) {
+  for (std::string_view previous; !code.empty();) {
     const std::string_view word = code.substr(0, code.find_first_not_of(kLetters));
     code.remove_prefix(std::max<std::size_t>(word.size(), 1));
-    survey.is_reflective = survey.is_reflective || word == "_G" || word == "getfenv" ||
-                           word == "loadstring" || word == "load";
+    survey.is_reflective = survey.is_reflective || is_reflective(previous, word, code);
+    previous = word.empty() ? previous : word;
     const bool computes_name = word.ends_with("call") && code.starts_with('(') &&
                                !code.starts_with("('") && !code.starts_with("(\"");
     survey.is_repeatable = survey.is_repeatable && word != "random" && !computes_name;
@@ -259,7 +265,8 @@ void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
       {"$MODULE_ERROR", std::string(kModuleWriteError)},
       {"$NAME", script.name}};
   for (const std::string_view part :
-       {kRecordLua, kGeneralLua, kApiLua, survey.is_reflective ? kReflectionLua : "",
+       {survey.is_reflective ? kReflectiveBodyTailLua : "", kRecordLua, kGeneralLua, kApiLua,
+        survey.is_reflective ? kReflectionLua : "",
         script.is_function ? kFunctionStartLua : kScriptStartLua, kRunnerLua}) {
     append_filled(text, part, values);
   }
