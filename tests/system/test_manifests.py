@@ -179,7 +179,8 @@ def test_the_ring_forms_and_refills_a_pod_that_returns_at_another_address(cluste
 
 def test_the_durable_ring_keeps_its_keys_when_all_pods_are_killed_and_move(cluster):
     objects = manifest("ring-durable.yaml")
-    for hosts, command, reply in ((cluster.hosts[:3], ["SET", "k", "v"], b"+OK\r\n"), (cluster.hosts[1:], ["GET", "k"], b"$1\r\nv\r\n")):
+    for hosts, command, reply in ((cluster.hosts[:3], ["SET", "k", "v"], b"+OK\r\n"),
+                                  (cluster.hosts[1:], ["GET", "k"], b"$1\r\nv\r\n")):
         pods = [Pod(cluster, host, objects, ("StatefulSet", "kvferry"), f"kvferry-{number}") for number, host in enumerate(hosts)]
         cluster.publish({f"kvferry-{number}.kvferry-peers": host for number, host in enumerate(hosts)})
         for pod in pods:

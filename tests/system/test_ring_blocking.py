@@ -142,7 +142,8 @@ def test_a_stopping_node_disconnects_its_waiters_instead_of_waiting_for_them(tmp
             assert client.value("LLEN", "jobs") == 1
 
 
-@pytest.mark.parametrize("change, error", [(["DEL", "lost"], "NOGROUP the consumer group"), (["SET", "lost", 1], "UNBLOCKED the stream")])
+@pytest.mark.parametrize("change, error",
+                         [(["DEL", "lost"], "NOGROUP the consumer group"), (["SET", "lost", 1], "UNBLOCKED the stream")])
 def test_a_consumer_learns_that_its_group_is_gone(ring, block, change, error):
     line = "XREADGROUP GROUP group me BLOCK 0 STREAMS lost >"
     with ring.client(ring.nodes[0]) as client:

@@ -73,7 +73,8 @@ def test_a_new_primary_is_published_and_a_node_without_a_quorum_sends_its_client
             ring.kill(old)
             *head, message = value_of(sentinel.receive_reply())
             assert head == [b"message", b"+switch-master"]
-            assert message.decode() in ["ring 127.0.0.1 %d 127.0.0.1 %d" % (old.client_port, node.client_port) for node in (last, other)]
+            assert message.decode() in ["ring 127.0.0.1 %d 127.0.0.1 %d" % (old.client_port, node.client_port)
+                                        for node in (last, other)]
             assert client.value("SET", "k", "v") == b"OK"
             ring.kill(other)
             client.expect_closed()

@@ -46,7 +46,8 @@ def test_clients_leave_their_node(tmp_path, fault):
     has_network = fault is cut_off
     if has_network and (refusal := namespaces.refusal()):
         pytest.skip("no namespaces can be made here (%s)" % refusal)
-    with SentinelRing(tmp_path, engine_in_turn(len(fault.__name__)), has_network=has_network) as ring, contextlib.ExitStack() as ends:
+    with SentinelRing(tmp_path, engine_in_turn(len(fault.__name__)),
+                      has_network=has_network) as ring, contextlib.ExitStack() as ends:
         primary = ring.start_all().wait_preferred_leaders().wait_primary()
         variables = {**os.environ, "SENTINELS": ring.sentinels(first=primary), "TIMEOUTS": "" if fault is killed else "1"}
         writers = {}

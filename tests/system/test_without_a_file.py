@@ -247,6 +247,7 @@ def test_a_mistyped_ring_command_gets_a_suggestion():
 
 
 def test_valkey_is_a_word_for_the_protocol(tmp_path):
-    (tmp_path / "a.yml").write_text("a: {protocol: valkey, listen: {address: '127.0.0.1:1', protocol: valkey}, servers: ['127.0.0.1:2']}\n")
+    listen = "{address: '127.0.0.1:1', protocol: valkey}"
+    (tmp_path / "a.yml").write_text("a: {protocol: valkey, listen: " + listen + ", servers: ['127.0.0.1:2']}\n")
     assert "\n  protocol: redis\n" in run("config", "convert", "--config", tmp_path / "a.yml").stdout
     assert "127.0.0.1:2" in run("explain", "--config", tmp_path / "a.yml", "key").stdout

@@ -16,6 +16,7 @@
 #include "config/ring/convergence_rules.h"
 #include "config/ring/durable_node_keys.h"
 #include "config/ring/seed_reader.h"
+#include "config/ring/sentinel_check.h"
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/source.h"
@@ -314,36 +315,6 @@ void check_peer_options(const NodeDraft& draft, Reader& reader) {
                 "'peer_auth: strict' would refuse what other nodes send in the clear",
                 "set peer_tls_cert, peer_tls_key and peer_tls_ca; or secure_server_option: all "
                 "with enable_gossip: false");
-  }
-}
-
-void check_sentinel(const NodeDraft& draft, Reader& reader) {
-  constexpr std::string_view kKey = "sentinel_listen";
-  const NodeConfig& node = draft.file.node;
-  if (!node.sentinel_listen.is_set()) {
-    if (!node.sentinel_name.empty()) {
-      reader.note(Severity::Warning, place_of(draft, "sentinel_name"), kIdleCode, "sentinel_name",
-                  "'sentinel_name' has no effect without 'sentinel_listen'");
-    }
-    return;
-  }
-  const auto is_reachable = [&node](const ring::NodeAddress& address) {
-    return address.path.empty() && (address.names_host() || node.peer_address().names_host());
-  };
-  if (!node.convergence.is_on || node.protocol != ring::StoreProtocol::Redis) {
-    reader.fail(place_of(draft, kKey), "E-unsupported", kKey,
-                "'sentinel_listen' needs a ring for Redis clients with 'convergence: on'",
-                "remove the key, or use Redis's protocol and turn convergence on");
-  } else if (!is_reachable(node.listen) || !is_reachable(node.sentinel_listen)) {
-    reader.fail(place_of(draft, kKey), "E-addr", kKey,
-                "'sentinel_listen' needs a host and port that it can give to clients",
-                "write this machine's address in listen and sentinel_listen, or in advertise");
-  }
-  if (const std::string& name = node.sentinel_name.empty() ? node.name : node.sentinel_name;
-      name.find_first_of(" \t\r\n") != std::string::npos) {
-    reader.fail(place_of(draft, "sentinel_name"), "E-range", "sentinel_name",
-                "the name that Sentinel's clients ask for cannot contain a space",
-                "write one word in sentinel_name");
   }
 }
 

@@ -7,7 +7,7 @@
 namespace kvferry::convergence {
 namespace {
 
-using namespace std::string_view_literals;
+using std::string_view_literals::operator""sv;
 
 TEST(PackedReader, ReadsIntegersOfEachWidth) {
   PackedReader reader("\x07\xff\xcc\x80\xd1\xff\x00\xcf\0\0\x01\0\0\0\0\0\xd2\x80\0\0\0"sv);
