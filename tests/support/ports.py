@@ -28,13 +28,12 @@ def _claim_block():
     raise RuntimeError("%d processes have taken all ports for tests" % BLOCK_COUNT)
 
 
-_block = None
+# A later claim could be made inside another network namespace, where every block is free.
+_block = _claim_block()
 
 
 def free_port() -> int:
     """A port of 127.0.0.1 that nobody listens on, and that no other caller gets before many others are used up."""
-    global _block  # pylint: disable=global-statement
-    _block = _block or _claim_block()
     for _ in range(BLOCK_PORTS):
         port = _block[1] + next(_counter) % BLOCK_PORTS
         with socket.socket() as probe:
