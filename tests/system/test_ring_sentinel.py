@@ -1,5 +1,6 @@
 """The port `sentinel_listen` describes the ring as Redis Sentinel describes a primary and its replicas."""
 
+import contextlib
 import socket
 
 import pytest
@@ -98,8 +99,8 @@ def test_the_key_tls_covers_both_ports_for_clients(tmp_path):
         for port in (ring.nodes[0].client_port, ring.nodes[0].sentinel_port):
             with socket.create_connection(("127.0.0.1", port), 60) as plain:
                 plain.sendall(request("PING"))
-                with pytest.raises((ConnectionError, AssertionError)):
-                    assert b"PONG" in plain.recv(100)
+                with contextlib.suppress(ConnectionError):
+                    assert b"PONG" not in plain.recv(100)
             with socket.create_connection(("127.0.0.1", port), 60) as plain, pytest.raises(OSError, match="CERTIFICATE_VERIFY"):
                 client_context(Authority(tmp_path / "other")).wrap_socket(plain, server_hostname="localhost")
 
