@@ -79,15 +79,16 @@ void SentinelService::close_clients() {
   setup_.control.log->write(
       base::LogLevel::Warning, "ring",
       "this node has no quorum, so it closes its clients' connections and names no primary");
-  for (const auto& worker : setup_.workers.all()) {
-    worker->visit([name = setup_.ring.config()->name](const Worker::Parts& parts) {
-      for (const Worker::ServiceSlot& slot : parts.services) {
-        if (slot.pool == name) {
-          slot.service->for_each_session(
-              [](front::Session& session) { session.abort("no quorum"); });
-        }
+  const auto close = [](front::Session& session) { session.abort("no quorum"); };
+  const auto close_all = [close, name = setup_.ring.config()->name](const Worker::Parts& parts) {
+    for (const Worker::ServiceSlot& slot : parts.services) {
+      if (slot.pool == name) {
+        slot.service->for_each_session(close);
       }
-    });
+    }
+  };
+  for (const auto& worker : setup_.workers.all()) {
+    worker->visit(close_all);
   }
 }
 

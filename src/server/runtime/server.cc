@@ -61,6 +61,17 @@ void add_topology_routes(admin::AdminServer& server, const config::Model& model,
       "the nodes of the ring, and how far each is behind");
 }
 
+base::Result<void> prepare_node(const std::optional<ring::NodeConfig>& node, RingService& service,
+                                SentinelService& sentinel) {
+  if (!node) {
+    return {};
+  }
+  if (auto prepared = service.prepare(*node); !prepared) {
+    return prepared;
+  }
+  return sentinel.prepare(*node);
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
@@ -390,13 +401,8 @@ base::Result<void> Server::apply(Configuration next) {
       !opened) {
     return opened;
   }
-  if (next.node) {
-    if (auto prepared = ring_.prepare(*next.node); !prepared) {
-      return prepared;
-    }
-    if (auto prepared = sentinel_.prepare(*next.node); !prepared) {
-      return prepared;
-    }
+  if (auto prepared = prepare_node(next.node, ring_, sentinel_); !prepared) {
+    return prepared;
   }
   if (auto retired = store_.retire_snapshot(); !retired) {
     return retired;

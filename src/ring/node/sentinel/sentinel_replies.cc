@@ -72,7 +72,7 @@ void write_instance(const InstanceFields& fields, resp::ReplyWriter& reply) {
 
 /// Redis and Valkey have several names for some subcommands.
 std::string usual_verb(std::string_view word) {
-  const std::string verb = base::lower_case(word);
+  std::string verb = base::lower_case(word);
   for (const auto& [other, usual] : {std::pair("slaves", "replicas"),
                                      {"primary", "master"},
                                      {"primaries", "masters"},

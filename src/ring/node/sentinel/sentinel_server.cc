@@ -41,7 +41,10 @@ class SentinelServer::Connection final : private net::StreamHandler {
     net::Stream::leave(std::move(stream_));
     on_closed(0);
   }
-  void on_closed(int /*error*/) override { server_.connections_.erase(std::int64_t{id_}); }
+  void on_closed(int /*error*/) override {
+    const std::int64_t id = id_;  // The erasure destroys this object.
+    server_.connections_.erase(id);
+  }
 
   SentinelServer& server_;
   std::int64_t id_;
