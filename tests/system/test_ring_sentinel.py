@@ -91,6 +91,7 @@ def test_the_key_tls_covers_both_ports_for_clients(tmp_path):
     tls = "{cert: %s, key: %s}" % (certificate.cert, certificate.key)
     with SentinelRing(tmp_path, engine_in_turn(2), kind="embedded-redis", tls=tls) as ring:
         ring.start_all().wait_preferred_leaders()
+        assert str(certificate.cert) in run("config", "convert", "-c", ring.nodes[0].server.file).stdout
         options = {"ssl": True, "ssl_ca_certs": str(authority.cert), "socket_timeout": 60}
         sentinels = redis.Sentinel([("127.0.0.1", node.sentinel_port) for node in ring.nodes], sentinel_kwargs=options, **options)
         ring.wait(lambda: all(each.sentinel_masters() for each in sentinels.sentinels), "the nodes name a primary")

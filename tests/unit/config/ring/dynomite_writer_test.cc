@@ -132,7 +132,7 @@ TEST_F(DynomiteWriterTest, WritesConvergenceSoThatItReadsBackEqual) {
   expect_round_trip(text.replace(text.find(compat), compat.size(), "convergence: on"));
   expect_round_trip(
       "ring: {listen: h:1, rack: r, servers: [h:2:1], convergence: on, sentinel_listen: h:3,\n"
-      "       sentinel_name: main, tls: {cert: /a.crt, key: /a.key}}\n");
+      "       sentinel_name: main}\n");
 }
 
 TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
