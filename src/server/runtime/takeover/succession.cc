@@ -94,9 +94,13 @@ bool is_inherited(const Endpoint& endpoint) {
 
 /// The admin server and the console do not count, because unrelated instances have the same
 /// defaults for them. A ring node also needs the peer port, because the client port of one ring may
-/// be the peer port of another.
+/// be the peer port of another. If its two ports are another node's ports for clients, then its own
+/// Sentinel port tells the two apart.
 bool inherits_service(const Configuration& own) {
-  if (own.node && own.node->peer_listen.is_set() && !is_inherited(own.node->peer_listen)) {
+  const auto is_new = [](const auto& address) {
+    return address.is_set() && !is_inherited(address);
+  };
+  if (own.node && (is_new(own.node->peer_listen) || is_new(own.node->sentinel_listen))) {
     return false;
   }
   const auto inherits_listener = [](const auto& owner) {
