@@ -52,7 +52,7 @@ class Request:
     reply: object = None
     datacenters: frozenset = frozenset(["dc"])  # Those in which the request needs a quorum.
     node: object = None
-    closed: float = math.inf  # When the client of a BLPOP closed its connection.
+    closed: float = math.inf  # When the node closed the connection that the client of a BLPOP had left.
 
     @property
     def is_acknowledged(self) -> bool:
@@ -121,8 +121,13 @@ class Workload:
             with contextlib.suppress(OSError):
                 client.send(encoded(*request.words()))
             self._stopping.wait(PAUSE_SECONDS)
+            # Any server runs a request that it reads together with the end of the connection, so only its own close is a bound.
+            with contextlib.suppress(OSError):
+                client.half_close()
+                while client.socket.recv(4096):
+                    pass
+                request.closed = time.monotonic()
             client.close()
-            request.closed = time.monotonic()
             self.requests.append(request)
             return False
         try:
