@@ -30,7 +30,7 @@ def start_with_store(ring, node):
 
 def expect_refusal(ring, node):
     ring.wait_state(node, "waiting")
-    assert "force" in ring.report(node)["blocked_by"]
+    assert "; start it, because requests fail" in ring.report(node)["blocked_by"]
     for level in ("DC_QUORUM", "DC_ONE"):
         with ring.strings(node, level) as client:
             assert isinstance(client.get("key:0"), ReplyError) and isinstance(client.increment("key:1"), ReplyError)

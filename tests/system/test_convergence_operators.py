@@ -121,7 +121,7 @@ def test_a_node_that_is_not_running_is_reported():
 
 
 @pytest.mark.parametrize("words, message", [
-    (["status"], "give the stats_listen address"), (["status", "nowhere"], "ADDRESS must be host:port"),
+    (["repair"], "give the stats_listen address"), (["status", "nowhere"], "ADDRESS must be host:port"),
     (["status", "--no-wait", "a:1"], "no option '--no-wait'"), (["repair", "--json", "a:1"], "no option '--json'"),
     (["leave", "a:1", "b:1"], "unexpected argument 'b:1'"), (["remove", "a:1"], "then the member to remove")])
 def test_a_wrong_command_line_is_explained(tmp_path, words, message):

@@ -324,9 +324,9 @@ def test_routes_whose_answering_child_varies_refuse_it(kvferry, server, redis_wi
     assert b"another child answers" in reply if is_refused else reply == b"+OK\r\n"
 
 
-def test_a_ring_refuses_it(tmp_path, io):
+def test_a_ring_without_convergence_refuses_it(tmp_path, io):
     with Ring(tmp_path, io, {"dc/rack": 1}) as ring, ring.nodes[0].client(seconds=SECONDS) as client:
-        assert b"rings, bridges and Lua routes do not report" in client.command("CLIENT", "TRACKING", "ON")
+        assert b"on a ring needs 'convergence: on'" in client.command("CLIENT", "TRACKING", "ON")
         assert client.value("CLIENT", "GETREDIR") == -1
 
 
