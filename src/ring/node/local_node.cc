@@ -7,7 +7,6 @@
 #include "core/base/text.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/request.h"
-#include "proxy/backend/backoff.h"
 #include "proxy/pool/redis/resp3_upgrader.h"
 #include "ring/dynomite/c_compat.h"
 #include "ring/node/peer_options.h"
@@ -215,6 +214,7 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
       context_(context),
       store_(store),
       channels_(context, store.embedded, store_),
+      peers_(*this, context.loop, stats_, channels_.publisher()),
       convergence_(make_convergence(*plan)),
       service_(*this, context.loop, context.calls, stats_,
                convergence_ != nullptr
@@ -257,63 +257,6 @@ void LocalNode::run_engine(const convergence::StorePlace& store) {
                              engine_plan_of(plan));
 }
 
-std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::uint32_t member) {
-  const PeerPlace& place = plan.places[member];
-  const NodeConfig& config = plan.config;
-  const RingNode& other = plan.whole.ring->nodes()[member];
-  const bool is_same_dc = other.datacenter == config.datacenter;
-  const PeerLinkOptions options = link_options_of(plan, other, place);
-  const std::uint64_t seed =
-      static_cast<std::uint64_t>(context_.loop.now().time_since_epoch().count()) + member;
-  auto peer = std::make_shared<Peer>();
-  peer->place = place;
-  peer->node = std::make_unique<PeerNode>(
-      static_cast<PeerNodeHost&>(*this), context_.loop, stats_, options,
-      is_same_dc ? config.local_peer_connections : config.remote_peer_connections,
-      peer_times_of(config, is_same_dc), seed);
-  if (!is_same_dc && plan.remote_rate != nullptr) {
-    peer->node->throttle(context_.loop, plan.remote_rate);
-  }
-  peer->audience =
-      std::make_unique<Publisher::Audience>(channels_.publisher(), peer->node->target(false));
-  peers_.push_back(peer);
-  return peer;
-}
-
-/// Tells `peer` what may change while the node runs, and starts it unless it runs.
-void LocalNode::tune(Peer& peer, const NodePlan& plan, const RingNode& other) {
-  const NodeConfig& config = plan.config;
-  const PeerTimes times = peer_times_of(config, other.datacenter == config.datacenter);
-  const std::uint32_t factor = plan.tuning.timeout_factor;
-  peer.node->set_times({.read = times.read * factor, .write = times.write * factor});
-  peer.node->set_failure_limit(config.ejects ? config.failure_limit : 0);
-  peer.node->set_tls(plan.tls.towards(other.datacenter));
-  const auto resets = plan.tuning.resets.find(peer.place.host);
-  if (resets != plan.tuning.resets.end() && resets->second != peer.resets) {
-    peer.resets = resets->second;
-    peer.node->stop();
-  }
-  peer.node->start();
-}
-
-/// Those that are connected to already keep their connections.
-LocalNode::Peers LocalNode::find_peers(const NodePlan& plan) {
-  Peers found(plan.places.size());
-  for (std::uint32_t member = 0; member < found.size(); ++member) {
-    const PeerPlace& place = plan.places[member];
-    if (member == plan.whole.self || !place.address.is_set()) {
-      continue;
-    }
-    const auto known = std::ranges::find_if(peers_, [&](const std::shared_ptr<Peer>& peer) {
-      return peer->place.address == place.address;
-    });
-    found[member] = known == peers_.end() ? connect(plan, member) : *known;
-    tune(*found[member], plan, plan.whole.ring->nodes()[member]);
-    found[member]->node->set_down(place.is_held_down);
-  }
-  return found;
-}
-
 void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
   if (is_shut_) {
     return;
@@ -329,7 +272,7 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
       runner->follow(engine_plan_of(*plan));
     }
   }
-  Peers peers = find_peers(*plan);
+  Peers peers = peers_.follow(*plan);
   epochs_.push_back(std::make_unique<RingEpoch>(*this, std::move(plan), std::move(peers)));
 }
 
@@ -348,31 +291,11 @@ std::string_view LocalNode::list_sources(std::vector<call::ReachedSource>& sourc
   return store == nullptr ? call::kNotTrackableError : store->list_sources(sources);
 }
 
-void LocalNode::gossip(std::string_view host, std::string_view payload) {
-  const auto peer = std::ranges::find_if(
-      peers_, [&](const std::shared_ptr<Peer>& one) { return one->place.host == host; });
-  if (peer != peers_.end()) {
-    (*peer)->node->gossip(gossip_id_++, payload);
-  }
-}
-
 void LocalNode::retry_peers() {
-  for (const std::shared_ptr<Peer>& peer : peers_) {
-    peer->node->retry_soon();
-  }
+  peers_.retry();
   if (convergence_ != nullptr && convergence_->runner() != nullptr) {
     convergence_->runner()->retry_peers();
   }
-}
-
-std::vector<std::string> LocalNode::contacts() const {
-  std::vector<std::string> hosts;
-  for (const std::shared_ptr<Peer>& peer : peers_) {
-    if (peer->node->failure() == Failure::None) {
-      hosts.push_back(peer->place.host);
-    }
-  }
-  return hosts;
 }
 
 void LocalNode::drain() {
@@ -404,9 +327,7 @@ void LocalNode::shut() {
   if (convergence_ != nullptr) {
     convergence_->shut();
   }
-  for (const std::shared_ptr<Peer>& peer : peers_) {
-    peer->node->stop();
-  }
+  peers_.stop();
 }
 
 bool LocalNode::is_over() const {
@@ -438,18 +359,8 @@ void LocalNode::keep_house(RingFigures& figures) {
                   }
                   return is_past;
                 });
-  // A peer that is in no epoch is referenced only by `peers_`.
-  std::erase_if(peers_, [](const std::shared_ptr<Peer>& peer) {
-    if (peer.use_count() == 1) {
-      peer->node->stop();
-      return true;
-    }
-    return false;
-  });
+  peers_.keep_house();
   channels_.keep_house();
-  for (const std::shared_ptr<Peer>& peer : peers_) {
-    peer->audience->keep_house();
-  }
   RingCounts counts = ended_;
   for (const std::unique_ptr<RingEpoch>& epoch : epochs_) {
     add_counts(*epoch, counts);
@@ -499,10 +410,8 @@ void LocalNode::on_peer_changed(PeerNode& node, std::string_view reason) {
     epoch->whole.renew();
     epoch->datacenter.renew();
   }
-  const auto peer = std::ranges::find_if(
-      peers_, [&](const std::shared_ptr<Peer>& one) { return one->node.get() == &node; });
-  if (peer != peers_.end() && !is_shut_) {
-    host_.on_ring_link((*peer)->place, reason);
+  if (const PeerPlace* const place = peers_.place_of(node); place != nullptr && !is_shut_) {
+    host_.on_ring_link(*place, reason);
   }
 }
 

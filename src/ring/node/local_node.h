@@ -28,6 +28,7 @@
 #include "ring/node/node_channels.h"
 #include "ring/node/node_plan.h"
 #include "ring/node/own_store.h"
+#include "ring/node/peer_table.h"
 #include "ring/node/ring_figures.h"
 #include "ring/peer/peer_node.h"
 #include "ring/peer/peer_service.h"
@@ -101,12 +102,12 @@ class LocalNode final : private PeerNodeHost,
   PeerService& peer_port() { return service_; }
 
   /// Sends `payload` to the node at `host`, or drops it if there is no connection to that node.
-  void gossip(std::string_view host, std::string_view payload);
+  void gossip(std::string_view host, std::string_view payload) { peers_.gossip(host, payload); }
   /// Retries the links that are down without waiting for their back-off. The source address of a
   /// connection does not identify a node, so this applies to all peers.
   void retry_peers();
   /// Returns the hosts to which a link is up.
-  std::vector<std::string> contacts() const;
+  std::vector<std::string> contacts() const { return peers_.contacts(); }
 
   /// Makes incoming peer connections end once their requests are answered.
   void drain();
@@ -121,14 +122,8 @@ class LocalNode final : private PeerNodeHost,
   ClientLevels& client_levels() { return client_levels_; }
 
  private:
-  /// Connections to another node.
-  struct Peer {
-    PeerPlace place;
-    std::unique_ptr<PeerNode> node;
-    std::unique_ptr<Publisher::Audience> audience;
-    std::uint32_t resets = 0;  // The number of PeerTuning::resets already carried out.
-  };
-  using Peers = std::vector<std::shared_ptr<Peer>>;
+  using Peer = PeerTable::Peer;
+  using Peers = PeerTable::Peers;
 
   /// The whole ring or its local datacenter, with the coordinator that serves it.
   class RingScope final : public RingNodes {
@@ -199,9 +194,6 @@ class LocalNode final : private PeerNodeHost,
   void send_in_order(call::Call& call, const Request& request, const LevelOverride& wanted);
   std::unique_ptr<convergence::WorkerService> make_convergence(const NodePlan& plan);
   void drain_messages();
-  Peers find_peers(const NodePlan& plan);
-  std::shared_ptr<Peer> connect(const NodePlan& plan, std::uint32_t member);
-  static void tune(Peer& peer, const NodePlan& plan, const RingNode& other);
   void report_arrivals() { host_.on_ring_peer_arrived(); }
   void report_peers(RingFigures& figures) const;
   void add_counts(const RingEpoch& epoch, RingCounts& counts) const;
@@ -237,12 +229,11 @@ class LocalNode final : private PeerNodeHost,
   OwnStoreTarget store_;
   NodeChannels channels_;
   ClientLevels client_levels_;
-  Peers peers_;  // Current peers, and recent ones that are not freed yet.
+  PeerTable peers_;
   std::vector<std::unique_ptr<RingEpoch>> epochs_;  // The last one is current.
   RingCounts ended_{};                              // The counts of freed epochs.
   MissedWrites missed_;
   bool is_logging_decisions_ = false;
-  std::uint64_t gossip_id_ = 0;
   net::Timer arrival_timer_{net::Timer::Callback::to<&LocalNode::report_arrivals>(this)};
   DatacenterTarget datacenter_target_{*this};
   std::unique_ptr<convergence::WorkerService> convergence_;  // Null with `convergence: off`.
