@@ -42,13 +42,25 @@ std::string clock_cell(double offset_seconds) {
   return (amount == duration_text(0) ? "" : sign) + amount;
 }
 
-TableRow row_of(const convergence::MemberReport& member) {
+/// A member's age counts from its last repair round with all its peers, so it grows on every
+/// healthy member while one peer cannot take part.
+std::string behind_cell(const convergence::MemberReport& member,
+                        const convergence::Report& report) {
+  const auto takes_part = [](const convergence::MemberReport& other) {
+    return other.condition == Condition::Serving || other.condition == Condition::Left;
+  };
+  const bool waits_for_peer =
+      member.condition == Condition::Serving && !std::ranges::all_of(report.members, takes_part);
+  return waits_for_peer ? "-" : age_cell(member.behind_seconds);
+}
+
+TableRow row_of(const convergence::MemberReport& member, const convergence::Report& report) {
   // The records and the clock of a member come from its own reports.
   const bool reports = member.is_self || member.condition <= Condition::Left;
   return {base::terminal_safe(member.name) + (member.is_self ? " *" : ""),
           member.address.empty() ? "-" : base::terminal_safe(member.address),
           std::string(name_of(member.condition)),
-          age_cell(member.behind_seconds),
+          behind_cell(member, report),
           age_cell(member.synced_age_seconds),
           reports ? std::to_string(member.records) : "-",
           member.hint_bytes == 0 ? "-" : size_text(member.hint_bytes),
@@ -59,7 +71,7 @@ std::string member_table(const convergence::Report& report) {
   std::vector<TableRow> rows = {
       {"NODE", "ADDRESS", "STATE", "BEHIND", "COMPARED", "RECORDS", "HINTS", "CLOCK"}};
   for (const convergence::MemberReport& member : report.members) {
-    rows.push_back(row_of(member));
+    rows.push_back(row_of(member, report));
   }
   return table_text(rows, "<<<>>>>>");
 }

@@ -23,7 +23,7 @@ TEST(RingStatus, ListsTheMembersAndThenWhatBlocksTheNode) {
   EXPECT_EQ(status_text(ring::make_report_sample()),
             "NODE       ADDRESS        STATE       BEHIND  COMPARED  RECORDS    HINTS   CLOCK\n"
             "dc1/a/0 *  10.0.0.1:8101  recovering       -         -      101        -       -\n"
-            "dc1/b/0    10.0.0.2:8101  serving      7.2 s     4.5 s      102        -  -0.1 s\n"
+            "dc1/b/0    10.0.0.2:8101  serving          -     4.5 s      102        -  -0.1 s\n"
             "dc1/c/0    -              down             -         -        -  2.0 KiB       -\n"
             "\n"
             "RANGE  TERM  LEADER   FOLLOWERS (ENTRIES BEHIND)\n"
@@ -35,6 +35,16 @@ TEST(RingStatus, ListsTheMembersAndThenWhatBlocksTheNode) {
             "unrepairable keys: 104; see the node's log, then free memory or run equal "
             "server versions\n"
             "blocked: dc1/c/0 is down\n");
+}
+
+TEST(RingStatus, DoesNotShowHealthyNodesAsBehindBecauseAnotherIsDown) {
+  Report report = healthy_report();
+  report.members[0].behind_seconds = 7;
+  report.members[1].behind_seconds = 8;
+  EXPECT_THAT(status_text(report), testing::HasSubstr("7.0 s"));
+  report.members[1].condition = Condition::Down;
+  EXPECT_THAT(status_text(report), testing::Not(testing::HasSubstr("7.0 s")));
+  EXPECT_THAT(status_text(report), testing::HasSubstr("8.0 s"));
 }
 
 TEST(RingStatus, IsHealthyOnlyIfNothingNeedsAttention) {
