@@ -96,6 +96,17 @@ def test_a_script_and_a_move_wake_waiters_but_another_type_does_not(ring, block)
         assert (reply_of(mover), reply_of(popper)) == (b"x", [b"to", b"x"])
 
 
+def test_a_reader_of_new_entries_outlasts_a_change_of_type(ring, block):
+    with ring.client(ring.nodes[2]) as client:
+        client.value("XADD", "changing", "1-1", "old", "x")
+        reader, before = block(ring, ring.nodes[1], "XREAD BLOCK 0 STREAMS changing $"), attempts(ring)
+        client.value("SET", "changing", "text")
+        ring.wait(lambda: attempts(ring) > before, "the reader has seen the string")
+        assert client.value("DEL", "changing") == 1
+        entry = client.value("XADD", "changing", "*", "new", "x")
+        assert reply_of(reader) == [[b"changing", [[entry, [b"new", b"x"]]]]]
+
+
 def test_a_client_that_has_left_or_was_unblocked_takes_nothing(ring, block):
     gone, timed_out, failed, patient = [block(ring, ring.nodes[1], "BLPOP left 0") for _ in range(4)]
     gone.close()

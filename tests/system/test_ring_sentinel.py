@@ -7,6 +7,7 @@ import pytest
 import redis
 
 from support.certificates import Authority, client_context
+from support.faulty_ring import upgraded_in_place
 from support.kvferry import run
 from support.redis import ReplyError, request, value_of
 from support.ring import engine_in_turn
@@ -63,6 +64,26 @@ def test_a_malformed_or_oversized_request_gets_an_error_and_ends_its_connection(
         assert sentinel.receive_reply().startswith(b"-ERR Protocol error")
         sentinel.expect_closed()
     assert ring.primary_named_by(ring.nodes[0])
+
+
+@pytest.mark.xdist_group("sentinel")
+def test_subscriptions_above_the_limit_are_refused_and_the_others_stay(ring):
+    with ring.sentinel(ring.nodes[0]) as sentinel:
+        assert [sentinel.value("SUBSCRIBE", number)[2] for number in range(64)] == list(range(1, 65))
+        assert "1 to 64 short subscriptions" in str(sentinel.value("SUBSCRIBE", "more"))
+        assert sentinel.value("UNSUBSCRIBE", 0) == [b"unsubscribe", b"0", 63]
+
+
+def test_the_port_outlasts_a_reload_and_an_upgrade_in_place(tmp_path):
+    with SentinelRing(tmp_path, engine_in_turn(0), kind="durable-redis") as ring:
+        node = ring.start_all().wait_preferred_leaders().wait_primary()
+        with ring.sentinel(node) as sentinel:
+            ring.reload(node)
+            node.server.reload(ring.config(node, sentinel_name="other"))
+            node.server.wait_log("restart it to change it", 20)
+            assert fields_of(sentinel.value("SENTINEL", "MASTER", "ring"))[b"name"] == b"ring"
+        with upgraded_in_place(ring, node), ring.client(ring.wait_primary()) as client:
+            assert client.value("SET", "k", "v") == b"OK"
 
 
 def test_a_new_primary_is_published_and_a_node_without_a_quorum_sends_its_clients_away(tmp_path):
