@@ -137,8 +137,9 @@ def test_a_file_may_have_the_name_of_a_command(console, tmp_path):
     assert ring_command("status", "--json", console(SERVING).address, cwd=tmp_path).stdout.startswith("{")
 
 
-REPAIR = [SERVING, report(repair=running(1, 4), blocked_by="dc1/b/0 is down \x1b[2J"), (503, ""), report(repair=running(3, 4)),
-          report(repair={**running(4, 4), "running": False, "runs": 1})]
+# The command polls five times a second, and names an obstacle that has lasted for two seconds.
+REPAIR = [SERVING, *[report(repair=running(1, 4), blocked_by="dc1/b/0 is down \x1b[2J")] * 12, (503, ""),
+          report(repair=running(3, 4)), report(repair={**running(4, 4), "running": False, "runs": 1})]
 
 
 def test_progress_is_plain_lines_in_a_pipe(console):
@@ -146,7 +147,8 @@ def test_progress_is_plain_lines_in_a_pipe(console):
     done = ring_command("repair", server.address)
     assert (done.returncode, server.posts) == (0, ["/convergence/repair"])
     lines = done.stdout.splitlines()
-    assert lines[:2] == ["blocked: dc1/b/0 is down \\x1b[2J", "repair: 25 % (1 of 4 segments), keys copied: 0 (blocked)"]
+    progress = "repair: 25 % (1 of 4 segments), keys copied: 0"
+    assert lines[:3] == [progress, "blocked: dc1/b/0 is down \\x1b[2J", progress + " (blocked)"]
     assert lines[-1] == "repair: finished; keys copied to dc1/a/0: 0"
     assert "\x1b" not in done.stdout
 

@@ -75,8 +75,14 @@ JobTracker::Step JobTracker::observe(const Report& report, base::SteadyTime now)
   if (finding.activity == Activity::Incomplete || is_given_up) {
     return {.state = State::Failed, .text = std::move(finding.text)};
   }
+  blocked_since_ =
+      report.blocked_by.empty() ? std::nullopt : std::optional(blocked_since_.value_or(now));
+  if (finding.activity == Activity::Waiting && now - activity_since_ < kObstacleTimeMin) {
+    return {.text = "waiting for the new node and the members to agree"};
+  }
   if (finding.activity != Activity::Done) {
-    return {.text = std::move(finding.text)};
+    const bool is_blocked = now - blocked_since_.value_or(now) >= kObstacleTimeMin;
+    return {.text = std::move(finding.text), .blocked_by = is_blocked ? report.blocked_by : ""};
   }
   const bool removes = command_.kind == OperatorCommand::Kind::Remove ||
                        command_.kind == OperatorCommand::Kind::ForcedRemove;

@@ -23,11 +23,15 @@ class JobTracker {
   /// Peers report their state once a second, so a removal counts as finished only after none of
   /// them has been recovering for this long.
   static constexpr base::Millis kRemovalSettleTime{3'000};
+  /// A step such as the first call to a new node is an obstacle until it ends, so the operator
+  /// learns only of obstacles that have lasted this long.
+  static constexpr base::Millis kObstacleTimeMin{2'000};
 
   enum class State : std::uint8_t { Running, Finished, Failed };
   struct Step {
     State state = State::Running;
     std::string text{};  // One line without its end.
+    std::string blocked_by{};
   };
 
   /// `before` is the node's last report before it received the command. The command must not be a
@@ -57,6 +61,7 @@ class JobTracker {
   convergence::Report before_;
   std::optional<Activity> activity_;
   base::SteadyTime activity_since_{};
+  std::optional<base::SteadyTime> blocked_since_;
 };
 
 }  // namespace kvferry::cli

@@ -195,7 +195,7 @@ class NodeSession {
         line_.print(text);
         return 0;
       }
-      show_progress(text, report->blocked_by, now);
+      show_progress(text, step.blocked_by, now);
     }
   }
 

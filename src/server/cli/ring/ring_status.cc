@@ -130,6 +130,9 @@ std::string leader_counts_table(const std::vector<RangeReport>& ranges) {
 }
 
 std::string ranges_text(const convergence::Report& report) {
+  if (report.condition > Condition::Left) {
+    return "The node is outside the ring, and does not know its leaders.\n";
+  }
   if (report.ranges.empty()) {
     // A node that has yet to meet the others does not know their protocol.
     const bool is_new = report.condition == convergence::Condition::Starting ||
@@ -193,6 +196,17 @@ std::string ordering_text(const convergence::OrderingReport& ordering) {
   return base::terminal_safe(text) + "\n";
 }
 
+/// Says nothing if the node's own reports name a cause, which may call for another remedy.
+std::string down_members_text(const convergence::Report& report) {
+  const auto down =
+      std::ranges::count(report.members, Condition::Down, &convergence::MemberReport::condition);
+  if (down == 0 || !report.blocked_by.empty() || !report.notices.empty()) {
+    return {};
+  }
+  return "warning: start the members that are down, or replace them with 'kvferry ring add'; take "
+         "no other node down until then\n";
+}
+
 std::string store_problems_text(const convergence::Report& report) {
   std::string text;
   for (const convergence::MemberReport& member : report.members) {
@@ -227,6 +241,7 @@ std::string status_text(const convergence::Report& report) {
                   name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
   text += ordering_text(report.ordering);
   text += running_jobs_text(report);
+  text += down_members_text(report);
   text += store_problems_text(report);
   if (report.unrepairable_keys != 0) {
     text += fmt::format(

@@ -336,7 +336,10 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
         "own stores, and change the ports of stats_listen and admin in its files.\n");
   }
   if (setup.has_passwords) {
-    fmt::print("Clients log in with the password in {}/app.pw.\n", out);
+    fmt::print(
+        "Clients log in with the password in {0}/app.pw, and the dashboard's token is in "
+        "{0}/admin.pw.\n",
+        out);
   }
   if (setup.has_client_tls) {
     fmt::print("Clients connect with TLS, and trust the certificate in {}/ca.crt.\n", out);
@@ -344,11 +347,24 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
   if (setup.sentinel_port_of(setup.nodes.front())) {
     fmt::print(
         "A client that is set up for Sentinel finds a working node by itself. Give it the name "
-        "'ring',\nand each host with the port after that for clients.\n");
+        "'ring',\nand each host with the port of its sentinel_listen, such as {}.\n",
+        *setup.sentinel_port_of(setup.nodes.front()));
   }
   if (setup.has_tls || setup.has_client_tls) {
     fmt::print("Keep {}/ca.key secret and off the hosts: it admits nodes to the ring.\n", out);
   }
+}
+
+void print_steps_of_change(const RingSetup& setup, const std::string& out) {
+  if (setup.is_trial()) {
+    fmt::print("Start each new node with: kvferry -c {}/HOST/{}\n", out, kNodeFileName);
+  } else {
+    fmt::print("Install all files on each new host, and start its node.\n");
+  }
+  fmt::print(
+      "Then run 'kvferry ring add ADDRESS SEED' on a member, with that node's line in '{0}'.\n"
+      "Running nodes need only the file '{0}', and no restart.\n",
+      kSeedFileName);
 }
 
 std::vector<std::string> find_setup_risks(const RingSetup& setup, const ring::Ring& ring) {
@@ -389,15 +405,8 @@ int run_ring_init(std::span<const std::string> arguments) {
   print_setup_table(init.layout(), out);
   if (request.from.empty()) {
     print_next_steps(init.setup(), out);
-  } else if (init.setup().is_trial()) {
-    fmt::print(
-        "Start each new node with: kvferry -c {}/HOST/{}\nRunning nodes need only the file '{}', "
-        "and no restart.\n",
-        out, kNodeFileName, kSeedFileName);
   } else {
-    fmt::print(
-        "Install all files on a new host. Running nodes need only the file '{}', and no restart.\n",
-        kSeedFileName);
+    print_steps_of_change(init.setup(), out);
   }
   static_cast<void>(std::fflush(stdout));
   for (const auto& warnings : {init.warnings(), find_setup_risks(init.setup(), init.layout())}) {

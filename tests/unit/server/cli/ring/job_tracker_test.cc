@@ -168,6 +168,18 @@ TEST_F(JobTrackerAddTest, GivesUpOnANodeThatDoesNotAnswer) {
   EXPECT_THAT(text_, HasSubstr("the cause"));
 }
 
+TEST_F(JobTrackerAddTest, DoesNotBlameANodeThatHasHadNoTimeToAnswer) {
+  JobTracker tracker = start_add();
+  report_notice(convergence::Notice::Kind::Proposed);
+  report_.blocked_by = "an obstacle";
+  const JobTracker::Step first = tracker.observe(report_, now_);
+  EXPECT_THAT(first.text, testing::Not(HasSubstr("the cause")));
+  EXPECT_EQ(first.blocked_by, "");
+  const JobTracker::Step later = tracker.observe(report_, now_ + JobTracker::kObstacleTimeMin);
+  EXPECT_THAT(later.text, HasSubstr("the cause"));
+  EXPECT_EQ(later.blocked_by, "an obstacle");
+}
+
 TEST_F(JobTrackerAddTest, FailsAtOnceOnAForeignStore) {
   JobTracker tracker = start_add();
   report_notice(convergence::Notice::Kind::ForeignStore);

@@ -47,6 +47,19 @@ TEST(RingStatus, DoesNotShowHealthyNodesAsBehindBecauseAnotherIsDown) {
   EXPECT_THAT(status_text(report), testing::HasSubstr("8.0 s"));
 }
 
+TEST(RingStatus, SaysWhatToDoAboutAMemberThatIsDown) {
+  Report report = healthy_report();
+  EXPECT_THAT(status_text(report), testing::Not(testing::HasSubstr("warning")));
+  report.members[1].condition = Condition::Down;
+  EXPECT_THAT(status_text(report), testing::HasSubstr("warning: start the members that are down"));
+}
+
+TEST(RingStatus, DoesNotShowTheRangesThatANodeOutsideTheRingImagines) {
+  Report report = ring::make_report_sample();
+  report.condition = Condition::Proposed;
+  EXPECT_THAT(status_text(report), testing::Not(testing::HasSubstr("LEADER")));
+}
+
 TEST(RingStatus, IsHealthyOnlyIfNothingNeedsAttention) {
   EXPECT_TRUE(is_healthy(healthy_report()));
   for (const Condition condition :
