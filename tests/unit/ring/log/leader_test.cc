@@ -24,6 +24,25 @@ TEST(LogLeader, AcknowledgesAWriteOnlyOnceAMajorityHasStoredIt) {
   EXPECT_EQ(rig.replies(1), Texts{"INCR"});
 }
 
+TEST(LogLeader, HoldsEntriesBackFromASpareFollowerOnlyWhileTheTailCanKeepThem) {
+  for (const bool is_large : {false, true}) {
+    Rig rig;
+    rig.campaign(1);
+    rig.node(1).is_stalled = true;
+    rig.submit(1, 1, "INCR", {.is_bulk = true});
+    // The store's reply, which the entry carries, is as long as the request.
+    rig.submit(1, 2, std::string(is_large ? Tuning().tail_bytes_max / 4 : 1, 'x'),
+               {.is_bulk = true});
+    rig.node(1).is_stalled = false;
+    rig.run(2);
+    EXPECT_EQ(rig.replica(1).is_holding_back(), !is_large);
+
+    rig.run();
+    EXPECT_EQ(rig.last_sent<Progress>(2, 1).stored, 3U);
+    EXPECT_EQ(rig.last_sent<Progress>(3, 1).stored, 3U);
+  }
+}
+
 TEST(LogLeader, CommitsAnEarlierTermsEntryOnlyWithOneOfItsOwn) {
   Rig rig;
   rig.campaign(1);
