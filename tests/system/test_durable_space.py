@@ -11,6 +11,7 @@ import pytest
 from support.admin_port import AdminPort
 from support.durable import PATIENCE_SECONDS, connect, durable_pool, info, pipeline
 from support.process import wait_for
+from support.slow_disk import SlowDisk
 from support.wire import Wire, storage
 
 VOLUME_BYTES = 16 << 20
@@ -57,8 +58,8 @@ def fixture_start_on_volume(kvferry, tmp_path):
     if subprocess.run([*prefix, "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("no private tmpfs can be mounted here")
 
-    def start(more="", **keys):
-        return kvferry(durable_pool(tmp_path / "data", **keys) + "kvferry:\n  workers: 1\n" + more, prefix=prefix)
+    def start(more="", disk=(), **keys):
+        return kvferry(durable_pool(tmp_path / "data", **keys) + "kvferry:\n  workers: 1\n" + more, prefix=[*prefix, *disk])
     return start
 
 
@@ -90,6 +91,12 @@ def test_a_store_that_has_filled_its_volume_frees_space_and_accepts_writes_again
         assert client.value("SET", "after", value_for(0)) == b"OK"
         assert client.value("MGET", *keys[1::2]) == [None if remove is flush else value_for(key) for key in keys[1::2]]
         assert info(client)["durable_write_errors"] == "0"
+
+
+def test_a_write_waits_for_a_compaction_that_rocksdb_has_started(start_on_volume, tmp_path):
+    disk = SlowDisk(tmp_path, delay_ms=20)
+    with connect(start_on_volume(disk=disk.prefix, durable_memory="8mb", durable_fsync="no")) as client, disk.holding("sync"):
+        expire(client, fill(client)[::2])
 
 
 def test_overwriting_more_than_the_volume_holds_needs_no_help(start_on_volume):

@@ -13,6 +13,7 @@
 #include <sys/statvfs.h>
 #include <system_error>
 #include <unistd.h>
+#include <unordered_set>
 #include <utility>
 
 #include "core/base/file.h"
@@ -301,23 +302,29 @@ bool Directory::has_room(std::size_t bytes) const {
 }
 
 DiskUsage Directory::usage() const {
-  DiskUsage found;
+  const auto free_bytes = [this]() -> std::uint64_t {
+    struct statvfs volume{};
+    const bool is_known = ::fstatvfs(lock_.get(), &volume) == 0 && volume.f_blocks != 0;
+    return is_known ? std::min(volume.f_bavail * volume.f_frsize, kUnknownFreeBytes)
+                    : kUnknownFreeBytes;
+  };
+  DiskUsage found{.free_bytes = free_bytes()};
+  std::unordered_set<ino_t> counted;  // A new table has two names while RocksDB takes it over.
   std::error_code error;
   for (fs::directory_iterator entry(data_path(), error);
        !error && entry != fs::directory_iterator(); entry.increment(error)) {
     struct stat status{};
-    if (::stat(entry->path().c_str(), &status) == 0) {
+    if (::stat(entry->path().c_str(), &status) == 0 && counted.insert(status.st_ino).second) {
       const auto bytes = static_cast<std::uint64_t>(status.st_size);
       found.directory_bytes += bytes;
       found.log_bytes += entry->path().extension() == ".log" ? bytes : 0;
+      found.table_file_bytes += entry->path().extension() == ".sst" ? bytes : 0;
       found.largest_file_bytes = std::max(found.largest_file_bytes, bytes);
       found.linked_bytes += status.st_nlink > 1 ? bytes : 0;
     }
   }
-  struct statvfs volume{};
-  const bool is_known = ::fstatvfs(lock_.get(), &volume) == 0 && volume.f_blocks != 0;
-  found.free_bytes = is_known ? volume.f_bavail * volume.f_frsize : kUnknownFreeBytes;
-  found.free_bytes = std::min(found.free_bytes, kUnknownFreeBytes);
+  // A file that a compaction has written or removed meanwhile must not count as free space too.
+  found.free_bytes = std::min(found.free_bytes, free_bytes());
   return found;
 }
 

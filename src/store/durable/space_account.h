@@ -21,7 +21,8 @@ struct DiskUsage {
   std::uint64_t free_bytes = 0;       // Of the volume.
   std::uint64_t directory_bytes = 0;  // All files of the database.
   std::uint64_t log_bytes = 0;
-  std::uint64_t table_bytes = 0;  // Without the output of a running compaction.
+  std::uint64_t table_bytes = 0;       // Without the output of a running compaction.
+  std::uint64_t table_file_bytes = 0;  // With that output, and with obsolete tables.
   std::uint64_t largest_file_bytes = 0;
   std::uint64_t linked_bytes = 0;  // Files that a backup shares, whose removal frees nothing.
 };

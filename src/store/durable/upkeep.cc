@@ -48,7 +48,7 @@ Admission Upkeep::admit(const WriteDemand& demand) {
   if (!account_.fits(demand)) {
     const base::SteadyTime now = std::chrono::steady_clock::now();
     follow_compaction(now);
-    if (measured_commit_ != storage_.committed().commit_number) {
+    if (has_measured_rewrite_ || measured_commit_ != storage_.committed().commit_number) {
       measure();
     }
     if (!account_.fits(demand)) {
@@ -65,15 +65,15 @@ Admission Upkeep::admit(const WriteDemand& demand) {
     publish();
   }
   // Later writes do not wait for the same compaction again.
-  if (!is_compacting_) {
+  if (!is_compacting_ && !has_measured_rewrite_) {
     wait_end_.reset();
   }
   return !demand.stores_value || account_.fits(demand) ? Admission::Granted : Admission::Refused;
 }
 
 bool Upkeep::is_freeing_space() const {
-  return is_compacting_ || needs_new_engine_ || account_.pending_bytes() != 0 ||
-         awaits_purge(storage_.committed());
+  return is_compacting_ || has_measured_rewrite_ || needs_new_engine_ ||
+         account_.pending_bytes() != 0 || awaits_purge(storage_.committed());
 }
 
 bool Upkeep::tick(base::SteadyTime now, bool accepts_writes) {
@@ -102,10 +102,17 @@ void Upkeep::on_new_engine() {
 }
 
 void Upkeep::measure() {
+  Engine* const engine = storage_.engine();
+  has_measured_rewrite_ = engine != nullptr && engine->is_rewriting();
   DiskUsage usage = storage_.directory().usage();
-  if (const Engine* const engine = storage_.engine(); engine != nullptr) {
+  if (engine != nullptr) {
+    has_measured_rewrite_ = has_measured_rewrite_ || engine->is_rewriting();
     usage.table_bytes = engine->table_bytes();
     unmerged_tables_ = engine->unmerged_tables();
+    if (!has_measured_rewrite_ && usage.table_file_bytes > usage.table_bytes) {
+      engine->remove_obsolete_files();
+      has_measured_rewrite_ = true;
+    }
   }
   account_.measure(usage, live_bytes_of(storage_.committed()));
   directory_bytes_ = usage.directory_bytes;

@@ -26,7 +26,7 @@ inline constexpr std::uint64_t kUnmergedTablesMax = 128;
 
 enum class Admission : std::uint8_t {
   Granted,
-  Later,  // A commit or a compaction is about to free space. The wait is bounded.
+  Later,  // A commit, a flush or a compaction is about to free space. The wait is bounded.
   Refused,
 };
 
@@ -66,6 +66,7 @@ class Upkeep {
   SpaceAccount account_;
   std::uint64_t directory_bytes_ = 0;
   std::uint64_t measured_commit_ = 0;
+  bool has_measured_rewrite_ = false;  // The engine was rewriting files, so there may be more room.
   bool was_full_ = false;
   std::optional<base::SteadyTime> wait_end_;
 

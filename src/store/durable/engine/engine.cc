@@ -252,4 +252,11 @@ bool Engine::is_compacting() const {
          compaction_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
 }
 
+bool Engine::is_rewriting() const {
+  std::unique_lock lock(mutex_);
+  const bool is_flushing = flushed_sequence_ != frozen_sequence_ && !error_;
+  lock.unlock();
+  return is_flushing || tables_->is_compacting();
+}
+
 }  // namespace kvferry::durable

@@ -68,6 +68,10 @@ class Engine final : public Source {
   /// background_failures(). REQUIRES: is_compacting() is false.
   void start_compaction();
   bool is_compacting() const;
+  /// Whether a flush or any compaction, also one that RocksDB has started, is under way. Its input
+  /// and its output are then both on disk.
+  bool is_rewriting() const;
+  void remove_obsolete_files() { tables_->remove_obsolete_files(); }
   /// Counts the flushes and compactions that have failed since open().
   std::uint64_t background_failures() const {
     return failed_flushes_ + tables_->background_failures();

@@ -29,7 +29,8 @@
   X(sstfilewriter_destroy) X(sstfilewriter_finish) X(sstfilewriter_open) X(sstfilewriter_put)     \
   X(write) X(writebatch_create) X(writebatch_delete) X(writebatch_delete_range)                   \
   X(writebatch_destroy) X(writebatch_put) X(writeoptions_create) X(writeoptions_destroy)          \
-  X(writeoptions_disable_WAL) X(writeoptions_set_sync)
+  X(writeoptions_disable_WAL) X(writeoptions_set_sync) X(disable_file_deletions)                  \
+  X(enable_file_deletions)
 // clang-format on
 
 namespace kvferry::durable {

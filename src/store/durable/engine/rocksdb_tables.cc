@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <type_traits>
 #include <unistd.h>
 #include <vector>
 
@@ -157,6 +158,7 @@ class RocksTables final : public Tables {
   base::Result<void> drop_files(const KeyRange& range) override;
   base::Result<void> checkpoint(const std::string& path) override;
   void compact() override;
+  void remove_obsolete_files() override;
   void cancel_compactions() override;
 
  private:
@@ -195,6 +197,7 @@ base::Result<void> RocksTables::add(const SortedChanges& changes) {
     step = ingest_new_file();
   }
   static_cast<void>(::unlink(new_file_path_.c_str()));
+  remove_obsolete_files();
   // RocksDB reads older tables to place a new one, so a damaged block may be in the way.
   return !step && is_damage(step.error().text()) ? write_through_log(changes) : step;
 }
@@ -289,6 +292,21 @@ void RocksTables::compact() {
   api_.compactoptions_set_bottommost_level_compaction(options.get(), kRewriteLastLevelOnce);
   api_.compactoptions_set_exclusive_manual_compaction(options.get(), 0);
   api_.compact_range_opt(handle_, options.get(), nullptr, 0, nullptr, 0);
+}
+
+/// RocksDB looks for obsolete files whenever their deletion is allowed again.
+void RocksTables::remove_obsolete_files() {
+  char* message = nullptr;
+  api_.disable_file_deletions(handle_, &message);
+  [&](auto enable) {
+    // Before RocksDB 9, a flag decides whether the call overrides a checkpoint's ban too.
+    if constexpr (std::is_invocable_v<decltype(enable), rocksdb_t*, char**>) {
+      enable(handle_, &message);
+    } else {
+      enable(handle_, 0, &message);
+    }
+  }(api_.enable_file_deletions);
+  api_.free(message);
 }
 
 void RocksTables::cancel_compactions() {

@@ -65,10 +65,14 @@ class Tables {
   virtual base::Result<void> checkpoint(const std::string& path) = 0;
   /// Rewrites all files without their dead data.
   virtual void compact() = 0;
+  /// RocksDB keeps the input of a compaction that a read or add() was using when it ended, until
+  /// the end of the next one. This deletes such files.
+  virtual void remove_obsolete_files() = 0;
   /// Ends compact() and all other background work for good.
   virtual void cancel_compactions() = 0;
 
   std::uint64_t background_failures() const { return property("rocksdb.background-errors"); }
+  bool is_compacting() const { return property("rocksdb.num-running-compactions") != 0; }
   std::uint64_t bytes() const { return property("rocksdb.live-sst-files-size"); }
   std::uint64_t unmerged_count() const { return property("rocksdb.num-files-at-level0"); }
 
