@@ -18,6 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LISTENING = re.compile(r"listening\b.*?\baddress=\"?127\.0\.0\.1:(\d+)\"?(?:.*?\b(?:pool|routes)=\"?([\w.-]+)\"?)?")
 SANITIZER_REPORTS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "WARNING: ThreadSanitizer",
                      "runtime error:", "check failed")
+LOAD_SECONDS = 120  # A sanitized program needs a quarter of a minute for the largest script.
 IO_URING_SETUP = 425  # The number of the system call, the same on all architectures.
 WITHOUT_URING = Path(__file__).with_name("without_uring.py")
 
@@ -185,7 +186,7 @@ class ScriptedKvferry(Kvferry):
 
     def reload_and_wait(self, script=None) -> bool:
         """Returns when the load that it asks for has ended: True when it ended well."""
-        with Wire(self.port()) as watcher:
+        with Wire(self.port(), seconds=LOAD_SECONDS) as watcher:
             watcher.ask(b"watch proxyevents\r\n", b"OK\r\n")
             self.reload(script)
             while True:

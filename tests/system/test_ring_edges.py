@@ -7,6 +7,7 @@ import pytest
 
 from support import redis_programs
 from support.faulty_ring import FaultyRing, frozen, store_frozen
+from support.process import IS_SANITIZED
 from support.redis import RedisServer, ReplyError, request, value_of
 from support.ring import engine_in_turn
 
@@ -31,11 +32,12 @@ def counter_of(ring, name: str) -> int:
 
 
 def test_a_transaction_takes_what_a_pipeline_does(ring):
+    count = 1200 if IS_SANITIZED else 12_000  # A sanitized leader would be silent for longer than the election timeout.
     with ring.client(ring.nodes[1]) as client:
-        assert transaction(client, *[("SADD", "set", "m%d" % number) for number in range(12_000)]) == [1] * 12_000
+        assert transaction(client, *[("SADD", "set", "m%d" % number) for number in range(count)]) == [1] * count
         (cursor, members), (_, keys), subscribers = transaction(client, ("SSCAN", "set", 0), ("SCAN", 0),
                                                                 ("PUBSUB", "NUMSUB", "a"))
-        assert (cursor, len(set(members)), keys, subscribers) == (b"0", 12_000, [b"set"], [b"a", 0])
+        assert (cursor, len(set(members)), keys, subscribers) == (b"0", count, [b"set"], [b"a", 0])
         assert transaction(client, ("SET", "before", 1), ("FLUSHDB",), ("SET", "after", 1)) == [b"OK"] * 3
     assert ring.wait_equal() == {"after": (b"1", -1)}
 
