@@ -7,9 +7,11 @@
 
 namespace kvferry::convergence {
 
+/// Like now(), this is the time at which the iteration started. Otherwise a long iteration would
+/// look like a jump of the wall clock, and the correction for it would shorten expiry times.
 std::int64_t LoopEnvironment::unix_ms() const {
-  return std::chrono::floor<base::Millis>(std::chrono::system_clock::now().time_since_epoch())
-      .count();
+  const auto start = std::chrono::system_clock::now() - (std::chrono::steady_clock::now() - now());
+  return std::chrono::floor<base::Millis>(start.time_since_epoch()).count();
 }
 
 void LoopEnvironment::after(base::Millis delay, base::Callback<void()> task) {
