@@ -14,15 +14,17 @@ import pytest
 
 from support import history, redis_programs
 from support.faulty_ring import FaultyRing, frozen, killed, store_emptied, store_frozen
+from support.process import IS_SANITIZED
 from support.redis import RedisServer, ReplyError, request
 from support.ring import engine_in_turn
 from support.ring_backup import succeeds
 
 IS_SLOW = bool(os.environ.get("KVFERRY_SLOW"))
 MEGABYTE = 1_000_000
-STRING_BYTES = (400 if IS_SLOW else 40) * MEGABYTE
-MEMBERS = 5_000_000 if IS_SLOW else 200_000
-MEMORY_LIMIT = 6 * (STRING_BYTES + MEGABYTE)
+# A node announces how long a large message keeps it silent, and a sanitized one would take far longer than that.
+STRING_BYTES = (400 if IS_SLOW else 5 if IS_SANITIZED else 40) * MEGABYTE
+MEMBERS, MEMBERS_PER_REQUEST = (50_000, 2000) if IS_SANITIZED else (5_000_000 if IS_SLOW else 200_000, 50_000)
+MEMORY_LIMIT = 6 * (401 if IS_SLOW else 41) * MEGABYTE
 # What a node takes apart from requests and replies.
 RESTING_BYTES = 60 * MEGABYTE
 FORMAT_2 = Path(__file__).resolve().parents[1] / "data/ring_backup/format2.kvb"
@@ -72,9 +74,9 @@ def write_string(client):
 
 
 def write_members(client):
-    for first in range(0, MEMBERS, 50_000):
-        pairs = [word for number in range(first, first + 50_000) for word in (number / 4, "member %d" % number)]
-        assert client.value("ZADD", "large", *pairs) == 50_000
+    for first in range(0, MEMBERS, MEMBERS_PER_REQUEST):
+        pairs = [word for number in range(first, first + MEMBERS_PER_REQUEST) for word in (number / 4, "member %d" % number)]
+        assert client.value("ZADD", "large", *pairs) == MEMBERS_PER_REQUEST
 
 
 def samples_of(node) -> list:
