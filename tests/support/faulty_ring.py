@@ -13,10 +13,13 @@ from unittest import mock
 
 from support import namespaces
 from support.converging_ring import PATIENCE_SECONDS, THREE_RACKS, ConvergingRing, name_of
+from support.process import IS_SANITIZED
 from support.redis import RedisServer
 from support.serial_history import LISTS, STRINGS, SerialClient
 
 HANDOVER_SECONDS = 2.5  # A little more than LogTuning::handover_delay.
+# The length of a long transaction. A sanitized leader would be silent for longer than the election timeout over the full one.
+MANY_COMMANDS = 1000 if IS_SANITIZED else 20_000
 
 
 class Machine:

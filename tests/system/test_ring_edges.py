@@ -6,8 +6,7 @@ import time
 import pytest
 
 from support import redis_programs
-from support.faulty_ring import FaultyRing, frozen, store_frozen
-from support.process import IS_SANITIZED
+from support.faulty_ring import MANY_COMMANDS, FaultyRing, frozen, store_frozen
 from support.redis import RedisServer, ReplyError, request, value_of
 from support.ring import engine_in_turn
 
@@ -32,7 +31,7 @@ def counter_of(ring, name: str) -> int:
 
 
 def test_a_transaction_takes_what_a_pipeline_does(ring):
-    count = 1200 if IS_SANITIZED else 12_000  # A sanitized leader would be silent for longer than the election timeout.
+    count = MANY_COMMANDS
     with ring.client(ring.nodes[1]) as client:
         assert transaction(client, *[("SADD", "set", "m%d" % number) for number in range(count)]) == [1] * count
         (cursor, members), (_, keys), subscribers = transaction(client, ("SSCAN", "set", 0), ("SCAN", 0),

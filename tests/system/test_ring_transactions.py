@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.converging_ring import ConvergingRing
-from support.faulty_ring import FaultyRing
+from support.faulty_ring import MANY_COMMANDS, FaultyRing
 from support.redis import RedisServer, ReplyError, request, value_of
 from support.ring import engine_in_turn
 
@@ -90,7 +90,7 @@ def test_a_transaction_above_the_limit_changes_nothing(ring):
     with ring.client(ring.nodes[0]) as client:
         *_, last, result = pipeline(client, "MULTI", "INCR many", *["SET large " + "x" * 1_000_000] * 68, "EXEC")
         assert b"exceeds this listener's limits" in last and result.startswith(b"-EXECABORT")
-        assert transact(client, *["INCR many"] * 20_000) == list(range(1, 20_001))
+        assert transact(client, *["INCR many"] * MANY_COMMANDS) == list(range(1, MANY_COMMANDS + 1))
 
 
 def test_a_watch_outlasts_a_change_of_leader(tmp_path):
