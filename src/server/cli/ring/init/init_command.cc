@@ -344,11 +344,11 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
   if (setup.has_client_tls) {
     fmt::print("Clients connect with TLS, and trust the certificate in {}/ca.crt.\n", out);
   }
-  if (setup.sentinel_port_of(setup.nodes.front())) {
+  if (const auto port = setup.sentinel_port_of(setup.nodes.front())) {
     fmt::print(
         "A client that is set up for Sentinel finds a working node by itself. Give it the name "
         "'ring',\nand each host with the port of its sentinel_listen, such as {}.\n",
-        *setup.sentinel_port_of(setup.nodes.front()));
+        *port);
   }
   if (setup.has_tls || setup.has_client_tls) {
     fmt::print("Keep {}/ca.key secret and off the hosts: it admits nodes to the ring.\n", out);
