@@ -43,6 +43,6 @@ def arrange(items: list):
     items.sort(key=lambda item: ranks.get(item.path.stem, len(ranks)))
     for item in items:
         if item.get_closest_marker("slow") and not os.environ.get("KVFERRY_SLOW"):
-            item.add_marker(pytest.mark.skip(reason="a slow test of tooling: ./test --all runs it, as does KVFERRY_SLOW=1"))
+            item.add_marker(pytest.mark.skip(reason="a slow test: ./test --all runs it, as does KVFERRY_SLOW=1"))
         if not item.get_closest_marker("xdist_group"):
             item.add_marker(pytest.mark.xdist_group(item.path.stem))

@@ -1,7 +1,9 @@
 // Rare sequences of faults, as scripts, because a seed does something else after every change.
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -241,24 +243,54 @@ TEST_P(ConvergenceScript, ANodeThatJoinsDuringAdoptionReceivesTheKeysWithoutAVer
   EXPECT_EQ(statistics["nodes joined"], 1U);
 }
 
+/// Stores keys without versions. Only the first rack, which would win a tie, has the wrong value.
+void outvote_first_rack(Simulation& simulation, const std::vector<std::string>& keys) {
+  Cluster& cluster = simulation.cluster();
+  for (const std::string& key : keys) {
+    const Elements minority = {simulation.history().new_element()};
+    const Elements majority = {simulation.history().new_element()};
+    for (Machine* const machine : cluster.members()) {
+      machine->server.image.entries[key] = {
+          .expiry = kPersistent, .content = {machine == &cluster.machine(0) ? minority : majority}};
+    }
+    simulation.history().restart(key, {majority});
+  }
+}
+
+TEST_P(ConvergenceScript, AdoptionWaitsForAReplicaThatAbstainsBriefly) {
+  const std::vector<std::string> keys = {"a", "b", "c", "d", "e", "f"};
+  Statistics statistics;
+  sim::Run run(GetParam(), statistics);
+  Simulation simulation(run, {}, keys);
+  Cluster& cluster = simulation.cluster();
+  outvote_first_rack(simulation, keys);
+  // The third replica abstains from the first three prepares of each key and leader.
+  std::map<std::pair<std::size_t, std::string>, int> prepares;
+  cluster.fabric().add_hook([&](Transmission& message) {
+    Decoder decoder(message.request);
+    Envelope envelope;
+    Prepare request;
+    if (message.type == MessageType::Prepare && message.is_reply &&
+        message.from == cluster.machine(2).address.machine && decoder.get(envelope) &&
+        decoder.get(request) && ++prepares[{message.to, request.keys.front()}] <= 3) {
+      message.payload.clear();
+    }
+  });
+  simulation.start_all();
+  simulation.await("a prepare", [&] { return !prepares.empty(); }, Millis(1));
+  simulation.settle();
+  EXPECT_EQ(run.violation(), "");
+}
+
 TEST_P(ConvergenceScript, AdoptionCountsTheValueOfAReplicaThatIsStillRecovering) {
   const std::vector<std::string> keys = {"a", "b", "c", "d", "e", "f"};
   Statistics statistics;
   sim::Run run(GetParam(), statistics);
   Simulation simulation(run, {}, keys);
   Cluster& cluster = simulation.cluster();
-  // The first rack, which would win a tie, is the only one with the other value.
   const Machine& first = cluster.machine(0);
   const Machine& slow = cluster.machine(2);
-  for (const std::string& key : keys) {
-    const Elements minority = {simulation.history().new_element()};
-    const Elements majority = {simulation.history().new_element()};
-    for (Machine* const machine : cluster.members()) {
-      machine->server.image.entries[key] = {.expiry = kPersistent,
-                                            .content = {machine == &first ? minority : majority}};
-    }
-    simulation.history().restart(key, {majority});
-  }
+  outvote_first_rack(simulation, keys);
   const auto has_version = [&](const std::string& key) {
     return !first.server.find(key, run.unix_ms()).version.is_zero();
   };

@@ -105,14 +105,19 @@ void Batch::prepare_anew() {
              .generation = ballot_.generation,
              .prepared_at = node_.environment.now()};
   prepare(
-      parts_, *range_, demand_, patience(Poll::Patience::None),
+      parts_, *range_, demand_,
+      {.patience = patience(Poll::Patience::None),
+       .needs_all_contents = prepares_ <= kPreparesForAllContentsMax},
       {.ballot = ballot_.version.stamp, .keys = keys_, .wants_digests = wants_digests_},
       [self = shared_from_this()](Prepared&& prepared) { self->on_prepared(std::move(prepared)); });
 }
 
 void Batch::on_prepared(Prepared prepared) {
   if (prepared.base.empty() || !node_.state.is_current(ballot_.generation)) {
-    try_again();
+    // All these pauses together leave at least half of the batch's time for the later prepares.
+    const base::Millis pause = std::min(
+        kContentPauseMax, node_.settings.remote_timeout / (2 * kPreparesForAllContentsMax));
+    try_again(prepared.lacks_content ? pause : base::Millis(0));
     return;
   }
   const auto is_unversioned = [](const KeyState& state) {
@@ -256,7 +261,7 @@ void Batch::replicate(const Accept& request, const Vote& own) {
   }
 }
 
-void Batch::try_again() {
+void Batch::try_again(base::Millis pause) {
   const bool is_hopeless = prepares_ >= kPreparesPerBatchMax ||
                            !node_.state.is_current(ballot_.generation) ||
                            node_.environment.now() - created_at_ > node_.settings.remote_timeout ||
@@ -267,7 +272,7 @@ void Batch::try_again() {
     return;
   }
   const base::Millis delay = prepares_ <= 1 ? base::Millis(0) : retry_delay(node_, prepares_);
-  node_.environment.after(delay, [self = shared_from_this()] { self->prepare_anew(); });
+  node_.environment.after(pause + delay, [self = shared_from_this()] { self->prepare_anew(); });
 }
 
 void Batch::finish(SubmitReply::Outcome outcome) {

@@ -33,6 +33,10 @@ struct PaxosParts;
 struct SharedState;
 
 inline constexpr unsigned kPreparesPerBatchMax = 8;
+/// The later prepares choose a key's content among the replicas that answer, because a connected
+/// one may never answer, for example if its value is damaged.
+inline constexpr unsigned kPreparesForAllContentsMax = 6;
+inline constexpr base::Millis kContentPauseMax{100};  // Between those first prepares.
 
 class Batch : public std::enable_shared_from_this<Batch> {
  public:
@@ -65,7 +69,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
   void drop_rejected(Written written);
   Accept compose_accept(Executed& executed, bool runs_commands);
   void replicate(const Accept& request, const Vote& own);
-  void try_again();
+  void try_again(base::Millis pause = {});
   void finish(SubmitReply::Outcome outcome);
   std::vector<Poll::Patience> patience(Poll::Patience for_homes) const;
 

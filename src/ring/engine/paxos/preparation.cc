@@ -20,7 +20,8 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
         range_(range),
         request_(std::move(request)),
         done_(std::move(done)),
-        states_(range.owners.size()) {
+        states_(range.owners.size()),
+        witnessed_(range.owners.size()) {
     if (request_.wants_digests) {
       for (const Owner& owner : range.owners) {
         incarnations_[owner.id] = parts.node.peers.incarnation(owner.id);
@@ -28,7 +29,9 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
     }
   }
 
-  void start(const Demand& demand, std::vector<Poll::Patience> patience) {
+  void start(const Demand& demand, PrepareOptions options) {
+    needs_all_contents_ = request_.wants_digests && options.needs_all_contents;
+    std::vector<Poll::Patience>& patience = options.patience;
     std::vector<bool> is_asked(patience.size());
     for (std::size_t i = 0; i < patience.size(); ++i) {
       // Comparing content needs every replica that can answer, not only a quorum.
@@ -54,7 +57,7 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
           states_[i] = std::move(reply->keys);
           note_rival(range_.owners[i], reply->vote.bound);
         } else if (is_sound) {
-          witnessed_.push_back(std::move(reply->keys));
+          witnessed_[i] = std::move(reply->keys);
         }
         poll->record(i, is_sound ? reply->vote : Vote{});
       });
@@ -74,18 +77,34 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
   std::size_t best_owner(std::size_t key) const {
     const auto rank = [&](std::size_t owner) {
       const KeyState& state = states_[owner][key];
-      const auto is_equal = [&](const std::vector<KeyState>& other) {
-        return !other.empty() && is_same(other[key], state);
-      };
-      const auto equals =
-          std::ranges::count_if(states_, is_equal) + std::ranges::count_if(witnessed_, is_equal);
-      return std::tuple(state.version, state.is_present(), equals, ~range_.owners[owner].rack);
+      return std::tuple(state.version, state.is_present(), count_equal(key, state),
+                        ~range_.owners[owner].rack);
     };
     std::size_t best = 0;
     for (std::size_t owner = 1; owner < states_.size(); ++owner) {
       best = !states_[owner].empty() && rank(owner) > rank(best) ? owner : best;
     }
     return best;
+  }
+
+  std::size_t count_equal(std::size_t key, const KeyState& state) const {
+    const auto is_equal = [&](const std::vector<KeyState>& other) {
+      return !other.empty() && is_same(other[key], state);
+    };
+    return static_cast<std::size_t>(std::ranges::count_if(states_, is_equal) +
+                                    std::ranges::count_if(witnessed_, is_equal));
+  }
+
+  /// Whether a connected replica that has not answered could make another content more common. A
+  /// replica cannot be asked for a moment whenever the ring's list of members changes.
+  bool could_be_outvoted(std::size_t key, const KeyState& best) const {
+    bool is_missing = false;
+    for (std::size_t owner = 0; owner < states_.size(); ++owner) {
+      const Peer* const peer = node_.peers.find(range_.owners[owner].id);
+      is_missing = is_missing || (states_[owner].empty() && witnessed_[owner].empty() &&
+                                  peer != nullptr && peer->link == LinkState::Up);
+    }
+    return is_missing && 2 * count_equal(key, best) <= states_.size();
   }
 
   static bool is_same(const KeyState& left, const KeyState& right) {
@@ -115,7 +134,14 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
                ((other[key].version == best.version && !is_same(other[key], best)) ||
                 (other[key].version.is_zero() && other[key].is_present()));
       };
-      result_.needs_version = result_.needs_version || std::ranges::any_of(states_, needs_version);
+      if (std::ranges::any_of(states_, needs_version)) {
+        // This must precede the pull, which replaces the leader's content and so changes the count.
+        if (needs_all_contents_ && could_be_outvoted(key, best)) {
+          done_({.lacks_content = true});
+          return;
+        }
+        result_.needs_version = true;
+      }
       if (!is_same(best, states_.front()[key])) {
         by_source[range_.owners[owner].id].push_back(key);
       }
@@ -163,20 +189,20 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
   Prepare request_;
   base::Callback<void(Prepared&&)> done_;
   std::vector<std::vector<KeyState>> states_;  // By owner; empty for those without a promise.
-  /// What owners without a promise hold. It only breaks ties between the others.
+  /// What owners without a promise hold, by owner. It only breaks ties between the others.
   std::vector<std::vector<KeyState>> witnessed_;
+  bool needs_all_contents_ = false;
   std::map<NodeId, Stamp> incarnations_;  // At the start, if content is compared.
   Prepared result_;
 };
 
 }  // namespace
 
-void prepare(PaxosParts& parts, const Range& range, const Demand& demand,
-             std::vector<Poll::Patience> patience, const Prepare& request,
-             base::Callback<void(Prepared&&)> done) {
+void prepare(PaxosParts& parts, const Range& range, const Demand& demand, PrepareOptions options,
+             const Prepare& request, base::Callback<void(Prepared&&)> done) {
   ++parts.node.counters.prepares;
   std::make_shared<Preparation>(parts, range, request, std::move(done))
-      ->start(demand, std::move(patience));
+      ->start(demand, std::move(options));
 }
 
 }  // namespace kvferry::convergence

@@ -24,12 +24,18 @@ struct Prepared {
   bool needs_version = false;
   /// The highest ballot of another leader that a promising replica in this datacenter has seen.
   Stamp rival{};
+  bool lacks_content = false;       // The phase has failed because of `needs_all_contents`.
   std::vector<NodeId> promisers{};  // Only set if the request has asked for digests.
 };
 
+struct PrepareOptions {
+  std::vector<Poll::Patience> patience;  // By owner.
+  /// Whether the phase fails rather than choose a key's content without a connected replica.
+  bool needs_all_contents = false;
+};
+
 /// `range` stays valid until `done` has run, which may be before this returns.
-void prepare(PaxosParts& parts, const Range& range, const Demand& demand,
-             std::vector<Poll::Patience> patience, const Prepare& request,
-             base::Callback<void(Prepared&&)> done);
+void prepare(PaxosParts& parts, const Range& range, const Demand& demand, PrepareOptions options,
+             const Prepare& request, base::Callback<void(Prepared&&)> done);
 
 }  // namespace kvferry::convergence
