@@ -41,10 +41,7 @@ void depose_leader(LogStage& stage) {
 }  // namespace
 
 std::string run_replaced_majority(std::uint64_t seed, Safeguard removed) {
-  Layout layout = patient_layout(removed);
-  layout.settings.log.window_bytes_max = 1;
-  LogStage stage(seed, layout);
-  const log::Term first_term = term_of(stage);
+  LogStage stage(seed, patient_layout(removed));
   stage.drops = has_entries;
   stage.send(0, Kind::Append);
   stage.run_for(kExchangeTime);
@@ -54,10 +51,23 @@ std::string run_replaced_majority(std::uint64_t seed, Safeguard removed) {
 
   stage.rejoin(0);
   stage.isolate(2);
-  stage.drops = [first_term](const Sent& sent) {
-    return has_entries(sent) && sent.as<log::Append>()->entries.back().position.term != first_term;
+  log::Append append;
+  stage.drops = [&append](const Sent& sent) {
+    if (has_entries(sent) && sent.from == 0) {
+      append = *sent.as<log::Append>();
+    }
+    return has_entries(sent);
   };
   stage.elect(0);
+  stage.run_for(kExchangeTime);
+  // Seat 1 receives the client's write, but not the first entry of the new term.
+  std::erase_if(append.entries,
+                [&](const log::Entry& entry) { return entry.position.term == append.term; });
+  stage.drops = [](const Sent& sent) {
+    const log::Append* const carried = sent.as<log::Append>();
+    return has_entries(sent) && carried->entries.back().position.term == carried->term;
+  };
+  stage.forge(0, 1, append);
   stage.run_for(kExchangeTime);
 
   stage.rejoin(2);
