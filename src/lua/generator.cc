@@ -124,7 +124,7 @@ constexpr luaL_Reg kGeneratorMetamethods[] = {{"__gc", &collect_generator}, {nul
 Generator::Generator(WorkerState& state)
     : state_(state),
       reuse_task_(net::Task::Callback::to<&Generator::reuse_delayed>(this)),
-      forward_(state.stats(), base::Delegate<void()>::to<&Generator::on_plain_done>(this)) {}
+      forward_(state.stats(), base::Delegate<void()>::to<&Generator::on_inactive>(this)) {}
 
 Generator::~Generator() {
   if (!is_closed_) {
@@ -402,7 +402,7 @@ Passage Generator::passage(const memcache::Request& request) {
                  .is_for_all_keys = true};
 }
 
-void Generator::on_plain_done() {
+void Generator::on_inactive() {
   if (--active_ == 0 && is_closed_) {
     drop_slots();
     unpin_if_unused();
@@ -448,16 +448,13 @@ void Generator::on_slot_free(ScriptSlot& slot) {
   if (slot.is_counted) {
     state_.stats().active.sub(1);
   }
-  --active_;
   if (is_closed_ || wants_to_shrink()) {
-    // It is on the stack above us: it goes at the end of the turn.
+    // The slot is still on the call stack, so it is destroyed at the end of the turn. It stays
+    // active until then, because it points into Lua objects that only this generator keeps alive.
     state_.bury(slots_.remove(slot));
   } else {
     slots_.put_back(slot);
-  }
-  if (active_ == 0 && is_closed_) {
-    drop_slots();
-    unpin_if_unused();
+    on_inactive();
   }
 }
 

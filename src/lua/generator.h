@@ -92,6 +92,8 @@ class Generator final : public Hookable {
   bool build_first(lua_State* lua);
   /// A slot of this generator calls this when its request has ended.
   void on_slot_free(ScriptSlot& slot);
+  /// Reports that a request, or the slot that it has left behind, no longer needs this generator.
+  void on_inactive();
 
   WorkerState& state() { return state_; }
   const std::string& name() const { return name_; }
@@ -141,7 +143,6 @@ class Generator final : public Hookable {
   /// Serves the request without Lua if the function is a plain one. Returns false otherwise.
   bool run_plain(call::Call& call, const memcache::Request& request);
   bool run_plain(call::Call& call, const request::RedisAsk& ask);
-  void on_plain_done();
   void delay_reuse(ScriptSlot& slot);
   void reuse_delayed();
   bool wants_to_shrink();

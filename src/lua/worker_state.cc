@@ -51,7 +51,7 @@ WorkerState::WorkerState(const Setup& setup)
 WorkerState::~WorkerState() {
   hooks_.clear();
   drop_staged();
-  graveyard_.clear();
+  empty_graveyard();
 }
 
 void LocalTarget::send(call::Call& call, const memcache::Request& request) {
@@ -324,6 +324,11 @@ void WorkerState::bury(std::unique_ptr<ScriptSlot> slot) {
 }
 
 void WorkerState::empty_graveyard() {
+  for (std::unique_ptr<ScriptSlot>& slot : graveyard_) {
+    Generator& generator = slot->generator();
+    slot.reset();
+    generator.on_inactive();
+  }
   graveyard_.clear();
 }
 

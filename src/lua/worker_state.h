@@ -301,7 +301,7 @@ class WorkerState final : private ConfigObjects {
                 int client_fd);
   /// Reports that objects have become unreachable which the last collection may have kept.
   void note_garbage() { live_bytes_ = 0; }
-  /// Destroys `slot` later, when no call on it is in progress.
+  /// Destroys `slot` later, when no call on it is in progress, and then tells its generator.
   void bury(std::unique_ptr<ScriptSlot> slot);
 
  private:

@@ -91,6 +91,24 @@ TEST_F(WorkerStateTest, TheSlotsAndGarbageOfABurstGoWhileItIsIdle) {
   EXPECT_EQ(rig_.send("mg key v\r\n").bytes, "HD\r\n");
 }
 
+TEST_F(WorkerStateTest, AReplacedFunctionLivesUntilItsLastSlotIsDestroyed) {
+  constexpr std::size_t kBallastBytes = 1'000'000;
+  const auto bytes_after_collections = [this] {
+    lua_gc(rig_.state.main(), LUA_GCCOLLECT);  // The first only runs the finalizers.
+    lua_gc(rig_.state.main(), LUA_GCCOLLECT);
+    return rig_.state.vm().used_bytes();
+  };
+  load("local ballast = string.rep('x', " + std::to_string(kBallastBytes) + ")" +
+       route("rctx:enqueue_and_wait(req, a) return ballast and 'HD\\r\\n'"));
+  const test::Outcome& outcome = rig_.send("mg key v\r\n");
+  load(route("return 'EN\\r\\n'"));
+  rig_.pools["a"].answer("HD\r\n");
+  EXPECT_EQ(outcome.bytes, "HD\r\n");
+  EXPECT_GT(bytes_after_collections(), kBallastBytes) << "the slot still points into its context";
+  rig_.rig.run_turns(1);
+  EXPECT_LT(bytes_after_collections(), kBallastBytes);
+}
+
 TEST_F(WorkerStateTest, AnErrorFailsItsOwnRequestOnly) {
   load(
       route("rctx:enqueue_and_wait(req, a) if req:key() == 'bad' then error('oh no') end "
