@@ -1,13 +1,13 @@
 """The life of function slots, pools and backends, as memcached's proxy has it."""
 
 from support.lua_routes import FUNCTION, RUN, pool_of
-from support.process import wait_for
+from support.process import IS_SANITIZED, wait_for
 
 HOOKS = {"KVFERRY_TEST_HOOKS": "1"}
 MANY_BACKENDS = """
 function mcp_config_pools()
     local backends = {}
-    for i = 1, 20000 do
+    for i = 1, %d do
         backends[i] = mcp.backend({ label = "%s" .. i, host = "127.0.0.1", port = 1, down = true })
     end
     return mcp.pool(backends)
@@ -33,10 +33,12 @@ def test_a_pool_that_no_route_uses_stays_open_until_the_next_load(scripted, memc
 
 
 def test_a_reload_replaces_many_backends(scripted):
-    proxy = scripted(MANY_BACKENDS % "old")
-    assert proxy.stats()["proxy_backend_total"] == "20000"
-    assert proxy.reload_and_wait((MANY_BACKENDS % "new").replace("20000", "19999"))
-    wait_for(lambda: proxy.stats()["proxy_backend_total"] == "19999", 30, "the old backends are gone")
+    # A sanitizer makes the start about twenty times slower.
+    count = 2000 if IS_SANITIZED else 20_000
+    proxy = scripted(MANY_BACKENDS % (count, "old"))
+    assert proxy.stats()["proxy_backend_total"] == str(count)
+    assert proxy.reload_and_wait(MANY_BACKENDS % (count - 1, "new"))
+    wait_for(lambda: proxy.stats()["proxy_backend_total"] == str(count - 1), 30, "the old backends are gone")
 
 
 def test_a_generator_that_fails_for_a_second_slot_fails_only_that_request(scripted, wire):

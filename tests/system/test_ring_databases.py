@@ -6,6 +6,7 @@ import pytest
 
 from support.converging_ring import CONTENTS_SCRIPT, ConvergingRing, write_every_type
 from support.pooled_ring import TwoServers
+from support.process import IS_SANITIZED
 from support.ring import engine_in_turn
 
 
@@ -68,7 +69,8 @@ def test_the_records_of_a_database_keep_their_stored_format(tmp_path):
 def test_a_pool_of_servers_counts_its_databases_from_redis_db(tmp_path):
     with ConvergingRing(tmp_path, engine_in_turn(0), store=TwoServers, version_db=7) as ring:
         node = ring.wait_serving().nodes[0]
-        client, keys = ring.client(node), sorted(b"%d:key" % number for number in range(3000))
+        # Over the longer MSET, a sanitized leader can be silent for longer than the election timeout.
+        client, keys = ring.client(node), sorted(b"%d:key" % number for number in range(300 if IS_SANITIZED else 3000))
         for database in (0, 13):
             assert selecting(client, database).value("MSET", *(word for key in keys for word in (key, database))) == b"OK"
             assert client.value("KEYS", "*") == keys and client.value("DBSIZE") == len(keys) and client.value("RANDOMKEY") in keys
