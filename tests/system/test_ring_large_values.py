@@ -1,4 +1,4 @@
-"""Large values and slow commands take longer, but fail no request and depose no leader.
+"""Large values and slow commands take longer, but fail no request. Only a command that blocks a store moves the leader.
 
 With KVFERRY_SLOW=1 the values have the sizes that docs/ring-guarantees.md names.
 With `-s` the tests print what they have measured.
@@ -20,6 +20,7 @@ from support.ring import engine_in_turn
 from support.ring_backup import succeeds
 
 IS_SLOW = bool(os.environ.get("KVFERRY_SLOW"))
+BUILD = os.environ.get("KVFERRY_BUILD", "release")
 MEGABYTE = 1_000_000
 # A node announces how long a large message keeps it silent, and a sanitized one would take far longer than that.
 STRING_BYTES = (400 if IS_SLOW else 5 if IS_SANITIZED else 40) * MEGABYTE
@@ -27,6 +28,8 @@ MEMBERS, MEMBERS_PER_REQUEST = (50_000, 2000) if IS_SANITIZED else (5_000_000 if
 MEMORY_LIMIT = 6 * (401 if IS_SLOW else 41) * MEGABYTE
 # What a node takes apart from requests and replies.
 RESTING_BYTES = 60 * MEGABYTE
+# A leader whose store is silent for this long hands its range over.
+STALL_SECONDS = 0.6
 FORMAT_2 = Path(__file__).resolve().parents[1] / "data/ring_backup/format2.kvb"
 
 
@@ -43,6 +46,13 @@ def fixture_ring(tmp_path, request):
 
 def elections_of(ring) -> int:
     return sum(ring.report(node)["counters"]["elections_won"] for node in ring.running())
+
+
+def check_new_elections(ring, before, allowed=(0,)):
+    if BUILD == "tsan":
+        print("Elections are not counted, because TSan pauses a node for longer than the node announces.")
+    else:
+        assert elections_of(ring) - before in allowed
 
 
 @contextlib.contextmanager
@@ -89,6 +99,20 @@ def samples_of(node) -> list:
         return [store.value("ZCARD", "large"), [store.value("ZRANGE", "large", at, at + 3, "WITHSCORES") for at in places]]
 
 
+def check_reading_the_string(ring, leader, follower):
+    """Redis copies the whole value before it answers, which makes this GET a slow command on a slow machine."""
+    elections = elections_of(ring)
+    with leader.store.client() as store:
+        store.value("SLOWLOG", "RESET")
+        with undisturbed(ring, follower, ("INCR", "beside")), ring.client(follower) as client:
+            assert client.value("GET", "large").count(b"0123456789") == STRING_BYTES // 10
+        blocked = max((entry[2] for entry in store.value("SLOWLOG", "GET", 128)), default=0) / 1e6
+    ring.wait_preferred_leaders()
+    print("The GET blocked the leader's store for %.2f s." % blocked)
+    # The slow log omits the time that Redis waits for a CPU. One election hands the range over, and one returns it.
+    check_new_elections(ring, elections, (0, 2) if blocked > STALL_SECONDS / 2 else (0,))
+
+
 @pytest.mark.parametrize("write, size", [(write_string, STRING_BYTES), (write_members, MEMBERS)], ids=["string", "sorted set"])
 def test_a_large_value_is_written_copied_backed_up_and_restored(ring, tmp_path, write, size):
     leader = ring.leader()
@@ -103,18 +127,17 @@ def test_a_large_value_is_written_copied_backed_up_and_restored(ring, tmp_path, 
         ring.wait_healthy()
         assert samples_of(emptied) == expected
         succeeds("backup", leader, file)
-    if write is write_string:
-        with ring.client(follower) as client:
-            assert client.value("GET", "large").count(b"0123456789") == size // 10
     with ring.client(leader) as client:
         assert client.value("UNLINK", "large") == 1
     with undisturbed(ring, follower, ("INCR", "later")):
         succeeds("restore", follower, file, "--replace")
         ring.wait(lambda: all(samples_of(node) == expected for node in ring.nodes), "each store has the restored value")
-    assert elections_of(ring) == elections
+    check_new_elections(ring, elections)
+    if write is write_string:
+        check_reading_the_string(ring, leader, follower)
     peaks = [node.server.process.peak_rss_kb() * 1024 for node in ring.nodes]
     print("peaks of %s MB under a limit of %d MB" % ([peak // MEGABYTE for peak in peaks], MEMORY_LIMIT // MEGABYTE))
-    if os.environ.get("KVFERRY_BUILD", "release") == "release":
+    if BUILD == "release":
         assert max(peaks) < MEMORY_LIMIT + (0 if IS_SLOW else RESTING_BYTES)
     for node in ring.nodes:
         assert not [key for key in ring.version_db_keys(node) if key.startswith((b"kvf:staging", b"kvf:snapshot"))]
