@@ -52,7 +52,11 @@ void Follower::on_message(Heartbeat&& heartbeat) {
     leave_log();
   }
 
-  due_ = (heartbeat_ ? *heartbeat_ : heartbeat).last.sequence;
+  // A heartbeat may arrive on both connections, and its second copy must not count as the next one.
+  if (!heartbeat_ || context_.now - due_since_ >= context_.tuning.heartbeat_interval / 2) {
+    due_ = (heartbeat_ ? *heartbeat_ : heartbeat).last.sequence;
+    due_since_ = context_.now;
+  }
   heartbeat_ = std::move(heartbeat);
 }
 

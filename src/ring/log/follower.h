@@ -62,6 +62,7 @@ class Follower {
   Round round_{};
   Sequence stable_ = 0;
   Sequence due_ = 0;  // The end of the log at the heartbeat before the latest.
+  base::SteadyTime due_since_{};
 
   std::vector<Entry> arrived_;
   /// A copying replica retries only this many entries, because more would need more fetches.

@@ -29,6 +29,22 @@ TEST(LogFollower, ConfirmsAnEntryOnlyOnceItIsStored) {
   EXPECT_EQ(rig.last_sent<Progress>(2, 1).stored, 2U);
 }
 
+TEST(LogFollower, IsUpToDateUntilItLacksAnEntryForAWholeHeartbeatInterval) {
+  Rig rig;
+  rig.campaign(1);
+  rig.run(200);
+  rig.node(2).is_stalled = true;
+  rig.submit(1, 1, "INCR");
+  while (rig.last_sent<Heartbeat>(1, 2).last.sequence < 2) {
+    rig.run(10);
+  }
+  ASSERT_EQ(rig.last_sent<Heartbeat>(1, 2).sent, 2U) << "a copy travels behind the entry";
+  rig.run(20);
+  EXPECT_TRUE(rig.replica(2).is_up_to_date());
+  rig.run(100);
+  EXPECT_FALSE(rig.replica(2).is_up_to_date());
+}
+
 TEST(LogFollower, AppliesNoEntryAfterAGap) {
   Rig rig;
   rig.campaign(1);
