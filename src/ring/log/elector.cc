@@ -117,8 +117,11 @@ void Elector::on_message(MemberIndex from, const VoteRequest& request) {
                                  !tuning.has(Safeguard::OneVotePerTerm);
   // A committed entry is on a majority, and so on one voter of every winner. That voter refuses a
   // candidate with a lower position, so every leader has all committed entries.
-  if (!is_free ||
-      (request.position < hard_state.position && tuning.has(Safeguard::PositionCheck))) {
+  // An entry that the store is still applying counts too. This voter would have to roll it back, as
+  // would its leader, and the winner could commit nothing until one of them had copied.
+  const bool is_behind =
+      request.position < hard_state.position || context_.journal.is_passing(request.position);
+  if (!is_free || (is_behind && tuning.has(Safeguard::PositionCheck))) {
     return;
   }
   if (!request.is_pre_vote) {

@@ -28,6 +28,8 @@ void Journal::begin(base::SteadyTime now) {
   is_working_ = true;
   began_at_ = now;
   working_edits_ = edits_;
+  work_end_ = work_.jobs.empty() ? Position{} : work_.jobs.back().entry.position;
+  work_end_ = work_.entries.empty() ? work_end_ : work_.entries.back().position;
   work_.hard_state = hard_state_;
   work_.saves_hard_state =
       !is_stored(edits_) || !work_.entries.empty() ||

@@ -46,6 +46,10 @@ class Journal {
   /// Whether the store is idle, and has not just rejected an operation.
   bool is_ready(base::SteadyTime now, const Tuning& tuning) const noexcept;
   base::SteadyTime began_at() const noexcept { return began_at_; }
+  /// Whether the store is applying an entry that comes after `position`.
+  bool is_passing(const Position& position) const noexcept {
+    return is_working_ && position < work_end_;
+  }
 
   /// While the journal is idle, a role puts jobs or entries here and then calls begin().
   Work& work() noexcept { return work_; }
@@ -62,6 +66,7 @@ class Journal {
   Tail tail_;
   Work work_;
   base::SteadyTime began_at_{};
+  Position work_end_{};
   Ticket edits_{};
   Ticket copying_since_{};
   Ticket working_edits_{};

@@ -46,6 +46,25 @@ TEST(LogElector, RefusesACandidateWithALowerPosition) {
   EXPECT_TRUE(rig.replica(2).is_leader());
 }
 
+TEST(LogElector, RefusesACandidateThatLacksTheEntryWhichItsStoreIsApplying) {
+  Rig rig;
+  rig.campaign(1);
+  rig.isolate(3);
+  rig.node(2).is_stalled = true;
+  rig.submit(1, 1, "write");
+
+  // The third replica begins an election without a pre-vote, as after a handover that came late.
+  rig.drops = nullptr;
+  rig.campaign(3);
+  rig.node(2).is_stalled = false;
+  rig.run();
+  EXPECT_FALSE(rig.replica(3).is_leader());
+
+  rig.run(3'000);
+  EXPECT_TRUE(rig.replica(1).is_leader() || rig.replica(2).is_leader());
+  EXPECT_EQ(rig.node(1).counters.rollbacks + rig.node(2).counters.rollbacks, 0U);
+}
+
 TEST(LogElector, PreVotesKeepAnIsolatedReplicaFromDeposingTheLeader) {
   Rig rig;
   rig.campaign(1);
