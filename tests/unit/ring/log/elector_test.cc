@@ -65,6 +65,23 @@ TEST(LogElector, RefusesACandidateThatLacksTheEntryWhichItsStoreIsApplying) {
   EXPECT_EQ(rig.node(1).counters.rollbacks + rig.node(2).counters.rollbacks, 0U);
 }
 
+TEST(LogElector, RefusesACandidateThatLacksTheWriteWhichItIsExecutingAsTheLeader) {
+  Rig rig;
+  rig.campaign(1);
+  rig.isolate(2);
+  rig.node(1).is_stalled = true;
+  rig.submit(1, 1, "write");
+
+  rig.campaign(3);
+  rig.node(1).is_stalled = false;
+  rig.run();
+  EXPECT_FALSE(rig.replica(3).is_leader());
+
+  rig.run(3'000);
+  EXPECT_TRUE(rig.replica(1).is_leader());
+  EXPECT_EQ(rig.node(1).counters.rollbacks, 0U);
+}
+
 TEST(LogElector, PreVotesKeepAnIsolatedReplicaFromDeposingTheLeader) {
   Rig rig;
   rig.campaign(1);
