@@ -190,7 +190,8 @@ def test_a_mixture_is_answered_alike(pair):
     print("KVFERRY_DIFFERENTIAL_SEED=%d" % SEED)
     if pair.is_ring:
         # A store runs a batch as a transaction, which holds a second reference to the values that it sets.
-        mix.names = [name for name in mix.names if name not in RING_INTENDED and name != "object|refcount"]
+        # PFCOUNT changes the value's header on the leader alone, and the leader changes after each FLUSHALL of the mixture.
+        mix.names = [name for name in mix.names if name not in (*RING_INTENDED, "object|refcount", "pfcount")]
     queued = []
     while mix.count < (MIX_COMMANDS // 5 if pair.is_ring else MIX_COMMANDS):
         before = mix.count
