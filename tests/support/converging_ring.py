@@ -11,13 +11,14 @@ import urllib.request
 
 from support.memcached import Memcached
 from support.pooled_ring import DurableStore, EmbeddedStore
-from support.process import wait_for
+from support.process import IS_SANITIZED, wait_for
 from support.redis import RedisServer, RedisWire, ReplyError
 from support.ring import WORKERS, Ring
 from support.wire import Wire, storage
 
 THREE_RACKS = {"dc/a": 1, "dc/b": 1, "dc/c": 1}
-PATIENCE_SECONDS = 60
+# A restarted node lists all 65,536 segments of its store before it can copy. Sanitizers make that many times slower.
+PATIENCE_SECONDS = 180 if IS_SANITIZED else 60
 SWITCHING = re.compile("switches to protocol 2|has no leader|is catching up")
 POLL_SECONDS = 0.04
 READ_PAUSE_SECONDS = 0.005
