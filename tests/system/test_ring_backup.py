@@ -121,7 +121,8 @@ def test_databases_libraries_and_large_values_survive_and_replace_keeps_other_ke
     node = ring.nodes[0]
     with ring.client(node) as client, ring.client(node) as other:
         write_every_type(client, "")
-        assert client.value("RPUSH", "long", *(b"%999d" % number for number in range(3000))) == 3000
+        for end in range(100, 3001, 100):
+            assert client.value("RPUSH", "long", *(b"%999d" % number for number in range(end - 100, end))) == end
         assert client.value("FUNCTION", "LOAD", LIBRARY) == b"shop"
         assert other.value("SELECT", 7) == other.value("SET", "", "seven") == b"OK"
         expected = ring.wait_equal()
