@@ -228,7 +228,7 @@ void Founder::on_fenced(const Census& census) {
   } else {
     // The copy changes this replica's keys, so they no longer match its position in an earlier log.
     for (const FoundingPlan::Source& source : plan_.sources) {
-      mark_inexact(node_.state.edit().log, source.places);
+      mark_inexact(node_.state.edit().log, source.places, source.is_exact);
     }
     node_.state.save(
         [this, self = shared_from_this()](bool is_saved) { is_saved ? copy_from(0) : fail(); });

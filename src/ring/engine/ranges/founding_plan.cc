@@ -4,6 +4,7 @@
 #include <iterator>
 #include <optional>
 #include <ranges>
+#include <tuple>
 
 #include "ring/engine/ranges/tenures.h"
 
@@ -145,16 +146,25 @@ class PiecePlanner {
   }
 
   /// The highest position has every committed entry of the lower ones, and no part of any other.
-  /// That helps only if each node that has answered knows the position of its data.
-  std::optional<NodeId> find_highest_remembered() const {
-    if (remembered_.size() != census_.replies.size()) {
+  /// That helps only if each node that has answered knows its position. Some may have joined the
+  /// log of a competing founder already, or may not have restarted at all.
+  std::optional<NodeId> find_highest_position() const {
+    std::vector<std::tuple<Rank, bool, bool, NodeId>> known;
+    known.reserve(census_.replies.size());
+    for (const auto& [node, rank] : remembered_) {
+      known.emplace_back(rank, true, node == census_.founder, node);
+    }
+    for (const auto& [node, claim] : claims_) {
+      if (is_witness(node)) {
+        known.emplace_back(claim.rank, claim.standing == log::Standing::Current,
+                           node == census_.founder, node);
+      }
+    }
+    if (remembered_.empty() || known.size() != census_.replies.size()) {
       return std::nullopt;
     }
-    return std::ranges::max_element(remembered_, {},
-                                    [this](const auto& one) {
-                                      return std::pair(one.second, one.first == census_.founder);
-                                    })
-        ->first;
+    const auto [rank, is_exact, is_founder, node] = std::ranges::max(known);
+    return is_exact ? std::optional(node) : std::nullopt;
   }
 
   void merge(FoundingPlan& plan, const std::optional<Rank>& best) const {
@@ -170,7 +180,7 @@ class PiecePlanner {
       const auto removed = std::ranges::find_first_of(voters, census_.removed);
       plan.awaited = std::max(plan.awaited, removed == voters.end() ? 0 : *removed);
     }
-    const std::optional<NodeId> highest = find_highest_remembered();
+    const std::optional<NodeId> highest = find_highest_position();
     std::size_t complete = 0;
     for (const auto& [node, reply] : census_.replies) {
       complete += reply.is_complete && std::ranges::count(census_.voters, node) != 0 ? 1U : 0U;

@@ -2,9 +2,9 @@
 //
 // At each place, that is the data of the highest position in the latest earlier log. Enough of that
 // log's voters must have answered, so that one of them has every committed entry, and the rest can
-// commit no more. If all stores have restarted from their files, it is the highest position that
-// one remembers. Otherwise the founder merges the highest version of each key.
-// That loses nothing, but may revive part of a failed write.
+// commit no more. If too many stores have restarted from their files for that, it is the highest
+// position of all replicas. If one has no position, the founder merges the highest version of each
+// key. That loses nothing, but may revive part of a failed write.
 //
 // Threads: pure functions.
 #pragma once

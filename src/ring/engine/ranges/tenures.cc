@@ -123,10 +123,10 @@ void join_log(LogState& state, NodeId self, Tenure tenure) {
   state.tenures.push_back(std::move(tenure));
 }
 
-void mark_inexact(LogState& state, const PlaceSet& places) {
+void mark_inexact(LogState& state, const PlaceSet& places, bool is_exact_copy) {
   std::vector<Tenure> parts;
   for (const Tenure& tenure : state.tenures) {
-    if (tenure.places.overlaps(places) && !is_remembered(tenure)) {
+    if (tenure.places.overlaps(places) && (is_exact_copy || !is_remembered(tenure))) {
       log::HardState hard_state = parse_hard_state(tenure.hard_state);
       hard_state.standing = std::max(hard_state.standing, log::Standing::Copying);
       parts.push_back({.charter = tenure.charter,

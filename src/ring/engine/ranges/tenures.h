@@ -36,7 +36,10 @@ bool may_join(const LogState& state, const Charter& charter, const PlaceSet& pla
 void join_log(LogState& state, NodeId self, Tenure tenure);
 
 /// Declares that the data at `places`, whose replicas must have ended, is about to change.
-void mark_inexact(LogState& state, const PlaceSet& places);
+/// An exact copy keeps a remembered position, because the data has that position's committed
+/// entries at every stage of it. Without the position, an interrupted copy would force a merge of
+/// keys.
+void mark_inexact(LogState& state, const PlaceSet& places, bool is_exact_copy = false);
 void drop_tenures(LogState& state, const PlaceSet& places);
 
 }  // namespace kvferry::convergence

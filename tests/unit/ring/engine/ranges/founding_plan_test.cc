@@ -61,6 +61,32 @@ TEST_F(LogFounding, ContinuesFromTheHighestRememberedPosition) {
   EXPECT_FALSE(plan().sources.front().is_exact);
 }
 
+TEST_F(LogFounding, ContinuesFromALogThatOnlyACompetingFounderHasJoined) {
+  reply(1, 7, log::Standing::Lost);
+  reply(2, 7, log::Standing::Lost);
+  reply(3, 0);
+  census_.replies[3].tenures.front().charter.ballot.time = 2;
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 3U);
+  EXPECT_TRUE(plan().sources.front().is_exact);
+}
+
+TEST_F(LogFounding, RanksAStoreThatHasNotRestartedWithThoseThatHave) {
+  reply(1, 5);
+  reply(2, 7, log::Standing::Lost);
+  reply(3, 6, log::Standing::Lost);
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 2U);
+  EXPECT_TRUE(plan().sources.front().is_exact);
+
+  reply(1, 7);
+  EXPECT_TRUE(plan().sources.empty());
+
+  reply(1, 8, log::Standing::Copying);  // Its data is not that of its position.
+  ASSERT_EQ(plan().sources.size(), 2U);
+  EXPECT_FALSE(plan().sources.front().is_exact);
+}
+
 TEST_F(LogFounding, MergesOnlyWhenNoAbsentVoterCouldBeAWitness) {
   reply(1, 5);
   reply(2, 0, log::Standing::Emptied);

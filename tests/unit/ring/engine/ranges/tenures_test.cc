@@ -61,6 +61,19 @@ TEST(Tenures, ServersThatDisagreeLeaveACopyAtTheLowerPosition) {
   EXPECT_EQ(hard_state.position, (log::Position{1, 1}));
 }
 
+TEST(Tenures, OnlyAnExactCopyKeepsARememberedPosition) {
+  log::HardState hard_state{.standing = log::Standing::Current, .term = 1};
+  hard_state.advance({.position = {1, 1}});
+  LogState state;
+  remember_positions(
+      state, {{.charter = charter(1), .places = places(), .hard_state = encode(hard_state)}}, {});
+  mark_inexact(state, places(), true);
+  ASSERT_EQ(state.tenures.size(), 1U);
+  EXPECT_TRUE(is_remembered(state.tenures.front()));
+  mark_inexact(state, places());
+  EXPECT_TRUE(state.tenures.empty());
+}
+
 TEST(Tenures, DamagedMarksCountAsALoss) {
   log::HardState hard_state{.standing = log::Standing::Current};
   EXPECT_EQ(parse_hard_state(encode(hard_state)).standing, log::Standing::Current);
