@@ -108,6 +108,11 @@ void RedisIdentity::on_greeted(Replies replies) {
                         "; convergence needs Redis 7.0 or later, or Valkey");
     return;
   }
+  // A server reports no append-only file while it reads one, so its fsync settings are unknown.
+  if (info_number(info, "loading") != 0) {
+    link_.session.close("the server is starting; wait until it has loaded its data");
+    return;
+  }
   forbids_config_ = false;
   ask_for_fsync(info);
   const Decimal own_id(resp::integer_of(replies.next()).value_or(0));

@@ -258,6 +258,21 @@ TEST_P(RedisStore, ASnapshotKeepsItsRecordsAndStateButIsNotIntact) {
   EXPECT_EQ(node.state_of("k").version, version(1));
 }
 
+TEST_P(RedisStore, AServerThatIsStillLoadingDoesNotHideThatItSyncs) {
+  // The server answers clients before every 1,024th command of its file, and then loads the rest.
+  StoreRig node(rig::kRedis,
+                {"--appendonly", "yes", "--appendfsync", "always", "--key-load-delay", "200"});
+  std::string writes;
+  for (int i = 0; i < 1'100; ++i) {
+    writes += "INCR k\r\n";
+  }
+  node.servers[0]->ask(writes);
+  node.servers[0]->stop();
+  node.servers[0]->start();
+  node.start();
+  EXPECT_TRUE(node.opening.syncs_writes);
+}
+
 TEST_P(RedisStore, RecordsOfAnotherDataDatabaseAreDropped) {
   StoreRig node(rig::kRedis);
   node.start();
