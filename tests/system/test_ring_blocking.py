@@ -120,6 +120,23 @@ def test_a_client_that_has_left_or_was_unblocked_takes_nothing(ring, block):
         assert client.value("LRANGE", "left", 0, -1) == [b"b"]
 
 
+def test_nothing_is_popped_for_a_client_that_has_left_during_a_failover(tmp_path):
+    with FaultyRing(tmp_path, engine_in_turn(1)) as ring:
+        leader = ring.start_all().leader()
+        node, other = ring.others(leader)
+        with ring.client(node) as client, ring.client(node) as gone:
+            assert client.value("RPUSH", "jobs", "a") == 1
+            with frozen(ring, leader):
+                with frozen(ring, other):
+                    gone.send(request("BLPOP", "jobs", 0))
+                    time.sleep(0.05)
+                    gone.half_close()
+                    while gone.socket.recv(4096):
+                        pass
+                ring.wait(lambda: client.value("SET", "other", 1) == b"OK", "the others serve")
+        assert ring.wait_healthy().wait_equal()["jobs"] == ([b"a"], -1)
+
+
 @pytest.mark.parametrize("number, fault", enumerate([killed, frozen, restarted, store_emptied]))
 def test_waiters_outlast_a_change_of_leader(tmp_path, block, number, fault):
     with FaultyRing(tmp_path, engine_in_turn(number)) as ring:

@@ -73,8 +73,9 @@ bool Submitter::may_be_under_way(const Open& open, base::SteadyTime now) const {
 /// tail, and returns the stored replies instead of executing the requests again.
 void Submitter::send(Open& open, base::SteadyTime now, Term confirmed_term) {
   auto& submission = std::get<Submission>(open.message);
-  if (submission.term == news_.position.term &&
-      (now < open.resend_at || may_be_under_way(open, now))) {
+  const bool is_early = submission.term == news_.position.term &&
+                        (now < open.resend_at || may_be_under_way(open, now));
+  if (is_early || open.pending->is_abandoned()) {
     return;
   }
   submission.term = news_.position.term;

@@ -34,6 +34,8 @@ class PendingSubmission {
   virtual ~PendingSubmission() = default;
   /// Asked at intervals. `is_sent` says whether a leader may have received the submission.
   virtual bool gives_up(bool is_sent) = 0;
+  /// Asked before each attempt, which is omitted if nobody would take its reply.
+  virtual bool is_abandoned() const { return false; }
   /// Runs once. It may submit again.
   virtual void finish(Outcome outcome) = 0;
 };

@@ -36,6 +36,7 @@ class Clients {
     // Of a transaction.
     std::vector<Command> parts{};
     const Request* watch = nullptr;
+    std::shared_ptr<RequestBatch::Waiter> waiter{};  // Of a blocking request.
 
     /// Whether its node still runs, and has not answered it.
     bool is_open() const { return !outcome && machine->process == process; }
@@ -58,6 +59,8 @@ class Clients {
   /// Sends a Pop or a Peek with sorted keys, which waits for an element or for end_wait().
   const Request* block(Machine& machine, Command command, ring::Consistency level);
   static void end_wait(const Request& request);
+  /// Ends the wait as a client does that closes its connection.
+  static void abandon(const Request& request);
   /// Returns an open request, or null.
   const Request* find_unanswered() const;
   /// Whether strict serializability is promised for such a request now.

@@ -76,6 +76,8 @@ const Clients::Request* Clients::block(Machine& machine, Command command, ring::
                         .queue = request.command.is_read() ? "" : "list",
                         .awaited_keys = static_cast<std::uint32_t>(request.command.keys.size()),
                         .command = bytes};
+  request.waiter = std::make_shared<RequestBatch::Waiter>();
+  request.waiter->has_left = [&request] { return request.waiter->is_abandoned.load(); };
   submit_compound(request, LogRequest::Kind::Attempt, encode(attempt));
   return &request;
 }
@@ -86,6 +88,11 @@ void Clients::end_wait(const Request& request) {
   }
 }
 
+void Clients::abandon(const Request& request) {
+  request.waiter->is_abandoned = true;
+  end_wait(request);
+}
+
 void Clients::submit_compound(Request& request, LogRequest::Kind kind, std::string_view command) {
   record(request);
   std::set<std::string_view> keys(request.command.keys.begin(), request.command.keys.end());
@@ -93,6 +100,7 @@ void Clients::submit_compound(Request& request, LogRequest::Kind kind, std::stri
     keys.insert(request.watch->command.keys.begin(), request.watch->command.keys.end());
   }
   RequestBatch batch{.level = request.level};
+  batch.waiter = request.waiter;
   add_request(batch, {kind, {keys.begin(), keys.end()}, command});
   request.machine->engine()->submit(std::move(batch), [this, &request](BatchResult&& result) {
     finish_compound(request, unpack_results(result).at(0));

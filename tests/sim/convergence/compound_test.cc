@@ -128,6 +128,28 @@ TEST_P(CompoundRequests, WaitersThatHaveGoneTakeNoElement) {
   EXPECT_TRUE(answered(last).has_succeeded());
 }
 
+TEST_P(CompoundRequests, AnAbandonedAttemptDoesNotReachTheNextLeader) {
+  stage_.ask(1, Kind::Append);
+  stage_.cluster.kill(stage_.node(0), false);
+  const Request* const gone = block(1);
+  Clients::abandon(*gone);
+  stage_.run_for(Millis(2'000));
+  EXPECT_FALSE(answered(gone).has_succeeded());
+  EXPECT_TRUE(answered(block(2)).has_succeeded());
+}
+
+TEST_P(CompoundRequests, TheLeaderDropsAnAbandonedAttemptThatItHolds) {
+  block(2);
+  stage_.cluster.kill(stage_.node(2), false);
+  stage_.ask(0, Kind::Append);
+  const Request* const gone = block(1);  // The dead node's waiter still has its turn.
+  ASSERT_TRUE(gone->is_open());
+  Clients::abandon(*gone);
+  stage_.run_for(Millis(1'000));
+  EXPECT_FALSE(answered(gone).has_succeeded());
+  EXPECT_TRUE(answered(block(1)).has_succeeded());
+}
+
 TEST_P(CompoundRequests, WaitingCostsNothingAndOneElementServesAllReaders) {
   const std::vector<const Request*> readers = {block(0, Kind::Peek), block(1, Kind::Peek)};
   const std::uint64_t executions = stage_.cluster.ledger().execution_count;

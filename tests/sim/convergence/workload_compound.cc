@@ -38,7 +38,9 @@ void Workload::send_compound() {
     waiters_.push_back(waiter);
     if (run_.chance(0.3)) {
       run_.world().after(run_.up_to(base::Millis(run_.one_of({3, 300}))),
-                         [waiter] { Clients::end_wait(*waiter); });
+                         [waiter, leaves = waiter->command.element % 2 == 0] {
+                           leaves ? Clients::abandon(*waiter) : Clients::end_wait(*waiter);
+                         });
     }
   }
 }

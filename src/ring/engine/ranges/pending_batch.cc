@@ -49,6 +49,10 @@ class PendingBatch final : public log::PendingSubmission,
       answer();
       return;
     }
+    if (is_abandoned()) {
+      fail(Outcome::NotExecuted, "the client has disconnected");
+      return;
+    }
     if (batch_.is_compound && !parts_.logs.is_on()) {
       await_logs();
       return;
@@ -303,6 +307,11 @@ class PendingBatch final : public log::PendingSubmission,
   /// At DC_ONE an overwrite may run twice, as it may without a log.
   bool may_repeat() const { return is_dc_one() && batch_.updates == 0 && !batch_.is_compound; }
 
+  /// An attempt of a blocking pop would take an element that nobody receives.
+  bool is_abandoned() const override {
+    return batch_.waiter != nullptr && batch_.waiter->is_abandoned;
+  }
+
   bool gives_up(bool is_sent) override {
     const bool may_have_run = is_sent && !batch_.is_read();
     if (route_->retired_at) {
@@ -312,7 +321,7 @@ class PendingBatch final : public log::PendingSubmission,
       route_->submitter.forget_leader();
       return true;
     }
-    return is_hopeless(is_sent);
+    return (is_abandoned() && (!is_sent || age() > failover_time())) || is_hopeless(is_sent);
   }
 
   void finish(log::Outcome outcome) override {

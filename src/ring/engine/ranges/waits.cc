@@ -98,16 +98,19 @@ void Waits::end(std::uint64_t ticket) {
   if (found == waits_.end()) {
     return;
   }
-  found->second.is_ending = true;
-  if (found->second.is_attempting) {
-    return;
-  }
-  Wait wait = std::move(waits_.extract(found).mapped());
+  Wait& wait = found->second;
+  wait.is_ending = true;
+  // The leader drops an attempt that it still holds, so only one without a client is withdrawn.
+  const bool is_abandoned = wait.batch.waiter != nullptr && wait.batch.waiter->is_abandoned;
   const auto known = leaders_.find(wait.shape);
-  if (known != leaders_.end() && known->second.leader != 0) {
+  if ((!wait.is_attempting || is_abandoned) && known != leaders_.end() &&
+      known->second.leader != 0) {
     parts_.transport.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
   }
-  wait.done({.replies = std::move(wait.miss)});
+  if (!wait.is_attempting) {
+    Wait ended = std::move(waits_.extract(found).mapped());
+    ended.done({.replies = std::move(ended.miss)});
+  }
 }
 
 Waits::Leadership Waits::leadership_of(const LogRange& range) const {

@@ -4,6 +4,7 @@
 // Threads: plain values.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -57,6 +58,8 @@ struct RequestBatch {
   struct Waiter {
     /// Whether it has closed its connection, even if its own thread has yet to notice.
     std::function<bool()> has_left;
+    /// Its thread sets this when it closes the connection. No attempt is sent afterwards.
+    std::atomic<bool> is_abandoned = false;
     bool polls = false;  // Time alone may let the request succeed.
     /// Whether the request has found nothing before. Only the engine uses it until the result.
     bool has_waited = false;

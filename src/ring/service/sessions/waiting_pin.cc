@@ -98,6 +98,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
 
   void abandon() {
     if (call::Call* const call = std::exchange(call_, nullptr)) {
+      waiter_->is_abandoned = true;
       end();
       ring::fail_call(*call, "kvferry: the blocking command was cancelled",
                       call::outcome_unknown(call::FailureKind::Down), true);
@@ -112,8 +113,9 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
     RequestBatch batch{.level = terms_.level};
     add_request(batch, {.kind = kind, .keys = names_, .command = command});
     if (kind == LogRequest::Kind::Attempt) {
-      batch.waiter = waiter_ = std::make_shared<RequestBatch::Waiter>(RequestBatch::Waiter{
-          .has_left = [fd = client_fd_] { return is_hung_up(fd); }, .polls = form_.polls});
+      waiter_->has_left = [fd = client_fd_] { return is_hung_up(fd); };
+      waiter_->polls = form_.polls;
+      batch.waiter = waiter_;
     }
     context_.port.submit(std::move(batch), [self = shared_from_this(), next](BatchResult&& result) {
       (*self.*next)(std::move(unpack_results(result).front()));
@@ -172,7 +174,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   void finish(OperationResult&& result) {
     timer_.cancel();
     all_.waiting_.erase(this);
-    const bool has_waited = waiter_ != nullptr && waiter_->has_waited;
+    const bool has_waited = waiter_->has_waited;
     const bool is_miss =
         Attempt{.outlasts_wrong_type = form_.outlasts_wrong_type, .is_repeated = has_waited}
             .is_miss(result.reply);
@@ -216,7 +218,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   std::vector<std::string_view> names_;
   RequestBatcher::Terms terms_;
   std::string_view miss_ = "*-1\r\n";
-  std::shared_ptr<RequestBatch::Waiter> waiter_;
+  std::shared_ptr<RequestBatch::Waiter> waiter_ = std::make_shared<RequestBatch::Waiter>();
   std::uint64_t ticket_ = 0;
   net::Timer timer_{net::Timer::Callback::to<&BlockedCommand::end>(this)};
   bool is_ending_ = false;
