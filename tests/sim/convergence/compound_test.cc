@@ -17,8 +17,10 @@ constexpr ring::Consistency kLevel = ring::Consistency::DcQuorum;
 
 class CompoundRequests : public ::testing::TestWithParam<std::uint64_t> {
  protected:
-  static Layout layout() {
-    Layout layout = real_layout();
+  explicit CompoundRequests(std::size_t racks = 3) : stage_(GetParam(), layout(racks)) {}
+
+  static Layout layout(std::size_t racks) {
+    Layout layout = real_layout(racks);
     layout.settings.options.sweep_interval = Millis(1'000);
     layout.settings.horizon_lag = Millis(2'000);
     layout.settings.purge_delay = Millis(2'000);
@@ -52,7 +54,7 @@ class CompoundRequests : public ::testing::TestWithParam<std::uint64_t> {
     stage_.run_for(Millis(1'000));
   }
 
-  LogStage stage_{GetParam(), layout()};
+  LogStage stage_;
   Clients& clients_ = stage_.simulation.clients();
   Request forged_;
   std::string violation_;
@@ -162,6 +164,75 @@ TEST_P(CompoundRequests, WaitingCostsNothingAndOneElementServesAllReaders) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, CompoundRequests, ::testing::Values(1U, 2U, 3U));
+
+/// No member can connect to the last of five nodes, which therefore forwards to the first.
+class ForwardedAttempts : public CompoundRequests {
+ protected:
+  static constexpr MemberIndex kForwarder = 4;
+
+  ForwardedAttempts() : CompoundRequests(kForwarder + 1) {
+    stage_.cluster.kill(stage_.node(kForwarder));
+    change_connections(&Fabric::block);
+    stage_.cluster.start(stage_.node(kForwarder));
+    stage_.run_for(Millis(3'000));
+    stage_.hook = [this](const Transmission& message) {
+      forwarded_ += message.type == MessageType::Forward && !message.is_reply ? 1 : 0;
+    };
+  }
+  void TearDown() override {
+    EXPECT_GT(forwarded_, 0);
+    change_connections(&Fabric::unblock);
+    CompoundRequests::TearDown();
+  }
+
+  void change_connections(decltype(&Fabric::block) change) {
+    for (MemberIndex seat = 0; seat < kForwarder; ++seat) {
+      (stage_.cluster.fabric().*change)(Fabric::Barrier::Connections,
+                                        stage_.node(seat).address.machine,
+                                        stage_.node(kForwarder).address.machine);
+    }
+  }
+  /// Pushes an element, and returns a pop for it that the first node holds without a majority.
+  const Request* block_without_majority() {
+    stage_.ask(1, Kind::Append);
+    for (MemberIndex seat = 1; seat < kForwarder; ++seat) {
+      stage_.cut(0, seat);
+    }
+    return block(kForwarder);
+  }
+  void finish_failover() {
+    stage_.elect(1);
+    stage_.rejoin(0);
+    stage_.run_for(Millis(2'000));
+  }
+
+  int forwarded_ = 0;
+};
+
+TEST_P(ForwardedAttempts, AWaiterGetsALaterElement) {
+  const Request* const waiter = block(kForwarder);
+  stage_.run_for(Millis(1'000));
+  ASSERT_TRUE(waiter->is_open());
+  stage_.ask(1, Kind::Append);
+  EXPECT_TRUE(answered(waiter).has_succeeded());
+}
+
+TEST_P(ForwardedAttempts, OneWithAClientReachesTheNextLeader) {
+  const Request* const waiter = block_without_majority();
+  finish_failover();
+  EXPECT_TRUE(answered(waiter).has_succeeded());
+}
+
+TEST_P(ForwardedAttempts, AnAbandonedOneDoesNotReachTheNextLeader) {
+  const Request* const gone = block_without_majority();
+  ASSERT_TRUE(gone->is_open());
+  Clients::abandon(*gone);
+  finish_failover();
+  ASSERT_FALSE(answered(gone).has_succeeded());
+  EXPECT_TRUE(answered(block(2)).has_succeeded());
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, ForwardedAttempts, ::testing::Values(1U, 2U, 3U));
 
 }  // namespace
 }  // namespace kvferry::convergence::sim::compound_test

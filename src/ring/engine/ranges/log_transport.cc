@@ -199,6 +199,10 @@ void LogTransport::deliver(LogFrame frame) {
     if (!parts_.dispatcher.waits().call(turn->ticket)) {
       send(ballot, frame.header.sender, log::Withdrawal{turn->ticket});
     }
+  } else if (const auto* const withdrawal = std::get_if<log::Withdrawal>(&frame.message);
+             withdrawal != nullptr && ballot == Stamp{}) {
+    // It belongs to no log, so it concerns an attempt that the sender has forwarded to this node.
+    parts_.dispatcher.waits().abandon(withdrawal->ticket);
   } else if (RangeReplica* const replica = parts_.logs.find(ballot)) {
     replica->on_message(frame.header.sender, std::move(frame.message));
   } else if (const auto* const submission = std::get_if<log::Submission>(&frame.message)) {

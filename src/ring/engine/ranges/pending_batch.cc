@@ -244,6 +244,11 @@ class PendingBatch final : public log::PendingSubmission,
   }
 
   void forward(NodeId proxy) {
+    LogRequest request;
+    Attempt attempt;
+    if (batch_.waiter != nullptr && decode_attempt(batch_.requests, request, attempt)) {
+      parts_.dispatcher.waits().on_forwarded(attempt.ticket, proxy);
+    }
     const auto has_one_reply = [](const SubmitReply& one) { return one.replies.size() == 1; };
     node_.messenger.call(
         proxy, Forward{batch_.level, std::move(batch_.requests)},
@@ -349,7 +354,7 @@ class PendingBatch final : public log::PendingSubmission,
 
   void fail(Outcome outcome, std::string cause = {}) {
     node_.counters.leader_overwrites += batch_.overwrites;
-    if (cause.empty() && lacks_writable_stores()) {
+    if (cause.empty() && range_ != nullptr && lacks_writable_stores()) {
       const std::string& own = node_.state.figures().write_refusal;
       cause = "too many stores refuse writes" + (own.empty() ? "" : ": " + own);
     }
@@ -464,15 +469,19 @@ void serve_forward(RangeParts& parts, const Forward& request, Respond<ForwardRep
   RequestBatch batch{.level = request.level};
   LogRequest one;
   for_each_in(request.requests, one, [&] { add_request(batch, one); });
-  start_batch(parts, std::move(batch),
-              [respond = std::move(respond)](BatchResult&& result) mutable {
-                ForwardReply reply;
-                for (OperationResult& each : unpack_results(result)) {
-                  reply.results.push_back(
-                      {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
-                }
-                respond(&reply);
-              });
+  BatchHandler done = [respond = std::move(respond)](BatchResult&& result) mutable {
+    ForwardReply reply;
+    for (OperationResult& each : unpack_results(result)) {
+      reply.results.push_back(
+          {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
+    }
+    respond(&reply);
+  };
+  if (Attempt attempt; batch.is_compound && decode_attempt(request.requests, one, attempt)) {
+    parts.dispatcher.waits().start_forwarded(attempt, std::move(batch), std::move(done));
+  } else {
+    start_batch(parts, std::move(batch), std::move(done));
+  }
 }
 
 bool belongs_in_log(const RangeParts& parts, const Submit& request, const Range& range) {

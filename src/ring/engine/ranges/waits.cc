@@ -1,6 +1,7 @@
 #include "ring/engine/ranges/waits.h"
 
 #include <algorithm>
+#include <memory>
 #include <set>
 #include <utility>
 
@@ -17,6 +18,29 @@ void Waits::start(std::uint64_t ticket, RequestBatch batch, BatchHandler done) {
   waits_[ticket] = {
       .batch = std::move(batch), .done = std::move(done), .since = node_.clock.next().time};
   call(ticket);
+}
+
+void Waits::start_forwarded(const Attempt& attempt, RequestBatch batch, BatchHandler done) {
+  const std::uint64_t ticket = attempt.ticket;
+  if (waits_.contains(ticket)) {
+    // The sender has stopped waiting for its previous attempt, which is still open here.
+    done({.replies = encode(std::string()), .outcomes = {OperationResult::Outcome::NotExecuted}});
+    return;
+  }
+  batch.waiter = std::make_shared<RequestBatch::Waiter>();
+  waits_[ticket] = {.batch = std::move(batch),
+                    .done = std::move(done),
+                    .since = attempt.since,
+                    .is_ending = true};
+  call(ticket);
+}
+
+void Waits::abandon(std::uint64_t ticket) {
+  const auto found = waits_.find(ticket);
+  if (found != waits_.end() && found->second.batch.waiter != nullptr) {
+    found->second.batch.waiter->is_abandoned = true;
+    end(ticket);
+  }
 }
 
 bool Waits::call(std::uint64_t ticket) {
@@ -48,6 +72,7 @@ void Waits::submit_attempt(std::uint64_t ticket, Wait& wait) {
     wait.shape = range.shape;
     leaders_.try_emplace(range.shape, leadership_of(range));
   }
+  wait.proxy = 0;
   attempt.since = wait.since;
   attempt.is_repeated = attempt.is_repeated || !wait.miss.empty();
   if (wait.batch.waiter != nullptr) {
@@ -103,8 +128,10 @@ void Waits::end(std::uint64_t ticket) {
   // The leader drops an attempt that it still holds, so only one without a client is withdrawn.
   const bool is_abandoned = wait.batch.waiter != nullptr && wait.batch.waiter->is_abandoned;
   const auto known = leaders_.find(wait.shape);
-  if ((!wait.is_attempting || is_abandoned) && known != leaders_.end() &&
-      known->second.leader != 0) {
+  if (wait.is_attempting && is_abandoned && wait.proxy != 0) {
+    parts_.transport.send({}, wait.proxy, log::Withdrawal{ticket});
+  } else if ((!wait.is_attempting || is_abandoned) && known != leaders_.end() &&
+             known->second.leader != 0) {
     parts_.transport.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
   }
   if (!wait.is_attempting) {

@@ -1,5 +1,6 @@
 // Waits: the blocked requests of this node's clients. Each submits another attempt when its leader
-// calls it (waitlist.h), or when its range has a new leader. In between it costs nothing.
+// calls it (waitlist.h), or when its range has a new leader. In between it costs nothing. An
+// attempt that another node forwards is a wait which ends after that one attempt.
 //
 // Lifetime: The Dispatcher owns it.
 // Threads:  one.
@@ -13,6 +14,7 @@
 
 namespace kvferry::convergence {
 
+struct Attempt;
 struct RangeParts;
 struct SharedState;
 
@@ -27,6 +29,12 @@ class Waits {
   void start(std::uint64_t ticket, RequestBatch batch, BatchHandler done);
   /// As Engine::end_wait().
   void end(std::uint64_t ticket);
+  /// Records that `proxy` coordinates the open attempt with this ticket.
+  void on_forwarded(std::uint64_t ticket, NodeId proxy) { waits_.at(ticket).proxy = proxy; }
+  /// `batch` holds this Attempt, whose client is connected to another node.
+  void start_forwarded(const Attempt& attempt, RequestBatch batch, BatchHandler done);
+  /// The client of a forwarded attempt has disconnected.
+  void abandon(std::uint64_t ticket);
   /// Returns false if no request has this ticket.
   bool call(std::uint64_t ticket);
   /// Follows the leaders that the owners have announced.
@@ -46,6 +54,7 @@ class Waits {
     std::uint64_t since = 0;
     std::uint64_t shape = 0;  // Of the range of the last attempt.
     std::string miss{};       // The replies of the first attempt.
+    NodeId proxy = 0;         // The node that the last attempt was forwarded to, if any.
     bool is_attempting = false;
     bool is_called = false;  // It was called during its attempt.
     bool is_ending = false;
