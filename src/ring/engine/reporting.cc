@@ -86,6 +86,35 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
   return report;
 }
 
+/// Whether the peers answer this node, but can no longer send it anything. The messages of a log
+/// travel on their sender's connections, so no request of this node gets an answer then. A node
+/// that was never reachable forwards its requests instead.
+bool has_become_unreachable(const Node& node) {
+  if (!node.ranges.logs.is_on() || !node.ranges.transport.is_reachable()) {
+    return false;
+  }
+  // In a large ring, peers also pass on that some other member cannot reach this node.
+  for (const LogRange& range : node.ranges.logs.layout()->ranges) {
+    const RangeStatus* const own =
+        range.range->is_own ? node.ranges.logs.status_of(node.shared.self(), range) : nullptr;
+    if (own != nullptr && own->leader != 0) {
+      return false;
+    }
+  }
+  bool is_reported = false;
+  for (const NodeId id : node.shared.roster.others()) {
+    const Status* const status = node.shared.peers.status(id);
+    if (status == nullptr || !status->log || !node.shared.peers.is_responsive(id)) {
+      continue;
+    }
+    if (std::ranges::count(status->log->unreached, node.shared.self()) == 0) {
+      return false;  // That peer relays the messages of the others.
+    }
+    is_reported = true;
+  }
+  return is_reported;
+}
+
 ring::ReplicaHealth health_of(const Node& node, NodeId id, std::uint32_t rack_count) {
   const bool is_self = id == node.shared.self();
   const Status* const status = node.shared.peers.in_step(id);
@@ -107,11 +136,14 @@ std::vector<ring::ReplicaCount> replicas_of(const Node& node) {
     return {};
   }
   const ring::Ring& members = node.shared.layout().ring();
+  const bool is_unreachable = has_become_unreachable(node);
   std::vector<ring::ReplicaHealth> health;
   for (std::uint32_t i = 0; i < members.nodes().size(); ++i) {
     const std::uint32_t datacenter = members.racks()[members.rack_of(i)].datacenter;
-    health.push_back(
-        health_of(node, id_of(members.nodes()[i]), node.shared.layout().rack_count(datacenter)));
+    const NodeId id = id_of(members.nodes()[i]);
+    health.push_back(is_unreachable && id != node.shared.self()
+                         ? ring::ReplicaHealth::Missing
+                         : health_of(node, id, node.shared.layout().rack_count(datacenter)));
   }
   return ring::count_replicas(members, health);
 }
@@ -178,6 +210,10 @@ std::string obstacle_of(const Node& node, Condition condition) {
   }
   if (condition == Condition::StoreDown) {
     return "the store cannot be used: " + node.shared.state.closed_reason();
+  }
+  if (has_become_unreachable(node)) {
+    return "no other node can connect to this one; check that its firewall admits them to "
+           "dyn_listen";
   }
   // The advice to use `force` is wrong for a node that its peers do not know.
   const bool is_held_up =
