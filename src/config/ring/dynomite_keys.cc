@@ -121,6 +121,18 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .most = 255,
       .doc = "Name of the primary that those clients ask for; by default the ring's name."},
      kNodeField<&NodeConfig::sentinel_name>},
+    // complete_sentinel() reads the next two keys, whose defaults depend on other keys.
+    {{.name = "client_advertise",
+      .type = ValueType::Text,
+      .doc = "Address at which those clients reach `listen` through NAT: `host` or `host:port`."},
+     {kNotStored, [](const RingNodeFile& file,
+                     const Writer&) { return write_node_address(file.node.client_advertised); }}},
+    {{.name = "sentinel_advertise",
+      .type = ValueType::Text,
+      .doc = "Address at which they reach `sentinel_listen`; by default its port at the host of "
+             "`client_advertise`."},
+     {kNotStored, [](const RingNodeFile& file,
+                     const Writer&) { return write_node_address(file.node.sentinel_advertised); }}},
     {{.name = "dyn_listen",
       .type = ValueType::Endpoint,
       .doc = "Address for peers. Required if there are any."},

@@ -239,19 +239,11 @@ void check_buckets(const NodeDraft& draft, Reader& reader) {
 }
 
 /// `text` is "host" or "host:port", and comes from `origin`.
-void set_advertised(std::string text, std::string_view origin, NodeDraft& draft, Reader& reader) {
+void set_advertised(std::string_view text, std::string_view origin, NodeDraft& draft,
+                    Reader& reader) {
   ring::NodeConfig& node = draft.file.node;
-  const bool has_port =
-      text.starts_with('[') ? !text.ends_with(']') : std::ranges::count(text, ':') == 1;
-  if (!has_port) {
-    text += fmt::format(":{}", node.peer_listen.port);
-  }
-  Endpoint endpoint;
-  const bool is_address = !parse_endpoint(text, {}, endpoint).is_set();
-  node.advertised = {.host = endpoint.host, .port = endpoint.port};
-  // Gossip and seeds are divided at these characters.
-  if (!is_address || !node.advertised.names_host() ||
-      text.find_first_of(" ,|$/") != std::string::npos) {
+  node.advertised = parse_advertised(text, node.peer_listen.port);
+  if (!node.advertised.is_set()) {
     reader.fail(
         place_of(draft, "advertise"), "E-addr", "advertise",
         fmt::format("other nodes cannot connect to '{}' of {}", printable(text, 80), origin),
@@ -337,7 +329,7 @@ void check_node(NodeDraft& draft, Reader& reader) {
   check_tokens(draft, reader);
   check_ring(draft, reader);
   check_convergence(draft, reader);
-  check_sentinel(draft, reader);
+  complete_sentinel(draft, reader);
   complete_seed_options(draft, reader);
 }
 
@@ -562,6 +554,20 @@ void read_peer_profiles(NodeDraft& draft, const Value& value, Reader& reader) {
     check_pair(tls, *entry.key, "peer_tls_profiles", reader);
     draft.file.node.peer_tls_profiles.emplace_back(entry.key->text, std::move(tls));
   }
+}
+
+ring::NodeAddress parse_advertised(std::string_view text, std::uint16_t default_port) {
+  const bool has_port =
+      text.starts_with('[') ? !text.ends_with(']') : std::ranges::count(text, ':') == 1;
+  const std::string whole = has_port ? std::string(text) : fmt::format("{}:{}", text, default_port);
+  Endpoint endpoint;
+  // Gossip, seeds and Sentinel's messages are divided at these characters.
+  if (parse_endpoint(whole, {}, endpoint).is_set() ||
+      whole.find_first_of(" ,|$/") != std::string::npos) {
+    return {};
+  }
+  const ring::NodeAddress address{.host = endpoint.host, .port = endpoint.port};
+  return address.names_host() ? address : ring::NodeAddress();
 }
 
 const Node& place_of(const NodeDraft& draft, std::string_view key) {

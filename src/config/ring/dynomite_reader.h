@@ -75,6 +75,9 @@ std::span<const KeyInfo> peer_profile_keys();
 /// Returns the position for errors about `key`: its value, or the pool's name if it is not set.
 const Node& place_of(const NodeDraft& draft, std::string_view key);
 
+/// Parses "host" or "host:port". The result is not set unless the text names one machine.
+ring::NodeAddress parse_advertised(std::string_view text, std::uint16_t default_port);
+
 /// The key table calls these for values that need more than a binding.
 void read_store(NodeDraft& draft, const Value& value, Reader& reader);
 void read_tokens(NodeDraft& draft, const Value& value, Reader& reader);

@@ -1,33 +1,66 @@
 #include "config/ring/sentinel_check.h"
 
+#include <cstdint>
+#include <fmt/format.h>
 #include <string>
 #include <string_view>
 
 #include "config/advice/idle_keys.h"
+#include "core/base/printable.h"
 
 namespace kvferry::config {
+namespace {
 
-void check_sentinel(const NodeDraft& draft, Reader& reader) {
-  constexpr std::string_view kKey = "sentinel_listen";
-  const ring::NodeConfig& node = draft.file.node;
-  if (!node.sentinel_listen.is_set()) {
-    if (!node.sentinel_name.empty()) {
-      reader.note(Severity::Warning, place_of(draft, "sentinel_name"), kIdleCode, "sentinel_name",
-                  "'sentinel_name' has no effect without 'sentinel_listen'");
+/// Returns an address that is not set if the file lacks `key`.
+ring::NodeAddress read_address_for_clients(const NodeDraft& draft, std::string_view key,
+                                           std::uint16_t default_port, Reader& reader) {
+  constexpr std::size_t kBytesShown = 80;
+  if (draft.node->find(key) == nullptr) {
+    return {};
+  }
+  const Node& value = place_of(draft, key);
+  ring::NodeAddress address = parse_advertised(value.text, default_port);
+  if (!address.is_set()) {
+    reader.fail(value, "E-addr", key,
+                fmt::format("clients cannot connect to '{}' of '{}'",
+                            base::printable(value.text.substr(0, kBytesShown)), key),
+                "write the name or address at which they reach this node, as host or host:port");
+  }
+  return address;
+}
+
+void warn_of_idle_sentinel_keys(const NodeDraft& draft, Reader& reader) {
+  for (const std::string_view key : {"sentinel_name", "client_advertise", "sentinel_advertise"}) {
+    if (draft.node->find(key) != nullptr) {
+      reader.note(Severity::Warning, place_of(draft, key), kIdleCode, key,
+                  fmt::format("'{}' has no effect without 'sentinel_listen'", key));
     }
+  }
+}
+
+}  // namespace
+
+void complete_sentinel(NodeDraft& draft, Reader& reader) {
+  constexpr std::string_view kKey = "sentinel_listen";
+  ring::NodeConfig& node = draft.file.node;
+  if (!node.sentinel_listen.is_set()) {
+    warn_of_idle_sentinel_keys(draft, reader);
     return;
   }
-  const auto is_reachable = [&node](const ring::NodeAddress& address) {
-    return address.path.empty() && (address.names_host() || node.peer_address().names_host());
-  };
+  node.client_advertised =
+      read_address_for_clients(draft, "client_advertise", node.listen.port, reader);
+  node.sentinel_advertised =
+      read_address_for_clients(draft, "sentinel_advertise", node.sentinel_listen.port, reader);
   if (!node.convergence.is_on || node.protocol != ring::StoreProtocol::Redis) {
     reader.fail(place_of(draft, kKey), "E-unsupported", kKey,
                 "'sentinel_listen' needs a ring for Redis clients with 'convergence: on'",
                 "remove the key, or use Redis's protocol and turn convergence on");
-  } else if (!is_reachable(node.listen) || !is_reachable(node.sentinel_listen)) {
-    reader.fail(place_of(draft, kKey), "E-addr", kKey,
-                "'sentinel_listen' needs a host and port that it can give to clients",
-                "write this machine's address in listen and sentinel_listen, or in advertise");
+  } else if (!node.address_for_clients().names_host() ||
+             !node.address_for_sentinel_clients().names_host()) {
+    reader.fail(
+        place_of(draft, kKey), "E-addr", kKey,
+        "'sentinel_listen' needs a host and port that it can give to clients",
+        "write this machine's address in listen and sentinel_listen, or in client_advertise");
   }
   if (const std::string& name = node.sentinel_name.empty() ? node.name : node.sentinel_name;
       name.find_first_of(" \t\r\n") != std::string::npos) {

@@ -1,4 +1,5 @@
-// Checks `sentinel_listen` and `sentinel_name` against the other keys of a ring node.
+// Reads the addresses that a ring node gives to Sentinel's clients, and checks the keys of that
+// port against the node's other keys.
 //
 // Threads: those of the loader.
 #pragma once
@@ -7,6 +8,6 @@
 
 namespace kvferry::config {
 
-void check_sentinel(const NodeDraft& draft, Reader& reader);
+void complete_sentinel(NodeDraft& draft, Reader& reader);
 
 }  // namespace kvferry::config

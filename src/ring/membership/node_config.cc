@@ -35,10 +35,32 @@ std::map<std::string, BucketRule> key_rules_of(const NodeConfig& node) {
   return rules;
 }
 
+/// A listener on all interfaces is reachable at the host of `known`.
+NodeAddress without_wildcard(NodeAddress listener, const NodeAddress& known) {
+  if (listener.path.empty() && !listener.names_host()) {
+    listener.host = known.host;
+  }
+  return listener;
+}
+
 }  // namespace
 
 std::string NodeAddress::to_string() const {
   return path.empty() ? address_text(host, port) : path;
+}
+
+NodeAddress NodeConfig::address_for_clients() const {
+  return client_advertised.is_set() ? client_advertised : without_wildcard(listen, peer_address());
+}
+
+NodeAddress NodeConfig::address_for_sentinel_clients() const {
+  if (sentinel_advertised.is_set()) {
+    return sentinel_advertised;
+  }
+  if (client_advertised.is_set() && sentinel_listen.path.empty()) {
+    return {.host = client_advertised.host, .port = sentinel_listen.port};
+  }
+  return without_wildcard(sentinel_listen, peer_address());
 }
 
 std::string NodeConfig::label() const {

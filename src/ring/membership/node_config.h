@@ -64,7 +64,10 @@ struct NodeConfig {
   NodeAddress admin_listen{};
   NodeAddress sentinel_listen{};  // For clients that speak Sentinel's protocol; optional.
   std::string sentinel_name{};    // If it is empty, those clients ask for `name`.
-  NodeAddress store{};            // Unset if store_pool names the store.
+  // What those clients are told in place of `listen` and `sentinel_listen`; optional.
+  NodeAddress client_advertised{};
+  NodeAddress sentinel_advertised{};
+  NodeAddress store{};       // Unset if store_pool names the store.
   std::string store_pool{};  // A pool in the same file; if empty, the server at `store` is used.
   StoreProtocol protocol = StoreProtocol::Redis;
   std::uint32_t backlog = 512;
@@ -122,6 +125,11 @@ struct NodeConfig {
   const NodeAddress& peer_address() const noexcept {
     return advertised.is_set() ? advertised : peer_listen;
   }
+
+  /// These return where Sentinel's clients reach `listen` and `sentinel_listen`. The result names
+  /// no host if the file gives none.
+  NodeAddress address_for_clients() const;
+  NodeAddress address_for_sentinel_clients() const;
 
   /// Whether peers must encrypt with the ring key, because no certificates authenticate them.
   bool refuses_plain_frames() const;

@@ -83,11 +83,10 @@ convergence::Settings engine_settings_of(const NodeConfig& config) {
                                  .local_timeout = peer_times_of(config, true).read,
                                  .remote_timeout = peer_times_of(config, false).read};
   if (config.sentinel_listen.is_set()) {
-    const auto reachable = [&config](const NodeAddress& address) {
-      return convergence::HostPort{address.names_host() ? address.host : config.peer_address().host,
-                                   address.port};
-    };
-    settings.client_ports = {reachable(config.listen), reachable(config.sentinel_listen)};
+    const NodeAddress data = config.address_for_clients();
+    const NodeAddress sentinel = config.address_for_sentinel_clients();
+    settings.client_ports = {.data = {data.host, data.port},
+                             .sentinel = {sentinel.host, sentinel.port}};
   }
   settings.repair_timeout = std::max(settings.repair_timeout, settings.remote_timeout);
   settings.purge_delay =

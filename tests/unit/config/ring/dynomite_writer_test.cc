@@ -132,7 +132,7 @@ TEST_F(DynomiteWriterTest, WritesConvergenceSoThatItReadsBackEqual) {
   expect_round_trip(text.replace(text.find(compat), compat.size(), "convergence: on"));
   expect_round_trip(
       "ring: {listen: h:1, rack: r, servers: [h:2:1], convergence: on, sentinel_listen: h:3,\n"
-      "       sentinel_name: main}\n");
+      "       sentinel_name: main, client_advertise: nat, sentinel_advertise: 'nat:4'}\n");
 }
 
 TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
@@ -147,10 +147,21 @@ TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
 }
 
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
-  // The last seven are written only where they are set, or in a durable node.
-  const std::set<std::string_view> others = {
-      "store", "transport",       "membership",    "riak",    "noxu_path",     "observability",
-      "tls",   "sentinel_listen", "sentinel_name", "durable", "durable_fsync", "durable_memory"};
+  // The last nine are written only where they are set, or in a durable node.
+  const std::set<std::string_view> others = {"store",
+                                             "transport",
+                                             "membership",
+                                             "riak",
+                                             "noxu_path",
+                                             "observability",
+                                             "tls",
+                                             "sentinel_listen",
+                                             "sentinel_name",
+                                             "durable",
+                                             "durable_fsync",
+                                             "durable_memory",
+                                             "client_advertise",
+                                             "sentinel_advertise"};
   const std::string shown = show(kFullNode);
   for (const Key<NodeDraft>& key : node_keys()) {
     const bool is_expected =
