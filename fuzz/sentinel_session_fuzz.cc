@@ -12,10 +12,10 @@ namespace {
 
 std::string replies_to(std::string_view bytes, std::size_t piece_bytes) {
   const kvferry::convergence::ClientPorts ports{.data = {"host", 1}, .sentinel = {"host", 2}};
+  const kvferry::ring::SentinelView::Node own{
+      .id = "a", .ports = ports, .is_self = true, .is_serving = true};
   const kvferry::ring::SentinelView view{
-      .name = "ring",
-      .nodes = {{.id = "a", .ports = ports, .is_self = true, .is_serving = true}, {.id = "b"}},
-      .primary = ports.data};
+      .name = "ring", .own_id = own.id, .nodes = {own, {.id = "b"}}, .primary = own};
   kvferry::ring::SentinelSession session(1);
   std::string out;
   for (std::size_t at = 0; at < bytes.size(); at += piece_bytes) {

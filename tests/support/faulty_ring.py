@@ -216,6 +216,16 @@ def cut_off(ring, node):
     return _dropping(ring, ([node], ring.others(node)), (ring.others(node), [node]))
 
 
+@contextlib.contextmanager
+def unplugged(ring, node):
+    """Cuts the node off from its clients too."""
+    try:
+        ring.network.cut_off([node.machine.host])
+        yield
+    finally:
+        ring.network.heal()
+
+
 def cut_from_one(ring, node):
     other = ring.others(node)[0]
     return _dropping(ring, ([node], [other]), ([other], [node]))

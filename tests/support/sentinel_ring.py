@@ -1,11 +1,24 @@
 """A ring whose nodes have `sentinel_listen`."""
 
+import socket
+
+from support.admin_port import AdministeredRing
 from support.faulty_ring import FaultyRing
 from support.ports import free_port
-from support.redis import RedisWire
+from support.redis import RedisWire, ReplyError, request, value_of
 
 
-class SentinelRing(FaultyRing):
+def reply_or_none(wire: RedisWire, *words):
+    """Returns None if the connection ends before the reply."""
+    try:
+        wire.send(request(*words))
+        has_reply = wire.socket.recv(1, socket.MSG_PEEK)
+    except ConnectionError:
+        return None
+    return value_of(wire.receive_reply()) if has_reply else None
+
+
+class SentinelRing(FaultyRing, AdministeredRing):
     def __init__(self, folder, io, **options):
         super().__init__(folder, io, sentinel_name="ring", **options)
         for node in self.nodes:
@@ -25,9 +38,23 @@ class SentinelRing(FaultyRing):
         with self.inside(node):
             return RedisWire(node.sentinel_port, **{"seconds": 60, **options})
 
-    def primary_named_by(self, node):
+    def ask_sentinel(self, node, *words):
+        """Returns None if the port closes the connection instead."""
         with self.sentinel(node) as sentinel:
-            address = sentinel.value("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "ring")
+            return reply_or_none(sentinel, *words)
+
+    def refusal_of(self, node) -> str:
+        """Returns the error with which the node turns a new client away, or an empty text."""
+        with self.client(node) as client:
+            reply = reply_or_none(client, "PING")
+        return str(reply) if isinstance(reply, ReplyError) else ""
+
+    def readiness(self, node) -> str:
+        with self.inside(node):
+            return node.admin.request("readyz")[2].strip()
+
+    def primary_named_by(self, node):
+        address = self.ask_sentinel(node, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "ring")
         return address and next(each for each in self.nodes if [each.peer_host.encode(), b"%d" % each.client_port] == address)
 
     def wait_primary(self):

@@ -1,23 +1,25 @@
-"""The port `sentinel_listen` describes the ring as Redis Sentinel describes a primary and its replicas."""
+"""The port `sentinel_listen` describes the ring as Redis Sentinel describes a primary without replicas."""
 
 import contextlib
+import re
 import socket
 
 import pytest
 import redis
 
+from support import namespaces
 from support.certificates import Authority, client_context
-from support.faulty_ring import upgraded_in_place
+from support.faulty_ring import cannot_accept, cut_from_one, frozen, upgraded_in_place
 from support.kvferry import run
 from support.redis import ReplyError, request, value_of
 from support.ring import engine_in_turn
-from support.sentinel_ring import SentinelRing
+from support.sentinel_ring import SentinelRing, reply_or_none
 
 
 @pytest.fixture(name="ring", scope="module")
 def fixture_ring(tmp_path_factory):
     with SentinelRing(tmp_path_factory.mktemp("sentinel"), engine_in_turn(0), kind="embedded-redis") as ring:
-        ring.start_all().wait_preferred_leaders()
+        ring.start_all().wait_preferred_leaders().wait_primary()
         yield ring
 
 
@@ -39,11 +41,72 @@ def test_all_nodes_describe_the_same_primary(ring, version):
             assert isinstance(described, dict) == (version == 3)
             assert {b"name": b"ring", b"flags": b"master", b"num-other-sentinels": b"2"}.items() <= fields_of(described).items()
             assert ports("MASTERS") == {primary.client_port}
-            assert ports("REPLICAS", "ring") == ports("SLAVES", "ring") == {each.client_port for each in ring.others(primary)}
+            # Each node calls itself a primary, so clients would reject it as a replica.
+            assert ports("REPLICAS", "ring") == ports("SLAVES", "ring") == set() and fields_of(described)[b"num-slaves"] == b"0"
+            assert b"connected_slaves:0" in client.value("INFO", "replication")
             assert ports("SENTINELS", "ring") == {each.sentinel_port for each in ring.others(node)}
             assert sentinel.value("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "other") is None
             assert "No such master" in str(sentinel.value("SENTINEL", "MASTER", "other"))
             assert client.value("ROLE")[0] == b"master" and client.value("SET", "k", "v") == b"OK"
+
+
+@pytest.mark.xdist_group("sentinel")
+def test_the_port_accepts_the_options_that_libraries_set_on_every_connection(ring):
+    with ring.sentinel(ring.nodes[0]) as sentinel:
+        assert sentinel.value("CLIENT", "GETNAME") is None
+        assert sentinel.value("HELLO", 3, "AUTH", "setname", "secret", "SETNAME", "app")[b"mode"] == b"sentinel"
+        assert sentinel.value("CLIENT", "GETNAME") == b"app"
+        for option in ("TRACKING ON OPTIN", "CACHING YES", "NO-EVICT ON", "NO-TOUCH ON", "CAPA redirect", "SETNAME other"):
+            assert sentinel.value("CLIENT", *option.split()) == b"OK", option
+        assert sentinel.value("CLIENT", "GETNAME") == b"other"
+
+
+@pytest.mark.xdist_group("sentinel")
+def test_the_requests_of_redis_exporter_show_a_healthy_ring(ring):
+    primary = ring.wait_primary()
+    with ring.sentinel(ring.nodes[0]) as sentinel:
+        assert sentinel.value("CLIENT", "SETNAME", "redis_exporter") == b"OK"
+        # The exporter goes on without these, which Redis Sentinel refuses too.
+        for words in ("CONFIG GET *", "LATENCY LATEST", "LATENCY HISTOGRAM", "SLOWLOG LEN", "SLOWLOG GET 1"):
+            assert isinstance(sentinel.value(*words.split()), ReplyError)
+        info = sentinel.value("INFO", "ALL").decode()
+        assert "# Sentinel" in info
+        assert "master0:name=ring,status=ok,address=127.0.0.1:%d,slaves=0,sentinels=3\r\n" % primary.client_port in info
+        assert [fields_of(each)[b"quorum"] for each in sentinel.value("SENTINEL", "MASTERS")] == [b"2"]
+        assert sentinel.value("SENTINEL", "CKQUORUM", "ring").startswith(b"OK 3 usable Sentinels.")
+        assert "No such master" in str(sentinel.value("SENTINEL", "CKQUORUM", "other"))
+        others = [fields_of(each) for each in sentinel.value("SENTINEL", "SENTINELS", "ring")]
+        assert [each[b"flags"] for each in others] == [b"sentinel"] * 2
+        assert [each[b"runid"] for each in others] == [ring.ask_sentinel(node, "SENTINEL", "MYID") for node in ring.nodes[1:]]
+
+
+@pytest.mark.xdist_group("sentinel")
+def test_a_connection_that_never_finishes_a_request_is_closed_and_an_idle_one_stays(ring):
+    with contextlib.ExitStack() as ends:
+        idle, silent, stalled = (ends.enter_context(ring.sentinel(ring.nodes[0])) for _ in range(3))
+        assert idle.value("PING") == stalled.value("PING") == b"PONG"
+        stalled.send(request("PING")[:-1])
+        silent.expect_closed()
+        stalled.expect_closed()
+        assert idle.value("PING") == b"PONG"
+
+
+def test_idle_connections_lock_no_client_out_of_either_port(tmp_path):
+    limit = 20
+    ring = SentinelRing(tmp_path, engine_in_turn(1), racks={"dc/a": 1}, kind="embedded-redis")
+    with ring, contextlib.ExitStack() as ends:
+        node = ring.start_all().wait_primary()
+        with ring.client(node) as client:
+            assert client.value("CONFIG", "SET", "maxclients", limit) == b"OK"
+        active, idle = ends.enter_context(ring.sentinel(node)), []
+        for _ in range(2 * limit):
+            idle.append(ends.enter_context(ring.sentinel(node)))
+            assert idle[-1].value("SUBSCRIBE", "+switch-master")[0] == b"subscribe"
+            assert active.value("PING") == b"PONG"
+        idle[0].expect_closed()
+        for _ in range(limit // 2 - 1):
+            assert ends.enter_context(ring.client(node)).value("SET", "k", "v") == b"OK"
+        assert ring.primary_named_by(node) is node
 
 
 @pytest.mark.xdist_group("sentinel")
@@ -100,10 +163,101 @@ def test_a_new_primary_is_published_and_a_node_without_a_quorum_sends_its_client
             assert client.value("SET", "k", "v") == b"OK"
             ring.kill(other)
             client.expect_closed()
-            assert ring.primary_named_by(last) is None
+            sentinel.expect_closed()
+        assert ring.refusal_of(last).startswith("LOADING this ring node cannot serve (no_quorum)")
+        assert ring.ask_sentinel(last, "HELLO", 3) is None and ring.readiness(last) == "no_quorum"
         ring.start_all([old, other])
         with ring.client(ring.wait_primary()) as client:
             assert client.value("GET", "k") == b"v"
+
+
+def test_a_follower_that_loses_its_peers_announces_nothing_and_admits_clients_again_at_dc_one(tmp_path):
+    with SentinelRing(tmp_path, engine_in_turn(0), kind="embedded-redis") as ring:
+        lone = ring.others(ring.start_all().wait_preferred_leaders().wait_primary())[0]
+        first, second = ring.others(lone)
+        with ring.sentinel(lone) as sentinel, ring.client(lone) as client:
+            assert client.value("SET", "k", "v") == b"OK"
+            ring.wait_stored({"k": b"v"}, [lone])
+            assert sentinel.value("SUBSCRIBE", "+switch-master")[0] == b"subscribe"
+            with frozen(ring, first), frozen(ring, second):
+                assert sentinel.replies_before(b"") == [b""]
+                client.expect_closed()
+                assert "no_quorum" in ring.refusal_of(lone)
+                assert run("ring", "status", "127.0.0.1:%d" % lone.console_port).returncode == 1
+                lone.console("/set_consistency/read/dc_one")
+                ring.wait(lambda: not ring.refusal_of(lone), "the node admits clients")
+                with ring.client(lone) as reader:
+                    assert reader.value("GET", "k") == b"v"
+                assert ring.ask_sentinel(lone, "PING") is None
+
+
+def test_a_node_that_starts_alone_turns_clients_away_until_its_peers_run(tmp_path):
+    with SentinelRing(tmp_path, engine_in_turn(1), kind="durable-redis") as ring:
+        first, *others = ring.nodes
+        ring.start(first)
+        assert ring.ask_sentinel(first, "PING") is None
+        assert ring.readiness(first) in ring.wait(lambda: ring.refusal_of(first), "the node turns clients away")
+        ring.start_all(others).wait_primary()
+        with ring.client(first) as client:
+            assert client.value("SET", "k", "v") == b"OK"
+
+
+def test_the_loss_of_some_keys_fails_ckquorum_but_moves_no_client(tmp_path):
+    with SentinelRing(tmp_path, engine_in_turn(0), racks={"dc/a": 2}, kind="embedded-redis") as ring:
+        node, other = ring.start_all().nodes
+        ring.wait(lambda: ring.ask_sentinel(node, "PING"), "the node names a primary")
+        with ring.client(node) as client:
+            ring.kill(other)
+            ring.wait(lambda: str(ring.ask_sentinel(node, "SENTINEL", "CKQUORUM", "ring")).startswith("NOQUORUM"),
+                      "CKQUORUM fails")
+            ring.wait(lambda: ring.primary_named_by(node) is node, "the survivor is the primary")
+            assert reply_or_none(client, "PING") == b"PONG"
+
+
+def test_a_node_that_its_peers_cannot_connect_to_turns_clients_away_unless_one_of_them_can(tmp_path):
+    if refusal := namespaces.refusal():
+        pytest.skip("no namespaces can be made here (%s)" % refusal)
+    with SentinelRing(tmp_path, engine_in_turn(1), kind="embedded-redis", has_network=True, timeout=1000) as ring:
+        primary = ring.start_all().wait_preferred_leaders().wait_primary()
+        node = ring.others(primary)[0]
+        with cannot_accept(ring, node):
+            assert "no_quorum" in ring.wait(lambda: ring.refusal_of(node), "the node turns clients away")
+            assert ring.readiness(node) == "no_quorum" and ring.ask_sentinel(node, "PING") is None
+            assert "firewall" in ring.report(node)["blocked_by"]
+            assert [ring.readiness(other) for other in ring.others(node)] == ["ready"] * 2
+        ring.wait_healthy().wait_primary()
+        with cut_from_one(ring, node), ring.client(node) as client:
+            ring.wait_state(ring.others(node)[0], "down", seen_by=[node])
+            ring.wait_primary()
+            assert client.value("SET", "k", "v") == b"OK" and ring.readiness(node) == "ready"
+
+
+def test_all_nodes_name_the_addresses_that_a_node_has_behind_nat(tmp_path):
+    with SentinelRing(tmp_path, engine_in_turn(0), kind="embedded-redis") as ring:
+        first, second, third = ring.nodes
+        ring.start(first, client_advertise="127.0.1.1")
+        ring.start(second, client_advertise="'[::1]:7002'", sentinel_advertise="localhost:7102")
+        ring.start(third, client_advertise="127.0.1.3:7003")
+        data = {first: ("127.0.1.1", first.client_port), second: ("::1", 7002), third: ("127.0.1.3", 7003)}
+        sentinels = {first: ("127.0.1.1", first.sentinel_port), second: ("localhost", 7102),
+                     third: ("127.0.1.3", third.sentinel_port)}
+
+        def listed(node, *words):
+            instances = map(fields_of, ring.ask_sentinel(node, "SENTINEL", *words) or [])
+            return {(each[b"ip"].decode(), int(each[b"port"])) for each in instances}
+
+        def all_name_the_leader():
+            return all(listed(node, "MASTERS") == {data[ring.leader()]} for node in ring.running())
+
+        ring.wait_healthy().wait(all_name_the_leader, "all nodes name the leader's outer address")
+        for node in ring.nodes:
+            assert listed(node, "SENTINELS", "ring") == {sentinels[other] for other in ring.others(node)}
+        with ring.sentinel(ring.others(ring.leader())[0]) as sentinel:
+            assert sentinel.value("SUBSCRIBE", "+switch-master")[0] == b"subscribe"
+            ring.kill(ring.leader())
+            message = value_of(sentinel.receive_reply())[2].decode()
+        assert {(host, int(port)) for host, port in re.findall(r" (\S+) (\d+)", message)} < set(data.values())
+        ring.wait(all_name_the_leader, "all nodes name the new leader's outer address")
 
 
 def test_the_key_tls_covers_both_ports_for_clients(tmp_path):
@@ -115,7 +269,13 @@ def test_the_key_tls_covers_both_ports_for_clients(tmp_path):
         assert str(certificate.cert) in run("config", "convert", "-c", ring.nodes[0].server.file).stdout
         options = {"ssl": True, "ssl_ca_certs": str(authority.cert), "socket_timeout": 60}
         sentinels = redis.Sentinel([("127.0.0.1", node.sentinel_port) for node in ring.nodes], sentinel_kwargs=options, **options)
-        ring.wait(lambda: all(each.sentinel_masters() for each in sentinels.sentinels), "the nodes name a primary")
+
+        def all_name_a_primary():
+            with contextlib.suppress(redis.ConnectionError):
+                return all(each.sentinel_masters() for each in sentinels.sentinels)
+            return False
+
+        ring.wait(all_name_a_primary, "the nodes name a primary")
         client = sentinels.master_for("ring")
         assert client.set("k", "v") and client.get("k") == b"v"
         for port in (ring.nodes[0].client_port, ring.nodes[0].sentinel_port):
@@ -131,6 +291,10 @@ def test_the_key_tls_covers_both_ports_for_clients(tmp_path):
     ({"convergence": "off", "repair_interval": None}, 1, "needs a ring for Redis clients"),
     ({"sentinel_name": "two words"}, 1, "cannot contain a space"),
     ({"sentinel_listen": None}, 0, "has no effect without"),
+    ({"sentinel_listen": None, "client_advertise": "nat"}, 0, "'client_advertise' has no effect without"),
+    ({"client_advertise": "0.0.0.0"}, 1, "clients cannot connect to '0.0.0.0' of 'client_advertise'"),
+    ({"client_advertise": "two words"}, 1, "clients cannot connect"),
+    ({"sentinel_advertise": "nat:70000"}, 1, "of 'sentinel_advertise'"),
     ({"sentinel_listen": "127.0.0.1:7000", "listen": "127.0.0.1:7000"}, 1, "sentinel_listen"),
     ({"tls": "{cert: missing.crt, key: missing.key}"}, 1, "missing.crt")])
 def test_a_mistake_in_the_file_is_explained(tmp_path, keys, status, message):

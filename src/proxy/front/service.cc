@@ -42,7 +42,7 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
   if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
     hub->write(watch::Stream::ConnEvents, conn_new_fields(peer));
   }
-  const bool has_entered_listener = listener_limit_->try_enter();
+  const bool has_entered_listener = refusal_.empty() && listener_limit_->try_enter();
   const bool has_entered = has_entered_listener && process_limit_.try_enter();
   if (has_entered_listener && !has_entered) {
     listener_limit_->leave();
@@ -51,7 +51,8 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
     refuse_handshake(peer, has_entered);
     return;
   }
-  const std::string_view refusal = options_.resp.is_only ? kRespTooManyLine : kTooManyLine;
+  const std::string_view too_many = options_.resp.is_only ? kRespTooManyLine : kTooManyLine;
+  const std::string_view refusal = refusal_.empty() ? too_many : refusal_;
   // A refused session lingers until its client has read the line. Descriptors are numbered from the
   // lowest free one, so one beyond the limit of clients may belong to the reserve for backends.
   if (!has_entered && process_limit_.max() != 0 &&

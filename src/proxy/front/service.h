@@ -205,6 +205,9 @@ class Service final : public net::AcceptHandler {
   void drain();
   /// Closes every connection at once. A session stays allocated until its calls are answered.
   void close_all();
+  /// Sends `line` to each new client and closes its connection, until a call with an empty line. A
+  /// client with TLS gets no handshake, and so no line.
+  void set_refusal(std::string line) { refusal_ = std::move(line); }
   bool is_drained() const { return live_ == 0; }
   bool is_draining() const { return is_draining_; }
   /// Closes clients that have exceeded the idle timeout or the maximum age, and frees spare memory.
@@ -252,6 +255,7 @@ class Service final : public net::AcceptHandler {
   redis::KeyPlaces resp_keys_;
   base::List<Session, SessionTag> sessions_;
   std::string pool_name_;
+  std::string refusal_;
   std::uint64_t pool_id_ = 1;  // Never 0, which Redis requests have in the slow log.
   std::size_t live_ = 0;
   call::ClientId next_client_id_ = call::reserve_client_ids();

@@ -76,6 +76,20 @@ int spare_in_own_rack(const NodePlan& plan, std::span<const ReplicaHealth> healt
   return 0;
 }
 
+/// Returns the replicas that the least demanding request needs.
+std::uint32_t fewest_replicas_needed(const NodePlan& plan, std::uint32_t racks) {
+  const auto needed = [](const Levels& levels, std::uint32_t replicas) {
+    return replicas_needed(std::min(levels.read, levels.write), replicas);
+  };
+  std::uint32_t fewest = needed(plan.levels, racks);
+  for (const BucketType& bucket : plan.config.bucket_types) {
+    const std::uint32_t replicas =
+        bucket.copies_max == 0 ? racks : std::min(racks, bucket.copies_max);
+    fewest = std::min(fewest, needed(plan.levels.with(bucket.levels), replicas));
+  }
+  return fewest;
+}
+
 bool awaits_ordered_start(const NodePlan& plan, const PeerSet& reachable,
                           const PeerSet& nonexistent) {
   const NodeAddress& own = plan.config.peer_address();
@@ -134,11 +148,19 @@ Availability availability_of(const NodePlan& plan, const convergence::Report* re
   Availability result{.replicas = is_versioned ? report->replicas
                                                : count_replicas(*plan.whole.ring, links)};
   const std::span<const ReplicaCount> counts = result.replicas;
-  result.why_unready = unready_state_of(plan, report, local_count(plan, counts),
-                                        awaits_ordered_start(plan, reachable, nonexistent));
+  const ReplicaCount& local = local_count(plan, counts);
+  result.why_unready =
+      unready_state_of(plan, report, local, awaits_ordered_start(plan, reachable, nonexistent));
   if (!plan.is_member() || (report != nullptr && report->refuses_requests)) {
+    result.serves_nothing = !result.why_unready.empty();
     return result;
   }
+  const std::uint32_t majority = replicas_needed(Consistency::DcQuorum, local.racks);
+  const bool is_fenced = report != nullptr && report->ordering.is_fenced;
+  result.has_quorum = !is_fenced && local.readable_max >= majority;
+  result.has_quorum_for_all_keys = !is_fenced && local.readable_min >= majority;
+  result.serves_nothing =
+      !result.why_unready.empty() && local.readable_max < fewest_replicas_needed(plan, local.racks);
   const Levels& levels = plan.levels;
   result.spare_for_reads = levels.read == Consistency::DcOne && !levels.fails_over
                                ? spare_in_own_rack(plan, links)

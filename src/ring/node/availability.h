@@ -28,6 +28,12 @@ inline constexpr int kRequestsFail = -1;
 
 struct Availability {
   std::string_view why_unready{};  // Empty if the node is ready. It has static storage.
+  /// The node is a member that is not fenced, and it reaches a majority of the replicas of some
+  /// keys in its datacenter.
+  bool has_quorum = false;
+  bool has_quorum_for_all_keys = false;
+  /// The node is not ready, and no request can succeed at its own levels or those of its buckets.
+  bool serves_nothing = false;
   std::vector<ReplicaCount> replicas{};
   int spare_for_reads = kRequestsFail;
   int spare_for_writes = kRequestsFail;

@@ -73,6 +73,9 @@ class RingService final : private ring::ConvergenceControl {
   bool is_discovering() const;
   /// Returns the sum over all workers. The server must be a ring node.
   ring::RingDetails details() const;
+  /// The arguments are the results of details() and convergence_report().
+  ring::Availability availability(const ring::RingDetails& links,
+                                  const std::optional<convergence::Report>& engine) const;
   /// Returns how many connections to the console were above its limit.
   std::uint64_t console_rejections() const {
     return console_ == nullptr ? 0 : console_->rejected();
@@ -82,8 +85,6 @@ class RingService final : private ring::ConvergenceControl {
  private:
   base::Result<std::shared_ptr<convergence::Hub>> open_convergence(const ring::NodeConfig& node);
   void publish();
-  ring::Availability availability(const ring::RingDetails& links,
-                                  const std::optional<convergence::Report>& engine) const;
 
   // ring::ConvergenceControl
   convergence::Report report() const override;

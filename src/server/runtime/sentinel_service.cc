@@ -1,46 +1,31 @@
 #include "server/runtime/sentinel_service.h"
 
 #include <algorithm>
+#include <fmt/format.h>
+#include <optional>
 #include <utility>
 
 #include "core/net/listen_address.h"
 #include "proxy/front/session.h"
 
 namespace kvferry::runtime {
-namespace {
-
-/// The loss of some ranges affects all nodes alike, so moving clients would not help then.
-bool has_quorum(const convergence::Report& report) {
-  if (report.ordering.is_fenced || report.replicas.empty()) {
-    return false;
-  }
-  if (report.ranges.empty()) {
-    return std::ranges::any_of(report.replicas, [](const ring::ReplicaCount& count) {
-      return 2 * count.readable_max > count.racks;
-    });
-  }
-  return std::ranges::any_of(
-      report.ranges, [](const convergence::RangeReport& range) { return !range.leader.empty(); });
-}
-
-}  // namespace
 
 base::Result<void> SentinelService::prepare(const ring::NodeConfig& node) {
   if (server_ != nullptr || !node.sentinel_listen.is_set()) {
     return {};
   }
-  name_ = node.sentinel_name.empty() ? node.name : node.sentinel_name;
   auto server = std::make_unique<ring::SentinelServer>(static_cast<ring::SentinelHost&>(*this),
-                                                       ring::SentinelView{.name = name_});
+                                                       *setup_.control.loop);
   const auto address =
       net::resolve_listen_address(node.sentinel_listen.host, node.sentinel_listen.port);
-  if (const base::Result<void> opened =
-          address ? server->listen(*setup_.control.loop, *address) : address.error();
+  if (const base::Result<void> opened = address ? server->listen(*address) : address.error();
       !opened) {
     return base::Error(opened.error().code(),
                        "pool '" + node.name + "': sentinel_listen: " + opened.error().text());
   }
   server_ = std::move(server);
+  guide_ = std::make_unique<ring::ClientGuide>(node.sentinel_name.empty() ? node.name
+                                                                          : node.sentinel_name);
   setup_.control.loop->timers().arm(timer_, setup_.control.loop->now() + kSentinelReviewInterval);
   return {};
 }
@@ -51,6 +36,12 @@ void SentinelService::stop_listening() {
   }
 }
 
+bool SentinelService::admit_client(std::size_t present) {
+  const std::size_t max = setup_.clients.max();
+  const bool has_its_share = max != 0 && present * kClientsPerSentinelClient >= max;
+  return !has_its_share && setup_.clients.try_enter();
+}
+
 net::TlsContextPtr SentinelService::client_tls() {
   const std::vector<ListenerPlan>& listeners = setup_.plans.listeners();
   const auto found = std::ranges::find(listeners, setup_.ring.config()->name, &ListenerPlan::pool);
@@ -59,36 +50,55 @@ net::TlsContextPtr SentinelService::client_tls() {
 
 void SentinelService::review() {
   net::Loop& loop = *setup_.control.loop;
-  loop.timers().arm(timer_, loop.now() + kSentinelReviewInterval);
-  const convergence::Report report =
-      setup_.ring.convergence_report().value_or(convergence::Report());
-  if (has_quorum(report)) {
-    quorum_at_ = loop.now();
-  } else if (quorum_at_ && loop.now() - *quorum_at_ >= kTimeWithoutQuorumMax) {
-    quorum_at_.reset();
-    close_clients();
+  const std::optional<convergence::Report> report = setup_.ring.convergence_report();
+  if (!report) {
+    return;  // The configuration allows `sentinel_listen` only with convergence.
   }
-  ring::SentinelView view = ring::sentinel_view_of(name_, report);
-  if (!quorum_at_) {
-    view.primary.reset();
-  }
-  server_->follow(std::move(view));
+  const ring::Availability availability = setup_.ring.availability(setup_.ring.details(), report);
+  const ring::ClientGuide::Admission admission = guide_->review(*report, availability, loop.now());
+  server_->follow(guide_->view());
+  apply(admission, availability.why_unready);
+  const base::Millis interval = refusal_.empty() ? kSentinelReviewInterval : kRefusalReviewInterval;
+  loop.timers().arm(timer_, loop.now() + interval);
 }
 
-void SentinelService::close_clients() {
-  setup_.control.log->write(
-      base::LogLevel::Warning, "ring",
-      "this node has no quorum, so it closes its clients' connections and names no primary");
-  const auto close = [](front::Session& session) { session.abort("no quorum"); };
-  const auto close_all = [close, name = setup_.ring.config()->name](const Worker::Parts& parts) {
+void SentinelService::apply(const ring::ClientGuide::Admission& admission, std::string_view state) {
+  // Client libraries and job queues retry after LOADING, and some exit after any other error.
+  std::string refusal = admission.refuses_new_clients
+                            ? fmt::format(
+                                  "-LOADING this ring node cannot serve ({}); use another node, "
+                                  "and see kvferry ring status\r\n",
+                                  state)
+                            : std::string();
+  const bool closes = admission.closes_present_clients;
+  if (!closes && refusal == refusal_) {
+    return;
+  }
+  base::Log& log = *setup_.control.log;
+  if (closes) {
+    log.write(
+        base::LogLevel::Warning, "ring",
+        refusal.empty()
+            ? "this node has no quorum, so it closes its clients' connections and names no primary"
+            : "this node has no quorum, so it turns clients away until it has one");
+  } else if (refusal.empty()) {
+    log.write(base::LogLevel::Notice, "ring", "this node admits clients again");
+  }
+  refusal_ = std::move(refusal);
+  const auto update = [closes, line = refusal_,
+                       name = setup_.ring.config()->name](const Worker::Parts& parts) {
     for (const Worker::ServiceSlot& slot : parts.services) {
-      if (slot.pool == name) {
-        slot.service->for_each_session(close);
+      if (slot.pool != name) {
+        continue;
+      }
+      slot.service->set_refusal(line);
+      if (closes) {
+        slot.service->for_each_session([](front::Session& session) { session.abort("no quorum"); });
       }
     }
   };
   for (const auto& worker : setup_.workers.all()) {
-    worker->visit(close_all);
+    worker->visit(update);
   }
 }
 

@@ -1,16 +1,17 @@
-// SentinelService: serves `sentinel_listen` from the state of the ring.
-//
-// A node that has lost its quorum names no primary, and closes its clients' connections. They would
-// otherwise keep them and get errors, although the other nodes can serve them.
+// SentinelService: serves `sentinel_listen` from the state of the ring, and applies the decisions
+// of the ClientGuide to the node's clients on the workers.
 //
 // Threads: control.
 #pragma once
 
+#include <cstddef>
 #include <memory>
-#include <optional>
+#include <string>
+#include <string_view>
 
 #include "core/base/result.h"
 #include "core/net/timer.h"
+#include "ring/node/sentinel/client_guide.h"
 #include "ring/node/sentinel/sentinel_server.h"
 #include "server/runtime/control_context.h"
 #include "server/runtime/reload/plan_publisher.h"
@@ -20,8 +21,10 @@
 namespace kvferry::runtime {
 
 inline constexpr base::Millis kSentinelReviewInterval{200};
-/// An election takes much less time than this.
-inline constexpr base::Millis kTimeWithoutQuorumMax{3'000};
+/// A node that refuses clients must admit them as soon as its health checks succeed.
+inline constexpr base::Millis kRefusalReviewInterval{20};
+/// The Sentinel port takes at most one in this many of the process's clients.
+inline constexpr std::size_t kClientsPerSentinelClient = 2;
 
 class SentinelService final : private ring::SentinelHost {
  public:
@@ -42,17 +45,17 @@ class SentinelService final : private ring::SentinelHost {
 
  private:
   void review();
-  void close_clients();
+  void apply(const ring::ClientGuide::Admission& admission, std::string_view state);
 
   // ring::SentinelHost
-  bool admit_client() override { return setup_.clients.try_enter(); }
+  bool admit_client(std::size_t present) override;
   void on_client_left() override { setup_.clients.leave(); }
   net::TlsContextPtr client_tls() override;
 
   Setup setup_;
-  std::string name_;
-  std::optional<base::SteadyTime>
-      quorum_at_;  // When the node last had one, unless it was long ago.
+  std::unique_ptr<ring::ClientGuide> guide_;
+  std::string
+      refusal_;  // The line that new clients of `listen` get; empty while they are admitted.
   std::unique_ptr<ring::SentinelServer> server_;
   net::Timer timer_{net::Timer::Callback::to<&SentinelService::review>(this)};
 };

@@ -13,6 +13,11 @@ namespace {
 
 using InstanceFields = std::vector<std::pair<std::string_view, std::string>>;
 
+std::ptrdiff_t count_others(const SentinelView& view) {
+  return std::ranges::count(view.nodes, false, &SentinelView::Node::is_self);
+}
+
+/// Predis reads these fields by their positions, which are therefore those of Redis.
 InstanceFields instance_fields(const SentinelView::Node& node, const convergence::HostPort& address,
                                std::string_view role) {
   return {{"name", fmt::format("{}:{}", address.host, address.port)},
@@ -22,44 +27,53 @@ InstanceFields instance_fields(const SentinelView::Node& node, const convergence
           {"flags", fmt::format("{}{}", role, node.is_serving ? "" : ",s_down,disconnected")}};
 }
 
+/// The primary has no replicas here. Every node accepts writes and calls itself a primary, and
+/// clients reject a listed replica that does so.
 InstanceFields primary_fields(const SentinelView& view, const SentinelView::Node& node) {
   InstanceFields fields = instance_fields(node, node.ports.data, "master");
   fields.front().second = view.name;
-  const std::string others = std::to_string(view.nodes.size() - 1);
   fields.insert(fields.end(), {{"role-reported", "master"},
                                {"config-epoch", "0"},
-                               {"num-slaves", others},
-                               {"num-other-sentinels", others},
+                               {"num-slaves", "0"},
+                               {"num-other-sentinels", std::to_string(count_others(view))},
                                {"quorum", std::to_string((view.nodes.size() / 2) + 1)}});
-  return fields;
-}
-
-InstanceFields replica_fields(const SentinelView::Node& node,
-                              const convergence::HostPort& primary) {
-  InstanceFields fields = instance_fields(node, node.ports.data, "slave");
-  fields.insert(fields.end(), {{"role-reported", "slave"},
-                               {"master-link-status", node.is_serving ? "ok" : "err"},
-                               {"master-host", primary.host},
-                               {"master-port", std::to_string(primary.port)},
-                               {"slave-priority", "100"},
-                               {"slave-repl-offset", "0"}});
   return fields;
 }
 
 /// `verb` is "masters", "replicas" or "sentinels".
 std::vector<InstanceFields> list_instances(std::string_view verb, const SentinelView& view) {
   std::vector<InstanceFields> all;
+  if (verb == "masters" && view.primary) {
+    all.push_back(primary_fields(view, *view.primary));
+  }
   for (const SentinelView::Node& node : view.nodes) {
-    const bool is_primary = node.ports.data == view.primary;
-    if (verb == "masters" && is_primary) {
-      all.push_back(primary_fields(view, node));
-    } else if (verb == "replicas" && view.primary && !is_primary) {
-      all.push_back(replica_fields(node, *view.primary));
-    } else if (verb == "sentinels" && !node.is_self) {
+    if (verb == "sentinels" && !node.is_self) {
       all.push_back(instance_fields(node, node.ports.sentinel, "sentinel"));
     }
   }
   return all;
+}
+
+void write_address(std::string_view name, const SentinelView& view, resp::ReplyWriter& reply) {
+  if (name != view.name || !view.primary) {
+    reply.null_array();
+    return;
+  }
+  reply.array(2);
+  reply.bulk(view.primary->ports.data.host);
+  reply.bulk(std::to_string(view.primary->ports.data.port));
+}
+
+void write_quorum(const SentinelView& view, resp::ReplyWriter& reply) {
+  if (view.has_quorum_for_all_keys) {
+    reply.simple(
+        fmt::format("OK {} usable Sentinels. Quorum and failover authorization can be reached",
+                    std::ranges::count_if(view.nodes, &SentinelView::Node::is_serving)));
+  } else {
+    reply.error(
+        "NOQUORUM this node does not reach a majority of the replicas of every key; see kvferry "
+        "ring status");
+  }
 }
 
 void write_instance(const InstanceFields& fields, resp::ReplyWriter& reply) {
@@ -89,24 +103,26 @@ std::string usual_verb(std::string_view word) {
 void answer_sentinel(std::span<const std::string_view> words, const SentinelView& view,
                      resp::ReplyWriter& reply) {
   const std::string verb = usual_verb(words[1]);
-  const bool asks_for_address = verb == "get-master-addr-by-name";
+  const auto is_one_of = [&verb](std::initializer_list<std::string_view> verbs) {
+    return std::ranges::count(verbs, verb) != 0;
+  };
   const bool takes_name =
-      asks_for_address || verb == "master" || verb == "replicas" || verb == "sentinels";
-  if (!takes_name && verb != "masters") {
+      is_one_of({"get-master-addr-by-name", "master", "replicas", "sentinels", "ckquorum"});
+  if (!takes_name && !is_one_of({"masters", "myid"})) {
     reply.error(
         fmt::format("ERR unknown subcommand '{}'; a ring needs no configuration or failover here, "
                     "see kvferry ring status",
                     base::printable(verb)));
   } else if (words.size() != (takes_name ? 3U : 2U)) {
     reply.error(fmt::format("ERR wrong number of arguments for 'sentinel|{}' command", verb));
-  } else if (asks_for_address && (words[2] != view.name || !view.primary)) {
-    reply.null_array();
-  } else if (asks_for_address) {
-    reply.array(2);
-    reply.bulk(view.primary->host);
-    reply.bulk(std::to_string(view.primary->port));
-  } else if (takes_name && (words[2] != view.name || (verb == "master" && !view.primary))) {
+  } else if (verb == "get-master-addr-by-name") {
+    write_address(words[2], view, reply);
+  } else if (takes_name && (words[2] != view.name || !view.primary)) {
     reply.error("ERR No such master with that name");
+  } else if (verb == "myid") {
+    reply.bulk(view.own_id);
+  } else if (verb == "ckquorum") {
+    write_quorum(view, reply);
   } else if (verb == "master") {
     write_instance(list_instances("masters", view).at(0), reply);
   } else {
@@ -120,13 +136,13 @@ void answer_sentinel(std::span<const std::string_view> words, const SentinelView
 
 std::string sentinel_info(const SentinelView& view) {
   std::string text = fmt::format(
-      "# Server\r\nredis_version:{}\r\nredis_mode:sentinel\r\n\r\n# "
-      "Sentinel\r\nsentinel_masters:{}\r\nsentinel_tilt:0\r\n",
-      kSentinelVersion, view.primary ? 1 : 0);
+      "# Server\r\nredis_version:{}\r\nredis_mode:sentinel\r\nrun_id:{}\r\n\r\n"
+      "# Sentinel\r\nsentinel_masters:{}\r\nsentinel_tilt:0\r\n",
+      kSentinelVersion, view.own_id, view.primary ? 1 : 0);
   if (view.primary) {
-    text += fmt::format("master0:name={},status=ok,address={}:{},slaves={},sentinels={}\r\n",
-                        view.name, view.primary->host, view.primary->port, view.nodes.size() - 1,
-                        view.nodes.size());
+    const convergence::HostPort& address = view.primary->ports.data;
+    text += fmt::format("master0:name={},status=ok,address={}:{},slaves=0,sentinels={}\r\n",
+                        view.name, address.host, address.port, count_others(view) + 1);
   }
   return text;
 }

@@ -1,23 +1,29 @@
 #include "ring/node/sentinel/sentinel_server.h"
 
 #include <fmt/format.h>
+#include <iterator>
 #include <string>
 #include <utility>
 
+#include "core/net/timer.h"
 #include "ring/node/sentinel/sentinel_session.h"
 
 namespace kvferry::ring {
 
 class SentinelServer::Connection final : private net::StreamHandler {
  public:
+  using Place = std::list<Connection>::iterator;
+
   Connection(SentinelServer& server, std::int64_t id, net::StreamPtr stream)
-      : server_(server), id_(id), session_(id), stream_(std::move(stream)) {
+      : server_(server), session_(id), stream_(std::move(stream)) {
     stream_->set_handler(*this);
+    start_deadline();
   }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
   ~Connection() { server_.host_.on_client_left(); }
 
+  void set_place(Place place) { place_ = place; }
   /// Returns false if the client has left too much unread.
   bool publish(std::string_view channel, std::string_view message) {
     std::string out;
@@ -30,35 +36,48 @@ class SentinelServer::Connection final : private net::StreamHandler {
     stream_->write(bytes);
     return stream_->output_bytes() <= kSentinelOutputBytesMax;
   }
+  void start_deadline() {
+    server_.loop_.timers().arm(deadline_, server_.loop_.now() + kSentinelRequestTimeMax);
+  }
   void on_data(std::string_view bytes) override {
+    const std::uint64_t requests_before = session_.request_count();
     std::string out;
     const bool is_open = session_.feed(bytes, server_.view_, out);
     if (!write(out) || !is_open) {
       on_end();
+      return;
+    }
+    // Only a whole request counts as activity, so a trickle of bytes keeps no connection open.
+    if (session_.request_count() != requests_before) {
+      deadline_.cancel();
+      server_.connections_.splice(server_.connections_.end(), server_.connections_, place_);
+    }
+    if (!session_.awaits_request()) {
+      deadline_.cancel();
+    } else if (!deadline_.is_armed()) {
+      start_deadline();
     }
   }
   void on_end() override {
     net::Stream::leave(std::move(stream_));
-    on_closed(0);
+    destroy();
   }
-  void on_closed(int /*error*/) override {
-    const std::int64_t id = id_;  // The erasure destroys this object.
-    server_.connections_.erase(id);
-  }
+  void on_closed(int /*error*/) override { destroy(); }
+  void destroy() { server_.connections_.erase(place_); }
 
   SentinelServer& server_;
-  std::int64_t id_;
+  Place place_{};
   SentinelSession session_;
   net::StreamPtr stream_;
+  net::Timer deadline_{net::Timer::Callback::to<&Connection::destroy>(this)};
 };
 
-SentinelServer::SentinelServer(SentinelHost& host, SentinelView view)
-    : host_(host), view_(std::move(view)) {}
+SentinelServer::SentinelServer(SentinelHost& host, net::Loop& loop) : host_(host), loop_(loop) {}
 
 SentinelServer::~SentinelServer() = default;
 
-base::Result<void> SentinelServer::listen(net::Loop& loop, const net::Address& address) {
-  auto listener = loop.listen(address, {.reuse_port = false}, *this);
+base::Result<void> SentinelServer::listen(const net::Address& address) {
+  auto listener = loop_.listen(address, {.reuse_port = false}, *this);
   if (!listener) {
     return std::move(listener).error();
   }
@@ -66,31 +85,61 @@ base::Result<void> SentinelServer::listen(net::Loop& loop, const net::Address& a
   return {};
 }
 
+bool SentinelServer::admit() {
+  if (host_.admit_client(connections_.size())) {
+    return true;
+  }
+  if (connections_.empty()) {
+    return false;
+  }
+  connections_.pop_front();
+  return host_.admit_client(connections_.size());
+}
+
 void SentinelServer::on_accepted(net::StreamPtr stream, const net::Address& /*peer*/) {
+  // A closed connection is the only answer that makes every library ask the next Sentinel. Some
+  // give up after an error, and others return to their last primary after an empty reply.
+  if (!view_.primary) {
+    return;
+  }
   if (net::TlsContextPtr tls = host_.client_tls();
       tls != nullptr && !stream->start_tls(std::move(tls))) {
     return;
   }
-  if (!host_.admit_client()) {
+  if (!admit()) {
     stream->write("-ERR max number of clients reached\r\n");
     net::Stream::leave(std::move(stream));
     return;
   }
-  ++last_id_;
-  connections_.emplace(last_id_, std::make_unique<Connection>(*this, last_id_, std::move(stream)));
+  Connection& connection = connections_.emplace_back(*this, ++last_id_, std::move(stream));
+  connection.set_place(std::prev(connections_.end()));
 }
 
 void SentinelServer::follow(SentinelView view) {
   view_ = std::move(view);
-  if (!view_.primary || view_.primary == announced_) {
+  if (!view_.primary) {
+    connections_.clear();  // Subscribers must not wait here for news that will not come.
     return;
   }
-  const convergence::HostPort before = std::exchange(announced_, *view_.primary);
-  if (before.port != 0) {
-    const std::string message = fmt::format("{} {} {} {} {}", view_.name, before.host, before.port,
-                                            announced_.host, announced_.port);
-    std::erase_if(connections_,
-                  [&](const auto& one) { return !one.second->publish("+switch-master", message); });
+  const convergence::HostPort& primary = view_.primary->ports.data;
+  if (announced_.port == 0) {
+    announced_ = primary;  // No client has been told of an earlier primary.
+  }
+  if (view_.is_provisional) {
+    stand_in_ = primary == announced_ ? stand_in_ : primary;
+    return;
+  }
+  // If the election has confirmed the old primary, the clients of its stand-in must return to it.
+  // No later message would move them off the stand-in if that failed.
+  const std::optional<convergence::HostPort> before =
+      primary == announced_ ? stand_in_ : announced_;
+  announced_ = primary;
+  stand_in_.reset();
+  if (before) {
+    const std::string message = fmt::format("{} {} {} {} {}", view_.name, before->host,
+                                            before->port, primary.host, primary.port);
+    connections_.remove_if(
+        [&](Connection& one) { return !one.publish("+switch-master", message); });
   }
 }
 

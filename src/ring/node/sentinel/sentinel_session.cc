@@ -1,5 +1,7 @@
 #include "ring/node/sentinel/sentinel_session.h"
 
+#include <algorithm>
+#include <array>
 #include <fmt/format.h>
 #include <vector>
 
@@ -24,6 +26,7 @@ bool SentinelSession::feed(std::string_view bytes, const SentinelView& view, std
       break;
     }
     if (const resp::RequestRun& request = parsed.value(); !request.args.empty()) {
+      ++request_count_;
       run(request.args, view, out);
     }
     rest.remove_prefix(parsed.value().size_bytes);
@@ -44,8 +47,10 @@ void SentinelSession::run(Words words, const SentinelView& view, std::string& ou
     reply.array(2);
     reply.bulk("pong");
     reply.bulk(words.size() > 1 ? words[1] : "");
+  } else if (verb == "ping" && words.size() > 1) {
+    reply.bulk(words[1]);
   } else if (verb == "ping") {
-    words.size() > 1 ? reply.bulk(words[1]) : reply.simple("PONG");
+    reply.simple("PONG");
   } else if (verb == "quit" || verb == "auth") {
     has_quit_ = verb == "quit";
     reply.simple("OK");
@@ -78,6 +83,13 @@ void SentinelSession::hello(Words words, std::string& out) {
   if (words.size() > 1) {
     version_ = words[1] == "2" ? resp::Version::Two : resp::Version::Three;
   }
+  // The options are AUTH with two words, which need no check here, and SETNAME with one.
+  for (std::size_t at = 2; at + 1 < words.size();
+       at += resp::is_word(words[at], "auth") ? 3U : 2U) {
+    if (resp::is_word(words[at], "setname")) {
+      client_name_ = words[at + 1];
+    }
+  }
   resp::ReplyWriter reply(version_, out);
   reply.map(6);
   for (const std::string_view text : std::initializer_list<std::string_view>{
@@ -93,13 +105,26 @@ void SentinelSession::hello(Words words, std::string& out) {
   reply.array(0);
 }
 
-void SentinelSession::client(Words words, resp::ReplyWriter& reply) const {
-  if (resp::is_word(words[1], "setinfo") || resp::is_word(words[1], "setname")) {
+void SentinelSession::client(Words words, resp::ReplyWriter& reply) {
+  // Libraries set these options on every connection. They concern data, which this port lacks.
+  constexpr std::array<std::string_view, 6> kOptions = {"setinfo",  "tracking", "caching",
+                                                        "no-evict", "no-touch", "capa"};
+  const std::string verb = base::lower_case(words[1]);
+  if (words.size() > 2 && std::ranges::count(kOptions, verb) != 0) {
     reply.simple("OK");
-  } else if (resp::is_word(words[1], "id")) {
+  } else if (verb == "setname" && words.size() == 3) {
+    client_name_ = words[2];
+    reply.simple("OK");
+  } else if (verb == "getname" && client_name_.empty()) {
+    reply.null();
+  } else if (verb == "getname") {
+    reply.bulk(client_name_);
+  } else if (verb == "id") {
     reply.integer(id_);
   } else {
-    reply.error("ERR unknown subcommand; this port has CLIENT ID, SETINFO and SETNAME");
+    reply.error(
+        "ERR unknown subcommand or wrong number of arguments; this port has CLIENT ID, GETNAME, "
+        "SETNAME, SETINFO, TRACKING, CACHING, NO-EVICT, NO-TOUCH and CAPA");
   }
 }
 
@@ -119,7 +144,11 @@ void SentinelSession::change_subscriptions(std::string_view verb, Words names,
   const auto confirm = [&](const std::string* name) {
     reply.push(3);
     reply.bulk(verb);
-    name == nullptr ? reply.null() : reply.bulk(*name);
+    if (name == nullptr) {
+      reply.null();
+    } else {
+      reply.bulk(*name);
+    }
     reply.integer(std::ssize(names_.front()) + std::ssize(names_.back()));
   };
   const std::vector<std::string> changed =

@@ -31,6 +31,9 @@ class SentinelSession {
   bool feed(std::string_view bytes, const SentinelView& view, std::string& out);
   /// Appends a message for each subscription that matches `channel`.
   void publish(std::string_view channel, std::string_view message, std::string& out) const;
+  std::uint64_t request_count() const noexcept { return request_count_; }
+  /// Whether the client has yet to finish its first request, or one that it has begun.
+  bool awaits_request() const noexcept { return request_count_ == 0 || !input_.empty(); }
 
  private:
   using Words = std::span<const std::string_view>;
@@ -38,7 +41,7 @@ class SentinelSession {
   bool is_subscribed() const { return !names_.front().empty() || !names_.back().empty(); }
   void run(Words words, const SentinelView& view, std::string& out);
   void hello(Words words, std::string& out);
-  void client(Words words, resp::ReplyWriter& reply) const;
+  void client(Words words, resp::ReplyWriter& reply);
   /// `verb` is one of the four commands, in lower case.
   void change_subscriptions(std::string_view verb, Words names, resp::ReplyWriter& reply);
 
@@ -46,6 +49,8 @@ class SentinelSession {
   resp::RequestParser parser_{
       {.args_max = kSentinelWordsMax, .bulk_bytes_max = kSentinelWordBytesMax}};
   std::string input_;
+  std::uint64_t request_count_ = 0;
+  std::string client_name_;
   resp::Version version_ = resp::Version::Two;
   std::array<std::set<std::string>, 2> names_;  // The channels, and the patterns.
   bool has_quit_ = false;

@@ -1,6 +1,6 @@
 // SentinelView: the ring as the clients of `sentinel_listen` see it.
 //
-// Threads: plain values and pure functions.
+// Threads: plain values.
 #pragma once
 
 #include <optional>
@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "ring/model/client_ports.h"
-#include "ring/model/report.h"
 
 namespace kvferry::ring {
 
@@ -21,12 +20,13 @@ struct SentinelView {
   };
 
   std::string name{};         // The primary's name.
+  std::string own_id{};       // The run id of this node.
   std::vector<Node> nodes{};  // Those of the own datacenter that have `sentinel_listen`.
-  std::optional<convergence::HostPort> primary{};
+  /// While it is not set, the port closes every connection, so that clients ask another node.
+  std::optional<Node> primary{};
+  /// The primary only stands in until an election ends, so it is named but not published.
+  bool is_provisional = false;
+  bool has_quorum_for_all_keys = false;
 };
-
-/// The primary is the leader of the first range, if that is among the serving nodes. Otherwise it
-/// is the first of them, because all nodes sort their members alike.
-SentinelView sentinel_view_of(std::string name, const convergence::Report& report);
 
 }  // namespace kvferry::ring

@@ -59,6 +59,37 @@ TEST(RingAvailability, FollowsTheReachableMajority) {
   EXPECT_EQ(summary(plan, nullptr, {}), std::tuple("no_quorum", -1, -1));
 }
 
+TEST(RingAvailability, ANodeWithoutAQuorumServesNothingUnlessSomeLevelNeedsOneReplica) {
+  NodePlan plan = plan_of({"a", "b", "c"}, 0, Consistency::DcQuorum);
+  const auto alone = [&plan] { return availability_of(plan, nullptr, {}, {}); };
+  EXPECT_TRUE(alone().serves_nothing);
+  plan.config.bucket_types = {{.name = "local", .copies_max = 1}};
+  EXPECT_FALSE(alone().serves_nothing);
+  plan.config.bucket_types = {{.name = "weak", .levels = {.write = Consistency::DcOne}}};
+  EXPECT_FALSE(alone().serves_nothing);
+  plan.config.bucket_types.clear();
+  plan.levels.read = Consistency::DcOne;
+  EXPECT_FALSE(alone().serves_nothing);
+  EXPECT_FALSE(alone().has_quorum);
+}
+
+TEST(RingAvailability, AQuorumForSomeKeysKeepsTheClients) {
+  const NodePlan plan = plan_of({"a", "b1", "b2", "c"}, 0, Consistency::DcQuorum);
+  const Availability result = availability_of(plan, nullptr, peers({"b1"}), {});
+  EXPECT_TRUE(result.has_quorum);
+  EXPECT_FALSE(result.has_quorum_for_all_keys);
+  EXPECT_FALSE(result.serves_nothing);
+}
+
+TEST(RingAvailability, AFencedNodeHasNoQuorumButStillServesReads) {
+  const NodePlan plan = plan_of({"a", "b", "c"}, 0, Consistency::DcQuorum);
+  const convergence::Report fenced{.condition = Condition::Serving,
+                                   .ordering = {.is_fenced = true}};
+  const Availability result = availability_of(plan, &fenced, peers({"b", "c"}), {});
+  EXPECT_FALSE(result.has_quorum);
+  EXPECT_FALSE(result.serves_nothing);
+}
+
 TEST(RingAvailability, FailuresThatAllNodesShareLeaveANodeReady) {
   const NodePlan split = plan_of({"a", "b1", "b2", "c"}, 0, Consistency::DcQuorum);
   EXPECT_EQ(summary(split, nullptr, {"b1"}), std::tuple("", -1, -1));
