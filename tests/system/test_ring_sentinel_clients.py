@@ -1,29 +1,38 @@
-"""Real clients that are set up for Sentinel leave a failed node by themselves, and lose no acknowledged write."""
+"""Clients that are set up for Sentinel leave a failed node by themselves, and lose no acknowledged write."""
 
 import contextlib
+import json
 import os
 import time
 
 import pytest
 
 from support import clients, namespaces
-from support.faulty_ring import cut_off, frozen, killed
+from support.faulty_ring import cannot_accept, cut_off, frozen, killed, unplugged
 from support.frameworks import JobQueue
-from support.process import Process
+from support.kvferry import run
+from support.process import Process, wait_for
 from support.ring import engine_in_turn
 from support.sentinel_ring import SentinelRing
+from support.trial_node import PATIENCE_SECONDS, init_ring, start_node, trial_host, wait_healthy
 from test_ring_job_queues import POPPED_JOBS_MAX, drain, run_jobs_through, stores_are_equal
 
-PROGRAMS = ["ioredis.js", "node_redis.js", "redis_py.py", "redis.rb"]
+PROGRAMS = ["ioredis.js", "node_redis.js", "redis_py.py", "redis.rb", "predis.php"]
+REPLAYS = ["jedis", "lettuce", "lettuce-master-replica", "go-redis", "rueidis", "stackexchange", "redis-rs"]
 JOBS = 10000 if os.environ.get("KVFERRY_SLOW") else 200
+
+
+def start_writer(name: str, folder, **variables) -> Process:
+    program = clients.program_of(clients.FOLDER / "sentinel" / ("replay.py" if name in REPLAYS else name), folder)
+    return Process([*program, name], folder / (name + ".log"), {**os.environ, **variables})
 
 
 def acknowledged(writer: Process) -> list:
     assert writer.is_alive(), writer.output()[-2000:]
-    return [line.split()[1].encode() for line in writer.output().split("\n")[:-1] if line.startswith("acknowledged")]
+    return [line.split()[1] for line in writer.output().split("\n")[:-1] if line.startswith("acknowledged")]
 
 
-def wait_for_writes(ring, writers: dict) -> dict:
+def wait_for_writes(writers: dict) -> dict:
     """Returns the seconds until each client has written again. One reply may have been on its way already."""
     began, seconds = time.monotonic(), {}
     before = {name: len(acknowledged(writer)) for name, writer in writers.items()}
@@ -32,38 +41,79 @@ def wait_for_writes(ring, writers: dict) -> dict:
         for name, writer in writers.items():
             if len(acknowledged(writer)) > before[name] + 2:
                 seconds.setdefault(name, round(time.monotonic() - began, 1))
-        return len(seconds) == len(writers)
+        return len(seconds) == len(writers) or time.sleep(0.1)
 
     try:
-        ring.wait(all_have_written, "all clients write")
+        wait_for(all_have_written, PATIENCE_SECONDS, "all clients write")
     finally:
         print("\n".join(name + ": " + writers[name].output()[-1000:] for name in writers if name not in seconds), end="")
     return seconds
 
 
-@pytest.mark.parametrize("fault", [killed, frozen, cut_off])
-def test_clients_leave_their_node(tmp_path, fault):
-    has_network = fault is cut_off
+@pytest.mark.parametrize("fault, role", [
+    (killed, "primary"), (frozen, "primary"), (cut_off, "primary"), (cut_off, "follower"),
+    *(pytest.param(*case, marks=pytest.mark.slow)
+      for case in [(killed, "follower"), (frozen, "follower"), (cannot_accept, "primary"), (cannot_accept, "follower"),
+                   (unplugged, "primary"), (unplugged, "follower")])])
+def test_clients_write_while_their_first_sentinel_fails(tmp_path, fault, role):
+    has_network = fault not in (killed, frozen)
     if has_network and (refusal := namespaces.refusal()):
         pytest.skip("no namespaces can be made here (%s)" % refusal)
     with SentinelRing(tmp_path, engine_in_turn(len(fault.__name__)),
                       has_network=has_network) as ring, contextlib.ExitStack() as ends:
         primary = ring.start_all().wait_preferred_leaders().wait_primary()
-        variables = {**os.environ, "SENTINELS": ring.sentinels(first=primary), "TIMEOUTS": "" if fault is killed else "1"}
+        victim = primary if role == "primary" else ring.others(primary)[0]
         writers = {}
-        for name in PROGRAMS:
+        for name in PROGRAMS + REPLAYS:
             with ring.outside():
-                program = clients.program_of(clients.FOLDER / "sentinel" / name, tmp_path)
-                writers[name] = Process([*program, name], tmp_path / (name + ".log"), variables)
+                writers[name] = start_writer(name, tmp_path, SENTINELS=ring.sentinels(first=victim),
+                                             TIMEOUTS="1" if fault in (frozen, unplugged) else "")
             ends.callback(writers[name].kill)
-        wait_for_writes(ring, writers)
-        with fault(ring, primary):
-            print("seconds until the clients wrote again:", wait_for_writes(ring, writers))
+        wait_for_writes(writers)
+        # Lettuce's plain connection leaves a node only when the connection closes, and the kernel keeps that of a frozen one.
+        movers = {name: writer for name, writer in writers.items() if (name, fault, role) != ("lettuce", frozen, "primary")}
+        with fault(ring, victim):
+            print("seconds until the clients wrote again:", wait_for_writes(movers))
+            if fault in (cut_off, cannot_accept):
+                # By now the node has sent every message that could mislead a client.
+                ring.wait(lambda: ring.refusal_of(victim), "the node turns clients away")
+                wait_for_writes(movers)
         ring.wait_healthy().wait_preferred_leaders()
-        wait_for_writes(ring, writers)
-        with ring.client(primary) as client:
+        wait_for_writes(writers)
+        with ring.client(victim) as client:
             for name, writer in writers.items():
-                assert set(acknowledged(writer)) <= set(client.value("LRANGE", name, 0, -1)), name
+                keys = ["%s:%s" % (name, number) for number in acknowledged(writer)]
+                assert client.value("EXISTS", *keys) == len(keys), name
+
+
+def leader_among(hosts: list) -> str:
+    report = json.loads(run("ring", "status", "--json", hosts[0] + ":22222").stdout)
+    addresses = {member["name"]: member["address"] for member in report["members"]}
+    return addresses[report["ranges"][0]["leader"]].split(":")[0]
+
+
+@pytest.mark.parametrize("options", [[], ["--passwords", "--client-tls"],
+                                     pytest.param(["--passwords"], marks=pytest.mark.slow),
+                                     pytest.param(["--client-tls"], marks=pytest.mark.slow)], ids=" ".join)
+def test_predis_reads_writes_and_fails_over_on_a_new_ring(tmp_path, cleanup, options):
+    hosts, files = [trial_host(number) for number in (1, 2, 3)], tmp_path / "ring"
+    init_ring(files, *options, *("%s:%s:dc1" % pair for pair in zip(hosts, "abc")))
+    nodes = {host: start_node(files / host / "kvferry.yml", engine_in_turn(len(options))) for host in hosts}
+    for node in nodes.values():
+        cleanup.add(node.kill)
+    for host in hosts:
+        wait_healthy(host)
+    leader = leader_among(hosts)
+    variables = {"SENTINELS": ",".join(host + ":8103" for host in sorted(hosts, key=leader.__ne__))}
+    if "--passwords" in options:
+        variables["PASSWORD"] = (files / "app.pw").read_text().strip()
+    if "--client-tls" in options:
+        variables["CA_FILE"] = str(files / "ca.crt")
+    writer = start_writer("predis.php", tmp_path, **variables)
+    cleanup.add(writer.kill)
+    wait_for_writes({"predis": writer})
+    nodes[leader].kill()
+    print("seconds until Predis wrote again:", wait_for_writes({"predis": writer}))
 
 
 @pytest.mark.parametrize("framework", ["sidekiq", "bullmq"])

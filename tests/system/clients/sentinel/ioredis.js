@@ -5,4 +5,4 @@ const { sentinels, writeForever } = require('./writes');
 
 const timeouts = { connectTimeout: 2000, socketTimeout: 5000, sentinelCommandTimeout: 1000 };
 const client = new Redis({ name: 'ring', sentinels, ...(process.env.TIMEOUTS && timeouts) }).on('error', console.error);
-writeForever((key, value) => client.rpush(key, value));
+writeForever((key, value) => client.set(key, value));

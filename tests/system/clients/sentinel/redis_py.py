@@ -10,8 +10,8 @@ timeouts = {"socket_timeout": 5, "sentinel_kwargs": {"socket_timeout": 1}} if os
 client = redis.Sentinel(sentinels, **timeouts).master_for("ring")
 for number in itertools.count():
     try:
-        client.rpush(sys.argv[1], number)
+        client.set(f"{sys.argv[1]}:{number}", number)
         print("acknowledged", number, flush=True)
     except redis.RedisError as error:
         print("failed", number, error, flush=True)
-    time.sleep(0.01)
+    time.sleep(0.05)

@@ -2,10 +2,10 @@
 
 exports.sentinels = process.env.SENTINELS.split(',').map((text) => text.split(':')).map(([host, port]) => ({ host, port: Number(port) }));
 
-exports.writeForever = async (push) => {
+exports.writeForever = async (set) => {
   for (let number = 0; ; ++number) {
-    await push(process.argv[2], String(number)).then(
+    await set(`${process.argv[2]}:${number}`, String(number)).then(
       () => console.log('acknowledged', number), (error) => console.log('failed', number, error.message));
-    await new Promise((resolve) => { setTimeout(resolve, 10); });
+    await new Promise((resolve) => { setTimeout(resolve, 50); });
   }
 };
