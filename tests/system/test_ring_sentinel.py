@@ -196,7 +196,7 @@ def test_a_node_that_starts_alone_turns_clients_away_until_its_peers_run(tmp_pat
         first, *others = ring.nodes
         ring.start(first)
         assert ring.ask_sentinel(first, "PING") is None
-        assert ring.readiness(first) in ring.wait(lambda: ring.refusal_of(first), "the node turns clients away")
+        ring.wait(lambda: "(%s)" % ring.readiness(first) in ring.refusal_of(first), "the node turns clients away with its state")
         ring.start_all(others).wait_primary()
         with ring.client(first) as client:
             assert client.value("SET", "k", "v") == b"OK"

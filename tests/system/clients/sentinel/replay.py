@@ -220,12 +220,12 @@ class LettuceMasterReplica(Lettuce):
 class GoRedis(Library):
     """Keeps the Sentinel that answers first, listens only to that one, and asks it before each new connection."""
 
-    seconds = 2 if HAS_TIMEOUTS else 5
+    seconds = 1 if HAS_TIMEOUTS else 5
     handshake = ["?HELLO 3", *SETINFO]
     sentinel = subscription = None
 
     def __init__(self):
-        self.sentinels = list(SENTINELS)
+        self.sentinels = SENTINELS[:1]  # It then depends on the one that fails, and must discover the others.
         self.ask()
         repeat_in_thread(self.listen)
 
@@ -256,9 +256,10 @@ class GoRedis(Library):
 
 
 class Rueidis(Library):
-    """Asks and listens on one connection, and turns to the next Sentinel only when that one fails or stops answering PING."""
+    """Asks and listens on one connection, and turns to the next Sentinel only when that one fails. It sends PING only if
+    that dialer has a keep-alive time, so it has no timeout by default."""
 
-    seconds = 2 if HAS_TIMEOUTS else 10
+    seconds = 2 if HAS_TIMEOUTS else None
     handshake = ["HELLO 3", "CLIENT TRACKING ON OPTIN", *SETINFO]
     CHANNELS = "+sentinel +slave -sdown +sdown +switch-master +reboot"
 
