@@ -28,6 +28,12 @@ base::Error failure(std::string_view what, std::string_view why) {
   return {base::ErrorCode::InvalidInput, std::move(text)};
 }
 
+/// Returns to the route library whether a script has called mcp.init_tls().
+int has_backend_tls(lua_State* lua) {
+  lua_pushboolean(lua, Vm::owner_of<ConfigState>(lua).settings().tls != nullptr ? 1 : 0);
+  return 1;
+}
+
 }  // namespace
 
 ConfigState::ConfigState(Setup setup)
@@ -104,9 +110,10 @@ base::Result<CompiledFile> ConfigState::run_file(const std::string& name) {
     lua_pushnil(lua);  // Only workers make native routes.
     push_route_warning_function(lua);
     push_unit_function(lua);
+    lua_pushcfunction(lua, &has_backend_tls);
   }
   if (auto done =
-          call_protected(is_library ? 3 : 0, 0, "Failed to load data into lua config state: ");
+          call_protected(is_library ? 4 : 0, 0, "Failed to load data into lua config state: ");
       !done) {
     return std::move(done).error();
   }

@@ -3,11 +3,11 @@
 -- This text runs at each load, first where the configuration is made and then in each worker. There
 -- the library is given `native`, which makes routes that need no Lua for requests. The first run is
 -- given `warning_of` instead, which checks a route by the same rules as a route of a YAML file,
--- and `number_of`, which converts a time or size with a unit.
+-- `number_of`, which converts a time or size with a unit, and `has_tls`.
 --
 --   user's file -> routes as tables (routes.lua) -> nodes, which can be copied -> native routes
 
-local native, warning_of, number_of = ...
+local native, warning_of, number_of, has_tls = ...
 
 -- What the parts of the library share. One load, one table.
 local lib = {
@@ -15,6 +15,7 @@ local lib = {
     levels = { verbose = false, debug = false, trace = false },
     pools = {},         -- By name: what pools{} was given, with the place.
     sets = {},          -- By name: zone or member -> name of the pool.
+    made_pools = {},    -- By name: the objects of mcp.pool.
     routers = {},       -- What routes{} was given, in order.
     settings = {},
     handlers = {},      -- By name.
@@ -113,6 +114,17 @@ do
         lib.levels.verbose = is_on ~= false
     end
 
+    -- Files for memcached call debug(true), and scripts still need Lua's table of that name.
+    setmetatable(debug, {
+        __call = function(_, is_on)
+            lib.levels.debug = is_on ~= false
+        end,
+    })
+
+    function dbg_handler_trace()
+        lib.warn(lib.place(1), "dbg_handler_trace has no effect")
+    end
+
     function verbosity(levels)
         for name, is_on in pairs(lib.check_table(lib.place(1), "verbosity", levels)) do
             if lib.levels[name] == nil then
@@ -136,14 +148,20 @@ do
     end
 
     local function set_zone(where, zone, from)
-        if type(zone) ~= "string" or zone == "" then
+        if type(zone) ~= "string" and type(zone) ~= "number" then
             lib.fail(where, "%s gives no zone", from)
+        elseif zone == "" then
+            lib.warn(where, "%s gives an empty zone", from)
         end
         lib.zone = zone
     end
 
+    -- Without a zone, this only returns the present one.
     function local_zone(zone)
-        set_zone(lib.place(1), zone, "local_zone")
+        if zone then
+            set_zone(lib.place(1), zone, "local_zone")
+        end
+        return lib.zone
     end
 
     function local_zone_from_env(name)

@@ -2,6 +2,7 @@
 -- What each kind of route takes. A handler has:
 --   arguments   the type of each argument that it takes; children are resolved before
 --   conf        (route, args, ctx) -> fields for native.route; nil: the arguments as they are
+--   not_boolean what a boolean argument means if it has another type; by default, true
 --   is_for_memcached   clients of Redis cannot have it
 --   is_bridge   its children are of the other protocol
 do
@@ -12,18 +13,19 @@ do
         return args.local_zone, true
     end
 
-    -- Puts the child of the local zone first. Whether there is one.
-    local function put_zone_first(route, children, zone, is_required)
+    -- Puts the child of the local zone first, and returns whether there is one. Otherwise it calls
+    -- `report`, if that is given. In a list, only a number selects a child.
+    local function put_zone_first(route, children, zone, report)
         for i, key in ipairs(children.keys) do
-            if key == zone then
+            if key == tostring(zone) and (children.has_names or type(zone) == "number") then
                 table.insert(children.list, 1, table.remove(children.list, i))
                 table.insert(children.keys, 1, table.remove(children.keys, i))
                 return true
             end
         end
-        if is_required then
-            lib.fail(route.where, "%s: local_zone: none of the children is %s (they are %s)",
-                     route.title, tostring(zone), table.concat(children.keys, ", "))
+        if report then
+            report(route.where, "%s: local_zone: none of the children is %s (they are %s)",
+                   route.title, tostring(zone), table.concat(children.keys, ", "))
         end
         return false
     end
@@ -74,19 +76,14 @@ do
             shuffle = "boolean", wait = "number", stats = "boolean", stats_name = "string",
             local_zone = "zone",
         },
+        not_boolean = { miss = false },
         conf = function(route, args, ctx)
             local children = args.children
             if args.failover_count ~= nil and args.failover_count < 1 then
                 lib.fail(route.where, "%s: failover_count must be at least 1", route.title)
             end
-            local fixed = 0
-            local zone, is_required = zone_of(route, args)
-            if children.keys ~= nil and zone ~= nil then
-                fixed = put_zone_first(route, children, zone, is_required) and 1 or 0
-            elseif is_required then
-                lib.fail(route.where, "%s: local_zone needs children that are named by zone",
-                         route.title)
-            end
+            local zone, is_named = zone_of(route, args)
+            local fixed = zone and put_zone_first(route, children, zone, is_named and lib.warn) and 1 or 0
             return {
                 children = children.list, miss = args.miss, failover_count = args.failover_count,
                 shuffle = args.shuffle, fixed_children = fixed, wait = args.wait,
@@ -97,18 +94,21 @@ do
     builtin.zfailover = {
         arguments = {
             children = "children", miss = "boolean", stats = "boolean", stats_name = "string",
-            local_zone = "zone",
+            local_zone = "zone", failover_count = "integer",
         },
         conf = function(route, args, ctx)
+            if args.failover_count ~= nil then
+                lib.warn(route.where, "%s: failover_count has no effect", route.title)
+            end
             local zone = zone_of(route, args)
             if zone == nil then
                 lib.fail(route.where, "%s: local_zone: there is none, and local_zone() was not called",
                          route.title)
             end
-            if args.children.keys == nil then
+            if not args.children.has_names and type(zone) ~= "number" then
                 lib.fail(route.where, "%s: children must be named by zone", route.title)
             end
-            put_zone_first(route, args.children, zone, true)
+            put_zone_first(route, args.children, zone, lib.fail)
             return {
                 children = args.children.list, miss = args.miss ~= false,
                 counter = counter(ctx, args, "_retries"),
@@ -208,9 +208,27 @@ do
         if kind == "integer" then
             return math.type(value) == "integer"
         elseif kind == "zone" then
-            return type(value) == "string" or type(value) == "boolean"
+            return type(value) == "string" or type(value) == "number" or type(value) == "boolean"
         end
         return type(value) == kind
+    end
+
+    -- memcached's library checks no types, so its files may rely on Lua's conversions.
+    local function coerce(route, handler, name, value)
+        local kind = handler.arguments[name]
+        if kind == "integer" then
+            return tonumber(value) and math.tointeger(tonumber(value)) or value
+        elseif kind == "number" then
+            return tonumber(value) or value
+        elseif kind == "string" and type(value) == "number" then
+            return tostring(value)
+        elseif kind == "boolean" and type(value) ~= "boolean" then
+            local meaning = (handler.not_boolean or {})[name] ~= false
+            lib.warn(route.where, "%s: %s should be true or false, and %s counts as %s", route.title,
+                     name, tostring(value), tostring(meaning))
+            return meaning
+        end
+        return value
     end
 
     local function is_children(kind)
@@ -230,6 +248,7 @@ do
             if units[name] ~= nil and number_of ~= nil then
                 args[name] = number_of(units[name], args[name])
             end
+            args[name] = coerce(route, handler, name, args[name])
             if kind == nil then
                 lib.warn(route.where, "%s: there is no argument %s (there are %s)", route.title,
                          tostring(name), lib.list(handler.arguments))

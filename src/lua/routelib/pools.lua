@@ -71,9 +71,18 @@ do
         if host == nil then
             host, port, label = rest:match("^%s*([^:%s]+):(%d+)%s*(.-)%s*$")
         end
-        if host == nil or label:find("%s") then
+        -- An IPv6 address without brackets has a double colon, or all its eight groups.
+        local v6_host, v6_port, v6_label = rest:match("^%s*([%x:.]+):(%d+)%f[%s\0]%s*(.-)%s*$")
+        if v6_host and (v6_host:find("::", 1, true) or select(2, v6_host:gsub(":", "")) == 7) then
+            host, port, label = v6_host, v6_port, v6_label
+        end
+        if host == nil then
             lib.fail(where, "pools: %s: backend \"%s\" is not of the form \"host:port label\"", name,
                      text)
+        end
+        if label:find("%s") then
+            label = label:match("^%S+")
+            lib.warn(where, "pools: %s: the words after the label in \"%s\" are ignored", name, text)
         end
         if label:find("^[:,;]") then
             lib.warn(where, "pools: %s: \"%s\" is read as the label of %s:%s; give each backend " ..
@@ -98,6 +107,11 @@ do
         end
         local fields = lib.merge(lib.settings.backend_options, pool.backend_options, own,
                                  { protocol = pool.protocol })
+        if fields.tls and not has_tls() then
+            mcp.init_tls()
+            lib.warn(where, "pools: %s: no certificate is verified; call mcp.init_tls{ ca = FILE } first",
+                     name)
+        end
         local done, made = pcall(mcp.backend, fields)
         if not done then
             lib.fail(where, "pools: %s: backend %s: %s", name, own.label, made)
@@ -116,14 +130,26 @@ do
         return made
     end
 
+    -- A table with a list counts as that list alone, so that a stray field cannot move keys.
+    local function backend_keys(backends)
+        if backends[1] == nil then
+            return lib.sorted_keys(backends)
+        end
+        local keys = {}
+        for i in ipairs(backends) do
+            keys[i] = i
+        end
+        return keys
+    end
+
     local function make_pool(name, where, spec)
         if spec.ring ~= nil then
             return make_ring(name, where, spec)
         end
         local backends = {}
-        for i, given in ipairs(lib.check_table(where, "pools: " .. name .. ": backends",
-                                               spec.backends)) do
-            backends[i] = make_backend(where, name, spec, given)
+        lib.check_table(where, "pools: " .. name .. ": backends", spec.backends)
+        for i, key in ipairs(backend_keys(spec.backends)) do
+            backends[i] = make_backend(where, name, spec, spec.backends[key])
         end
         if #backends == 0 then
             lib.warn(where, "pools: %s has no backends, so all its requests will fail", name)

@@ -2,7 +2,8 @@
 -- Routes: from the user's tables to nodes, and from nodes to what is attached.
 --
 -- A node is { kind, fields } for native.route, or { custom, args, label, cmd } for a handler of the
--- user's. Children are leaves: { leaf = "pool", name }, { leaf = "route", node }.
+-- user's. Children are leaves: { leaf = "pool", name }, { leaf = "route", node }, and for a handler of
+-- the user's also { leaf = "value", value }, which it receives unchanged.
 do
     local Route = {}
     local Commands = {}
@@ -19,6 +20,58 @@ do
 
     function Context:local_zone()
         return lib.zone
+    end
+
+    local function pool_object(name)
+        return name == "internal" and mcp.internal_handler or lib.made_pools[name]
+    end
+
+    -- Returns the pool of that name, a table of a set's pools, or nil.
+    function Context:pool(name)
+        if lib.sets[name] == nil then
+            return pool_object(name)
+        end
+        local members = {}
+        for member, pool_name in pairs(lib.sets[name]) do
+            members[member] = pool_object(pool_name)
+        end
+        return members
+    end
+
+    local function is_pool_or_set(name)
+        return name == "internal" or lib.made_pools[name] ~= nil or lib.sets[name] ~= nil
+    end
+
+    local function require_pool_or_set(name)
+        if not is_pool_or_set(name) then
+            lib.fail(lib.place(2), "there is no pool or set %s (pools: %s; sets: %s)", tostring(name),
+                     lib.list(lib.made_pools), lib.list(lib.sets))
+        end
+    end
+
+    function Context:check_child(name)
+        require_pool_or_set(name)
+        return true
+    end
+
+    -- A child that the library has resolved already is returned as it is.
+    function Context:get_child(child)
+        if type(child) ~= "string" then
+            return child
+        end
+        require_pool_or_set(child)
+        return self:pool(child)
+    end
+
+    -- Turns the name of a set into the names of its pools.
+    function Context:expand_children(children)
+        if type(children) == "table" then
+            return children
+        elseif lib.sets[children] == nil then
+            lib.fail(lib.place(1), "there is no set %s (there are %s)", tostring(children),
+                     lib.list(lib.sets))
+        end
+        return lib.merge(lib.sets[children])
     end
 
     -- User counters: a name keeps its index as long as each load asks for it. One that is not asked for
@@ -142,7 +195,7 @@ do
 
     function register_route_handlers(names)
         local where = lib.place(1)
-        for _, name in ipairs(lib.check_table(where, "register_route_handlers", names)) do
+        for _, name in pairs(lib.check_table(where, "register_route_handlers", names)) do
             lib.handlers[name] = { is_custom = true, where = where }
             define_constructor(name)
         end
@@ -208,9 +261,15 @@ do
         return routes
     end
 
-    -- A leaf, or a table of leaves.
-    function resolve(route, argument, value, ctx)
-        if type(value) == "string" then
+    -- A leaf, or a table of leaves. A handler of the user's may keep data of its own in an argument
+    -- whose name begins with child: numbers, for example, or texts in tables within the table.
+    function resolve(route, argument, value, ctx, depth)
+        depth = depth or 0
+        local is_own_text = type(value) == "string" and depth > 1 and not is_pool_or_set(value)
+        local is_data = is_own_text or (type(value) ~= "string" and type(value) ~= "table")
+        if is_data and lib.handlers[route.name].is_custom then
+            return { leaf = "value", value = value }
+        elseif type(value) == "string" then
             return resolve_name(route, argument, value, ctx)
         elseif type(value) ~= "table" then
             lib.fail(route.where, "%s: %s must be a pool, a route, or a table of these, not %s",
@@ -225,7 +284,7 @@ do
         end
         local children = {}
         for key, each in pairs(value) do
-            children[key] = resolve(route, argument, each, ctx)
+            children[key] = resolve(route, argument, each, ctx, depth + 1)
         end
         return children
     end
@@ -237,10 +296,9 @@ do
         return child
     end
 
-    -- The children as a list; `keys` beside it unless they have come as one. Sets in lists are unfolded.
+    -- The children as a list, with their `keys` beside it. Sets in lists are unfolded.
     function lib.ordered_children(route, argument, children)
-        local ordered = { list = {}, keys = {} }
-        local has_names = false
+        local ordered = { list = {}, keys = {}, has_names = false }
         local function add(key, child)
             if child.leaf ~= nil then
                 ordered.list[#ordered.list + 1] = child
@@ -255,15 +313,12 @@ do
             add(1, children)
         else
             for _, key in ipairs(lib.sorted_keys(children)) do
-                has_names = has_names or type(key) == "string"
+                ordered.has_names = ordered.has_names or type(key) == "string"
                 add(key, children[key])
             end
         end
         if #ordered.list == 0 then
             lib.fail(route.where, "%s: %s: at least one child is required", route.title, argument)
-        end
-        if not has_names then
-            ordered.keys = nil
         end
         return ordered
     end
@@ -368,6 +423,10 @@ do
         if spec.map == nil and spec.cmap == nil and spec.default == nil then
             lib.fail(where, "routes: needs map, cmap or default")
         end
+        if spec.tag == "default" then
+            spec = lib.merge(spec)
+            spec.tag = nil  -- This is memcached's name for the listeners without a tag.
+        end
         for _, before in ipairs(lib.routers) do
             if before.spec.tag == spec.tag and before.spec.redis == spec.redis then
                 lib.warn(where, "routes: these replace those of %s, which are for the same %s",
@@ -439,7 +498,8 @@ do
         if #lib.routers == 0 then
             lib.fail(file, "there are no routes: call routes{}")
         end
-        local made = { pools = lib.make_pools(), routers = {} }
+        lib.made_pools = lib.make_pools()
+        local made = { pools = lib.made_pools, sets = lib.sets, levels = lib.levels, routers = {} }
         for i, router in ipairs(lib.routers) do
             made.routers[i] = configure_router(router)
         end
@@ -452,25 +512,27 @@ do
 
     local build
 
-    local function build_leaf(leaf, made_pools)
+    local function build_leaf(leaf)
         if leaf.leaf == "pool" then
-            return leaf.name == "internal" and mcp.internal_handler or made_pools[leaf.name]
+            return pool_object(leaf.name)
+        elseif leaf.leaf == "value" then
+            return leaf.value
         end
-        return build(leaf.node, made_pools)
+        return build(leaf.node)
     end
 
-    local function build_children(value, made_pools)
+    local function build_children(value)
         if value.leaf ~= nil then
-            return build_leaf(value, made_pools)
+            return build_leaf(value)
         end
         local children = {}
         for key, each in pairs(value) do
-            children[key] = build_children(each, made_pools)
+            children[key] = build_children(each)
         end
         return children
     end
 
-    local function build_custom(node, made_pools)
+    local function build_custom(node)
         local start = _G["route_" .. node.custom .. "_start"]
         if type(start) ~= "function" then
             lib.fail(node.where, "route_%s: there is no function route_%s_start", node.custom,
@@ -478,7 +540,7 @@ do
         end
         for name, value in pairs(node.args) do
             if type(name) == "string" and name:sub(1, 5) == "child" then
-                node.args[name] = build_children(value, made_pools)
+                node.args[name] = build_children(value)
             end
         end
         local fgen = mcp.funcgen_new()
@@ -487,28 +549,28 @@ do
         return fgen
     end
 
-    function build(node, made_pools)
+    function build(node)
         if node.custom ~= nil then
-            return build_custom(node, made_pools)
+            return build_custom(node)
         end
         local children = {}
         for i, leaf in ipairs(node.fields.children) do
-            children[i] = build_leaf(leaf, made_pools)
+            children[i] = build_leaf(leaf)
         end
         node.fields.children = children
         return native.route(node.kind, node.fields)
     end
 
-    local function build_commands(nodes, made_pools)
+    local function build_commands(nodes)
         local commands = {}
         for number, node in pairs(nodes) do
-            commands[number] = build(node, made_pools)
+            commands[number] = build(node)
         end
         return commands
     end
 
-    local function build_router(router, made_pools)
-        local default = router.default and build(router.default, made_pools)
+    local function build_router(router)
+        local default = router.default and build(router.default)
         if router.map == nil and router.cmap == nil then
             return default
         end
@@ -516,11 +578,11 @@ do
         if router.map ~= nil then
             spec.map = {}
             for prefix, entry in pairs(router.map) do
-                spec.map[prefix] = entry.node and build(entry.node, made_pools) or
-                                   build_commands(entry.commands, made_pools)
+                spec.map[prefix] = entry.node and build(entry.node) or
+                                   build_commands(entry.commands)
             end
         end
-        spec.cmap = router.cmap and build_commands(router.cmap, made_pools)
+        spec.cmap = router.cmap and build_commands(router.cmap)
         local done, made = pcall(mcp.router_new, spec)
         if not done then
             lib.fail(router.where, "routes: %s", made)
@@ -529,8 +591,9 @@ do
     end
 
     function mcp_config_routes(made)
+        lib.made_pools, lib.sets, lib.levels = made.pools, made.sets, made.levels
         for _, router in ipairs(made.routers) do
-            mcp.attach(all_commands(router.is_redis), build_router(router, made.pools), router.tag)
+            mcp.attach(all_commands(router.is_redis), build_router(router), router.tag)
         end
     end
 
