@@ -104,6 +104,28 @@ def test_a_change_renews_the_seeds_and_certificates_and_keeps_the_rest(options):
     assert new["10.0.0.9/seeds"] == old["10.0.1.2/seeds"] + "10.0.0.9:8101:a:dc1:2147483648\n"
 
 
+@pytest.mark.parametrize("options", [["--tls", "--store", "redis:7000", "--home", "/opt/ring"], ["--client-tls"]])
+def test_a_new_authority_keeps_the_options_the_passwords_and_the_tokens(options):
+    init("--passwords", *options, *HOSTS)
+    init("--from", "ring", "--out", "grown", "10.0.0.9:a:dc1")
+    init("--from", "grown", "--new-authority", "--out", "next")
+    old, new = contents("grown"), contents("next")
+    changed = {Path(name).name for name in old if sorted(old[name].splitlines()) != sorted(new[name].splitlines())}
+    assert changed == {"ca.crt", "ca.key", "node.crt", "node.key"}
+    init("--from", "next", "--out", "last", "10.0.0.10:b:dc1")
+    assert contents("last")["10.0.0.10/app.pw"] == old["app.pw"]
+    for folder, is_trusted in (("next", True), ("grown", False)):
+        done = subprocess.run(["openssl", "verify", "-CAfile", folder + "/ca.crt", "last/10.0.0.10/node.crt"],
+                              capture_output=True, check=False)
+        assert (done.returncode == 0) == is_trusted
+
+
+def test_a_new_authority_needs_an_earlier_ring_with_tls():
+    init(*HOSTS)
+    assert "needs --from" in run("ring", "init", "--tls", "--new-authority", "--out", "next", *HOSTS).stderr
+    assert "no authority to replace" in run("ring", "init", "--from", "ring", "--new-authority", "--out", "next").stderr
+
+
 @pytest.mark.parametrize("files, old, new, status, message", [
     ("10.0.2.2/kvferry.yml", "  hint_dir", "  timeout: 900\n  hint_dir", 0, "ring/10.0.2.2/kvferry.yml has been edited"),
     ("10.0.2.2/kvferry.yml", "'0'", "x", 1, "ring/10.0.2.2/kvferry.yml:4"),

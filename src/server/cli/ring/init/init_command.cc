@@ -37,6 +37,7 @@ struct InitRequest {
   std::string from{};
   std::vector<std::string> added{};
   std::vector<std::string> removed{};
+  bool replaces_authority = false;
 };
 
 base::Error init_error(std::string text) {
@@ -61,6 +62,9 @@ base::Result<void> settle_init_request(InitRequest& request, const std::string& 
   RingSetup& setup = request.setup;
   if (request.from.empty() && !request.removed.empty()) {
     return init_error("--remove needs --from, with the directory of the ring's files");
+  }
+  if (request.from.empty() && request.replaces_authority) {
+    return init_error("--new-authority needs --from, with the directory of the ring's files");
   }
   if (request.from.empty() && request.added.empty()) {
     return init_error("give the hosts, such as 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1");
@@ -104,6 +108,7 @@ std::optional<int> parse_init_request(std::span<const std::string> arguments,
                      {{"--tls", &request.setup.has_tls},
                       {"--client-tls", &request.setup.has_client_tls},
                       {"--passwords", &request.setup.has_passwords},
+                      {"--new-authority", &request.replaces_authority},
                       {"--remove", &request.removed}}};
   for (const auto& [name, target] : targets) {
     command.options.push_back({name, &values[name]});
@@ -174,6 +179,10 @@ class RingInit {
       return earlier.error();
     }
     setup_ = std::move(*earlier);
+    if (request_.replaces_authority && !setup_.has_tls && !setup_.has_client_tls) {
+      return init_error(fmt::format("the ring of {} uses no TLS, so it has no authority to replace",
+                                    request_.from));
+    }
     for (const ring::RingNode& node : setup_.nodes) {
       const std::string name = host_file_name(node, kNodeFileName);
       if (const auto text = read_earlier(name); text && *text != node_file_text(setup_, node)) {
@@ -233,7 +242,7 @@ class RingInit {
   }
 
   base::Result<CertifiedKey> find_authority() const {
-    if (request_.from.empty()) {
+    if (request_.from.empty() || request_.replaces_authority) {
       return make_ring_authority();
     }
     const base::Result<std::string> certificate = read_earlier("ca.crt");
@@ -405,6 +414,11 @@ int run_ring_init(std::span<const std::string> arguments) {
   print_setup_table(init.layout(), out);
   if (request.from.empty()) {
     print_next_steps(init.setup(), out);
+  } else if (request.replaces_authority) {
+    fmt::print(
+        "Install these in turn, and reload every node after each: a ca.crt with both authorities,\n"
+        "the new node.crt and node.key, and the new ca.crt alone. From now on, give --from {}.\n",
+        out);
   } else {
     print_steps_of_change(init.setup(), out);
   }

@@ -22,7 +22,9 @@ inline constexpr std::string_view kRingInitUsage =
     "  --ordering-datacenter NAME\n"
     "                 the datacenter that orders updates (that of the first host)\n"
     "  --from DIR     keeps the nodes, options and secrets of an earlier run, and adds the hosts\n"
-    "  --remove HOST  with --from, drops a node; a new host of its rack takes its token\n";
+    "  --remove HOST  with --from, drops a node; a new host of its rack takes its token\n"
+    "  --new-authority\n"
+    "                 with --from, replaces the authority and keeps everything else\n";
 
 /// Takes the arguments after `init`. Returns the exit status, which is 2 for a usage error.
 int run_ring_init(std::span<const std::string> arguments);
