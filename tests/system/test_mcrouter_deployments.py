@@ -49,6 +49,27 @@ def test_the_exporter_finds_its_figures(mcrouter, memcached, wire):
     assert line.startswith("avg_latency_us:") and line.endswith("; found:1 notfound:1 stored:1")
 
 
+def test_the_exporter_sees_a_dead_server_that_failover_hides_from_clients(mcrouter, memcached, wire):
+    dead, spare = memcached(), memcached()
+    dead.kill()
+    route = {"type": "FailoverRoute", "children": ["PoolRoute|a", "PoolRoute|b"]}
+    client = wire(mcrouter({"pools": pools(a=dead, b=spare), "route": route}).port())
+    before = stats(client, "all")
+    results = ["busy", "connect_error", "connect_timeout", "data_timeout", "error", "local_error", "tko"]
+    names = ["result_" + result + suffix for result in results for suffix in ("", "_count", "_all", "_all_count")]
+    names += ["cmd_" + command + suffix for command in ("get", "lease_get") for suffix in ("", "_count", "_out", "_out_all")]
+    names += ["asynclog_requests", "asynclog_requests_rate", "dev_null_requests", "fibers_allocated", "proxy_reqs_waiting"]
+    assert {float(before[name]) for name in names} == {0} and int(before["ps_vsize"]) > int(before["ps_rss"])
+    for _ in range(10):
+        client.ask(b"get k\r\n", b"END\r\n")
+    after = {name: float(value) for name, value in stats(client, "all").items() if name not in ("version", "commandargs")}
+    assert after["result_tko_count"] > 0 and after["result_tko"] > 0 and after["request_error_count"] == 0
+    assert after["result_tko_all_count"] + after["result_connect_error_all_count"] == after["result_error_all_count"] == 10
+    assert after["cmd_get_out_all_count"] == 10
+    client.ask_line(b"delete k\r\n")
+    assert stats(client, "all")["asynclog_requests"] == "1"
+
+
 def test_a_probe_sees_the_digest_of_the_file_in_use(mcrouter, memcached, wire):
     config = {"pools": pools(a=memcached()), "route": "PoolRoute|a"}
     router = mcrouter(config)

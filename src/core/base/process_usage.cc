@@ -8,24 +8,27 @@
 #include <system_error>
 #include <unistd.h>
 
+#include "core/base/number_text.h"
+
 namespace kvferry::base {
 
 namespace {
 
-std::uint64_t read_resident_bytes() noexcept {
+void read_memory_sizes(ProcessUsage& usage) noexcept {
   const int fd = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
   if (fd < 0) {
-    return 0;
+    return;
   }
   std::array<char, 256> text{};
   const ssize_t size = ::read(fd, text.data(), text.size());
   ::close(fd);
   if (size <= 0) {
-    return 0;
+    return;
   }
   const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-  return parse_statm_resident({text.data(), static_cast<std::size_t>(size)}, page_bytes)
-      .value_or(0);
+  const std::string_view statm(text.data(), static_cast<std::size_t>(size));
+  usage.resident_bytes = parse_statm_resident(statm, page_bytes).value_or(0);
+  usage.virtual_bytes = to_number(statm.substr(0, statm.find(' '))).value_or(0) * page_bytes;
 }
 
 std::uint64_t count_open_descriptors() noexcept {
@@ -66,7 +69,7 @@ std::optional<std::uint64_t> parse_statm_resident(std::string_view text,
 
 ProcessUsage read_process_usage() {
   ProcessUsage usage;
-  usage.resident_bytes = read_resident_bytes();
+  read_memory_sizes(usage);
   usage.open_descriptors = count_open_descriptors();
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) == 0) {

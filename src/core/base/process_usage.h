@@ -15,6 +15,7 @@ namespace kvferry::base {
 
 struct ProcessUsage {
   std::uint64_t resident_bytes = 0;    // 0 without /proc.
+  std::uint64_t virtual_bytes = 0;     // 0 without /proc.
   std::uint64_t open_descriptors = 0;  // 0 without /proc.
   std::uint64_t descriptors_max = 0;   // The soft limit.
   Micros cpu_user{0};

@@ -182,6 +182,7 @@ class Backend final : public LinkHost, public call::BodySink {
   enum class VersionAnswer : std::uint8_t { NotAsked, No, Yes };
   VersionAnswer version_answer() const { return version_answer_; }
 
+  const Setup& setup() const { return setup_; }
   /// The counters are shared with their readers, and can outlive the backend.
   const std::shared_ptr<BackendStats>& shared_stats() const { return stats_; }
 

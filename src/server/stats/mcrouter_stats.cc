@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <memory>
+#include <set>
 #include <unistd.h>
 #include <vector>
 
 #include "core/base/process_usage.h"
+#include "proxy/backend/deletes/delete_log.h"
 #include "server/stats/counter_sums.h"
 #include "server/stats/stat_line.h"
 #include "server/stats/version.h"
@@ -15,6 +18,9 @@ namespace {
 
 using backend::BackendStats;
 using BackendEntries = std::vector<StatsRegistry::BackendEntry>;
+
+/// Unlike the other counts, this one has the bare name, and its rate has a suffix.
+constexpr const char* kLoggedDeletesName = "asynclog_requests";
 
 /// Joins the entries of all workers and pools under mcrouter's name for each server.
 std::map<std::string, BackendEntries> by_destination(StatsRegistry& registry,
@@ -82,6 +88,55 @@ std::string destination_results(const BackendEntries& entries) {
   return text;
 }
 
+/// Returns the keys of `command` for which a server has sent a reply that is no error.
+std::uint64_t answered_keys(const BackendEntries& entries, memcache::Command command) {
+  using enum backend::KeyOutcome;
+  std::uint64_t sum = 0;
+  for (const StatsRegistry::BackendEntry& entry : entries) {
+    for (const backend::KeyOutcome outcome : {Hit, Miss, Refused}) {
+      sum += entry.stats->outcomes.get(command, outcome);
+    }
+  }
+  return sum;
+}
+
+/// All workers share a server's log, so each log counts once.
+std::uint64_t logged_deletes(const BackendEntries& entries) {
+  std::set<std::shared_ptr<const backend::DeleteLog>> logs;
+  std::uint64_t sum = 0;
+  for (const StatsRegistry::BackendEntry& entry : entries) {
+    const std::shared_ptr<const backend::DeleteLog> log = entry.delete_log.lock();
+    if (log != nullptr && logs.insert(log).second) {
+      sum += log->figures().missed;
+    }
+  }
+  return sum;
+}
+
+/// mcrouter leaves failover and shadow requests out of the names without _all. A backend here does
+/// not know which route has sent a request, so both names count all of them.
+void count_failed_requests(const BackendEntries& entries,
+                           std::map<std::string, std::uint64_t>& counts) {
+  using enum call::FailureKind;
+  const std::pair<std::string_view, std::vector<call::FailureKind>> results[] = {
+      {"busy", {Overload}},
+      {"connect_error", {ConnectRefused, Handshake}},
+      {"connect_timeout", {ConnectTimeout}},
+      {"data_timeout", {Timeout}},
+      {"local_error", {Unresolved, Draining}},
+      {"tko", {Down}}};
+  for (const auto& [name, kinds] : results) {
+    std::uint64_t& count = counts[fmt::format("result_{}", name)];
+    for (const call::FailureKind kind : kinds) {
+      count += failures_of(entries, kind);
+    }
+    counts[fmt::format("result_{}_all", name)] = count;
+  }
+  for (std::size_t kind = 0; kind < backend::kFailureKinds; ++kind) {
+    counts["result_error_all"] += sum_counter(entries, &BackendStats::failures, kind);
+  }
+}
+
 double average_latency_us(const BackendEntries& entries) {
   base::HistogramSum sum;
   for (const StatsRegistry::BackendEntry& entry : entries) {
@@ -138,6 +193,7 @@ void McrouterStats::append_process(const config::McrouterCompat& compat, std::st
   stat_line(out, "ps_user_time_sec", seconds(usage.cpu_user));
   stat_line(out, "ps_system_time_sec", seconds(usage.cpu_system));
   stat_line(out, "ps_rss", usage.resident_bytes);
+  stat_line(out, "ps_vsize", usage.virtual_bytes);
   stat_line(out, "config_age", std::to_string(now - loaded_at_));
   stat_line(out, "config_last_attempt", std::to_string(reload_tried_at_));
   stat_line(out, "config_last_success", std::to_string(loaded_at_));
@@ -146,6 +202,11 @@ void McrouterStats::append_process(const config::McrouterCompat& compat, std::st
   stat_line(out, "num_client_connections",
             sum_counter(services, &front::ServiceStats::connections));
   stat_line(out, "proxy_reqs_processing", sum_counter(services, &front::ServiceStats::inflight));
+  // kvferry has no fibers, no DevNullRoute, and no queue in front of its routes.
+  for (const char* const name :
+       {"fibers_allocated", "fibers_pool_size", "dev_null_requests", "proxy_reqs_waiting"}) {
+    stat_line(out, name, "0");
+  }
 }
 
 void McrouterStats::append_server_totals(std::string& out) {
@@ -173,9 +234,15 @@ void McrouterStats::append_counts(std::string& out) {
   Counts& counts = sample.counts;
   for (const memcache::Command command :
        {Get, Gets, Gat, Gats, Set, Add, Replace, Append, Prepend, Cas, Incr, Decr, Touch, Delete}) {
-    counts[fmt::format("cmd_{}", memcache::command_name(command))] =
-        sum_counter(services, &ServiceStats::requests, command);
+    const std::string name = fmt::format("cmd_{}", memcache::command_name(command));
+    counts[name] = sum_counter(services, &ServiceStats::requests, command);
+    counts[name + "_out"] = counts[name + "_out_all"] = answered_keys(backends, command);
   }
+  // kvferry refuses these commands, so it routes none.
+  for (const std::string name : {"cmd_flushre", "cmd_metaget", "cmd_lease_get", "cmd_lease_set"}) {
+    counts[name] = counts[name + "_out"] = counts[name + "_out_all"] = 0;
+  }
+  counts[kLoggedDeletesName] = logged_deletes(backends);
   counts["cmd_flushall"] = sum_counter(services, &ServiceStats::requests, FlushAll);
   for (std::size_t i = 0; i < memcache::kCommandCount; ++i) {
     counts["request_sent"] += sum_counter(services, &ServiceStats::requests, i);
@@ -187,18 +254,17 @@ void McrouterStats::append_counts(std::string& out) {
                                                                    : "request_success"] += replies;
   }
   counts["result_error"] = counts["request_error"];
-  counts["result_busy_all"] = failures_of(backends, call::FailureKind::Overload);
-  counts["result_connect_error_all"] = failures_of(backends, call::FailureKind::ConnectRefused);
-  counts["result_connect_timeout_all"] = failures_of(backends, call::FailureKind::ConnectTimeout);
-  counts["result_data_timeout_all"] = failures_of(backends, call::FailureKind::Timeout);
+  count_failed_requests(backends, counts);
   if (sample.at - newer_.at >= kMcrouterRateSeconds) {
     older_ = std::exchange(newer_, sample);
   }
   const auto seconds = static_cast<double>(std::max<std::time_t>(sample.at - older_.at, 1));
   for (const auto& [name, count] : counts) {
     const std::uint64_t growth = count - std::min(count, older_.counts[name]);
-    stat_line(out, name, fmt::format("{:.3f}", static_cast<double>(growth) / seconds));
-    stat_line(out, name + "_count", count);
+    const bool is_rate_suffixed = name == kLoggedDeletesName;
+    stat_line(out, is_rate_suffixed ? name + "_rate" : name,
+              fmt::format("{:.3f}", static_cast<double>(growth) / seconds));
+    stat_line(out, is_rate_suffixed ? name : name + "_count", count);
   }
 }
 

@@ -26,6 +26,10 @@
 #include "server/stats/route_counter.h"
 #include "store/local/store_command_stats.h"
 
+namespace kvferry::backend {
+class DeleteLog;
+}  // namespace kvferry::backend
+
 namespace kvferry::pool {
 struct RedisShared;
 }  // namespace kvferry::pool
@@ -55,6 +59,7 @@ class StatsRegistry {
     bool is_ejecting = false;  // The pool takes backends that are down out of its placement.
     std::shared_ptr<const backend::BackendHealth> health;
     std::shared_ptr<const backend::BackendStats> stats;
+    std::weak_ptr<const backend::DeleteLog> delete_log{};
     Membership membership{};  // backends() fills it in.
   };
 

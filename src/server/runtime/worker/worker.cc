@@ -466,7 +466,8 @@ void Worker::announce_backends(const backend::PoolOptions& options,
                                                : std::string("unresolved"),
         .is_ejecting = options.on_down != backend::OnDown::Keep,
         .health = backend->shared_health(),
-        .stats = backend->shared_stats()});
+        .stats = backend->shared_stats(),
+        .delete_log = backend->setup().delete_log});
   }
 }
 
