@@ -2,12 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstdint>
-#include <cstdio>
 #include <fmt/format.h>
-#include <memory>
 #include <utility>
+
+#include "core/base/whole_file.h"
 
 namespace kvferry::base {
 namespace {
@@ -17,8 +16,6 @@ constexpr std::string_view kUtf16LittleMark = "\xff\xfe";
 constexpr std::string_view kUtf16BigMark = "\xfe\xff";
 constexpr std::string_view kUtf32LittleMark("\xff\xfe\0\0", 4);
 constexpr std::string_view kUtf32BigMark("\0\0\xfe\xff", 4);
-
-constexpr std::size_t kFileBlockBytes = 16 << 10;
 
 struct LookalikeKind {
   std::string_view bytes;
@@ -141,24 +138,11 @@ Result<std::string> decode_text(std::string_view bytes, BareCr bare_cr) {
 
 Result<std::string> read_text_file(const std::string& path, std::size_t bytes_max, BareCr bare_cr) {
   const std::string failure = fmt::format("cannot read '{}'", path);
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"),
-                                                             &std::fclose);
-  if (!file) {
-    return Error::from_errno(failure, errno);
+  const Result<std::string> bytes = read_whole_file(path, bytes_max);
+  if (!bytes) {
+    return bytes.error();
   }
-  std::string bytes;
-  std::string block(kFileBlockBytes, '\0');
-  while (std::feof(file.get()) == 0) {
-    bytes.append(block, 0, std::fread(block.data(), 1, block.size(), file.get()));
-    if (std::ferror(file.get()) != 0) {
-      return Error::from_errno(failure, errno);
-    }
-    if (bytes.size() > bytes_max) {
-      return Error(ErrorCode::InvalidInput,
-                   fmt::format("{}: the file is larger than {} bytes", failure, bytes_max));
-    }
-  }
-  Result<std::string> text = decode_text(bytes, bare_cr);
+  Result<std::string> text = decode_text(*bytes, bare_cr);
   if (!text) {
     return Error(text.error().code(), fmt::format("{}: the file {}", failure, text.error().text()));
   }
