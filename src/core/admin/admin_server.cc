@@ -146,7 +146,12 @@ void AdminServer::add_data_route(std::string path, Handler handler, std::string 
 void AdminServer::on_accepted(net::StreamPtr stream, const net::Address& peer) {
   if (connections_.size() >= options_.connections_max) {
     ++rejected_;
-    return;
+    // A client whose command is running must learn its outcome.
+    const auto idlest = std::ranges::find_if_not(connections_, &Connection::awaits_handler);
+    if (idlest == connections_.end()) {
+      return;
+    }
+    connections_.erase(idlest);
   }
   connections_.emplace_back(*this, std::move(stream), peer);
 }
@@ -156,6 +161,15 @@ void AdminServer::forget(Connection& connection) {
       connections_, [&](const Connection& one) { return &one == &connection; });
   KVF_CHECK(found != connections_.end());
   connections_.erase(found);
+}
+
+void AdminServer::note_activity(const Connection& connection) {
+  const auto found = std::ranges::find_if(
+      connections_, [&](const Connection& one) { return &one == &connection; });
+  // A connection that is being constructed is not listed yet, and will be last.
+  if (found != connections_.end()) {
+    connections_.splice(connections_.end(), connections_, found);
+  }
 }
 
 bool AdminServer::is_allowed(const http::Request& request) const noexcept {

@@ -7,8 +7,10 @@
 // A route that changes something refuses web browsers and logs each use. That is every route except
 // those that add_route() registers for GET.
 //
-// Limits: The server accepts connections_max connections, and closes one that sends no request for
-// idle_timeout. http/request.h limits sizes. A client that reads no responses gets back-pressure.
+// Limits: The server closes a connection that sends no request for idle_timeout. Above
+// connections_max it closes the one that has been idle longest, so that idle clients cannot keep a
+// health check out. http/request.h limits sizes. A client that reads no responses gets
+// back-pressure.
 //
 // Errors: A malformed request gets a 4xx or 5xx response, and its connection is closed.
 //
@@ -96,6 +98,8 @@ class AdminServer final : private net::AcceptHandler {
   void add_data_route(std::string path, Handler handler, std::string help = {});
   void set_data_access(DataAccess access) { data_access_ = std::move(access); }
   const std::string& token() const noexcept { return options_.token; }
+  /// The new token also applies to the connections that are open.
+  void set_token(std::string token) { options_.token = std::move(token); }
 
   /// Makes /healthz return 503 while `is_draining` is true.
   void set_draining(bool is_draining) noexcept { is_draining_ = is_draining; }
@@ -107,7 +111,7 @@ class AdminServer final : private net::AcceptHandler {
   /// Returns the bound address. Do not call this after stop_listening().
   const net::Address& address() const noexcept { return listener_->address(); }
   std::size_t connections() const noexcept { return connections_.size(); }
-  /// Returns how many connections were refused because connections_max were open.
+  /// Returns how many connections were closed or refused because connections_max were open.
   std::uint64_t rejected() const noexcept { return rejected_; }
 
  private:
@@ -125,6 +129,8 @@ class AdminServer final : private net::AcceptHandler {
   AdminServer(net::Loop& loop, AdminOptions options);
   void on_accepted(net::StreamPtr stream, const net::Address& peer) override;
   void forget(Connection& connection);
+  /// Moves `connection` to the end of connections_.
+  void note_activity(const Connection& connection);
 
   http::Response answer(const http::Request& request, const net::Address& peer) const;
   http::Response run(const Route& route, const http::Request& request,
@@ -133,10 +139,10 @@ class AdminServer final : private net::AcceptHandler {
   bool is_allowed(const http::Request& request) const noexcept;
 
   net::Loop& loop_;
-  const AdminOptions options_;
+  AdminOptions options_;
   std::vector<Route> routes_;
   DataAccess data_access_;
-  std::list<Connection> connections_;
+  std::list<Connection> connections_;  // The one that has been idle longest is first.
   std::uint64_t rejected_ = 0;
   bool is_draining_ = false;
   std::unique_ptr<net::Listener> listener_;

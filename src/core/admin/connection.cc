@@ -157,6 +157,7 @@ void AdminServer::Connection::close_after_answers() {
 }
 
 void AdminServer::Connection::push_deadline() {
+  server_.note_activity(*this);
   server_.loop_.timers().arm(deadline_, server_.loop_.now() + server_.options_.idle_timeout);
 }
 

@@ -28,6 +28,8 @@ class AdminServer::Connection final : public net::StreamHandler {
  public:
   Connection(AdminServer& server, net::StreamPtr stream, const net::Address& peer);
 
+  bool awaits_handler() const noexcept { return phase_ == Phase::Pending; }
+
   void on_data(std::string_view bytes) override;
   void on_end() override;
   void on_closed(int error) override;

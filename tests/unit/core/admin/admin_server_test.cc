@@ -259,20 +259,41 @@ TEST_P(AdminServerTest, HalfClosedClientsGetTheirAnswers) {
   close(client);
 }
 
-TEST_P(AdminServerTest, TakesConnectionsUpToItsLimit) {
+TEST_P(AdminServerTest, AtItsLimitClosesTheConnectionThatHasBeenIdleLongest) {
   AdminOptions options;
   options.connections_max = 2;
   start(options);
   Recorder first;
   Recorder second;
   connect(first, server_->address());
+  ASSERT_TRUE(run_until([&] { return server_->connections() == 1; }));
   connect(second, server_->address());
   ASSERT_TRUE(run_until([&] { return server_->connections() == 2; }));
-  EXPECT_EQ(ask("GET /healthz"), "");
-  EXPECT_EQ(server_->rejected(), 1U);
-  first.stream.reset();
-  ASSERT_TRUE(run_until([&] { return server_->connections() == 1; }));
+  first.stream->write("GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n");
+  ASSERT_TRUE(run_until([&] { return first.data.ends_with("ok\n"); }));
   EXPECT_TRUE(ask("GET /healthz").ends_with("ok\n"));
+  EXPECT_TRUE(run_until([&] { return second.ends + second.closes > 0; }));
+  EXPECT_EQ(first.ends + first.closes, 0);
+  EXPECT_EQ(server_->rejected(), 1U);
+}
+
+TEST_P(AdminServerTest, AtItsLimitKeepsAConnectionWhoseCommandIsRunning) {
+  AdminOptions options;
+  options.connections_max = 1;
+  start(options);
+  bool has_started = false;
+  bool is_done = false;
+  server_->add_action("/slow", [&](const http::Request&) {
+    has_started = true;
+    return http::Response{.complete = [&](http::Response&) { return is_done; }};
+  });
+  Recorder waiting;
+  connect(waiting, server_->address());
+  waiting.stream->write("POST /slow HTTP/1.1\r\nHost: a\r\n\r\n");
+  ASSERT_TRUE(run_until([&] { return has_started; }));
+  EXPECT_EQ(ask("GET /healthz"), "");
+  is_done = true;
+  EXPECT_TRUE(run_until([&] { return waiting.data.starts_with("HTTP/1.1 200"); }));
 }
 
 TEST_P(AdminServerTest, SlowRequestsEndWithTheIdleTimeout) {
