@@ -154,7 +154,7 @@ bool is_cut_by_hash(const Node& item, const Source& source) {
 }
 
 /// `text` with passwords in place of the files and variables that hold them.
-base::Result<std::string> with_secrets(const UserLine& line) {
+base::Result<std::string> with_secrets(const UserLine& line, const SecretFiles& files) {
   std::string out;
   for (const std::string_view word : base::split_words(line.text)) {
     const Secret secret = word.starts_with('>') ? parse_secret(word.substr(1)) : Secret();
@@ -163,7 +163,7 @@ base::Result<std::string> with_secrets(const UserLine& line) {
       out += word;
       continue;
     }
-    base::Result<std::string> password = read_secret(secret);
+    base::Result<std::string> password = read_secret(secret, files);
     if (!password) {
       return std::move(password).error();
     }
@@ -451,7 +451,7 @@ base::Result<acl::UserList> load_users(const ProcessOptions& process) {
   acl::UserList users;
   std::vector<ListProblem> problems;
   for (const UserLine& line : process.users) {
-    const base::Result<std::string> text = with_secrets(line);
+    const base::Result<std::string> text = with_secrets(line, process.secret_files);
     if (!text) {
       return base::Error(text.error().code(),
                          line.where.to_string() + ": users: " + text.error().text());

@@ -88,7 +88,7 @@ Empty lines around a secret in a file are ignored, but spaces on its line count.
 | address | `host:port`, `[v6]:port`, `/path`, `/path 0660`; a listener binds a host name's first address |
 | route | a pool name, or a mapping with one key: `{failover: {children: [a, b]}}` |
 | server | `host:port:weight [name]` or `/path:weight [name]`. The unique name determines key placement, and defaults to the address (without the port if it is 11211). `redis://host:port` and `memcached://host:port` work too, and `rediss://` in a pool with `tls`. |
-| secret | text, `file:/path` or `env:NAME`; only `config convert` prints it |
+| secret | text of up to 512 bytes, or `file:/path` or `env:NAME` with up to 16 KiB; only `config convert` prints it |
 
 ## Passwords
 

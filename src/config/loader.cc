@@ -60,8 +60,12 @@ class Loading {
     state_.problems.add({.code = "E-file", .where = {path}, .message = std::move(message)});
   }
 
-  /// W40 and W45. This reads the files that hold secrets, so load_text() leaves it out.
-  void warn_of_secrets() {
+  /// Reads the files that hold secrets, and adds W40 and W45. load_text() leaves this out.
+  void read_secrets() {
+    if (state_.problems.has_errors()) {
+      return;  // The file of a ring node is loaded twice, and the first attempt ends here.
+    }
+    model_.process.secret_files = read_secret_files(model_);
     for (SecretUse& use : secrets_of(model_)) {
       if (use.key == "token") {
         use.where = state_.process_keys_seen["admin.token"].where;
@@ -70,7 +74,8 @@ class Loading {
         warn(use, "W40", fmt::format("others may read the secret in '{}'", use.secret.text),
              fmt::format("chmod 600 {}", use.secret.text));
       }
-      if (std::string flaw = find_secret_flaw(use.secret); !flaw.empty()) {
+      if (std::string flaw = find_secret_flaw(use.secret, model_.process.secret_files);
+          !flaw.empty()) {
         warn(use, "W45", std::move(flaw), {});
       }
     }
@@ -384,7 +389,7 @@ std::vector<std::string> expand(const std::string& path, Loading& loading) {
 
 /// Adds the checks that look at the files which the configuration names.
 Loaded finish_with_files(Loading& loading) {
-  loading.warn_of_secrets();
+  loading.read_secrets();
   loading.check_tls();
   return loading.finish(true);
 }

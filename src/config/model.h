@@ -9,11 +9,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "config/problem.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
+#include "core/base/result.h"
 #include "core/net/tls_options.h"
 #include "core/protocol/redis_commands/extra_commands.h"
 #include "proxy/backend/options.h"
@@ -40,6 +42,12 @@ struct Secret {
   bool is_set() const noexcept { return kind != Kind::None; }
 
   friend bool operator==(const Secret&, const Secret&) = default;
+};
+
+/// The secrets that one load has read from files. Everything that uses a secret takes it from here,
+/// so a file that is replaced during a load cannot give one key two values.
+struct SecretFiles {
+  std::vector<std::pair<std::string, base::Result<std::string>>> by_path;
 };
 
 /// A listening address: a host and port, or the path of a Unix socket.
@@ -71,7 +79,8 @@ struct ListenerOptions {
   Endpoint endpoint;
   std::uint32_t backlog = 512;
   std::uint32_t max_clients = 0;  // 0: no limit.
-  bool is_admin = false;          // Administration commands are allowed here.
+  /// Whether every client may run administrative commands. If unset, only a store allows that.
+  std::optional<bool> is_admin{};
   /// If unset, the pool's protocol applies. The embedded store serves both protocols.
   std::optional<ListenerProtocol> protocol{};
   bool reuse_port = false;               // If false, startup fails when the port is in use.
@@ -394,6 +403,7 @@ struct ProcessOptions {
   std::optional<LuaOptions> lua;  // None: no scripts.
   std::vector<UserLine> users;    // Redis ACL users.
   std::string acl_file;           // An ACL file instead of `users`; empty: none.
+  SecretFiles secret_files;       // Equality ignores this.
 
   // Only memcached's command line sets these. They have no key in a file.
   std::optional<std::uint32_t> clients_max;  // Connections over all listeners (-c).

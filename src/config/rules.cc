@@ -38,11 +38,16 @@ void check_scopes(const PoolDraft& pool, Reader& reader) {
     const bool selects_topology = name == "sentinels" || name == "groups";
     std::string_view need = scope_refusal(key.info.scope, backend::TopologyKind::Fixed);
     if (pool.config.protocol == PoolProtocol::Store) {
-      need = "is for Redis servers, and a pool with protocol: store has none";
+      need = key.info.scope == Scope::Servers
+                 ? "is for servers, and a pool with protocol: store has none"
+                 : "is for Redis servers, and a pool with protocol: store has none";
     } else if (need.empty() || selects_topology) {
       need = pool.protocol ? "needs 'protocol: redis'" : "needs 'redis: true', which is missing";
     }
-    reader.fail(key_or_name(pool, name), "E-missing", name, fmt::format("'{}' {}", name, need));
+    reader.fail(key_or_name(pool, name), "E-missing", name, fmt::format("'{}' {}", name, need),
+                name == "redis_auth" ? "for memcached servers that were started with -Y, write "
+                                       "'server_auth' and 'redis_user'"
+                                     : "");
   }
 }
 
@@ -71,7 +76,8 @@ void check_protocol(PoolDraft& pool, Reader& reader) {
       pool.protocol.value_or(pool.redis ? PoolProtocol::Redis : PoolProtocol::Memcache);
   check_scopes(pool, reader);
   if (!pool.config.is_redis()) {
-    pool.config.options.redis = {};
+    backend::RedisOptions& redis = pool.config.options.redis;
+    redis.user = std::exchange(redis, {}).user;  // memcached's login has a user too.
     return;
   }
   pool.config.options.protocol = backend::Protocol::Redis;

@@ -92,17 +92,20 @@ def test_state_is_json(proxied):
     assert state["listeners"][0]["commands"]["get"]["requests"] == 2
 
 
-def test_connections_above_the_limit_are_counted(proxied, wire):
-    connections_max = 64
+def test_idle_connections_above_the_limit_make_way_for_probes_and_are_counted(proxied, wire):
+    connections_max, idle_count = 64, 100
     _, url, _ = proxied
     port = int(url.rsplit(":", 1)[1])
-    first = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
-    first.connect()
-    others = [wire(port) for _ in range(connections_max)]
-    assert others[-1].socket.recv(1) == b""
-    first.request("GET", "/metrics")
-    assert sample(first.getresponse().read().decode(), "kvferry_admin_connections_rejected_total") == 1
-    first.close()
+    idle = [wire(port) for _ in range(idle_count)]
+    probe = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
+    for path in ("/healthz", "/readyz", "/metrics"):
+        probe.request("GET", path)
+        response = probe.getresponse()
+        page = response.read().decode()
+        assert response.status == 200
+    assert sample(page, "kvferry_admin_connections_rejected_total") == idle_count + 1 - connections_max
+    assert idle[0].socket.recv(1) == b""
+    probe.close()
 
 
 def test_dead_backend_is_seen(kvferry, wire):
@@ -170,12 +173,15 @@ def test_reload_over_http(kvferry, memcached):
 
 
 def test_reload_over_http_may_change_the_admin_section(kvferry, memcached):
-    """The answer comes from a server that the reload has replaced."""
+    """The second answer comes from a server that the reload has replaced."""
     text = pool("alpha", [memcached().port])
     server = kvferry(text + ADMIN % "")
     url = admin_url(server)
     server.write(text + ADMIN % ", token: s3cret")
     assert ask(url + "/reload", method="POST")[0] == 200
+    assert ask(url + "/metrics")[0] == 401
+    server.write(text + (ADMIN % ", token: s3cret").replace(":0", ":%d" % free_port()))
+    assert ask(url + "/reload", method="POST", token="s3cret")[0] == 200
     fresh = admin_url(server, starts=2)
     assert ask(fresh + "/metrics")[0] == 401
     assert ask(fresh + "/metrics", token="s3cret")[0] == 200

@@ -68,7 +68,7 @@ bool is_for_servers(const KeyInfo& info) {
 /// Selects among our own keys whose scope names no protocol. The scope cannot tell them apart,
 /// because a store accepts most keys about servers with only a warning.
 std::vector<const KeyInfo*> general_pool_infos(bool (*select)(const KeyInfo&)) {
-  std::vector<const KeyInfo*> infos = own_pool_infos(Scope::All, Scope::Hashed);
+  std::vector<const KeyInfo*> infos = own_pool_infos(Scope::All, Scope::Servers);
   std::erase_if(infos, [select](const KeyInfo* info) { return !select(*info); });
   return infos;
 }

@@ -63,6 +63,7 @@ enum class Origin : std::uint8_t { Twemproxy, Kvferry };
 enum class Scope : std::uint8_t {
   All,
   Hashed,        // All pools except a Redis Cluster.
+  Servers,       // Pools of memcached or Redis servers.
   RedisClients,  // Redis pools, and the embedded store, which serves Redis clients too.
   RedisServers,  // Redis pools only. The scopes below narrow this one by topology.
   Replicated,    // Cluster, Sentinel and groups.
@@ -73,6 +74,9 @@ enum class Scope : std::uint8_t {
 };
 
 constexpr bool applies_to(Scope scope, PoolProtocol protocol) {
+  if (scope == Scope::Servers) {
+    return protocol != PoolProtocol::Store;
+  }
   return scope == Scope::All || scope == Scope::Hashed || protocol == PoolProtocol::Redis ||
          (scope == Scope::RedisClients && protocol == PoolProtocol::Store);
 }

@@ -44,8 +44,9 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
       write_field<ListenerDraft, &ListenerOptions::max_clients>}},
     {{.name = "admin",
       .type = ValueType::Bool,
-      .default_text = "false",
-      .doc = "Whether clients may run administrative commands such as `flush_all`."},
+      .default_text = "true for protocol: store, otherwise false",
+      .doc = "Whether all clients may run [administrative commands](security.md#users) such as "
+             "`flush_all`."},
      kField<ListenerDraft, &ListenerOptions::is_admin>},
     {{.name = "protocol",
       .type = ValueType::Enum,

@@ -1,6 +1,7 @@
 #include "config/pools/credentials_reader.h"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <utility>
 #include <vector>
 
@@ -50,6 +51,18 @@ constexpr Key<CredentialsConfig> kCredentialsKeys[] = {
       }}},
 };
 
+/// memcached has no default user, and the first space of a login ends the name.
+void check_memcached_user(const Node& place, std::string_view key, const std::string& user,
+                          Reader& reader) {
+  if (user.empty()) {
+    reader.fail(place, "E-missing", key,
+                fmt::format("a password for memcached servers needs '{}'", key),
+                "write the user's name from the file that the servers got with -Y");
+  } else if (user.find(' ') != std::string::npos) {
+    reader.fail(place, "E-range", key, "the name of a memcached user cannot contain a space");
+  }
+}
+
 /// Returns false after an error.
 bool read_credentials_entry(const Node& node, const PoolConfig& pool, Reader& reader,
                             CredentialsConfig& entry) {
@@ -73,6 +86,10 @@ bool read_credentials_entry(const Node& node, const PoolConfig& pool, Reader& re
     reader.fail(node, "E-missing", "tls",
                 "'tls' for a cluster node needs 'tls' in the pool, which selects the TLS ports",
                 "add tls: {} to the pool");
+  } else if (pool.protocol == PoolProtocol::Memcache &&
+             (entry.password.is_set() || !entry.user.empty())) {
+    check_memcached_user(node, "user", entry.user.empty() ? pool.options.redis.user : entry.user,
+                         reader);
   }
   return reader.error_count() == errors_before;
 }
@@ -114,6 +131,10 @@ std::span<const Key<CredentialsConfig>> credentials_keys() {
 }
 
 void read_server_credentials(PoolDraft& pool, Reader& reader) {
+  const Node::Entry* const password = pool.node->find("server_auth");
+  if (password != nullptr && pool.config.protocol == PoolProtocol::Memcache) {
+    check_memcached_user(*password->key, "redis_user", pool.config.options.redis.user, reader);
+  }
   const Node::Entry* const list = pool.node->find(kCredentialsKey);
   if (list == nullptr || list->value->items.empty() ||
       !reader.check_count(*list->value, kCredentialsKey, kServersMax)) {

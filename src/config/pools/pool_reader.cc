@@ -85,7 +85,11 @@ std::string_view pool_noun(Dialect dialect) {
 /// Only scripts have these keys. A file spells them `redis_user`, `redis_auth` and `max_lag`.
 constexpr Key<PoolDraft> kScriptOnlyKeys[] = {
     {{.name = "user"}, kRedisField<&backend::RedisOptions::user>},
-    {{.name = "password"}, kRedisField<&backend::RedisOptions::password>},
+    {{.name = "password"},
+     {[](PoolDraft& pool, const Value& value, Reader&) {
+        options(pool).redis.password = backend::Password(value.text);
+      },
+      kNotWritten}},
     {{.name = "max_lag_seconds", .type = ValueType::Duration, .most = kHourMillis},
      kOptionField<&backend::PoolOptions::reads, &backend::ReadOptions::max_lag_time>},
 };

@@ -362,7 +362,7 @@ void read_entry(const Node& node, Reader& reader, TakenNames& taken,
                 "'redis_auth' needs 'protocol: redis', which is missing");
   }
   for (const ListenerDraft& listener : entry.listeners) {
-    if (listener.config.is_admin) {
+    if (listener.config.is_admin.value_or(false)) {
       reader.note(Severity::Warning, *listener.node, kIdleCode, "admin",
                   "'admin' has no effect on a listener of 'routes'",
                   "give the pool a listener of its own with admin: true");

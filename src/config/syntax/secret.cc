@@ -1,5 +1,6 @@
 #include "config/syntax/secret.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <fmt/format.h>
@@ -54,9 +55,16 @@ std::string_view find_literal_flaw(const std::string& password) {
   return {};
 }
 
+const base::Result<std::string>* find_secret_file(const SecretFiles& files,
+                                                  const std::string& path) {
+  const auto found =
+      std::ranges::find_if(files.by_path, [&](const auto& file) { return file.first == path; });
+  return found == files.by_path.end() ? nullptr : &found->second;
+}
+
 }  // namespace
 
-base::Result<std::string> read_secret(const Secret& secret) {
+base::Result<std::string> read_secret(const Secret& secret, const SecretFiles& files) {
   switch (secret.kind) {
     case Secret::Kind::None:
       return std::string();
@@ -69,6 +77,9 @@ base::Result<std::string> read_secret(const Secret& secret) {
     case Secret::Kind::File:
       break;
   }
+  if (const base::Result<std::string>* const known = find_secret_file(files, secret.text)) {
+    return *known;
+  }
   base::Result<std::string> text =
       base::read_text_file(secret.text, kSecretFileBytesMax, base::BareCr::IsText);
   if (!text) {
@@ -77,11 +88,22 @@ base::Result<std::string> read_secret(const Secret& secret) {
   return checked(std::string(without_empty_lines(*text)), "file:" + secret.text);
 }
 
-std::string find_secret_flaw(const Secret& secret) {
+SecretFiles read_secret_files(const Model& model) {
+  SecretFiles files;
+  for (const SecretUse& use : secrets_of(model)) {
+    const Secret& secret = use.secret;
+    if (secret.kind == Secret::Kind::File && find_secret_file(files, secret.text) == nullptr) {
+      files.by_path.emplace_back(secret.text, read_secret(secret));
+    }
+  }
+  return files;
+}
+
+std::string find_secret_flaw(const Secret& secret, const SecretFiles& files) {
   if (secret.kind == Secret::Kind::Text) {
     return std::string(find_literal_flaw(secret.text));
   }
-  const base::Result<std::string> text = read_secret(secret);
+  const base::Result<std::string> text = read_secret(secret, files);
   if (!text || text->empty()) {
     return {};
   }

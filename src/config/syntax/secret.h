@@ -13,7 +13,8 @@
 
 namespace kvferry::config {
 
-inline constexpr std::size_t kSecretBytesMax = 512;
+/// The limit for a secret from a file or a variable. Redis accepts no longer one in a login.
+inline constexpr std::size_t kSecretBytesMax = 16384;
 /// These prefixes mark a reference to a secret.
 inline constexpr std::string_view kFilePrefix = "file:";
 inline constexpr std::string_view kEnvironmentPrefix = "env:";
@@ -23,11 +24,15 @@ inline constexpr std::string_view kHiddenSecret = "***";
 
 /// Returns the secret itself, which is empty if none is set. Empty lines around the secret of a
 /// file are left out, and so is its line end.
-base::Result<std::string> read_secret(const Secret& secret);
+/// A file is read only if `files` lacks it.
+base::Result<std::string> read_secret(const Secret& secret, const SecretFiles& files = {});
+
+/// Reads each file that holds a secret of `model` once.
+SecretFiles read_secret_files(const Model& model);
 
 /// Describes what is legal but almost surely a mistake in `secret`, such as a space at its end.
 /// Returns an empty text if there is nothing, or if the secret cannot be read.
-std::string find_secret_flaw(const Secret& secret);
+std::string find_secret_flaw(const Secret& secret, const SecretFiles& files = {});
 
 /// A secret of a configuration, and the place that names it.
 struct SecretUse {

@@ -145,7 +145,7 @@ void take_times(const ScriptBackend& backend, PoolOptions& pool) {
   pool.restart_wait = Millis(0);  // The script knows where else to ask.
   pool.tcpkeepalive = backend.tcp_keepalive;
   pool.redis.user = backend.user;
-  pool.redis.password = backend.password;
+  pool.redis.password = backend::Password(backend.password);
   pool.redis.db_base = backend.database;
   pool.tls.reset();
   if (backend.tls != nullptr) {

@@ -6,14 +6,27 @@
 #include "core/net/tls_context.h"
 #include "proxy/backend/deletes/delete_log.h"
 #include "proxy/backend/redirect.h"
+#include "proxy/backend/server_credentials.h"
 
 namespace kvferry::backend {
 
 using call::Call;
 using call::Flow;
 
+namespace {
+
+/// The owner of a Redis backend chooses its greeting, which differs from lane to lane.
+Backend::Setup with_memcached_login(Backend::Setup setup) {
+  if (setup.options->protocol == Protocol::Memcached) {
+    setup.greeting = greeting_of(*setup.options, setup.server);
+  }
+  return setup;
+}
+
+}  // namespace
+
 Backend::Backend(Setup setup, net::Loop& loop, PoolEvents& events, std::uint64_t random_seed)
-    : setup_(std::move(setup)),
+    : setup_(with_memcached_login(std::move(setup))),
       loop_(loop),
       events_(events),
       stats_(setup_.stats != nullptr ? setup_.stats : std::make_shared<BackendStats>()),
@@ -67,6 +80,7 @@ void Backend::forward(Call& call, std::string_view bytes) {
     return;
   }
   stats_->bytes_sent.add(bytes.size());
+  link->screen(bytes);
   link->write(bytes);
   link->commit(call);
 }
@@ -219,6 +233,7 @@ bool Backend::has_moved(const Setup& before, const Setup& now) {
 }
 
 void Backend::configure(Setup setup) {
+  setup = with_memcached_login(std::move(setup));
   const bool is_elsewhere = has_moved(setup_, setup);
   setup_ = std::move(setup);
   answerer_ = events_.answerer_of(setup_.server);

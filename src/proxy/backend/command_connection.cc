@@ -64,7 +64,7 @@ void CommandConnection::connect(const Endpoint& endpoint) {
     is_redis_ = endpoint.protocol == Protocol::Redis;
     login_steps_.assign(endpoint.greeting.steps.begin(),
                         endpoint.greeting.steps.begin() + endpoint.greeting.step_count);
-    send(endpoint.greeting.bytes);
+    send(endpoint.greeting.bytes());
   }
 }
 
@@ -262,7 +262,8 @@ void CommandConnection::take_login_reply(std::string_view reply) {
     fail(base::ErrorCode::InvalidInput, "the server answered " + quote_reply(reply), reply);
   } else if (refusal != GreetingRefusal::None) {
     // The rest of the error may repeat the arguments, which hold the password.
-    const std::string_view word = first_line(reply.substr(1, reply.find(' ') - 1));
+    const std::string_view word =
+        first_line(reply.substr(0, reply.find(' ')).substr(is_redis_ ? 1 : 0));
     fail(base::ErrorCode::Refused, "the server refused the login with '" + std::string(word) + "'",
          reply);
   }

@@ -37,7 +37,7 @@ struct Endpoint {
   net::Address address{};    // Unset while the host name has no address.
   net::TlsContextPtr tls{};  // Null for plain text.
   std::string host{};        // The name that TLS verifies.
-  Greeting greeting{};       // Empty for memcached.
+  Greeting greeting{};
   Protocol protocol = Protocol::Redis;
 
   /// Returns whether a connection to `other` would have the same address, TLS settings and login.

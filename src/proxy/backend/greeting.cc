@@ -1,5 +1,6 @@
 #include "proxy/backend/greeting.h"
 
+#include <algorithm>
 #include <span>
 #include <utility>
 
@@ -16,24 +17,44 @@ namespace {
 constexpr std::uint64_t kLinkDownSecondsMax = 1'000'000'000;
 
 void add_step(Greeting& greeting, Greeting::Step step, std::span<const std::string_view> words) {
-  resp::append_request(words, greeting.bytes);
+  resp::append_request(words, greeting.after_login);
   greeting.steps[greeting.step_count++] = step;
 }
 
+Greeting login_greeting(const RedisOptions& options, Greeting::Step step) {
+  return {.user = options.user,
+          .password = options.password,
+          .after_login = {},
+          .steps = {step},
+          .step_count = 1};
+}
+
 }  // namespace
+
+std::string Greeting::bytes() const {
+  std::string out;
+  if (!empty() && steps.front() == Step::MemcachedLogin) {
+    // A server without -Y runs this as an ordinary set. The item expires at once, so that no client
+    // can read the password from it.
+    const std::string login = user + " " + password.text();
+    out = "set kvferry:login 0 -1 " + std::to_string(login.size()) + "\r\n" + login + "\r\n";
+  } else if (!empty() && steps.front() == Step::Auth) {
+    const std::string text = password.text();
+    if (user.empty()) {
+      resp::append_request(std::array<std::string_view, 2>{"AUTH", text}, out);
+    } else {
+      resp::append_request(std::array<std::string_view, 3>{"AUTH", user, text}, out);
+    }
+  }
+  return out + after_login;
+}
 
 Greeting redis_greeting(const RedisOptions& options, resp::Version version,
                         std::uint32_t database) {
   Greeting greeting;
   // A user of the servers may have no password, or an empty one.
   if (!options.password.empty() || (options.is_of_client && !options.user.empty())) {
-    const std::array<std::string_view, 3> words = {"AUTH", options.user, options.password};
-    const std::array<std::string_view, 2> of_default = {"AUTH", options.password};
-    if (options.user.empty()) {
-      add_step(greeting, Greeting::Step::Auth, of_default);
-    } else {
-      add_step(greeting, Greeting::Step::Auth, words);
-    }
+    greeting = login_greeting(options, Greeting::Step::Auth);
   }
   if (version == resp::Version::Three) {
     const std::array<std::string_view, 2> words = {"HELLO", "3"};
@@ -45,6 +66,24 @@ Greeting redis_greeting(const RedisOptions& options, resp::Version version,
     add_step(greeting, Greeting::Step::Select, words);
   }
   return greeting;
+}
+
+Greeting memcached_greeting(const RedisOptions& options) {
+  return options.password.empty() ? Greeting()
+                                  : login_greeting(options, Greeting::Step::MemcachedLogin);
+}
+
+bool resembles_memcached_login(std::string_view request) noexcept {
+  const auto without_leading_spaces = [](std::string_view text) {
+    return text.substr(std::min(text.find_first_not_of(' '), text.size()));
+  };
+  if (!without_leading_spaces(request).starts_with("set ")) {
+    return false;
+  }
+  const std::string_view value = without_leading_spaces(request.substr(request.find('\n') + 1));
+  const auto* const user_end = std::ranges::find_if(
+      value, [](char byte) { return static_cast<unsigned char>(byte) <= ' '; });
+  return user_end != value.end() && *user_end == ' ';
 }
 
 void add_readonly(Greeting& greeting) {
@@ -69,6 +108,13 @@ bool has_primary_data(std::string_view info) noexcept {
 }
 
 GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept {
+  if (is_memcached_login_error(line)) {
+    return GreetingRefusal::Credentials;
+  }
+  if (step == Greeting::Step::MemcachedLogin || step == Greeting::Step::MemcachedCheck) {
+    return line.starts_with("ERROR Too many open connections") ? GreetingRefusal::Connection
+                                                               : GreetingRefusal::None;
+  }
   if (!line.starts_with('-') && !line.starts_with('!')) {
     return step != Greeting::Step::Replication || has_primary_data(line)
                ? GreetingRefusal::None
@@ -119,6 +165,14 @@ GreetingRefusal connection_refusal(std::string_view error) noexcept {
   const bool is_unwelcome =
       error.starts_with("-DENIED ") || error.starts_with("-ERR max number of clients");
   return is_unwelcome ? GreetingRefusal::Connection : GreetingRefusal::None;
+}
+
+bool is_memcached_login_error(std::string_view reply) noexcept {
+  constexpr std::array<std::string_view, 4> kErrors = {
+      "CLIENT_ERROR unauthenticated", "CLIENT_ERROR authentication failure",
+      "CLIENT_ERROR bad authentication token", "CLIENT_ERROR auth token too long"};
+  return std::ranges::any_of(kErrors,
+                             [reply](std::string_view error) { return reply.starts_with(error); });
 }
 
 std::string_view refusal_text(GreetingRefusal refusal) noexcept {

@@ -1,5 +1,5 @@
-// Greeting: the login and other commands that a new connection to a Redis server sends first, and
-// the rules for their replies.
+// Greeting: the login and other commands that a new connection sends first, and the rules for their
+// replies. A memcached server gets only a login, if the pool has one. A Redis server gets these:
 //
 //   AUTH [user] password    if the pool has a password
 //   HELLO 3                 on RESP3 connections
@@ -27,10 +27,25 @@
 namespace kvferry::backend {
 
 struct Greeting {
-  enum class Step : std::uint8_t { Auth, Hello, Select, Readonly, Replication, Ping };
+  enum class Step : std::uint8_t {
+    Auth,
+    Hello,
+    Select,
+    Readonly,
+    Replication,
+    Ping,
+    MemcachedLogin,
+    MemcachedCheck,  // kLoginCheck.
+  };
   static constexpr std::size_t kStepsMax = 6;
 
-  std::string bytes;  // It holds the password, and may be empty.
+  /// Returns the commands, with the password as it is now.
+  std::string bytes() const;
+
+  // The first step sends these two, if it is a login.
+  std::string user;
+  Password password;
+  std::string after_login;  // The commands of the other steps.
   std::array<Step, kStepsMax> steps{};
   std::uint8_t step_count = 0;  // Each step has one reply.
 
@@ -40,6 +55,18 @@ struct Greeting {
 
 /// `database` is the number on the backend, which includes db_base.
 Greeting redis_greeting(const RedisOptions& options, resp::Version version, std::uint32_t database);
+
+/// Returns the login for a memcached server that was started with -Y. It is empty without a
+/// password.
+Greeting memcached_greeting(const RedisOptions& options);
+
+/// A memcached server that wants a login refuses this request, and any other answers with a miss.
+/// It is a get, because some proxies close the connection on `version`.
+inline constexpr std::string_view kLoginCheck = "get kvferry:login\r\n";
+
+/// Whether a memcached server that wants a login could take `request` for one. A login is a `set`
+/// whose value is "USER PASSWORD".
+bool resembles_memcached_login(std::string_view request) noexcept;
 
 /// Appends READONLY, without which a cluster's replica redirects every read to its primary.
 void add_readonly(Greeting& greeting);
@@ -70,6 +97,9 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
 /// Classifies `error`, the reply to a client's request. It refuses the whole connection when the
 /// greeting was too short to find that out, as it is in a pool without a password.
 GreetingRefusal connection_refusal(std::string_view error) noexcept;
+
+/// Whether `reply` shows that a memcached server wants a login, or has rejected one.
+bool is_memcached_login_error(std::string_view reply) noexcept;
 
 /// Returns the words for `refusal` in errors and logs.
 std::string_view refusal_text(GreetingRefusal refusal) noexcept;

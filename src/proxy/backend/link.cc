@@ -123,11 +123,15 @@ std::uint32_t Link::now_ms() const {
 
 std::optional<FailureKind> Link::prepare() {
   if (phase_ == Phase::Idle) {
-    check();
+    check(Greeting::Step::Ping, resp_ != nullptr ? kRedisQuestion : kMemcacheQuestion);
     return std::nullopt;
   }
   if (phase_ == Phase::Down && is_retired_) {
     return FailureKind::Draining;
+  }
+  if (is_lockout(refusal_) && host_.greeting().password.version() != password_version_) {
+    refusal_ = GreetingRefusal::None;
+    clear_backoff();  // The server has not seen the new password yet.
   }
   if (backoff_.is_failing()) {
     // After a failure, the link reconnects whether or not a request waits for it.
@@ -219,26 +223,54 @@ void Link::greet() {
   steps_ = greeting.steps;
   step_count_ = greeting.step_count;
   step_ = 0;
-  ask(greeting.bytes);
+  password_version_ = greeting.password.version();
+  ask(greeting.bytes());
+  if (checks_login_ && greeting.empty()) {
+    add_step(Greeting::Step::MemcachedCheck, kLoginCheck);
+  }
   if (resp_ != nullptr && host_.awaits_return()) {
     // A server that has just started may still be loading its data.
-    steps_.at(step_count_++) = Greeting::Step::Ping;
-    ask(kRedisQuestion);
+    add_step(Greeting::Step::Ping, kRedisQuestion);
   }
 }
 
-/// The connection has been unused for so long that it may have ended without a sign.
-void Link::check() {
+void Link::add_step(Greeting::Step step, std::string_view question) {
+  steps_.at(step_count_++) = step;
+  ask(question);
+}
+
+/// The check costs a round trip, so a link starts with it only once it has a reason.
+void Link::guard_against_login(std::string_view request) {
+  if (checks_login_ || !host_.greeting().empty() || !resembles_memcached_login(request)) {
+    return;
+  }
+  checks_login_ = true;
+  if (phase_ == Phase::Connecting && step_count_ == 0) {
+    add_step(Greeting::Step::MemcachedCheck, kLoginCheck);
+  } else if (phase_ == Phase::Up && inflight_ == 0) {
+    check(Greeting::Step::MemcachedCheck, kLoginCheck);
+  } else if (phase_ == Phase::Up) {
+    output_ = &held_;  // The first reply to the calls in flight serves as the check.
+  }
+}
+
+void Link::send_held() {
+  stream_->output().splice(stream_->blocks(), held_);
+  stream_->mark_dirty();
+  output_ = &stream_->output();
+}
+
+/// Holds calls back until the server has answered `question` on the open connection. One that has
+/// been unused for long, for example, may have ended without a sign.
+void Link::check(Greeting::Step step, std::string_view question) {
   stats_.links_up.sub(1);
   deadline_timer_.cancel();
   phase_ = Phase::Connecting;
   is_checking_ = true;
   output_ = &held_;
-  steps_.front() = Greeting::Step::Ping;
-  step_count_ = 1;
-  step_ = 0;
+  step_count_ = step_ = 0;
   obstacles_ |= kGreet;
-  ask(resp_ != nullptr ? kRedisQuestion : kMemcacheQuestion);
+  add_step(step, question);
   // Half of the time of the call that waits is left for another connection.
   const base::Millis connect_max = host_.options().connect_timeout;
   const base::Millis half = limits_.queue / 2;
@@ -353,9 +385,7 @@ void Link::on_up() {
     }
   }
   obstacles_ &= static_cast<std::uint8_t>(~kGreet);
-  stream_->output().splice(stream_->blocks(), held_);
-  stream_->mark_dirty();
-  output_ = &stream_->output();
+  send_held();
   phase_ = Phase::Up;
   idle_since_ = loop_.now();
   stats_.links_up.add(1);
@@ -416,6 +446,7 @@ bool Link::has_lasted() const {
 void Link::close_stream() {
   if (is_connected()) {
     stats_.links_up.sub(1);
+    held_.clear();  // Whatever it still has belongs to calls that have failed or timed out.
   }
   phase_ = Phase::Down;
   stream_.reset();

@@ -20,6 +20,10 @@
 // A Redis link sends no call until its greeting is answered, because a server that refuses SELECT
 // would run the calls in another database.
 //
+// A memcached server that wants a login takes a client's `set` for one, and would then serve every
+// client of the link. So a link without a login of its own checks that the server wants none before
+// it sends such a request, and closes when the server asks for one.
+//
 // A shared link carries the calls of many sessions. An exclusive link carries one streamed request
 // at a time, which avoids head-of-line blocking. A pinned link belongs to one session
 // (redis_pin.h), and a timeout there closes the connection.
@@ -137,6 +141,12 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   }
   /// Adds the cause to `refusal`, which admit() has just returned.
   Failure explain(FailureKind refusal) const;
+  /// Must precede write() for a whole request that may be a memcached `set`.
+  void screen(std::string_view request) {
+    if (phase_ != Phase::Up || !is_proven_) [[unlikely]] {
+      guard_against_login(request);
+    }
+  }
   /// Appends bytes of an admitted request. commit() must follow.
   void write(std::string_view bytes) {
     output_->append_output(loop_.blocks(), bytes);
@@ -184,7 +194,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   /// Returns the number of calls that the backend has yet to answer, including timed-out ones.
   std::uint32_t inflight() const { return inflight_; }
   std::size_t queued_bytes() const {
-    return is_connected() ? stream_->output_bytes() : held_.size();
+    return held_.size() + (is_connected() ? stream_->output_bytes() : 0);
   }
   /// Takes time linear in the number of calls while some output is unsent.
   QueueSample queues() const;
@@ -243,6 +253,8 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   };
 
   bool is_connected() const { return phase_ >= Phase::Idle; }
+  /// Whether an open connection holds requests back until its first reply (guard_against_login()).
+  bool is_holding() const { return is_connected() && output_ == &held_; }
   /// The part of admit() for links that are not Up.
   std::optional<FailureKind> prepare();
   /// The part of admit() for a reached limit. Under the circuit breaker, every call comes here.
@@ -250,9 +262,12 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
 
   void connect();
   void greet();
-  void check();
+  void check(Greeting::Step step, std::string_view question);
+  void add_step(Greeting::Step step, std::string_view question);
+  void guard_against_login(std::string_view request);
   void ask(std::string_view bytes);
   void on_up();
+  void send_held();
   void close_stream();
   /// Whether the connection worked, or lasted so long that reconnecting at once cannot spin.
   bool has_lasted() const;
@@ -277,6 +292,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   bool fail_if_refused(const call::Call& call, std::string_view error);
   /// Handles input that answers no waiting call: replies to the greeting, and late replies.
   void take_other(const memcache::ReplyChunk& chunk, std::string_view bytes);
+  memcache::ReplyKind other_reply_kind() const;
   void take_greeting_reply(const memcache::ReplyChunk& chunk, std::string_view bytes);
   void drop_late(const memcache::ReplyChunk& chunk, std::string_view bytes);
   void fail_as_stray(std::string_view bytes);
@@ -343,7 +359,8 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   bool is_upload_paused_ = false;
   bool is_timed_;  // Its latency reflects the server, which a blocking command's does not.
   bool is_spared_ = false;
-  bool lacked_descriptor_ = false;                   // The cause of the last failure.
+  bool checks_login_ = false;       // Each connection to memcached begins with kLoginCheck.
+  bool lacked_descriptor_ = false;  // The cause of the last failure.
   GreetingRefusal refusal_ = GreetingRefusal::None;  // The cause of the last failure.
   bool awaits_turn_ = false;  // Down: timer_ waits for a slot under connect_rate.
   Use use_;
@@ -367,6 +384,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   std::array<Greeting::Step, Greeting::kStepsMax> steps_{};
   std::uint8_t step_count_ = 0;
   std::uint8_t step_ = 0;
+  std::uint32_t password_version_ = 0;  // Of the password that the last greeting sent.
 };
 
 /// A paused link is reported as stalled after this.

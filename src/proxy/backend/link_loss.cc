@@ -22,8 +22,11 @@ using call::ReplyPart;
 using memcache::ReplyCode;
 
 void Link::fail(const Failure& failure, bool is_front_damaged) {
-  const bool was_checking = is_checking_;
-  const bool was_usable = was_checking || (is_connected() && has_lasted());
+  // A rejected login is the server's failure, whereas a failed check only shows a stale connection.
+  const bool is_rejected = resp_ == nullptr && is_lockout(failure.refusal);
+  const bool was_checking = is_checking_ && !is_rejected;
+  const bool was_usable = was_checking || (is_connected() && has_lasted() && !is_rejected);
+  checks_login_ = checks_login_ || is_rejected;
   const bool is_reply_cut = is_passed_on_ && is_in_reply_;
   lacked_descriptor_ = failure.error == EMFILE;
   refusal_ = failure.refusal;
@@ -74,7 +77,7 @@ void Link::stop_sending() {
   for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
     is_between_requests = is_between_requests || call->written_to == sent_to;
   }
-  if (!is_connected() || upload_ != nullptr || !is_between_requests) {
+  if (!is_connected() || upload_ != nullptr || !is_between_requests || is_holding()) {
     shut(FailureKind::Draining);
     return;
   }
@@ -105,6 +108,7 @@ Link::Remains Link::take_remains() {
     return remains;  // Of a streamed request nothing is kept, and what is pinned has no next one.
   }
   stream_->take_back(remains.unsent);
+  remains.unsent.splice(loop_.blocks(), held_);
   const std::uint64_t answered = answered_to_ - kept_from_;
   remains.is_known =
       kept_from_ + kept_.size() + remains.unsent.size() == written_ && answered <= kept_.size();

@@ -62,8 +62,7 @@ std::size_t Link::deliver_memcache(std::string_view bytes) {
       return bytes.size();
     }
     if (!is_in_reply_) {
-      const ReplyKind other = (obstacles_ & kLate) != 0 ? late_->front().kind : ReplyKind::Line;
-      parser_.start(is_other ? other : call->reply_kind);
+      parser_.start(is_other ? other_reply_kind() : call->reply_kind);
       is_in_reply_ = true;
       is_passed_on_ = false;
     }
@@ -81,6 +80,10 @@ std::size_t Link::deliver_memcache(std::string_view bytes) {
     }
     const ReplyChunk& chunk = parsed.value();
     taken += chunk.size_bytes;
+    if (!is_proven_ && chunk.is_first && is_memcached_login_error(rest)) [[unlikely]] {
+      fail(handshake_failure(GreetingRefusal::Credentials, rest.substr(0, chunk.size_bytes)));
+      return bytes.size();
+    }
     if (is_other) [[unlikely]] {
       take_other(chunk, rest.substr(0, chunk.size_bytes));
     } else {
@@ -88,6 +91,14 @@ std::size_t Link::deliver_memcache(std::string_view bytes) {
     }
   }
   return taken;
+}
+
+ReplyKind Link::other_reply_kind() const {
+  if ((obstacles_ & kLate) != 0) {
+    return late_->front().kind;
+  }
+  return steps_.at(step_) == Greeting::Step::MemcachedCheck ? ReplyKind::Retrieval
+                                                            : ReplyKind::Line;
 }
 
 void Link::fail_as_stray(std::string_view bytes) {
@@ -219,6 +230,9 @@ void Link::on_call_answered(Call& call) {
 void Link::on_sign_of_life() {
   owes_word_ = false;
   is_proven_ = true;
+  if (is_holding()) {
+    send_held();
+  }
   backoff_.on_success();
   host_.on_link_proven(*this);
 }

@@ -15,6 +15,7 @@
 
 #include "core/base/clock.h"
 #include "core/net/tls_options.h"
+#include "proxy/backend/password.h"
 #include "proxy/backend/topology_options.h"
 #include "proxy/placement/placement_options.h"
 #include "proxy/placement/server_options.h"
@@ -68,10 +69,10 @@ struct LatencyMonitor {
   friend bool operator==(const LatencyMonitor&, const LatencyMonitor&) = default;
 };
 
-/// The options that apply only to Redis pools.
+/// The options of Redis pools. A memcached pool uses only `user` and `password`.
 struct RedisOptions {
   std::string user;              // Empty: the default user.
-  std::string password;          // Empty: connections do not authenticate. Never printed.
+  Password password;             // Empty: connections do not authenticate. Never printed.
   std::uint32_t databases = 16;  // The number that clients may select.
   std::uint32_t db_base = 0;     // The backend's database for database 0 of clients.
   /// It is set if the pool is the store of a ring with convergence. Subscribers and tracking
@@ -109,7 +110,7 @@ struct RedisOptions {
 struct ServerCredentials {
   std::string match{};  // See placement::matches_server().
   std::string user{};
-  std::string password{};  // Never printed.
+  Password password{};  // Never printed.
   std::optional<net::TlsOptions> tls{};
   std::shared_ptr<const net::TlsContext> tls_context{};  // Opened from `tls` at each reload.
 
@@ -195,7 +196,7 @@ struct PoolOptions {
 
   OnPartial on_partial = OnPartial::Error;
   ErrorStyle error_style = ErrorStyle::Kvferry;
-  RedisOptions redis;  // Only for Protocol::Redis.
+  RedisOptions redis;
   TopologyOptions topology;
   ReadOptions reads;
   DeleteLogOptions delete_log;

@@ -17,7 +17,7 @@ constexpr std::size_t kProbeReplyBytesMax = std::size_t{64} * 1024;
 
 ProbeQuestion probe_question(const PoolOptions& options, const placement::ServerOptions& server) {
   if (options.protocol != Protocol::Redis) {
-    return {};
+    return {.greeting = greeting_of(options, server)};
   }
   // A server that forbids PING to our user, or has disabled it, still serves other commands.
   ProbeQuestion question{.bytes = std::string(resp::kPingRequest),
@@ -45,7 +45,8 @@ ProbeQuestion connection_question() {
 
 ProbeQuestion flush_question(const PoolOptions& options, const placement::ServerOptions& server) {
   if (options.protocol != Protocol::Redis) {
-    return {.bytes = "flush_all\r\n", .answers = {"OK\r\n"}};
+    return {
+        .bytes = "flush_all\r\n", .answers = {"OK\r\n"}, .greeting = greeting_of(options, server)};
   }
   ProbeQuestion question = probe_question(options, server);
   question.bytes.clear();

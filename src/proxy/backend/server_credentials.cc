@@ -25,6 +25,12 @@ RedisOptions login_of(const PoolOptions& options, const ServerOptions& server) {
   return login;
 }
 
+Greeting greeting_of(const PoolOptions& options, const ServerOptions& server) {
+  const RedisOptions login = login_of(options, server);
+  return options.protocol == Protocol::Redis ? redis_greeting(login, resp::Version::Two, 0)
+                                             : memcached_greeting(login);
+}
+
 net::TlsContextPtr tls_of(const PoolOptions& options, const ServerOptions& server,
                           const net::TlsContextPtr& pool_tls) {
   if (!server.credentials) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/base/clock.h"
+#include "proxy/backend/password.h"
 #include "proxy/placement/server_options.h"
 
 namespace kvferry::backend {
@@ -48,7 +49,7 @@ struct TopologyOptions {
   std::vector<placement::ServerOptions> sentinels;
   std::vector<ServerGroup> masters;
   std::string sentinel_user;
-  std::string sentinel_password;  // Never printed.
+  Password sentinel_password;  // Never printed.
   std::vector<ServerGroup> groups;
   RoleSource role_source = RoleSource::Config;
 

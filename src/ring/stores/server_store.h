@@ -105,19 +105,15 @@ inline base::Millis time_since(base::SteadyTime sent_at) noexcept {
 /// Returns the connection settings for server `index`, which must be one of the pool's servers.
 inline backend::SessionSetup session_setup(const pool::PoolSnapshot& pool, std::size_t index) {
   const backend::PoolOptions& options = pool.options;
-  const bool is_redis = options.protocol == backend::Protocol::Redis;
-  return {
-      .endpoint = {index < pool.addresses.size() ? pool.addresses[index] : net::Address(),
-                   pool.tls_of(index), options.servers[index].host,
-                   is_redis ? backend::redis_greeting(pool.login_of(index), resp::Version::Two, 0)
-                            : backend::Greeting(),
-                   options.protocol},
-      .opening_timeout =
-          std::max(options.connect_timeout, options.timeout.value_or(base::Millis(0))),
-      .timeout = options.timeout,
-      .backoff_min = kStoreReconnectMin,
-      .backoff_max = kStoreReconnectMax,
-      .input_bytes_max = kStoreGroupBytesMax};
+  return {.endpoint = {index < pool.addresses.size() ? pool.addresses[index] : net::Address(),
+                       pool.tls_of(index), options.servers[index].host,
+                       backend::greeting_of(options, options.servers[index]), options.protocol},
+          .opening_timeout =
+              std::max(options.connect_timeout, options.timeout.value_or(base::Millis(0))),
+          .timeout = options.timeout,
+          .backoff_min = kStoreReconnectMin,
+          .backoff_max = kStoreReconnectMax,
+          .input_bytes_max = kStoreGroupBytesMax};
 }
 
 // `context` outlives the store that these return.

@@ -77,7 +77,8 @@ class StartCheck {
 
   void check_secrets() {
     for (const config::SecretUse& use : config::secrets_of(model_)) {
-      expect_here(config::read_secret(use.secret), {use.key, use.where, use.pool});
+      expect_here(config::read_secret(use.secret, model_.process.secret_files),
+                  {use.key, use.where, use.pool});
     }
   }
 

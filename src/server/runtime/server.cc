@@ -397,8 +397,7 @@ base::Result<void> Server::apply(Configuration next) {
   if (auto opened = durable_.prepare(next, succession_.is_under_way()); !opened) {
     return opened;
   }
-  if (auto opened = admin_.configure(next.model.process.admin, listeners->shares_ports());
-      !opened) {
+  if (auto opened = admin_.prepare(next.model.process, listeners->shares_ports()); !opened) {
     return opened;
   }
   if (auto prepared = prepare_node(next.node, ring_, sentinel_); !prepared) {
@@ -421,6 +420,7 @@ base::Result<void> Server::apply(Configuration next) {
   }
   running_ = std::move(next);
   const config::ProcessOptions& process = config().process;
+  admin_.commit();
   durable_.commit(running_);
   pools_.commit(std::move(pools).value(), config());
   plans_.commit(std::move(listeners).value());
@@ -573,6 +573,7 @@ void Server::step_down() {
 void Server::tick() {
   admin_.sweep();
   auto_reload_.sweep();
+  pools_.poll_password_files();
   log().flush();
   store_.maintain();
   durable_.maintain();

@@ -93,6 +93,8 @@ MetaGate::Verdict MetaGate::judge(const memcache::Request& request) {
         *this, backend::Endpoint{.address = snapshot.addresses[index],
                                  .tls = snapshot.tls_of(index),
                                  .host = snapshot.options.servers[index].host,
+                                 .greeting = backend::greeting_of(snapshot.options,
+                                                                  snapshot.options.servers[index]),
                                  .protocol = backend::Protocol::Memcached});
   }
   return server->verdict();

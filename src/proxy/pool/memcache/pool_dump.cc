@@ -89,13 +89,16 @@ void PoolDump::ask_next_server() {
     return;
   }
   stream_ = std::move(opened).value();
-  if (snapshot_->tls != nullptr &&
-      !stream_->start_tls(snapshot_->tls, snapshot_->options.servers[server_].host)) {
+  const placement::ServerOptions& server = snapshot_->options.servers[server_];
+  const net::TlsContextPtr tls = snapshot_->tls_of(server_);
+  if (tls != nullptr && !stream_->start_tls(tls, server.host)) {
     fail(call::FailureKind::Down, "cannot start TLS");
     return;
   }
   input_.clear();
-  send_request();
+  // memcached refuses a dump that is pipelined behind a login, so take_lines() sends it later.
+  const backend::Greeting login = backend::greeting_of(snapshot_->options, server);
+  stream_->write(login.empty() ? request_ : login.bytes());
   await_server();
 }
 
@@ -126,12 +129,16 @@ void PoolDump::take_lines() {
       return;
     }
     const bool is_busy = input_.starts_with("BUSY");
-    if (line_end == std::string::npos || (!is_busy && !input_.starts_with("OK"))) {
+    const bool has_logged_in = input_.starts_with("STORED");
+    const bool is_confirmation = has_logged_in || input_.starts_with("OK");
+    if (line_end == std::string::npos || (!is_busy && !is_confirmation)) {
       fail(call::FailureKind::BadReply, "it answered " + backend::quote_reply(input_));
       return;
     }
     if (is_busy) {
       loop_.timers().arm(retry_timer_, loop_.now() + kBusyCrawlerWait);
+    } else if (has_logged_in) {
+      send_request();
     }
     input_.erase(0, line_end + 1);
   }

@@ -38,7 +38,7 @@ void RedisLogin::follow(const PoolSnapshot& base,
   redis.auth_mode = backend::AuthMode::Proxy;
   redis.is_of_client = true;
   redis.user = user_;
-  redis.password = password_;
+  redis.password = backend::Password(password_);
   if (pool_ == nullptr) {
     pool_ = std::make_unique<RedisPool>(context_, std::move(snapshot));
   } else if (phase_ != Phase::Over) {

@@ -166,7 +166,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   front::ServiceOptions options;
   const bool is_store = pool.protocol == config::PoolProtocol::Store;
   options.words = is_store ? memcache::ErrorWords::Store : memcache::ErrorWords::Proxy;
-  options.allows_admin = is_store || listener.is_admin;
+  options.allows_admin = listener.is_admin.value_or(is_store);
   options.allows_watch = options.allows_admin;
   options.parser.value_bytes_max =
       is_store ? model.process.store.item_bytes_max
@@ -239,8 +239,8 @@ front::ServiceOptions service_options(const config::Model& model,
   front::ServiceOptions options;
   options.words = memcache::ErrorWords::Proxy;
   options.serves_binary = false;  // Hooks see lines.
-  options.allows_admin = listener.is_admin;
-  options.allows_watch = listener.is_admin;
+  options.allows_admin = listener.is_admin.value_or(false);
+  options.allows_watch = options.allows_admin;
   options.parser.value_bytes_max =
       std::min<std::uint64_t>(model.process.item_bytes_max, memcache::kValueBytesMax);
   options.parser.stream_bytes_min = memcache::kValueBytesMax;  // Scripts see requests whole.
@@ -252,12 +252,12 @@ front::ServiceOptions service_options(const config::Model& model,
 
 /// Clients need the password `secret`: that of a Redis pool is the one that its servers want, as
 /// with twemproxy.
-base::Result<void> ask_for_password(const config::Secret& secret, const std::string& owner,
-                                    front::ServiceOptions& service) {
+base::Result<void> ask_for_password(const config::Secret& secret, const config::SecretFiles& files,
+                                    const std::string& owner, front::ServiceOptions& service) {
   if (!secret.is_set()) {
     return {};
   }
-  auto password = config::read_secret(secret);
+  auto password = config::read_secret(secret, files);
   if (!password) {
     return base::Error(password.error().code(), owner + ": redis_auth: " + password.error().text());
   }
@@ -399,7 +399,9 @@ base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t 
     plan.has_scripts = wanted.has_scripts;
     plan.tag = wanted.options->tag;
     plan.service = std::move(wanted.service);
-    if (auto known = ask_for_password(wanted.password, wanted.owner, plan.service); !known) {
+    if (auto known = ask_for_password(wanted.password, model.process.secret_files, wanted.owner,
+                                      plan.service);
+        !known) {
       return std::move(known).error();
     }
     if (auto secured = secure(*wanted.options, sources, plan.service); !secured) {

@@ -6,13 +6,25 @@
 
 namespace kvferry::runtime {
 
-base::Result<void> AdminEndpoint::configure(const std::optional<config::AdminOptions>& options,
-                                            bool reuse_port) {
+base::Result<void> AdminEndpoint::prepare(const config::ProcessOptions& process, bool reuse_port) {
+  const std::optional<config::AdminOptions>& options = process.admin;
   if (!options) {
     retire();
     return {};
   }
-  return options == options_ ? base::Result<void>() : open(*options, reuse_port);
+  auto token = config::read_secret(options->token, process.secret_files);
+  if (!token) {
+    return base::Error(token.error().code(), "admin: token: " + token.error().text());
+  }
+  prepared_token_ = std::move(token).value();
+  return options->endpoint == endpoint_ ? base::Result<void>()
+                                        : open(options->endpoint, reuse_port);
+}
+
+void AdminEndpoint::commit() {
+  if (server_ != nullptr) {
+    server_->set_token(prepared_token_);
+  }
 }
 
 void AdminEndpoint::stop_listening() {
@@ -27,24 +39,15 @@ void AdminEndpoint::set_draining() {
   }
 }
 
-base::Result<void> AdminEndpoint::open(const config::AdminOptions& options, bool reuse_port) {
-  const config::Endpoint& endpoint = options.endpoint;
+base::Result<void> AdminEndpoint::open(const config::Endpoint& endpoint, bool reuse_port) {
   auto address = endpoint.is_unix() ? net::Address::from_path(endpoint.path)
                                     : net::resolve_listen_address(endpoint.host, endpoint.port);
   if (!address) {
     return std::move(address).error();
   }
-  auto token = config::read_secret(options.token);
-  if (!token) {
-    return std::move(token).error();
-  }
-  // The old listener must release an unchanged address before the new one can bind it.
-  if (options_ && options_->endpoint == endpoint) {
-    retire();
-  }
   auto opened = admin::AdminServer::open(
       *control_.loop, admin::AdminOptions{.listen = *address,
-                                          .token = *token,
+                                          .token = prepared_token_,
                                           .log = control_.log.get(),
                                           .serve_static_file = &dashboard::serve_static_file,
                                           .reuse_port = reuse_port});
@@ -53,7 +56,7 @@ base::Result<void> AdminEndpoint::open(const config::AdminOptions& options, bool
   }
   retire();
   server_ = std::move(opened).value();
-  options_ = options;
+  endpoint_ = endpoint;
   add_routes();
   control_.log->write(base::LogLevel::Notice, "admin", "listening",
                       {{"address", server_->address().to_string()}});
@@ -90,7 +93,7 @@ void AdminEndpoint::retire() {
     server_->stop_listening();
     rejected_earlier_ += server_->rejected();
     retired_.push_back(std::move(server_));
-    options_.reset();
+    endpoint_.reset();
   }
 }
 

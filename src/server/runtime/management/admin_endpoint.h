@@ -36,18 +36,20 @@ class AdminEndpoint {
   AdminEndpoint(const ControlContext& control, Handlers handlers)
       : control_(control), handlers_(std::move(handlers)) {}
 
-  /// Listens as `options` say, or closes the port if there are none. If a new address cannot be
-  /// bound, the old one stays open. With `reuse_port`, a port that is opened now may be shared
+  /// Listens as `process.admin` says, or closes the port if that is unset. If a new address cannot
+  /// be bound, the old one stays open. With `reuse_port`, a port that is opened now may be shared
   /// with another process.
-  base::Result<void> configure(const std::optional<config::AdminOptions>& options,
-                               bool reuse_port = false);
+  base::Result<void> prepare(const config::ProcessOptions& process, bool reuse_port = false);
+  /// Gives a port that has stayed open the token of the last prepare(). A reload that fails in
+  /// between thus keeps the old token.
+  void commit();
   /// Closes the listener for good. Its connections stay open.
   void stop_listening();
   /// Returns an empty text if no token is configured.
   std::string token() const { return server_ == nullptr ? "" : server_->token(); }
   /// Makes /healthz return 503.
   void set_draining();
-  /// Destroys replaced servers. configure() cannot, because their handler may be its caller.
+  /// Destroys replaced servers. prepare() cannot, because their handler may be its caller.
   void sweep() { retired_.clear(); }
   /// Returns how many connections were above the limit, on this port and the ports before it.
   std::uint64_t rejected() const noexcept {
@@ -55,13 +57,14 @@ class AdminEndpoint {
   }
 
  private:
-  base::Result<void> open(const config::AdminOptions& options, bool reuse_port);
+  base::Result<void> open(const config::Endpoint& endpoint, bool reuse_port);
   void add_routes();
   void retire();
 
   const ControlContext& control_;
   Handlers handlers_;
-  std::optional<config::AdminOptions> options_;  // Set exactly when server_ is.
+  std::optional<config::Endpoint> endpoint_;  // Set exactly when server_ is.
+  std::string prepared_token_;
   std::unique_ptr<admin::AdminServer> server_;
   std::vector<std::unique_ptr<admin::AdminServer>> retired_;
   std::uint64_t rejected_earlier_ = 0;

@@ -10,16 +10,18 @@ namespace kvferry::runtime {
 namespace {
 
 base::Result<void> read_pool_secrets(const config::PoolConfig& pool,
+                                     const config::SecretFiles& files, PasswordFiles& followed,
                                      backend::PoolOptions& options) {
   base::Result<void> result;
   const auto read = [&](const config::Secret& secret, const std::string& key) {
-    auto text = config::read_secret(secret);
+    auto text = config::read_secret(secret, files);
     if (!text) {
       result = base::Error(text.error().code(),
                            "pool '" + pool.name + "': " + key + ": " + text.error().text());
-      return std::string();
+      return backend::Password();
     }
-    return std::move(text).value();
+    return secret.kind == config::Secret::Kind::File ? followed.follow(secret.text, *text)
+                                                     : backend::Password(*text);
   };
   options.redis.password =
       read(pool.server_password(), pool.server_auth.is_set() ? "server_auth" : "redis_auth");
@@ -44,16 +46,18 @@ PoolSet::PoolSet(const ControlContext& control, std::function<void()> publish)
                .publish_soon = [this] { batcher_.publish_soon(); },
                .tls_monitor = control.tls.get(),
                .delete_logs = std::make_shared<DeleteLogs>(*control.loop)},
-      script_pools_(context_) {}
+      script_pools_(context_),
+      password_files_(*control.log) {}
 
-base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) const {
+base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) {
   Keepers keepers;
   for (const config::PoolConfig& pool : model.pools) {
     if (!pool.has_servers()) {
       continue;
     }
     backend::PoolOptions options = pool.options;
-    if (auto read = read_pool_secrets(pool, options); !read) {
+    if (auto read = read_pool_secrets(pool, model.process.secret_files, password_files_, options);
+        !read) {
       return std::move(read).error();
     }
     const auto before = keepers_.find(pool.name);

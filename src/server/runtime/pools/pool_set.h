@@ -21,6 +21,7 @@
 #include "proxy/front/resp_options.h"
 #include "proxy/pool/snapshot.h"
 #include "server/runtime/control_context.h"
+#include "server/runtime/pools/password_files.h"
 #include "server/runtime/pools/pool_keeper.h"
 #include "server/runtime/pools/publish_batcher.h"
 #include "server/runtime/pools/redis_server_info.h"
@@ -37,7 +38,7 @@ class PoolSet {
   PoolSet(const ControlContext& control, std::function<void()> publish);
 
   /// Builds the pools of `model`. Backends that remain keep their address and health.
-  base::Result<Keepers> prepare(const config::Model& model) const;
+  base::Result<Keepers> prepare(const config::Model& model);
   /// Replaces the configured pools with `keepers`, which prepare() returned for `model`.
   void commit(Keepers keepers, const config::Model& model);
   /// Starts the DNS lookups and health checks of the committed pools.
@@ -51,6 +52,8 @@ class PoolSet {
   base::Result<void> open_script_pools(const ScriptPools::Wishes& pools);
   /// Closes the pools that no script uses any longer.
   void sweep_script_pools();
+  /// Gives new connections the current content of the files that hold the servers' passwords.
+  void poll_password_files() { password_files_.poll(); }
 
   // Workers report these. A pool that no longer exists is ignored.
   void on_backend_down(const std::string& pool, const std::string& label);
@@ -83,6 +86,7 @@ class PoolSet {
   std::map<std::string, std::unique_ptr<RedisServerInfo>>
       server_infos_;  // One for each Redis pool.
   ScriptPools script_pools_;
+  PasswordFiles password_files_;
 };
 
 }  // namespace kvferry::runtime

@@ -464,15 +464,11 @@ std::optional<backend::Endpoint> ServerKeeper::replay_endpoint() const {
   if (!address_.is_set() || is_taken_out() || (has_fallen() && !awaits_replay_)) {
     return std::nullopt;
   }
-  backend::Endpoint endpoint{.address = address_,
-                             .tls = backend::tls_of(options_, server_, tls_),
-                             .host = server_.host,
-                             .protocol = options_.protocol};
-  if (options_.protocol == backend::Protocol::Redis) {
-    endpoint.greeting =
-        backend::redis_greeting(backend::login_of(options_, server_), resp::Version::Two, 0);
-  }
-  return endpoint;
+  return backend::Endpoint{.address = address_,
+                           .tls = backend::tls_of(options_, server_, tls_),
+                           .host = server_.host,
+                           .greeting = backend::greeting_of(options_, server_),
+                           .protocol = options_.protocol};
 }
 
 void ServerKeeper::on_replayed(const base::Result<void>& outcome) {

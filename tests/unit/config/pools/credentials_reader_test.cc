@@ -38,7 +38,8 @@ TEST(CredentialsReader, EachMistakeIsNamed) {
       {load_entries("{match: two, password: p}"), "has no effect"},
       {load_entries("{match: h, password: p}, {match: one, password: q}"), "has no effect"},
       {load_entries("{match: h, tls: {}}", "protocol: redis_cluster"), "needs 'tls' in the pool"},
-      {load_entries("{match: h, tls: {}}", "protocol: memcache"), "needs 'protocol: redis'"},
+      {load_entries("{match: h, password: p}", "protocol: memcache"), "needs 'user'"},
+      {load_entries("{match: h, tls: {}}", "protocol: store"), "is for servers"},
   };
   for (const auto& [loaded, message] : cases) {
     EXPECT_NE(loaded.text().find(message), std::string::npos) << message << "\n" << loaded.text();

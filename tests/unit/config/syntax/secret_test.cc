@@ -87,7 +87,7 @@ TEST(Secret, StandsInTheTextOrTheEnvironment) {
       read_secret({Secret::Kind::Environment, "KVFERRY_SECRET_TEST"});
   ASSERT_FALSE(missing);
   EXPECT_EQ(missing.error().text(),
-            "the secret from env:KVFERRY_SECRET_TEST must have 1 to 512 bytes, found 0");
+            "the secret from env:KVFERRY_SECRET_TEST must have 1 to 16384 bytes, found 0");
 }
 
 TEST(Secret, SaysWhyItsFileCannotBeRead) {

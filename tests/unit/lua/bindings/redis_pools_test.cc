@@ -50,7 +50,7 @@ TEST_F(RedisPoolsTest, AFixedPoolTakesItsKeysAndIgnoresAllOthers) {
   EXPECT_EQ(pool_.redis.same_slot, backend::SameSlot::Strict);
   EXPECT_EQ(pool_.on_down, backend::OnDown::Rehash);
   EXPECT_EQ(pool_.retries, 1U);
-  EXPECT_EQ(pool_.redis.password, "own");
+  EXPECT_EQ(pool_.redis.password.text(), "own");
 }
 
 TEST_F(RedisPoolsTest, TimesAreInSeconds) {
@@ -73,8 +73,8 @@ TEST_F(RedisPoolsTest, TheBackendsOfASentinelPoolAreItsSentinels) {
             "");
   EXPECT_TRUE(pool_.servers.empty());
   EXPECT_EQ(pool_.topology.sentinels.size(), 1U);
-  EXPECT_EQ(pool_.topology.sentinel_password, "own");
-  EXPECT_EQ(pool_.redis.password, "env:X");
+  EXPECT_EQ(pool_.topology.sentinel_password.text(), "own");
+  EXPECT_EQ(pool_.redis.password.text(), "env:X");
   EXPECT_EQ(pool_.topology.masters.at(1).name, "b");
   EXPECT_EQ(pool_.topology.refresh_min, Millis(10));
 }

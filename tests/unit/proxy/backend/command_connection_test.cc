@@ -104,7 +104,7 @@ TEST_P(CommandConnectionTest, FramesMemcachedReplies) {
 }
 
 TEST_P(CommandConnectionTest, LogsInFirst) {
-  login_.password = "pw";
+  login_.password = Password("pw");
   login_.db_base = 3;
   connect();
   ask(1);
@@ -114,7 +114,7 @@ TEST_P(CommandConnectionTest, LogsInFirst) {
 }
 
 TEST_P(CommandConnectionTest, AcceptsAServerThatNeedsNoPassword) {
-  login_.password = "pw";
+  login_.password = Password("pw");
   connect();
   ask(1);
   expect_request(std::string(kAuth) + "ASK");
@@ -123,7 +123,7 @@ TEST_P(CommandConnectionTest, AcceptsAServerThatNeedsNoPassword) {
 }
 
 TEST_P(CommandConnectionTest, ARefusedLoginFailsWithoutRepeatingThePassword) {
-  login_.password = "pw";
+  login_.password = Password("pw");
   connect();
   ask(1);
   expect_request(std::string(kAuth) + "ASK");

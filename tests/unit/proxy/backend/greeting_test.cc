@@ -1,5 +1,7 @@
 #include "proxy/backend/greeting.h"
 
+#include <memory>
+
 #include <gtest/gtest.h>
 
 namespace kvferry::backend::greeting_test {
@@ -10,21 +12,21 @@ using Step = Greeting::Step;
 
 TEST(Greeting, IsEmptyWhenThereIsNothingToSay) {
   EXPECT_TRUE(redis_greeting(RedisOptions{}, Version::Two, 0).empty());
-  EXPECT_TRUE(redis_greeting(RedisOptions{}, Version::Two, 0).bytes.empty());
+  EXPECT_TRUE(redis_greeting(RedisOptions{}, Version::Two, 0).bytes().empty());
 }
 
 TEST(Greeting, AuthenticatesBeforeAllElse) {
   RedisOptions options;
-  options.password = "s3 cret";
+  options.password = Password("s3 cret");
   const Greeting greeting = redis_greeting(options, Version::Three, 12);
-  EXPECT_EQ(greeting.bytes,
+  EXPECT_EQ(greeting.bytes(),
             "*2\r\n$4\r\nAUTH\r\n$7\r\ns3 cret\r\n"
             "*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n"
             "*2\r\n$6\r\nSELECT\r\n$2\r\n12\r\n");
   ASSERT_EQ(greeting.step_count, 3);
   EXPECT_EQ(greeting.steps, (decltype(greeting.steps){Step::Auth, Step::Hello, Step::Select}));
   options.user = "bob";
-  EXPECT_EQ(redis_greeting(options, Version::Two, 0).bytes,
+  EXPECT_EQ(redis_greeting(options, Version::Two, 0).bytes(),
             "*3\r\n$4\r\nAUTH\r\n$3\r\nbob\r\n$7\r\ns3 cret\r\n");
 }
 
@@ -89,6 +91,36 @@ TEST(Greeting, AReplicaMustHaveCompletedASync) {
 TEST(Greeting, TellsAMissingPermissionFromWrongCredentials) {
   EXPECT_EQ(greeting_refusal(Step::Select, "-NOPERM no select\r\n"), GreetingRefusal::Permission);
   EXPECT_EQ(greeting_refusal(Step::Auth, "-WRONGPASS no\r\n"), GreetingRefusal::Credentials);
+}
+
+TEST(Greeting, SendsTheCurrentContentOfAPasswordFileAndStaysEqual) {
+  const auto cell = std::make_shared<PasswordCell>("old");
+  RedisOptions options;
+  options.password = Password(cell);
+  const Greeting greeting = redis_greeting(options, Version::Two, 0);
+  EXPECT_TRUE(cell->set("new"));
+  EXPECT_EQ(greeting.bytes(), "*2\r\n$4\r\nAUTH\r\n$3\r\nnew\r\n");
+  EXPECT_EQ(greeting, redis_greeting(options, Version::Two, 0));
+}
+
+TEST(Greeting, LogsInToMemcachedWithAnItemThatExpiresAtOnce) {
+  RedisOptions options;
+  options.user = "app";
+  EXPECT_TRUE(memcached_greeting(options).empty());
+  options.password = Password("pw");
+  EXPECT_EQ(memcached_greeting(options).bytes(), "set kvferry:login 0 -1 6\r\napp pw\r\n");
+  EXPECT_EQ(greeting_refusal(Step::MemcachedLogin, "STORED\r\n"), GreetingRefusal::None);
+  EXPECT_EQ(greeting_refusal(Step::MemcachedLogin, "CLIENT_ERROR authentication failure\r\n"),
+            GreetingRefusal::Credentials);
+}
+
+TEST(Greeting, OnlyASetWhoseValueBeginsWithAWordAndASpaceResemblesALogin) {
+  EXPECT_TRUE(resembles_memcached_login("set k 0 0 6\r\napp pw\r\n"));
+  EXPECT_TRUE(resembles_memcached_login(" set k 0 0 7\r\n app pw\r\n"));
+  for (const std::string_view other : {"set k 0 0 3\r\napp\r\n", "set k 0 0 3\r\n\1 a\r\n",
+                                       "add k 0 0 6\r\napp pw\r\n", "set k 0 0 0\r\n\r\n", ""}) {
+    EXPECT_FALSE(resembles_memcached_login(other)) << other;
+  }
 }
 
 }  // namespace

@@ -35,7 +35,7 @@ class LinkRespTest : public LinkRig {
   void greet_with(const char* password, std::uint32_t database,
                   resp::Version version = resp::Version::Two) {
     RedisOptions options;
-    options.password = password;
+    options.password = Password(password);
     host_.first_words = redis_greeting(options, version, database);
   }
 };
@@ -182,7 +182,7 @@ TEST_P(LinkRespTest, ATimeoutFailsAllCalls) {
 TEST_P(LinkRespTest, HoldsCallsBackUntilTheGreetingIsAnswered) {
   greet_with("pw", 3);
   Outcome& a = ask("a");
-  const std::string words = host_.first_words.bytes;
+  const std::string words = host_.first_words.bytes();
   expect_received(words);
   rig_.run_for(base::Millis(20));
   EXPECT_EQ(peer().data, "") << "a call went out before SELECT was answered";
@@ -204,7 +204,7 @@ TEST_P(LinkRespTest, HoldsCallsBackUntilTheGreetingIsAnswered) {
 TEST_P(LinkRespTest, ARefusedDatabaseFailsTheLinkAndNothingRan) {
   greet_with("", 99);
   Outcome& a = ask("a");
-  expect_received(host_.first_words.bytes);
+  expect_received(host_.first_words.bytes());
   peer().send("-ERR DB index is out of range\r\n");
   ASSERT_TRUE(run_until([&] { return a.is_done; }));
   EXPECT_EQ(a.bytes,
@@ -218,7 +218,7 @@ TEST_P(LinkRespTest, ARefusedDatabaseFailsTheLinkAndNothingRan) {
 TEST_P(LinkRespTest, RejectedCredentialsAreNotTriedAgainSoon) {
   greet_with("wrong", 0);
   Outcome& a = ask("a");
-  expect_received(host_.first_words.bytes);
+  expect_received(host_.first_words.bytes());
   peer().send("-WRONGPASS invalid username-password pair or user is disabled.\r\n");
   ASSERT_TRUE(run_until([&] { return a.is_done; }));
   EXPECT_EQ(a.bytes,
@@ -230,7 +230,7 @@ TEST_P(LinkRespTest, RejectedCredentialsAreNotTriedAgainSoon) {
 TEST_P(LinkRespTest, AServerWithoutHelloStaysInVersionTwo) {
   greet_with("", 0, resp::Version::Three);
   Outcome& a = ask("a");
-  expect_received(host_.first_words.bytes);
+  expect_received(host_.first_words.bytes());
   peer().send("-ERR unknown command `HELLO`, with args beginning with: `3`, \r\n");
   expect_received(request("a"));
   peer().send("$-1\r\n");
@@ -241,7 +241,7 @@ TEST_P(LinkRespTest, AServerWithoutHelloStaysInVersionTwo) {
 TEST_P(LinkRespTest, ALongHelloIsTakenInParts) {
   greet_with("", 0, resp::Version::Three);
   Outcome& a = ask("a");
-  expect_received(host_.first_words.bytes);
+  expect_received(host_.first_words.bytes());
   peer().send("%1\r\n+modules\r\n$9000\r\n" + test::pattern(9000));
   rig_.run_for(base::Millis(10));
   EXPECT_EQ(peer().data, "");
@@ -265,7 +265,7 @@ TEST_P(LinkRespTest, AGreetingThatIsNotAnsweredIsAConnectTimeout) {
 TEST_P(LinkRespTest, BytesThatAreNoGreetingFailTheLink) {
   greet_with("pw", 0);
   Outcome& a = ask("a");
-  expect_received(host_.first_words.bytes);
+  expect_received(host_.first_words.bytes());
   peer().send("SSH-2.0\r\n");
   ASSERT_TRUE(run_until([&] { return a.is_done; }));
   EXPECT_EQ(failed(FailureKind::BadReply), 1U);
@@ -282,7 +282,7 @@ TEST_P(LinkRespTest, AnUploadWaitsForTheGreetingToo) {
   const std::string value = test::pattern(1'000'000);
   EXPECT_EQ(up.call->body_sink->on_body(*up.call, value.substr(0, 500'000), false),
             call::Flow::Pause);
-  expect_received(host_.first_words.bytes);
+  expect_received(host_.first_words.bytes());
   rig_.run_for(base::Millis(10));
   EXPECT_EQ(peer().data, "");
   EXPECT_EQ(up.body_resumes, 0);

@@ -118,7 +118,7 @@ class RedisProbeTest : public ProbeTest {
   void ask(const char* password, std::string_view answer, std::string_view question) {
     PoolOptions options = quick_options();
     options.protocol = Protocol::Redis;
-    options.redis.password = password;
+    options.redis.password = Password(password);
     options.redis.db_base = 3;
     backend_.on_input = [answer, question](test::Peer& peer) {
       if (peer.data.size() < question.size()) {
@@ -180,7 +180,7 @@ TEST_P(RedisProbeTest, EmptiesTheDatabasesOfItsPool) {
   for (const bool is_refused : {false, true}) {
     verdicts_ = 0;
     backend_.on_input = [&](test::Peer& peer) {
-      if (peer.data.size() == question.greeting.bytes.size() + question.bytes.size()) {
+      if (peer.data.size() == question.greeting.bytes().size() + question.bytes.size()) {
         peer.take();
         peer.send("+OK\r\n+OK\r\n+OK\r\n+OK\r\n");
         peer.send(is_refused ? "-NOPERM\r\n" : "+OK\r\n");

@@ -366,10 +366,10 @@ TEST_P(RedisStore, WorksWithTheDocumentedPermissions) {
       "+memory|usage +dump +restore +move +rename +persist +pexpire +pexpireat +pexpiretime +hget "
       "+hset +hdel +hgetall +lrange +rpush +smembers +sadd +zrange +zadd +xrange\r\n");
   node.pool.redis.user = "node";
-  node.pool.redis.password = "wrong";
+  node.pool.redis.password = backend::Password("wrong");
   node.create();
   node.await_reason("user and password");
-  node.pool.redis.password = "secret";
+  node.pool.redis.password = backend::Password("secret");
   node.store->relocate(node.place());
   node.await_reopening();
   node.update("set", version(1, 1), {words({"SADD", "set", "x"})});

@@ -134,7 +134,7 @@ void SubscriberFeed::connect() {
   state_ = State::Connecting;
   is_proven_ = false;
   if (!greeting_.empty()) {
-    stream_->write(greeting_.bytes);
+    stream_->write(greeting_.bytes());
   }
   loop_.timers().arm(timer_, loop_.now() + options().connect_timeout);
 }

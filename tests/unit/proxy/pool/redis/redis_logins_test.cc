@@ -16,7 +16,7 @@ class RedisLoginsTest : public RedisPoolRig {
  protected:
   RedisLoginsTest() {
     options_.redis.auth_mode = backend::AuthMode::Passthrough;
-    options_.redis.password = "our own";
+    options_.redis.password = backend::Password("our own");
     options_.redis.max_user_lanes = 2;
   }
 

@@ -101,7 +101,7 @@ TEST_P(RedisPoolTest, CommandsWithoutAKeyAvoidBackendsThatAreDown) {
 
 TEST_P(RedisPoolTest, EachDatabaseAndVersionHasConnectionsOfItsOwn) {
   options_.redis.db_base = 4;
-  options_.redis.password = "pw";
+  options_.redis.password = backend::Password("pw");
   make(1);
   const std::string auth = resp({"AUTH", "pw"});
   Outcome& a = send({"GET", "k"});
@@ -225,7 +225,7 @@ TEST_P(RedisPoolTest, AnotherPasswordMakesConnectionsAnew) {
   make(1);
   Outcome& before = send({"GET", "a"});
   expect_received(0, resp({"GET", "a"}));
-  options_.redis.password = "new";
+  options_.redis.password = backend::Password("new");
   snapshot_ = snapshot();
   pool_->apply(snapshot_);
   lane_ = 2;  // A client that has nothing outstanding on the old connection.

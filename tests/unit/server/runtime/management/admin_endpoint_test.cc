@@ -13,10 +13,11 @@ namespace {
 
 class AdminPort : public testing::Test {
  protected:
-  config::AdminOptions at(const std::string& name) const {
-    config::AdminOptions options;
-    options.endpoint.path = folder_.file(name);
-    return options;
+  config::ProcessOptions at(const std::string& name, const std::string& token = "token") const {
+    config::ProcessOptions process;
+    process.admin.emplace().endpoint.path = folder_.file(name);
+    process.admin->token = {config::Secret::Kind::Text, token};
+    return process;
   }
 
   bool accepts(const std::string& name) const {
@@ -33,19 +34,27 @@ class AdminPort : public testing::Test {
 };
 
 TEST_F(AdminPort, OpensMovesAndCloses) {
-  ASSERT_TRUE(endpoint_.configure(at("a")));
+  ASSERT_TRUE(endpoint_.prepare(at("a")));
   EXPECT_TRUE(accepts("a"));
-  ASSERT_TRUE(endpoint_.configure(at("b")));
+  ASSERT_TRUE(endpoint_.prepare(at("b")));
   EXPECT_FALSE(accepts("a"));
   EXPECT_TRUE(accepts("b"));
-  ASSERT_TRUE(endpoint_.configure(std::nullopt));
+  ASSERT_TRUE(endpoint_.prepare({}));
   EXPECT_FALSE(accepts("b"));
 }
 
 TEST_F(AdminPort, StaysWhereItIsIfTheNewAddressCannotBeBound) {
-  ASSERT_TRUE(endpoint_.configure(at("a")));
-  EXPECT_FALSE(endpoint_.configure(at("missing/b")));
+  ASSERT_TRUE(endpoint_.prepare(at("a")));
+  EXPECT_FALSE(endpoint_.prepare(at("missing/b")));
   EXPECT_TRUE(accepts("a"));
+}
+
+TEST_F(AdminPort, TakesANewTokenOnlyAtTheCommit) {
+  ASSERT_TRUE(endpoint_.prepare(at("a", "old")));
+  ASSERT_TRUE(endpoint_.prepare(at("a", "new")));
+  EXPECT_EQ(endpoint_.token(), "old");
+  endpoint_.commit();
+  EXPECT_EQ(endpoint_.token(), "new");
 }
 
 }  // namespace

@@ -314,7 +314,7 @@ TEST_P(RedisHubTest, BytesThatFitNothingCloseTheConnection) {
 }
 
 TEST_P(RedisHubTest, LogsInBeforeItSubscribes) {
-  options_.redis.password = "pw";
+  options_.redis.password = backend::Password("pw");
   make(1);
   Listener one;
   subscribe(one, {"a"});
