@@ -32,7 +32,7 @@ SERVED = {
     "default tag": 'routes{ tag = "default", default = route_direct{ child = "set_all_2" } }',
     "zone asked for": 'assert(local_zone() == nil) local_zone(2) local_zone(nil)\n'
                       'routes{ default = route_failover{ children = "set_all", local_zone = local_zone() } }',
-    "zone by number": 'routes{ default = route_zfailover{ children = "set_all", local_zone = 2, miss = false, failover_count = 2 } }',
+    "zone by number": 'routes{ default = route_zfailover{ children = "set_all", local_zone = 2, failover_count = 2 } }',
     "zone that no child has": 'routes{ default = route_failover{ children = { "set_all_2", "a" }, local_zone = "north" } }',
     "converted arguments": 'routes{ default = route_failover{ children = { route_ttl{ child = "set_all_2", ttl = "60" }, "a" },\n'
                            '    failover_count = 4 / 2, miss = 1, stats = "yes", stats_name = 7 } }',

@@ -110,6 +110,57 @@ def test_a_wrong_address_is_explained(backends, message):
     assert message in text and "secret" not in text
 
 
+@pytest.mark.parametrize("command", [[], ["config", "convert"]])
+@pytest.mark.parametrize("backends, message", [
+    (["127.0.0.1:1", "127.0.0.1:port", "127.0.0.1:2"], "--backend 127.0.0.1:port: error: port must be"),
+    (["127.0.0.1:1,2", "127.0.0.1"], "--backend 127.0.0.1: error: server must be"),
+    (["127.0.0.1:1", "127.0.0.1:1"], "--backend 127.0.0.1:1: error: server name '127.0.0.1:1' is used twice. Names"),
+    (["memcached://app:secret@127.0.0.1:x"], "--backend memcached://***@127.0.0.1:x: error: port must be"),
+    (["app:secret@127.0.0.1:1"], "--backend ***@127.0.0.1:1: write a login as"),
+    (["memcached://:secret@127.0.0.1:1"], "write a login as"),
+    (["memcached://app:secret@127.0.0.1:1", "127.0.0.1:2"], "--backend 127.0.0.1:2: all addresses must have the same user")])
+def test_a_mistake_quotes_its_flag_and_no_file(command, backends, message):
+    done = run(*command, "--listen", "127.0.0.1:0", "--backend", *backends)
+    assert done.returncode == 1 and message in done.stderr, done.stderr
+    assert not re.search(r"secret|configuration:|pool '| \| ", done.stderr), done.stderr
+
+
+@pytest.mark.parametrize("words, message", [
+    (["--password-file", "/missing"], "--password-file /missing: error: cannot read"),
+    (["--data-dir", "/dev/null/data", "--memory", "1kb"], "--memory: error: --memory must be a size from 8mb"),
+    (["mcrouter", "-p", "0", "-f", "a.json", "--admin", "here"], "--admin needs host:port"),
+    (["mcrouter", "-p", "0", "-f", "a.json", "--io", "fast"], "--io needs auto"),
+    (["mcrouter", "-p", "1,1", "--config-str", '{"route": "NullRoute"}', "--validate-config"], "the command line: error")])
+def test_other_flags_that_stand_for_a_file_are_quoted_too(words, message):
+    done = run(*words)
+    assert done.returncode != 0 and message in done.stderr, done.stderr
+
+
+def test_warnings_quote_their_flags(cleanup, tmp_path):
+    (tmp_path / "pw").write_text("secret\n")
+    (tmp_path / "pw").chmod(0o644)
+    port = free_port()
+    for words, expected in ((["--password-file", "pw"], 'at="--password-file pw" code=W40'),
+                            (["--backend", f"127.0.0.1:{port}"], "own --listen address.* at=--backend code=W31"),
+                            (["-p", "6379"], "-p 6379 writes the process id .* write --listen 127.0.0.1:6379")):
+        process = Process([program(), "--workers", "1", "--listen", f"127.0.0.1:{port}", *words], tmp_path / words[0],
+                          cwd=tmp_path)
+        cleanup.add(process.kill)
+        wait_for(lambda: "configuration applied" in process.output(), 20, "kvferry starts")
+        assert re.search(expected, process.output()), process.output()
+        if words[0] == "-p":
+            wait_for((tmp_path / "6379").exists, 20, "the pid file is written")
+        process.kill()
+
+
+@pytest.mark.parametrize("words, hint", [
+    (["--port", "6379"], "--listen 127.0.0.1:PORT"), (["--workers", "1", "--port=6379"], "--listen 127.0.0.1:PORT"),
+    (["--requirepass", "x"], "--password-file FILE"), (["pools.yml"], "kvferry -c pools.yml"), (["chek"], ""), (["--other"], "")])
+def test_a_word_of_another_program_gets_a_hint(words, hint):
+    done = run(*words)
+    assert done.returncode == 2 and hint in done.stderr and ("hint:" in done.stderr) == bool(hint), done.stderr
+
+
 def test_backends_and_a_file_exclude_each_other():
     done = run("-c", ROOT / "examples/pools.yml", "--backend", "127.0.0.1:1")
     assert done.returncode == 2 and "either --backend or -c" in done.stderr

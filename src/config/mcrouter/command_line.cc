@@ -9,6 +9,7 @@
 
 #include "config/keys/key_table.h"
 #include "config/mcrouter/translation.h"
+#include "config/syntax/address_text.h"
 #include "core/base/number_text.h"
 #include "core/base/text.h"
 
@@ -367,6 +368,19 @@ base::Result<void> settle_configuration(FlagDraft& draft) {
   return {};
 }
 
+/// The reader of the translated configuration would report these under their keys.
+base::Result<void> check_own_flags(const Settings& settings) {
+  if (!settings.io.empty() && !config::parse_io_engine(settings.io)) {
+    return bad_flag("--io needs auto, uring or epoll, found " + cite(settings.io));
+  }
+  config::Endpoint endpoint;
+  if (!settings.admin.empty() &&
+      config::parse_endpoint(settings.admin, {.port_zero_allowed = true}, endpoint).is_set()) {
+    return bad_flag("--admin needs host:port, [v6]:port or /path, found " + cite(settings.admin));
+  }
+  return {};
+}
+
 }  // namespace
 
 base::Result<CommandLine> parse_command_line(std::vector<std::string> arguments,
@@ -379,6 +393,9 @@ base::Result<CommandLine> parse_command_line(std::vector<std::string> arguments,
   }
   if (draft.line.wants_help || draft.line.wants_version) {
     return std::move(draft.line);
+  }
+  if (auto checked = check_own_flags(draft.line.settings); !checked) {
+    return std::move(checked).error();
   }
   if (auto settled = settle_configuration(draft); !settled) {
     return std::move(settled).error();

@@ -244,6 +244,9 @@ config::Loaded load_text(const config::NamedText& json, const Settings& settings
   // The reader sees a shared route once for each use.
   std::set<std::string> seen;
   for (config::Problem& problem : loaded.problems) {
+    if (problem.where == config::Position{json.name, 0, problem.where.column}) {
+      problem.where = {"the command line"};  // Only the nodes of flags have no line.
+    }
     if (seen.insert(config::headline(problem)).second) {
       out.problems().add(std::move(problem));
     }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <fmt/format.h>
+#include <iterator>
 #include <optional>
 #include <string_view>
 #include <thread>
@@ -12,6 +13,7 @@
 
 #include "config/problem.h"
 #include "config/syntax/address_text.h"
+#include "config/syntax/secret.h"
 #include "config/syntax/yaml_text.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "ring/stores/redis_log/redis_words.h"
@@ -36,6 +38,31 @@ struct ProbedBackend {
 
 base::Error backend_error(const std::string& text) {
   return {base::ErrorCode::InvalidInput, "--backend: " + config::printable(text, text.size())};
+}
+
+/// Returns `backend` with its login, if it has one, replaced by `replacement`.
+std::string replace_login(std::string backend, std::string_view replacement) {
+  const std::size_t begin = config::scheme_of(backend).prefix.size();
+  const std::size_t at = backend.rfind('@');
+  const bool is_path =
+      backend.starts_with("unix:") || std::string_view(backend).substr(begin).starts_with('/');
+  return at == std::string::npos || is_path ? backend
+                                            : backend.replace(begin, at + 1 - begin, replacement);
+}
+
+std::string shown_backend(const std::string& backend) {
+  return replace_login(backend, "***@");
+}
+
+base::Error backend_error(const std::string& backend, std::string_view text) {
+  const std::string shown = shown_backend(backend);
+  return {base::ErrorCode::InvalidInput,
+          fmt::format("--backend {}: {}", config::printable(shown, shown.size()), text)};
+}
+
+/// A configuration would read such a password as the place of a secret.
+bool names_secret(const std::string& password) {
+  return config::parse_secret(password).kind != config::Secret::Kind::Text;
 }
 
 std::string host_and_port(const RedisUrl& url) {
@@ -140,17 +167,17 @@ base::Result<std::vector<RedisUrl>> parse_backend_urls(const std::vector<std::st
     auto url = parse_redis_url(backend);
     if (!url) {
       return backend_error(
+          backend,
           fmt::format("write address {} as redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], "
                       "because this is a Redis pool",
                       urls.size() + 1));
     }
     urls.push_back(std::move(url).value());
     if (login_of(urls.back()) != login_of(urls.front())) {
-      return backend_error("all addresses must have the same user, password and database");
+      return backend_error(backend, "all addresses must have the same user, password and database");
     }
   }
-  // A configuration would read these as the place of a secret.
-  if (urls.front().password.starts_with("file:") || urls.front().password.starts_with("env:")) {
+  if (names_secret(urls.front().password)) {
     return backend_error("put a password that begins with 'file:' or 'env:' in REDISCLI_AUTH");
   }
   return urls;
@@ -168,11 +195,55 @@ void add_sharded_servers(config::YamlEntries& pool, const std::vector<std::strin
   pool.emplace_back("servers", config::yaml_flow_list(servers));
 }
 
-base::Result<void> add_redis_servers(config::YamlEntries& pool, std::vector<RedisUrl> urls) {
+/// Sets `addresses` to the entries of the pool's list.
+base::Result<void> add_memcached_servers(config::YamlEntries& pool,
+                                         const std::vector<std::string>& backends,
+                                         std::vector<std::string>& addresses) {
+  std::optional<RedisUrl> first;
+  for (const std::string& backend : backends) {
+    addresses.push_back(replace_login(backend, ""));
+    RedisUrl login;
+    if (const std::size_t size = backend.size() - addresses.back().size(); size != 0) {
+      const config::AddressScheme scheme = config::scheme_of(backend);
+      const bool is_read = read_url_login(backend.substr(scheme.prefix.size(), size - 1), login);
+      if (scheme.protocol != "memcache" || !is_read || login.user.empty() ||
+          login.password.empty()) {
+        return backend_error(backend,
+                             "write a login as memcached://USER:PASSWORD@HOST[:PORT] or "
+                             "redis://[USER]:PASSWORD@HOST[:PORT], with %25 for a percent sign");
+      }
+    }
+    if (first && (login.user != first->user || login.password != first->password)) {
+      return backend_error(backend, "all addresses must have the same user and password");
+    }
+    if (names_secret(login.password)) {
+      return backend_error(backend,
+                           "a password that begins with 'file:' or 'env:' needs the key "
+                           "'server_auth' of a configuration file (-c)");
+    }
+    first = login;
+  }
+  add_pool_key(pool, "protocol", "memcache");
+  if (first) {
+    add_pool_key(pool, "redis_user", first->user);
+    add_pool_key(pool, "server_auth", first->password);
+  }
+  add_sharded_servers(pool, addresses);
+  return {};
+}
+
+/// Sets `addresses` to the entries of the pool's list.
+base::Result<void> add_redis_servers(config::YamlEntries& pool,
+                                     const std::vector<std::string>& backends,
+                                     std::vector<std::string>& addresses) {
+  auto parsed = parse_backend_urls(backends);
+  if (!parsed) {
+    return std::move(parsed).error();
+  }
+  std::vector<RedisUrl>& urls = *parsed;
   const RedisUrl login = urls.front();
   const char* const variable = std::getenv("REDISCLI_AUTH");
   const bool uses_variable = variable != nullptr && *variable != '\0' && login.password.empty();
-  std::vector<std::string> addresses;
   for (RedisUrl& url : urls) {
     url.password = uses_variable ? variable : login.password;
     addresses.push_back(host_and_port(url));
@@ -213,8 +284,8 @@ std::string listener_text(const config::Endpoint& listen) {
   return listen.to_string() + (listen.mode ? fmt::format(" 0{:o}", *listen.mode) : "");
 }
 
-base::Result<std::string> describe_proxy(const config::Endpoint& listen,
-                                         const std::vector<std::string>& backends) {
+base::Result<FlagConfig> describe_proxy(const config::Endpoint& listen,
+                                        const std::vector<std::string>& backends) {
   if (std::ranges::any_of(backends, &config::AddressScheme::has_tls, config::scheme_of)) {
     return backend_error("servers with TLS need the key 'tls' of a configuration file (-c)");
   }
@@ -223,19 +294,19 @@ base::Result<std::string> describe_proxy(const config::Endpoint& listen,
   const auto is_redis = [](const config::AddressScheme& scheme) {
     return scheme.protocol == "redis";
   };
-  if (std::ranges::any_of(backends, is_redis, config::scheme_of)) {
-    auto urls = parse_backend_urls(backends);
-    if (!urls) {
-      return std::move(urls).error();
-    }
-    if (auto added = add_redis_servers(pool, std::move(urls).value()); !added) {
-      return std::move(added).error();
-    }
-  } else {
-    add_pool_key(pool, "protocol", "memcache");
-    add_sharded_servers(pool, backends);
+  const auto add_servers = std::ranges::any_of(backends, is_redis, config::scheme_of)
+                               ? add_redis_servers
+                               : add_memcached_servers;
+  FlagConfig made{.main_flag = {"--backend"}};
+  if (auto added = add_servers(pool, backends, made.servers); !added) {
+    return std::move(added).error();
   }
-  return config::yaml_block_mapping({{"main", config::yaml_block_mapping(pool)}}).text;
+  made.yaml = config::yaml_block_mapping({{"main", config::yaml_block_mapping(pool)}}).text;
+  made.flags = {{"listen", {"--listen", listen.to_string()}},
+                {"servers", {"--backend"}},
+                {"sentinels", {"--backend"}}};
+  std::ranges::transform(backends, std::back_inserter(made.backends), shown_backend);
+  return made;
 }
 
 }  // namespace kvferry::cli

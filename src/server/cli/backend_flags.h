@@ -8,15 +8,16 @@
 
 #include "config/model.h"
 #include "core/base/result.h"
+#include "server/cli/flag_config.h"
 
 namespace kvferry::cli {
 
 /// Returns `listen` as a configuration has it.
 std::string listener_text(const config::Endpoint& listen);
 
-/// Returns the configuration as YAML. For redis:// addresses it asks the servers whether they are
+/// Returns the configuration. For redis:// addresses it asks the servers whether they are
 /// independent, nodes of a cluster or Sentinels, and fails if none answers within a few seconds.
-base::Result<std::string> describe_proxy(const config::Endpoint& listen,
-                                         const std::vector<std::string>& backends);
+base::Result<FlagConfig> describe_proxy(const config::Endpoint& listen,
+                                        const std::vector<std::string>& backends);
 
 }  // namespace kvferry::cli

@@ -29,16 +29,16 @@ int convert_backends(const Subcommand& command, const std::string& listen,
   if (!endpoint) {
     return command.refuse("--listen must be host:port, :port, [v6]:port or /path");
   }
-  const base::Result<std::string> text = describe_proxy(*endpoint, backends);
-  if (!text) {
-    return fail_start(text.error().text());
+  const base::Result<FlagConfig> proxy = describe_proxy(*endpoint, backends);
+  if (!proxy) {
+    return fail_start(proxy.error().text());
   }
-  if (const config::Loaded loaded = config::load_server_text({"--backend", *text}).loaded;
-      !loaded.model) {
-    fmt::print(stderr, "{}", loaded.text());
-    return 1;
+  runtime::ConfigSource source;
+  proxy->install(source);
+  if (const auto loaded = source.load(); !loaded) {
+    return fail_start(loaded.error().text());
   }
-  fmt::print("{}{}", *text, text->ends_with('\n') ? "" : "\n");
+  fmt::print("{}{}", proxy->yaml, proxy->yaml.ends_with('\n') ? "" : "\n");
   return 0;
 }
 

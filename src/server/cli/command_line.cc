@@ -4,10 +4,12 @@
 #include <array>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <fmt/format.h>
 #include <getopt.h>
 #include <netdb.h>
 #include <string_view>
+#include <system_error>
 
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
@@ -47,9 +49,9 @@ constexpr const char* kUsage =
     "  -c, --config FILE      configuration file or folder of *.yml; may be repeated\n"
     "      --listen ADDRESS   without a configuration: where to listen; :PORT is all interfaces\n"
     "      --backend ADDRESS...\n"
-    "                         HOST:PORT of memcached, or "
-    "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
-    "                         of Redis servers, cluster nodes or Sentinels\n"
+    "                         HOST:PORT or memcached://USER:PASSWORD@HOST[:PORT] of memcached,\n"
+    "                         or redis://[[USER]:PASSWORD@]HOST[:PORT][/DB] of Redis servers,\n"
+    "                         cluster nodes or Sentinels\n"
     "      --data-dir PATH    keep the store's keys on disk, in this directory\n"
     "      --password-file FILE\n"
     "                         serve only Redis clients with this password, by default on port "
@@ -193,9 +195,6 @@ std::optional<CommandLine> take_other(CommandLine& line, int option) {
       return print_and_exit(line.program, kUsage);
     case 'V':
       return print_and_exit(line.program, "kvferry " + std::string(stats::kVersion) + "\n");
-    case '?':
-      static_cast<void>(std::fputs("Try 'kvferry --help'.\n", stderr));
-      return exit_with(2);
     default: {
       // A flag of twemproxy or Dynomite that means nothing here; the log says so.
       std::string& flags = line.server.idle_flags;
@@ -295,6 +294,32 @@ base::Result<net::Address> resolve_stats_address(const std::string& host, std::u
   return address;
 }
 
+/// Ends a message about `word`, which kvferry does not know, with what its user may have meant.
+CommandLine refuse_word(std::string_view word) {
+  struct Hint {
+    std::string_view option;
+    std::string_view text;
+  };
+  constexpr Hint kHints[] = {
+      {"--port", "to choose the port, write --listen 127.0.0.1:PORT, or :PORT for all interfaces"},
+      {"--bind", "to choose the address, write --listen HOST:PORT"},
+      {"--requirepass", "put the password into a file, and write --password-file FILE"},
+      {"--dir", "to keep the keys on disk, write --data-dir PATH"},
+      {"--appendonly", "to keep the keys on disk, write --data-dir PATH"},
+      {"--maxmemory", "to size the cache, write --memory SIZE"}};
+  const auto* const hint = std::ranges::find(kHints, word.substr(0, word.find('=')), &Hint::option);
+  std::error_code error;
+  const bool is_file =
+      word.find_first_of("./") != std::string_view::npos || std::filesystem::exists(word, error);
+  if (hint != std::end(kHints)) {
+    fmt::print(stderr, "hint: {}\n", hint->text);
+  } else if (!word.starts_with('-') && is_file) {
+    fmt::print(stderr, "hint: to serve a configuration file, write kvferry -c {}\n", word);
+  }
+  fmt::print(stderr, "Try 'kvferry --help'.\n");
+  return exit_with(2);
+}
+
 /// Returns an empty text if the flags fit together.
 std::string_view find_conflict(const CommandLine& line) {
   const ServerFlags& flags = line.server;
@@ -333,7 +358,9 @@ CommandLine parse_command_line(int argc, char** argv) {
     if (option == -1) {
       break;
     }
-    if (auto other = take(line, option)) {
+    // Only for an unknown long option is optopt 0, and the word before optind that option.
+    const std::string_view unknown = option == '?' && optopt == 0 ? argv[optind - 1] : "";
+    if (auto other = option == '?' ? refuse_word(unknown) : take(line, option)) {
       // nutcracker and Dynomite have no separate status for a wrong command line.
       const bool is_theirs = line.program != Program::Kvferry && other->exit_status != 0;
       return is_theirs ? exit_with(1) : *other;
@@ -344,9 +371,8 @@ CommandLine parse_command_line(int argc, char** argv) {
     flags.backends.insert(flags.backends.end(), argv + optind, argv + argc);
     flags.listen.port = flags.listen_count == 0 ? kDefaultProxyPort : flags.listen.port;
   } else if (optind < argc) {
-    static_cast<void>(std::fprintf(stderr, "kvferry: unknown command '%s'\nTry 'kvferry --help'.\n",
-                                   argv[optind]));
-    return exit_with(2);
+    fmt::print(stderr, "kvferry: unknown command '{}'\n", argv[optind]);
+    return refuse_word(argv[optind]);
   }
   apply_defaults_of(line.program, flags);
   if (const std::string_view conflict = find_conflict(line); !conflict.empty()) {
@@ -372,11 +398,14 @@ runtime::ConfigSource config_source_of(const ServerFlags& flags) {
       (process.admin ? *process.admin : process.admin.emplace()).endpoint = *flags.admin;
     }
   };
-  return {.paths = flags.config_paths,
-          .model = runtime::make_store_model(
-              {config::ListenerOptions{.endpoint = flags.listen, .where = {}}}),
-          .apply_overrides = apply_flags,
-          .text = flags.describes_store() ? std::optional(describe_store(flags)) : std::nullopt};
+  runtime::ConfigSource source{.paths = flags.config_paths,
+                               .model = runtime::make_store_model({config::ListenerOptions{
+                                   .endpoint = flags.listen, .where = {}}}),
+                               .apply_overrides = apply_flags};
+  if (flags.describes_store()) {
+    describe_store(flags).install(source);
+  }
+  return source;
 }
 
 ServeOptions serve_options_of(const CommandLine& line) {
@@ -387,6 +416,14 @@ ServeOptions serve_options_of(const CommandLine& line) {
                        .is_daemon = line.is_daemon};
   if (!flags.idle_flags.empty()) {
     options.warnings.push_back("these flags of other programs have no effect: " + flags.idle_flags);
+  }
+  if (base::to_number<std::uint16_t>(flags.pid_file)) {
+    options.warnings.push_back(
+        fmt::format("-p {0} writes the process id to a file named {0}, and sets no port; for that, "
+                    "write {1}",
+                    flags.pid_file,
+                    flags.config_paths.empty() ? "--listen 127.0.0.1:" + flags.pid_file
+                                               : "'listen' in the configuration"));
   }
   for (const std::string& path : flags.replaced_config_paths) {
     options.warnings.push_back("'" + path + "' is not read, because under the name " +

@@ -100,11 +100,11 @@ int main(int argc, char** argv) {
   }
   kvferry::cli::ServeOptions options = kvferry::cli::serve_options_of(line);
   if (!line.server.backends.empty()) {
-    const auto text = kvferry::cli::describe_proxy(line.server.listen, line.server.backends);
-    if (!text) {
-      return kvferry::cli::fail_start(text.error().text());
+    const auto proxy = kvferry::cli::describe_proxy(line.server.listen, line.server.backends);
+    if (!proxy) {
+      return kvferry::cli::fail_start(proxy.error().text());
     }
-    options.server.config.text = *text;
+    proxy->install(options.server.config);
   }
   options.server.takeover.successor = std::move(successor);
   return kvferry::cli::serve(std::move(options));

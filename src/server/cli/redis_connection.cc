@@ -21,6 +21,8 @@ constexpr std::size_t kRedisReplyBytesMax = std::size_t{2} << 30;
 constexpr std::size_t kRedisSourceReadBytes = std::size_t{64} << 10;
 constexpr std::size_t kRedisSourceShownBytes = 200;
 
+}  // namespace
+
 /// A login without a colon is a password, as for redis-cli.
 bool read_url_login(std::string_view login, RedisUrl& url) {
   const std::size_t colon = login.find(':');
@@ -31,8 +33,6 @@ bool read_url_login(std::string_view login, RedisUrl& url) {
   url.password = password.value_or("");
   return user && password;
 }
-
-}  // namespace
 
 base::Result<RedisUrl> parse_redis_url(std::string_view text) {
   if (!text.starts_with("redis://") && !text.starts_with("valkey://")) {

@@ -28,6 +28,9 @@ struct RedisUrl {
   std::optional<std::uint16_t> database{};
 };
 
+/// Sets the user and password of `url` from "[USER:]PASSWORD". Returns false for a wrong escape.
+bool read_url_login(std::string_view login, RedisUrl& url);
+
 /// Parses redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]. The scheme may also be valkey.
 base::Result<RedisUrl> parse_redis_url(std::string_view text);
 

@@ -17,7 +17,7 @@ std::string absolute_path_of(const std::string& path) {
 
 }  // namespace
 
-std::string describe_store(const ServerFlags& flags) {
+FlagConfig describe_store(const ServerFlags& flags) {
   using config::yaml_scalar;
   config::YamlEntries listener = {{"address", yaml_scalar(listener_text(flags.listen))}};
   config::YamlEntries pool = {{"protocol", yaml_scalar("store")}};
@@ -34,7 +34,14 @@ std::string describe_store(const ServerFlags& flags) {
     pool.emplace_back("redis_auth", yaml_scalar("file:" + absolute_path_of(flags.password_file)));
   }
   pool.emplace_back("listen", config::yaml_block_mapping(listener));
-  return config::yaml_block_mapping({{"store", config::yaml_block_mapping(pool)}}).text;
+  const FlagConfig::Flag listen{"--listen", flags.listen.to_string()};
+  return {.yaml = config::yaml_block_mapping({{"store", config::yaml_block_mapping(pool)}}).text,
+          .flags = {{"listen", listen},
+                    {"address", listen},
+                    {"durable", {"--data-dir", flags.data_directory}},
+                    {"durable_memory", {"--memory"}},
+                    {"redis_auth", {"--password-file", flags.password_file}}},
+          .main_flag = {"the command line"}};
 }
 
 }  // namespace kvferry::cli

@@ -1,11 +1,35 @@
 #include "server/runtime/reload/config_source.h"
 
+#include <algorithm>
 #include <tuple>
 #include <utility>
 
 #include "config/server_loader.h"
+#include "config/syntax/secret.h"
 
 namespace kvferry::runtime {
+namespace {
+
+/// Turns the secrets that cannot be read into problems, which can then name a flag. The server
+/// would report them later, under their keys.
+void refuse_unusable_secrets(config::Loaded& loaded) {
+  if (!loaded.model) {
+    return;
+  }
+  const std::size_t problems_before = loaded.problems.size();
+  for (const config::SecretUse& use : config::secrets_of(*loaded.model)) {
+    if (const auto secret = config::read_secret(use.secret, loaded.model->process.secret_files);
+        !secret) {
+      loaded.problems.push_back(
+          {.code = "E-file", .key = std::string(use.key), .message = secret.error().text()});
+    }
+  }
+  if (loaded.problems.size() != problems_before) {
+    loaded.model.reset();
+  }
+}
+
+}  // namespace
 
 void log_warnings(const std::vector<config::Problem>& warnings, base::Log& log) {
   for (const config::Problem& problem : warnings) {
@@ -28,9 +52,14 @@ base::Result<Configuration> ConfigSource::load() const {
   } else if (text || !paths.empty()) {
     config::LoadedServer server =
         text ? config::load_server_text({"configuration", *text}) : config::load_server(paths);
+    if (restate) {
+      refuse_unusable_secrets(server.loaded);
+      std::ranges::for_each(server.loaded.problems, restate);
+    }
     if (!server.loaded.model) {
+      const std::string subject = restate ? "the command line" : "the configuration";
       return base::Error(base::ErrorCode::InvalidInput,
-                         "the configuration cannot be used:\n" + server.loaded.text());
+                         subject + " cannot be used:\n" + server.loaded.text());
     }
     configuration = {.model = *std::move(server.loaded.model),
                      .node = std::move(server.node),
