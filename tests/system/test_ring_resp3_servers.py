@@ -15,6 +15,13 @@ from support.redis_requests import ROWS, has_keys, requests_for
 from support.ring import engine_in_turn
 from test_redis_differential import SEED, Pair, differences_of, told, whole
 
+# Random arguments rarely make a valid request for these commands and options of later servers, whose replies have types of their own.
+NEWER_FORMS = [line.split() for line in (
+    "ZRANK zset b WITHSCORE", "ZREVRANK zset b WITHSCORE", "ZRANK zset none WITHSCORE", "INCREX number BYFLOAT 1.5", "INCREX fresh BYINT 2",
+    "ARSET array 0 1.5 2 x", "ARINFO array", "ARINFO array FULL", "AROP array 0 5 SUM", "ARSCAN array 0 5", "ARMGET array 0 9",
+    "ARGREP array 0 5 EXACT x WITHVALUES", "HTTL hash FIELDS 1 f", "HGETEX hash FIELDS 2 f none", "HGETDEL hash FIELDS 1 n",
+    "ZSCAN zset1 0 NOSCORES", "ZUNION 1 zset AGGREGATE COUNT WITHSCORES", "MULTI", "ZRANK zset a WITHSCORE", "EXEC")]
+
 
 def is_excused(pair, name: str, wanted: bytes, got: bytes) -> bool:
     # Valkey leaves a script's digest out of its errors.
@@ -35,7 +42,7 @@ def test_commands_with_keys_are_answered_alike(tmp_path, monkeypatch, kind):
         node = ring.others(ring.leader())[0]
         pair = Pair((server.port, node.client_port), [ends.enter_context(each) for each in (server.client(), ring.client(node))],
                     3, True)
-        differences, count = [], 0
+        differences, count = differences_of("zrank", NEWER_FORMS, *pair.ask(NEWER_FORMS, whole)), 0
         for name, row in ROWS.items():
             if row["routing"] != "refused" and name != "watch" and (has_keys(name) or name.startswith(("eval", "fcall"))):
                 requests = requests_for(name, random.Random("%d %s" % (SEED, name)))

@@ -21,6 +21,7 @@ constexpr ReplyShape kSet{.form = Form::Set};
 constexpr ReplyShape kMap{.form = Form::Map};
 constexpr ReplyShape kMaps{.inner = &kMap};
 constexpr ReplyShape kNumbers{.inner = &kNumber};
+constexpr ReplyShape kMapOfNumbers{.form = Form::Map, .inner = &kNumber};
 constexpr ReplyShape kPairs{.form = Form::Pairs};
 constexpr ReplyShape kScores{.form = Form::Pairs, .inner = &kNumber};
 constexpr ReplyShape kStreams{.form = Form::PairMap};
@@ -52,6 +53,7 @@ constexpr Field kRunningFields[] = {{"running_script", &kMap}, {"engines", &kMap
 constexpr ReplyShape kRunning{.form = Form::Map, .fields = kRunningFields};
 
 constexpr ShapeRule kRules[] = {
+    {Id::Arinfo, &kMapOfNumbers},
     {Id::Bzmpop, &kKeyAndScored},
     {Id::Bzpopmax, &kScored},
     {Id::Bzpopmin, &kScored},
@@ -70,6 +72,7 @@ constexpr ShapeRule kRules[] = {
     {Id::Geosearch, &kPlaces},
     {Id::Hgetall, &kMap},
     {Id::Hrandfield, &kPairs, When::Count, 3},  // Then the fourth can only be WITHVALUES.
+    {Id::Increx, &kNumbers},
     {Id::Info, &kText},
     {Id::LatencyDoctor, &kText},
     {Id::Lcs, &kMap},
@@ -100,8 +103,10 @@ constexpr ShapeRule kRules[] = {
     {Id::Zrandmember, &kScores, When::Count, 3},  // Then the fourth can only be WITHSCORES.
     {Id::Zrange, &kScores, When::Word, 4, "withscores"},
     {Id::Zrangebyscore, &kScores, When::Word, 4, "withscores"},
+    {Id::Zrank, &kScored},
     {Id::Zrevrange, &kScores, When::Word, 4, "withscores"},
     {Id::Zrevrangebyscore, &kScores, When::Word, 4, "withscores"},
+    {Id::Zrevrank, &kScored},
     {Id::Zscore, &kNumber},
     {Id::Zunion, &kScores, When::WordLast, 2, "withscores"},
 };

@@ -5,7 +5,7 @@
 // Nulls need no shape, because they are converted at any depth. An element that does not fit its
 // shape stays unchanged, such as an integer where the shape expects an array.
 //
-// Source:    The replies of redis-server 7.0 in both versions.
+// Source:    The replies of redis-server 7.0 in both versions, and of 8.8 for what it has added.
 // Lifetime:  Shapes are constants, which any thread may read.
 #pragma once
 
