@@ -277,7 +277,8 @@ STORE_OF_REDIS = store().replace("127.0.0.1:0", "{address: 127.0.0.1:0, protocol
 def test_a_short_request_gets_no_endless_reply_of_the_store(kvferry):
     """Each names 200 MB. The transaction happens nevertheless, and all of it."""
     proxy = kvferry(SMALL_MEMORY + STORE_OF_REDIS)
-    refusal = b"-OVERLOAD kvferry: the command has run, but its reply is larger than 4194304 bytes; ask for fewer values at once\r\n"
+    refusal = b"-OVERLOAD kvferry: the command has run, but its reply is larger than 4194304 bytes"
+    refusal += b" (a quarter of memory_limit, and 256 MiB at most); ask for fewer values at once\r\n"
     value = b"v" * 500_000
     with RedisWire(proxy.port(), seconds=60) as client:
         assert client.value("SET", "k", value) == b"OK"

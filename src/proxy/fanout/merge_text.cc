@@ -64,7 +64,7 @@ std::string no_memory_line(const backend::PoolOptions& options) {
 
 std::string too_large_line(const backend::PoolOptions& options) {
   return "-OVERLOAD kvferry: merged reply is larger than " +
-         std::to_string(options.redis.max_merge_bytes) + " bytes" +
+         std::to_string(options.redis.max_merge_bytes) + " bytes, which max_merge_bytes allows" +
          backend::redis_place(options, {}) + "\r\n";
 }
 

@@ -31,11 +31,6 @@ void refuse_exchange(const Exchange& exchange, std::string_view redis_error,
   }
 }
 
-void refuse_as_too_large(const Exchange& exchange) {
-  refuse_exchange(exchange, "ERR kvferry: the value is larger than the store takes",
-                  "SERVER_ERROR object too large for cache\r\n", call::FailureKind::Rejected);
-}
-
 Path path_for(const memcache::Request& request) {
   using memcache::Command;
   const bool is_read =
@@ -84,7 +79,7 @@ class DurableTarget::Core final : private call::BodySink {
         .call = &call, .path = path_for(request), .reply_bytes_max = reply_bytes_max()};
     const bool has_value = memcache::has_value(request.command);
     if (has_value && request.value_bytes > database()->item_bytes_max()) {
-      refuse_as_too_large(exchange);
+      refuse_as_too_large(exchange, request.value_bytes);
       return;
     }
     exchange.request.reserve(request.line.size() + request.value.size() + memcache::kValueEndBytes);
@@ -201,6 +196,11 @@ class DurableTarget::Core final : private call::BodySink {
     charge_budget();
   }
 
+  void refuse_as_too_large(const Exchange& exchange, std::uint64_t value_bytes) const {
+    refuse_exchange(exchange, local::value_size_error(value_bytes, database()->item_bytes_max()),
+                    "SERVER_ERROR object too large for cache\r\n", call::FailureKind::Rejected);
+  }
+
   void charge_budget() {
     const std::size_t bytes = context_.queued_bytes() / kChargeStepBytes * kChargeStepBytes;
     if (bytes != charged_bytes_) {
@@ -218,17 +218,17 @@ class DurableTarget::Core final : private call::BodySink {
   call::Flow on_body(call::Call& call, std::string_view bytes, bool is_last) override {
     Upload& upload = uploads_.at(&call);
     std::string& request = upload.exchange.request;
-    upload.is_too_large = upload.is_too_large || request.size() + bytes.size() >
-                                                     database()->item_bytes_max() + kHeadBytesMax;
-    if (!upload.is_too_large) {
+    upload.body_bytes += bytes.size();
+    const bool is_too_large = upload.body_bytes > database()->item_bytes_max() + kHeadBytesMax;
+    if (!is_too_large) {
       request.append(bytes);
       upload.held_bytes += bytes.size();
       context_.budget->charge(bytes.size());
     }
     if (is_last) {
       Upload ended = end_upload(call);
-      if (ended.is_too_large) {
-        refuse_as_too_large(ended.exchange);
+      if (is_too_large) {
+        refuse_as_too_large(ended.exchange, ended.body_bytes - memcache::kValueEndBytes);
       } else {
         submit(std::move(ended.exchange));
       }
@@ -245,7 +245,7 @@ class DurableTarget::Core final : private call::BodySink {
   struct Upload {
     Exchange exchange{};
     std::size_t held_bytes = 0;
-    bool is_too_large = false;
+    std::uint64_t body_bytes = 0;  // All that has arrived, held or not.
   };
   /// A streamed request may have this much besides its value.
   static constexpr std::size_t kHeadBytesMax = std::size_t{64} << 10;

@@ -54,7 +54,8 @@ void run_commands(Exchange& exchange, Workspace& workspace) {
     exchange.failure = call::not_sent(call::FailureKind::Overload);
     exchange.reply =
         "-OVERLOAD kvferry: the command was undone, because its reply is larger than " +
-        std::to_string(exchange.reply_bytes_max) + " bytes; ask for fewer values at once\r\n";
+        std::to_string(exchange.reply_bytes_max) +
+        " bytes (a quarter of memory_limit, and 256 MiB at most); ask for fewer values at once\r\n";
   } else if (is_refused && !is_transaction) {
     exchange.failure = call::not_sent(call::FailureKind::Rejected);
   }

@@ -85,7 +85,7 @@ void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
   } else if (request.is_complete()) {
     failure = run(request.command, request.args, clock_.now_ms(), reply);
   } else {
-    reply.error("ERR kvferry: the value is larger than the store takes");
+    reply.error("ERR kvferry: the store takes no value that is streamed");
   }
   answer(call, reply, failure);
 }
@@ -181,7 +181,8 @@ std::size_t RedisStoreTarget::reply_bytes_max() const {
 
 std::string RedisStoreTarget::cut_reply_error() const {
   return "OVERLOAD kvferry: the command has run, but its reply is larger than " +
-         std::to_string(reply_bytes_max()) + " bytes; ask for fewer values at once";
+         std::to_string(reply_bytes_max()) +
+         " bytes (a quarter of memory_limit, and 256 MiB at most); ask for fewer values at once";
 }
 
 resp::ReplyWriter RedisStoreTarget::begin_reply(resp::Version version) {

@@ -174,8 +174,7 @@ void StoreCommands::set_bit(Request& request) {
     return;
   }
   const std::size_t index = byte_of_bit(offset);
-  if (store_.is_too_large(request.args[1].size(), index + 1)) {
-    write_error(request, store::EditStatus::TooLarge);
+  if (!check_size(request, request.args[1], index + 1)) {
     return;
   }
   const bool wanted = request.args[3] == "1";

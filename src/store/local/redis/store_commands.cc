@@ -19,8 +19,8 @@ namespace kvferry::local {
 namespace {
 
 constexpr std::string_view kOnlyStringsHint =
-    "(kvferry: this store holds only strings and lacks this command; a pool or ring of Redis "
-    "servers serves the other commands)";
+    "(kvferry: this store holds only strings and lacks this command; for other types and scripts, "
+    "use Redis servers, as kvferry ring init --store redis does)";
 
 bool has_good_count(const redis::Command& command, std::span<const std::string_view> args) {
   return redis::has_good_count(command, static_cast<std::uint32_t>(args.size()));
@@ -66,6 +66,13 @@ bool needs_hold(const redis::Command& command, std::span<const std::string_view>
 }
 
 }  // namespace
+
+std::string value_size_error(std::uint64_t value_bytes, std::size_t item_bytes_max) {
+  return fmt::format(
+      "ERR kvferry: the value is larger than the store takes: it has {} bytes, and an item may "
+      "have {} with its key (item_size_max of 'store')",
+      value_bytes, item_bytes_max);
+}
 
 StoreCommands::Handler StoreCommands::handler_of(const redis::Command& command) {
   using C = StoreCommands;
@@ -237,7 +244,7 @@ bool StoreCommands::replace_value(Request& request, std::string_view key, std::s
     store_.copy(store::Key(key), request.now, copy_);
     status = store_.replace(store::Key(key), copy_, options, value, request.now);
   }
-  write_error(request, status);
+  write_error(request, status, value.size());
   return status == store::EditStatus::Done;
 }
 
@@ -263,7 +270,17 @@ void StoreCommands::write_error(Request& request, ExpiryError error) {
   }
 }
 
-void StoreCommands::write_error(Request& request, store::EditStatus status) {
+bool StoreCommands::check_size(Request& request, std::string_view key,
+                               std::uint64_t value_bytes) const {
+  if (store_.is_too_large(key.size(), value_bytes)) [[unlikely]] {
+    write_error(request, store::EditStatus::TooLarge, value_bytes);
+    return false;
+  }
+  return true;
+}
+
+void StoreCommands::write_error(Request& request, store::EditStatus status,
+                                std::uint64_t value_bytes) const {
   switch (status) {
     case store::EditStatus::Done:
       break;
@@ -272,7 +289,7 @@ void StoreCommands::write_error(Request& request, store::EditStatus status) {
       request.outcome = Outcome::Refused;
       break;
     case store::EditStatus::TooLarge:
-      request.reply.error("ERR kvferry: the value is larger than the store takes");
+      request.reply.error(value_size_error(value_bytes, store_.config().item_bytes_max));
       request.outcome = Outcome::Refused;
       break;
     case store::EditStatus::NoMemory:

@@ -162,7 +162,7 @@ class StoreCommands {
   /// Stores all keys and values of an MSET, or writes an error and leaves none of the values. If
   /// memory runs out, the keys that it has already overwritten are removed.
   bool store_pairs(Request& request);
-  /// Stores `value` under `key`. Unlike store_value(), a failure leaves the old item in place.
+  /// Stores `value` under `key`. Unlike in store_value(), lack of memory leaves the old item.
   /// The shard of `key` must be held. Returns false if it has written an error.
   bool replace_value(Request& request, std::string_view key, std::string_view value,
                      const store::EditOptions& options);
@@ -170,7 +170,10 @@ class StoreCommands {
   /// Copies the item of args[1] to args[2], with its expiry and flags. Failed has written an error.
   Duplication duplicate(Request& request, bool may_replace);
   static void write_error(Request& request, ExpiryError error);
-  static void write_error(Request& request, store::EditStatus status);
+  /// `value_bytes` is the size of the value that was to be stored.
+  void write_error(Request& request, store::EditStatus status, std::uint64_t value_bytes) const;
+  /// Returns whether an item of these sizes is within the limit, and otherwise writes the error.
+  bool check_size(Request& request, std::string_view key, std::uint64_t value_bytes) const;
   /// An item's attributes, without its value.
   struct Look {
     bool is_found = false;
@@ -188,6 +191,9 @@ class StoreCommands {
   std::string old_value_;
   std::uint64_t random_state_ = 0x9e3779b97f4a7c15;
 };
+
+/// Returns the error for a value of `value_bytes` in a store whose items may take `item_bytes_max`.
+std::string value_size_error(std::uint64_t value_bytes, std::size_t item_bytes_max);
 
 inline constexpr std::string_view kSyntaxError = "ERR syntax error";
 inline constexpr std::string_view kNoIntegerError = "ERR value is not an integer or out of range";
@@ -210,11 +216,11 @@ bool StoreCommands::edit(Request& request, std::string_view key_bytes, Decide de
       return true;
     }
     if (status != store::EditStatus::Changed) {
-      write_error(request, status);
+      write_error(request, status, value_.size());
       return false;
     }
   }
-  write_error(request, store::EditStatus::Changed);
+  write_error(request, store::EditStatus::Changed, value_.size());
   return false;
 }
 

@@ -5,6 +5,7 @@
 
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/resp/integer.h"
+#include "core/protocol/resp/request_parser.h"
 #include "store/local/redis/store_commands.h"
 
 namespace kvferry::local {
@@ -135,13 +136,16 @@ void StoreCommands::write_value(Request& request, std::string_view key) {
 
 bool StoreCommands::store_value(Request& request, std::string_view key, std::string_view value,
                                 base::Instant exptime) {
+  // The store would remove the old item, as memcached does. A Redis client expects it to stay.
+  if (!check_size(request, key, value.size())) {
+    return false;
+  }
   const store::StoreResult result =
       store_.store(Key(key), store::StoreOptions{.exptime = exptime}, value, request.now);
   if (result.status == store::StoreStatus::Stored) {
     return true;
   }
-  write_error(request, result.status == store::StoreStatus::TooLarge ? EditStatus::TooLarge
-                                                                     : EditStatus::NoMemory);
+  write_error(request, EditStatus::NoMemory, value.size());
   return false;
 }
 
@@ -282,10 +286,10 @@ void StoreCommands::set_if_absent(Request& request) {
       request.reply.integer(1);
       break;
     case store::StoreStatus::TooLarge:
-      write_error(request, EditStatus::TooLarge);
+      write_error(request, EditStatus::TooLarge, request.args[2].size());
       break;
     case store::StoreStatus::NoMemory:
-      write_error(request, EditStatus::NoMemory);
+      write_error(request, EditStatus::NoMemory, request.args[2].size());
       break;
     default:
       request.reply.integer(0);
@@ -307,8 +311,7 @@ void StoreCommands::get_many(Request& request) {
 bool StoreCommands::store_pairs(Request& request) {
   const std::span<const std::string_view> args = request.args;
   for (std::size_t i = 1; i < args.size(); i += 2) {
-    if (store_.is_too_large(args[i].size(), args[i + 1].size())) {
-      write_error(request, EditStatus::TooLarge);
+    if (!check_size(request, args[i], args[i + 1].size())) {
       return false;
     }
   }
@@ -402,15 +405,17 @@ void StoreCommands::set_range(Request& request) {
   }
   const std::string_view part = request.args[3];
   const std::uint64_t end = static_cast<std::uint64_t>(offset) + part.size();
+  if (!part.empty() && end > resp::kBulkBytesMaxDefault) {
+    request.reply.error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+    return;
+  }
+  if (!part.empty() && !check_size(request, request.args[1], end)) {
+    return;
+  }
   std::size_t bytes = 0;
-  bool is_too_large = false;
   const bool is_done = edit(request, request.args[1], [&](ItemCopy& copy, EditOptions& /*stored*/) {
     bytes = copy.is_found ? static_cast<std::size_t>(copy.value_bytes) : 0;
     if (part.empty()) {
-      return Edit::Keep;
-    }
-    is_too_large = store_.is_too_large(request.args[1].size(), std::max<std::uint64_t>(end, bytes));
-    if (is_too_large) {
       return Edit::Keep;
     }
     load_value(copy);
@@ -419,9 +424,7 @@ void StoreCommands::set_range(Request& request) {
     bytes = value_.size();
     return Edit::Store;
   });
-  if (is_too_large) {
-    request.reply.error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
-  } else if (is_done) {
+  if (is_done) {
     request.reply.integer(static_cast<std::int64_t>(bytes));
   }
 }

@@ -125,7 +125,8 @@ TEST_P(RedisBroadcastTest, MoreThanMayBeKeptIsAnError) {
   make(2);
   const std::string big = "*1\r\n" + bulk(test::pattern(600));
   EXPECT_EQ(ask_both({"KEYS", "*"}, big, big).bytes,
-            "-OVERLOAD kvferry: merged reply is larger than 1000 bytes (pool p)\r\n");
+            "-OVERLOAD kvferry: merged reply is larger than 1000 bytes, which max_merge_bytes "
+            "allows (pool p)\r\n");
 }
 
 TEST_P(RedisBroadcastTest, NoBackendAtAllIsAnError) {

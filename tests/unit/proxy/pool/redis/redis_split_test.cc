@@ -322,7 +322,9 @@ TEST_P(RedisSplitTest, MoreThanMayBeKeptIsAnError) {
     reply(0, "*1\r\n" + bulk(test::pattern(600)));
     reply(1, "*1\r\n" + bulk(test::pattern(size)));
     ASSERT_TRUE(wait_for(get));
-    EXPECT_EQ(get.bytes, "-OVERLOAD kvferry: merged reply is larger than 1000 bytes (pool p)\r\n");
+    EXPECT_EQ(get.bytes,
+              "-OVERLOAD kvferry: merged reply is larger than 1000 bytes, which max_merge_bytes "
+              "allows (pool p)\r\n");
   }
 }
 

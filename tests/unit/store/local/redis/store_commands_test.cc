@@ -122,7 +122,7 @@ TEST_F(StoreCommandsTest, SaysWhereTheOtherCommandsOfRedisAre) {
         "-ERR unknown command '" + name +
         "', with args beginning with: 'k' (kvferry: this store holds only strings"))
         << reply;
-    EXPECT_NE(reply.find("a pool or ring of Redis servers serves"), std::string::npos) << reply;
+    EXPECT_NE(reply.find("kvferry ring init --store redis"), std::string::npos) << reply;
   }
 }
 
@@ -165,13 +165,17 @@ TEST_F(StoreCommandsTest, WorksOnValuesInPieces) {
             std::string("$150003\r\n\r\n").size() + 150'003);
   EXPECT_EQ(ask("getdel k"), bulk("small"));
   const std::string too_large(3'000'000, 'x');
-  EXPECT_EQ(ask_words({"set", "k", too_large}),
-            "-ERR kvferry: the value is larger than the store takes\r\n");
-  EXPECT_EQ(ask_words({"append", "k", too_large}),
-            "-ERR kvferry: the value is larger than the store takes\r\n");
-  EXPECT_EQ(ask_words({"getset", "k", too_large}),
-            "-ERR kvferry: the value is larger than the store takes\r\n");
+  const std::string refusal =
+      "-ERR kvferry: the value is larger than the store takes: it has 3000000 bytes, and an item "
+      "may have 2097152 with its key (item_size_max of 'store')\r\n";
+  for (const char* const command : {"set", "setnx", "append", "getset", "mset"}) {
+    EXPECT_EQ(ask_words({command, "k", too_large}), refusal) << command;
+  }
+  EXPECT_EQ(ask("setrange k 2999999 x"), refusal);
   EXPECT_EQ(ask("exists k"), ":0\r\n");
+  EXPECT_EQ(ask("set k old"), "+OK\r\n");
+  EXPECT_EQ(ask_words({"set", "k", too_large}), refusal);
+  EXPECT_EQ(ask("get k"), bulk("old"));
 }
 
 TEST_F(StoreCommandsTest, EndsItemsInTimeButNotBefore) {
@@ -351,7 +355,7 @@ TEST_F(StoreCommandsTest, ReadsAndWritesBitsOfValuesInPieces) {
   EXPECT_EQ(ask("bitcount k"), ":5\r\n");
   EXPECT_EQ(ask("bitpos k 1 1"), ":65343\r\n");
   EXPECT_EQ(ask("setbit k 4294967295 1"),
-            "-ERR kvferry: the value is larger than the store takes\r\n");
+            "-" + value_size_error(536'870'912, store_.config().item_bytes_max) + "\r\n");
   EXPECT_EQ(ask("strlen k"), ":100001\r\n");
 }
 
