@@ -11,8 +11,12 @@ namespace kvferry::convergence {
 struct StoreFigures {
   std::uint64_t items = 0;
   std::uint64_t bytes = 0;
-  std::uint64_t limit_bytes = 0;  // 0 if the store has no limit.
-  std::uint64_t evictions = 0;    // By the store's own count, which its restart resets.
+  std::uint64_t limit_bytes = 0;     // 0 if the store has no limit.
+  std::uint64_t evictions = 0;       // By the store's own count, which its restart resets.
+  std::uint64_t item_bytes_max = 0;  // The size limit of an item; 0 if the store has none of note.
+  /// The limit that this node's configuration gives the same store under release 0.3.0 or earlier.
+  /// Those releases do not announce theirs.
+  std::uint64_t earlier_item_bytes_max = 0;
   /// Why the store refuses some or all writes; empty if it takes them.
   std::string write_refusal{};
   /// Why the store cannot list its keys, and what an operator can do; empty if it can.

@@ -203,6 +203,7 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
                     .bytes = stat_number(stats, "STAT bytes"),
                     .limit_bytes = stat_number(stats, "STAT limit_maxbytes"),
                     .evictions = stat_number(stats, "STAT evictions"),
+                    .item_bytes_max = stat_number(settings, "STAT item_size_max"),
                     .scan_refusal = can_list_keys_ ? ""
                                                    : "memcached does not list its keys; restart it "
                                                      "without -X and with its LRU crawler"},

@@ -260,6 +260,10 @@ class PoolStore final : public NodeStore {
       sum.bytes += part.bytes;
       sum.limit_bytes += part.limit_bytes;
       sum.evictions += part.evictions;
+      if (sum.item_bytes_max == 0 || part.item_bytes_max < sum.item_bytes_max) {
+        sum.item_bytes_max = part.item_bytes_max;
+        sum.earlier_item_bytes_max = part.earlier_item_bytes_max;
+      }
       has_limit = has_limit && part.limit_bytes != 0;
       if (!part.write_refusal.empty()) {
         sum.write_refusal = labelled(member->index, part.write_refusal);

@@ -9,6 +9,10 @@
 namespace kvferry::durable {
 namespace {
 
+constexpr std::string_view kJobTooLargeError =
+    "the request reads or writes more than the durable store allows at once, which is 256 MiB of "
+    "values and three items of item_size_max; name fewer keys, or raise item_size_max";
+
 /// A group takes no further job beyond either limit, so a slow disk makes clients wait.
 constexpr std::size_t kGroupJobsMax = 8192;
 constexpr std::size_t kGroupBytesMax = std::size_t{4} << 20;
@@ -208,9 +212,9 @@ bool Executor::end_job(Verdict& verdict) {
       verdict = {JobStatus::Refused, upkeep_.refusal()};
       break;
     case Fault::TooLarge:
-      verdict = {JobStatus::Refused,
-                 shared_text("the request reads or writes more than the durable store allows at "
-                             "once; name fewer keys, or raise item_size_max")};
+      verdict = {JobStatus::Refused, shared_text(workspace_.fault_detail().empty()
+                                                     ? std::string(kJobTooLargeError)
+                                                     : std::string(workspace_.fault_detail()))};
       break;
     case Fault::Unreadable:
       verdict = {JobStatus::Refused,

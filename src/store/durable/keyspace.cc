@@ -1,6 +1,7 @@
 #include "store/durable/keyspace.h"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <utility>
 
 #include "core/base/instant.h"
@@ -41,6 +42,7 @@ void Keyspace::reset(const State& state) {
 void Keyspace::begin_job(std::int64_t now_ms) {
   now_ms_ = now_ms;
   has_size_limit_ = true;
+  peer_item_bytes_max_ = 0;
   state_before_ = state_;
   overlay_.set_save_point();
   growth_before_bytes_ = overlay_.growth_bytes();
@@ -194,8 +196,16 @@ void Keyspace::replace(std::string_view key, const Item* item) {
 }
 
 bool Keyspace::put_item(std::string_view key, const Item& item) {
-  if (!is_valid_key(key) ||
-      store::Record::kHeadBytes + key.size() + item.value.size() > item_bytes_max_) {
+  const std::size_t item_bytes = store::Record::kHeadBytes + key.size() + item.value.size();
+  if (!is_valid_key(key) || item_bytes > item_bytes_max_) {
+    return false;
+  }
+  if (peer_item_bytes_max_ != 0 && item_bytes > peer_item_bytes_max_) [[unlikely]] {
+    fail(
+        Fault::TooLarge,
+        fmt::format("the value has {} bytes, but on another node an item may have {} with its key; "
+                    "upgrade that node, or raise its item_size_max",
+                    item.value.size(), peer_item_bytes_max_));
     return false;
   }
   // Either argument may be a view that the next read invalidates.

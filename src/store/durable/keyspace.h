@@ -97,6 +97,9 @@ class Keyspace : public Transaction {
   void roll_back() final;
   bool has_fault() const final { return effect_.fault != Fault::None; }
   void waive_size_limit() final { has_size_limit_ = false; }
+  void limit_items_for_peers(std::uint64_t item_bytes_max) final {
+    peer_item_bytes_max_ = item_bytes_max;
+  }
   void prefetch_item(std::string_view key) final;
   void prefetch_record(std::string_view key) final { overlay_.prefetch(record_key(key)); }
   std::optional<Item> find_item(std::string_view key) final;
@@ -143,6 +146,7 @@ class Keyspace : public Transaction {
   // These belong to the running job.
   std::int64_t now_ms_ = 0;
   bool has_size_limit_ = true;
+  std::uint64_t peer_item_bytes_max_ = 0;
   State state_before_;
   std::size_t growth_before_bytes_ = 0;
   std::uint64_t stored_items_before_ = 0;

@@ -40,6 +40,9 @@ class Transaction {
   virtual bool has_fault() const = 0;
   /// Lets a job that consists of many requests change any amount. Each command keeps its own limit.
   virtual void waive_size_limit() = 0;
+  /// Refuses the job if it stores an item above `item_bytes_max`, which other nodes of a ring could
+  /// not store. 0 sets no such limit.
+  virtual void limit_items_for_peers(std::uint64_t item_bytes_max) = 0;
   /// These begin to load what is cached for a key into the CPU cache. They accept any bytes.
   virtual void prefetch_item(std::string_view key) = 0;
   virtual void prefetch_record(std::string_view key) = 0;

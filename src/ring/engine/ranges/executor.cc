@@ -214,6 +214,7 @@ void Executor::execute(base::Callback<void()> done) {
                        .steps = steps_,
                        .is_forced = is_forced_,
                        .has_other_ranges = node_.layout().ranges().size() > 1,
+                       .peer_item_bytes_max = node_.peers.item_bytes_max(),
                        .extra_time = work.extra_time},
                       [this, done = std::move(done)](LogExecuted&& executed) mutable {
                         on_executed(std::move(executed));

@@ -8,6 +8,10 @@
 namespace kvferry::convergence {
 namespace {
 
+/// A status has no field for the item size limit, so that travels as the incarnation of this id,
+/// which no node has. Earlier releases ignore it.
+constexpr NodeId kItemLimitId = kLogProtocol + 1;
+
 std::uint64_t hash_incarnation(NodeId id, const Stamp& stamp) {
   return stamp.is_zero() ? 0 : hash_bytes(encode(stamp), id);
 }
@@ -136,7 +140,35 @@ Stamp Peers::incarnation(NodeId id) const {
   return known == incarnations_.end() ? Stamp{} : known->second.stamp;
 }
 
+void Peers::take_item_limit(NodeId sender, const Status& status) {
+  const auto announced = std::ranges::find(status.incarnations, kItemLimitId, &Incarnation::node);
+  const std::uint64_t limit = announced != status.incarnations.end()
+                                  ? announced->stamp.time
+                                  : node_.state.figures().earlier_item_bytes_max;
+  if (std::exchange(at(sender).item_bytes_max, limit) != limit) {
+    limited_roster_.reset();
+  }
+}
+
+std::uint64_t Peers::item_bytes_max() {
+  if (std::exchange(limited_roster_, node_.roster.hash()) == node_.roster.hash()) {
+    return item_bytes_max_;
+  }
+  item_bytes_max_ = 0;
+  for (const NodeId id : node_.roster.others()) {
+    const Peer* const peer = find(id);
+    if (peer == nullptr || peer->item_bytes_max == 0) {
+      continue;
+    }
+    if (item_bytes_max_ == 0 || peer->item_bytes_max < item_bytes_max_) {
+      item_bytes_max_ = peer->item_bytes_max;
+    }
+  }
+  return item_bytes_max_;
+}
+
 bool Peers::take_incarnations(NodeId sender, Status& status) {
+  take_item_limit(sender, status);
   const bool are_known = status.log && status.log->incarnations_hash == incarnations_hash();
   bool has_news = false;
   for (const Incarnation& one : std::exchange(status.incarnations, {})) {
@@ -151,7 +183,8 @@ bool Peers::take_incarnations(NodeId sender, Status& status) {
 
 std::vector<Incarnation> Peers::incarnations_for(NodeId receiver) {
   const Peer* const peer = find(receiver);
-  std::vector<Incarnation> listed;
+  std::vector<Incarnation> listed = {
+      {.node = kItemLimitId, .stamp = {.time = node_.state.figures().item_bytes_max}}};
   if (peer != nullptr && peer->status && peer->status->log &&
       peer->status->log->incarnations_hash == incarnations_hash()) {
     for (const NodeId id : {node_.self(), receiver}) {
@@ -161,7 +194,7 @@ std::vector<Incarnation> Peers::incarnations_for(NodeId receiver) {
     }
     return listed;
   }
-  listed.reserve(incarnations_.size() + 1);
+  listed.reserve(incarnations_.size() + 2);
   for (const auto& [id, known] : incarnations_) {
     listed.push_back(known);
   }

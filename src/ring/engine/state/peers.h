@@ -35,6 +35,8 @@ struct Peer {
   base::SteadyTime heard_at{};              // When `status` arrived.
   std::uint64_t news_hash = 0;              // See StatusSchedule::review().
   std::int64_t reviewed_clock_base_ms = 0;  // The same.
+  /// As in StoreFigures, and kept while the peer is down. It is 0 before the first status.
+  std::uint64_t item_bytes_max = 0;
   bool must_ask_again = false;
   bool has_connected = false;  // It has sent this process a Status of its own accord.
   bool knows_of_drain = false;
@@ -76,21 +78,27 @@ class Peers {
   /// Returns whether the incarnation is news.
   bool learn(const Incarnation& incarnation);
   Stamp incarnation(NodeId id) const;
-  /// Learns the incarnations of a status, and leaves only the sender's and this node's in it.
-  /// Returns whether any was news.
+  /// Learns the incarnations of a status and the item size limit among them, and leaves only the
+  /// sender's and this node's in it. Returns whether any incarnation was news.
   bool take_incarnations(NodeId sender, Status& status);
   /// Returns all incarnations, or only the receiver's and this node's if it knows the same ones.
+  /// The list also carries this node's item size limit.
   std::vector<Incarnation> incarnations_for(NodeId receiver);
+  /// Returns the smallest size limit of an item that another member has reported, or 0 for none.
+  std::uint64_t item_bytes_max();
   std::uint64_t incarnations_hash();
   /// `range` belongs to the present layout.
   View view(const Range& range);
 
  private:
   bool has_store(NodeId id) const;
+  void take_item_limit(NodeId sender, const Status& status);
 
   SharedState& node_;
   std::map<NodeId, Peer> peers_;
   std::unordered_map<NodeId, Peer*> index_;  // Into `peers_`, which gives a repeatable order.
+  std::uint64_t item_bytes_max_ = 0;
+  std::optional<std::uint64_t> limited_roster_;  // The roster's hash while item_bytes_max_ holds.
   std::map<NodeId, Incarnation> incarnations_;
   std::uint64_t incarnations_hash_ = 0;  // Of those in the roster whose hash is `hashed_roster_`.
   std::uint64_t hashed_roster_ = 0;

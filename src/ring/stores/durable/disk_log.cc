@@ -102,6 +102,7 @@ Refusals DiskLogWork::refusals() const {
 
 LogExecuted DiskLogWork::execute(durable::Transaction& transaction) {
   DiskItems items(transaction);
+  transaction.limit_items_for_peers(work_.peer_item_bytes_max);
   StringExecution execution(work_, is_redis_, transaction.now_ms(), refusals());
   culprit_.reset();
   execution.run_all(items, [&](const StringExecution::Cursor& at) {

@@ -303,6 +303,8 @@ class DurableStore final : public ServerStore {
         {.items = figures.items,
          .bytes = figures.disk_bytes,
          .limit_bytes = figures.disk_bytes + figures.room_bytes,
+         .item_bytes_max = database_->item_bytes_max(),
+         .earlier_item_bytes_max = database_->earlier_item_bytes_max(),
          .write_refusal = std::string(figures.is_writable ? "" : kDurableWriteRefusal)});
   }
 
