@@ -104,7 +104,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size < 2) {
     return 0;
   }
-  const auto kind = static_cast<ReplyKind>(data[0] % 3);
+  const auto kind = data[0] == 'S' ? ReplyKind::Stats : static_cast<ReplyKind>(data[0] % 3);
   const std::string stream(data + 2, data + size);
   const Outcome whole = play(stream, kind, 0);
   require_equal(play(stream, kind, data[1]), whole);

@@ -17,6 +17,7 @@ enum class ReplyKind : std::uint8_t {
   Line,       // One line: STORED, 42, VERSION ...
   Retrieval,  // Any number of VALUE blocks, then END; or one error line.
   Meta,       // One line; VA is followed by a value.
+  Stats,      // Any number of STAT lines, then END; or one error line.
 };
 ReplyKind reply_kind_of(Command command) noexcept;
 

@@ -87,6 +87,8 @@ base::Parsed<ReplyChunk, ReplyError> ReplyParser::next(std::string_view bytes) n
       case Verdict::ValueFollows:
         phase_ = Phase::Value;
         break;
+      case Verdict::LineFollows:
+        break;
       case Verdict::Failed:
         return failed();
     }
@@ -138,6 +140,12 @@ ReplyParser::Verdict ReplyParser::on_line(std::string_view line) noexcept {
   }
   if (kind_ == ReplyKind::Line) {
     return fits_line_kind(code) ? Verdict::Last : fail(ReplyError::Unexpected);
+  }
+  if (kind_ == ReplyKind::Stats) [[unlikely]] {
+    if (line.starts_with("STAT ")) {
+      return Verdict::LineFollows;
+    }
+    return code == ReplyCode::End || is_error(code) ? Verdict::Last : fail(ReplyError::Unexpected);
   }
   if (code == ReplyCode::MetaVa) {
     return on_retrieval_line(line, code);

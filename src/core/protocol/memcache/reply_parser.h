@@ -42,7 +42,7 @@ class ReplyParser {
  private:
   using Outcome = base::Parsed<ReplyChunk, ReplyError>;
   enum class Phase : std::uint8_t { Idle, Line, Value };
-  enum class Verdict : std::uint8_t { Last, ValueFollows, Failed };
+  enum class Verdict : std::uint8_t { Last, ValueFollows, LineFollows, Failed };
 
   bool take_item_header(std::string_view bytes, std::size_t& at) noexcept;
   std::string_view take_line(std::string_view bytes) noexcept;

@@ -60,6 +60,9 @@ struct Whole {
 };
 
 const Whole kReplies[] = {
+    {ReplyKind::Stats, "STAT pid 1\r\nSTAT version 1.6\r\nEND\r\n", ReplyCode::Other},
+    {ReplyKind::Stats, "END\r\n", ReplyCode::End},
+    {ReplyKind::Stats, "ERROR\r\n", ReplyCode::Error},
     {ReplyKind::Line, "STORED\r\n", ReplyCode::Stored},
     {ReplyKind::Line, "NOT_STORED\r\n", ReplyCode::NotStored},
     {ReplyKind::Line, "EXISTS\r\n", ReplyCode::Exists},
@@ -139,6 +142,7 @@ TEST(ReplyParser, RefusesDamageHoweverBytesAreCut) {
       {ReplyKind::Line, "\n", ReplyError::Unexpected},
       {ReplyKind::Line, "stored\r\n", ReplyError::Unexpected},
       {ReplyKind::Line, "-1\r\n", ReplyError::Unexpected},
+      {ReplyKind::Stats, "STAT pid 1\r\nSTORED\r\n", ReplyError::Unexpected},
       {ReplyKind::Retrieval, "STORED\r\n", ReplyError::Unexpected},
       {ReplyKind::Retrieval, "42\r\n", ReplyError::Unexpected},
       {ReplyKind::Retrieval, "EN\r\n", ReplyError::Unexpected},
