@@ -298,7 +298,10 @@ struct FlashOptions {
 
 struct StoreOptions {
   std::uint64_t memory_bytes = std::uint64_t{64} << 20;
+  // `item_size_max` sets both. The cache has memcached's default, because its shards must each hold
+  // several of the largest items.
   std::uint64_t item_bytes_max = std::uint64_t{1} << 20;
+  std::uint64_t durable_item_bytes_max = std::uint64_t{32} << 20;
   std::string snapshot;  // The path of its file; empty: none.
   OnBadSnapshot on_bad_snapshot = OnBadSnapshot::Refuse;
   base::Millis snapshot_timeout{60000};  // For loading it, and for writing it.
@@ -311,6 +314,16 @@ struct StoreOptions {
   bool allows_dump = true;       // -X clears this.
   bool counts_prefixes = false;  // `stats detail` is on from the start (-D).
   char prefix_delimiter = ':';
+
+  /// Returns the size limit of an item in `store`, which is a cache or a durable store.
+  std::uint64_t item_limit_of(const PoolConfig& store) const noexcept {
+    return store.durable.is_on() ? durable_item_bytes_max : item_bytes_max;
+  }
+  bool has_default_item_limits() const noexcept {
+    const StoreOptions defaults;
+    return item_bytes_max == defaults.item_bytes_max &&
+           durable_item_bytes_max == defaults.durable_item_bytes_max;
+  }
 
   friend bool operator==(const StoreOptions&, const StoreOptions&) = default;
 };

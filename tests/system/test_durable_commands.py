@@ -148,7 +148,7 @@ def test_the_memory_of_one_request_is_limited(client, text):
     assert client.value("SET", "big", BIG) == b"OK"
     assert b"name fewer keys" in text.ask_line(b"get" + b" big" * 400 + b"\r\n")
     assert "name fewer keys" in str(pipeline(client, [("MULTI",), ("SETRANGE", "big", 0, "x"),
-                                                      *[("COPY", "big", "copy%d" % n) for n in range(400)], ("EXEC",)])[-1])
+                                                      *[("COPY", "big", "copy%d" % n) for n in range(500)], ("EXEC",)])[-1])
     assert client.value("GET", "big") == BIG
 
 
@@ -194,7 +194,7 @@ def test_large_values_and_the_binary_protocol(server, client, text):
 
 def test_a_value_that_is_refused_or_abandoned_leaves_the_old_one(server, client, text):
     assert client.value("SET", "key", "old") == b"OK"
-    for size in (2 ** 20 - 1, 2 ** 20 + 1):
+    for size in (2 ** 25 - 1, 2 ** 25 + 1):
         text.ask(storage("set", "key", b"x" * size), b"SERVER_ERROR object too large for cache\r\n")
         assert isinstance(client.value("MSET", "other", "new", "key", b"x" * size), ReplyError)
     with Wire(server.port("data")) as leaver:

@@ -160,7 +160,7 @@ def test_a_damaged_or_cut_file_changes_nothing_and_format_1_restores(start, sour
 def test_what_a_store_of_strings_cannot_hold_is_refused_before_anything_is_written(start, source, kind):
     ring = start(ONE_NODE, kind)
     misfits = [(("SADD", "odd\x1b", 1), r"'odd\x1b' is not a string"), (("SET", "k" * 251, 1), "too long"),
-               (("SET", "big", "v" * 2_000_000), "does not take the key 'big'"),
+               (("SET", "big", "v" * (34_000_000 if kind == "durable-redis" else 2_000_000)), "does not take the key 'big'"),
                (("COPY", "fine", "far", "DB", 3), "of database 3"), (("FUNCTION", "LOAD", LIBRARY), "name=shop")]
     with source.client() as server, ring.strings(ring.nodes[0]) as client:
         for command, words in misfits:

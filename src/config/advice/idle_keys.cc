@@ -109,6 +109,12 @@ bool has_near_cache(const Model& model) {
   return has_one;
 }
 
+bool forwards_memcached_values(const Model& model) {
+  return model.process.lua ||
+         std::ranges::count(model.process.routes, false, &RouteConfig::is_redis) != 0 ||
+         std::ranges::count(model.pools, PoolProtocol::Memcache, &PoolConfig::protocol) != 0;
+}
+
 }  // namespace
 
 void warn_of_idle_pool_keys(const PoolDraft& pool, Reader& reader) {
@@ -153,6 +159,15 @@ std::vector<std::string> find_idle_store_keys(const Model& model) {
          fmt::format("a near cache or {}", no_cache));
   add_if(!has_cache && store.memory_bytes != defaults.memory_bytes, "memory", no_cache);
   add_if(!has_cache && !store.snapshot.empty(), "snapshot", no_cache);
+  const bool has_store =
+      has_cache || has_near_cache(model) || std::ranges::any_of(model.pools, is_durable);
+  add_if(!has_store && !store.has_default_item_limits(), "item_size_max",
+         "a store or a near cache; memcached and Redis servers have limits of their own");
+  add_if(!forwards_memcached_values(model) &&
+             model.process.item_bytes_max != ProcessOptions().item_bytes_max,
+         "item_size_max",
+         "a pool, route or ring for memcached clients, unless it stands under 'store'. There it "
+         "limits a store, and 'max_bulk' limits a Redis pool");
   if (store.snapshot.empty() && !model.process.memcached) {
     add_if(store.on_bad_snapshot != defaults.on_bad_snapshot, "on_bad_snapshot", "'snapshot'");
     add_if(store.snapshot_timeout != defaults.snapshot_timeout, "snapshot_timeout", "'snapshot'");

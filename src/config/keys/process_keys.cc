@@ -149,7 +149,9 @@ constexpr Key<Process> kProcessKeys[] = {
       .least = kKilobyte,
       .most = kGigabyte,
       .default_text = "1gb",
-      .doc = "Largest value that pools forward."},
+      .doc =
+          "Largest value that pools, routes and rings forward for memcached clients. Stores have "
+          "[their own limit](#store), and Redis pools have `max_bulk`."},
      kField<Process, &Process::item_bytes_max>},
     {{.name = "log", .type = ValueType::Mapping, .doc = "See [Log](#log)."},
      {[](Process& process, const Value& value, Reader& reader) {
@@ -316,9 +318,15 @@ constexpr Key<StoreOptions> kStoreKeys[] = {
       .type = ValueType::Bytes,
       .least = kKilobyte,
       .most = kGigabyte,
-      .default_text = "1mb",
-      .doc = "Largest value that the store accepts."},
-     kField<StoreOptions, &StoreOptions::item_bytes_max>},
+      .doc = "Largest item, which is a key, its value and 12 bytes. Without this key, it is 1mb in "
+             "the cache, and 32mb in a durable store or a ring of them."},
+     {[](StoreOptions& store, const Value& value, Reader& /*reader*/) {
+        store_value(value, store.item_bytes_max);
+        store.durable_item_bytes_max = store.item_bytes_max;
+      },
+      [](const StoreOptions& store, const Writer& writer) {
+        return store.has_default_item_limits() ? YamlValue() : writer.value(store.item_bytes_max);
+      }}},
     {{.name = "snapshot",
       .type = ValueType::Text,
       .doc = "File for a [warm start](store.md#warm-start), written at a clean shutdown."},

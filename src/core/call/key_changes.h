@@ -75,7 +75,7 @@ class Trackable {
 };
 
 inline constexpr std::string_view kNotTrackableError =
-    "ERR kvferry: CLIENT TRACKING needs Redis servers behind a pool, a ring or YAML routes; the "
-    "embedded store, bridges and Lua routes do not report changed keys";
+    "ERR kvferry: CLIENT TRACKING needs Redis servers; the embedded stores, bridges and Lua routes "
+    "do not report changed keys, so turn off client-side caching";
 
 }  // namespace kvferry::call

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/clock.h"
@@ -34,6 +35,7 @@ struct TransactionOptions {
   TransactionMode mode = TransactionMode::Buffered;
   std::uint32_t commands_max = 10'000;
   std::uint64_t bytes_max = std::uint64_t{64} << 20;  // For its commands, and for WATCH requests.
+  std::string_view bytes_setting = "txn_max_bytes";   // What sets bytes_max, for errors.
   /// Queued commands and watches are dropped when the client is idle for this long, if it is set.
   std::optional<base::Millis> idle_max = base::Millis(60'000);
 };
@@ -63,6 +65,7 @@ struct RespOptions {
   bool is_only = false;
   resp::ParserLimits parser;
   std::uint64_t gather_bytes_max = kGatherBytesMaxDefault;
+  std::string_view gather_setting = "a fixed limit";  // What sets gather_bytes_max, for errors.
   std::uint32_t databases = 16;
   /// Unknown commands go to the target, which takes their first argument as the key.
   bool passes_unknown = true;
@@ -92,10 +95,12 @@ struct RespOptions {
   bool is_routed = false;
   /// The listener belongs to a ring, and `pool` is the store of this node.
   bool is_ring = false;
+  /// `pool` is a durable store.
+  bool is_durable = false;
   /// It is set for a ring with convergence over Redis servers: their number for database 0.
   std::optional<std::uint32_t> store_db_base{};
   std::uint32_t store_version_db = 0;
-  /// Operators may send commands to a single backend with KVFERRY BACKEND.
+  /// `pool` consists of Redis servers.
   bool has_servers = false;
   /// If this is set, the listener emulates a Redis Cluster instead of a single server.
   std::shared_ptr<const ClusterFace> cluster;
@@ -106,6 +111,9 @@ struct RespOptions {
 
   /// Whether the embedded store holds all data of this listener.
   bool serves_store() const noexcept { return pool.empty() && !is_routed; }
+  /// Whether the operator has put a pool or routes behind this listener. Only then may a reply
+  /// speak of a proxy, a pool or its backends.
+  bool is_proxy() const noexcept { return !is_ring && !is_durable && !serves_store(); }
 };
 
 }  // namespace kvferry::front

@@ -11,11 +11,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "core/base/callback.h"
 #include "core/base/delegate.h"
 #include "core/base/intrusive_list.h"
 #include "core/base/slab_pool.h"
@@ -80,6 +82,17 @@ class LocalCommands {
   /// Appends the complete reply to `stats <words>`, where `words` may be empty. Returns false if
   /// they are unknown.
   virtual bool stats(std::string_view words, std::string& out) = 0;
+  /// Receives the complete reply to `stats`.
+  using OnStats = base::Callback<void(std::string_view reply)>;
+  /// Whether the reply to `stats <words>` needs figures of a ring's memcached servers.
+  virtual bool needs_store_stats(std::string_view /*words*/) const { return false; }
+  /// Replaces stats() if so. It calls `done` exactly once, possibly before it returns.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): the override keeps it
+  virtual void ask_store_for_stats(std::string_view /*words*/, const call::Origin& /*origin*/,
+                                   OnStats /*done*/) {}
+  /// Reports that a memcached client's value is refused for its size. The reply must keep
+  /// memcached's words, which clients compare, so only the log can name the limit.
+  virtual void on_value_too_large(std::uint64_t /*value_bytes*/, std::uint64_t /*limit_bytes*/) {}
   /// Reports that the client on `fd` is refused because it uses the binary protocol.
   virtual void on_binary_client(int fd) = 0;
   /// Runs `verbosity <level>`.
@@ -107,6 +120,8 @@ inline constexpr std::size_t kStashWindowBytes = std::size_t{1} << 20;
 
 struct ServiceOptions {
   memcache::ParserLimits parser;
+  /// The store behind the listener refuses a key and a value that exceed this together.
+  std::uint64_t item_room_bytes = std::numeric_limits<std::uint64_t>::max();
   memcache::ErrorWords words = memcache::ErrorWords::Proxy;
   /// flush_all and similar commands go to the target. Otherwise they are refused with ERROR.
   bool allows_admin = false;
@@ -233,6 +248,9 @@ class Service final : public net::AcceptHandler {
   BinaryDesk& binary_desk();
   /// Appends the reply to `stats <words>`. Returns false if `words` are unknown.
   bool compose_stats(std::string_view words, std::string& out) const;
+  void report_large_value(std::uint64_t value_bytes) const {
+    context_.commands.on_value_too_large(value_bytes, options_.parser.value_bytes_max);
+  }
   /// Writes a line for `watch connevents`.
   void report_closed(const Session& session, std::string_view reason) const;
   /// Does nothing if `command` is empty.

@@ -153,6 +153,9 @@ class Session final : public net::StreamHandler,
       }
       sampler->observe(call, request);
     }
+    if (request.value_bytes + request.key.size() > service_.options_.item_room_bytes) [[unlikely]] {
+      service_.report_large_value(request.value_bytes);
+    }
     service_.target_->send(call, request);
   }
   void answer_locally(const memcache::Request& request);

@@ -86,29 +86,28 @@ std::string credentials_of(std::string_view value) {
   return words;
 }
 
-void add_stat(std::string& out, const memcache_binary::Request& packet, std::string_view key,
+void add_stat(std::string& out, Opcode opcode, std::uint32_t opaque, std::string_view key,
               std::string_view value) {
-  out += memcache_binary::view_of(memcache_binary::compose_header({.opcode = packet.opcode,
-                                                                   .opaque = packet.opaque,
-                                                                   .key_bytes = key.size(),
-                                                                   .value_bytes = value.size()}));
+  out += memcache_binary::view_of(memcache_binary::compose_header(
+      {.opcode = opcode, .opaque = opaque, .key_bytes = key.size(), .value_bytes = value.size()}));
   out.append(key).append(value);
 }
 
 /// Makes a packet of each line of a reply to `stats`, and the empty one that ends them.
-std::string compose_stats(const memcache_binary::Request& packet, std::string_view reply) {
+std::string compose_stats(Opcode opcode, std::uint32_t opaque, std::string_view reply) {
   std::string out;
   for (std::string_view rest = reply; rest.starts_with(kStat);) {
     std::string_view line = rest.substr(0, rest.find(kValueEnd));
     rest.remove_prefix(std::min(rest.size(), line.size() + kValueEnd.size()));
     line.remove_prefix(kStat.size());
     const std::size_t blank = std::min(line.find(' '), line.size());
-    add_stat(out, packet, line.substr(0, blank), line.substr(std::min(line.size(), blank + 1)));
+    add_stat(out, opcode, opaque, line.substr(0, blank),
+             line.substr(std::min(line.size(), blank + 1)));
   }
   if (reply.starts_with("PREFIX")) {
-    add_stat(out, packet, kDetailed, reply);
+    add_stat(out, opcode, opaque, kDetailed, reply);
   }
-  add_stat(out, packet, {}, {});
+  add_stat(out, opcode, opaque, {}, {});
   return out;
 }
 
@@ -151,9 +150,11 @@ std::size_t Session::on_packet_failure(const memcache_binary::ParseFailure& fail
     return failure.size_bytes;
   }
   skip_left_ = failure.skip_bytes;
-  if (failure.error == RequestError::TooLarge && packet.order.plain == Opcode::Set &&
-      service_.forget_) {
-    service_.forget_(failure.key);
+  if (failure.error == RequestError::TooLarge) {
+    service_.report_large_value(failure.skip_bytes);
+    if (packet.order.plain == Opcode::Set && service_.forget_) {
+      service_.forget_(failure.key);
+    }
   }
   refuse_packet(packet, memcache_binary::status_of(failure.error));
   if (memcache_binary::closes_connection(failure.error)) {
@@ -292,6 +293,17 @@ void Session::refuse_packet(const memcache_binary::Request& packet, Status statu
 
 void Session::answer_packet_stats(const memcache_binary::Request& packet) {
   listed_.set_state(ConnectionState::RunningStats);
+  if (LocalCommands& commands = service_.context_.commands;
+      commands.needs_store_stats(packet.key)) {
+    Call& call = begin_call();
+    call.command = memcache::Command::Stats;
+    commands.ask_store_for_stats(
+        packet.key, call.origin,
+        [&call, opcode = packet.opcode, opaque = packet.opaque](std::string_view reply) {
+          call::answer(call, compose_stats(opcode, opaque, reply), ReplyCode::Other);
+        });
+    return;
+  }
   std::string reply;
   if (!service_.compose_stats(packet.key, reply) ||
       memcache::is_error(memcache::find_reply_code(reply))) {
@@ -301,7 +313,7 @@ void Session::answer_packet_stats(const memcache_binary::Request& packet) {
   if (is_stats_change(reply)) {
     service_.report_admin_command(*this, "memcached", "stats " + std::string(packet.key));
   }
-  answer_with(compose_stats(packet, reply), ReplyCode::Other);
+  answer_with(compose_stats(packet.opcode, packet.opaque, reply), ReplyCode::Other);
 }
 
 bool Session::may_pass_locked(const memcache_binary::Request& packet) {

@@ -165,6 +165,14 @@ void Session::refuse_before_login(const memcache::ParseFailure& failure) {
 
 void Session::answer_stats(std::string_view words) {
   listed_.set_state(ConnectionState::RunningStats);
+  if (LocalCommands& commands = service_.context_.commands; commands.needs_store_stats(words)) {
+    call::Call& call = begin_call();
+    call.command = memcache::Command::Stats;
+    commands.ask_store_for_stats(words, call.origin, [&call](std::string_view reply) {
+      call::answer(call, reply, ReplyCode::Other);
+    });
+    return;
+  }
   std::string reply;
   if (service_.compose_stats(words, reply)) {
     if (is_stats_change(reply)) {

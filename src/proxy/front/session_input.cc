@@ -295,8 +295,11 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
     refuse_before_login(failure);
     return failure.size_bytes;
   }
-  if (failure.error == RequestError::TooLarge && service_.forget_) {
-    forget_replaced_item(failure, service_.forget_);
+  if (failure.error == RequestError::TooLarge) {
+    service_.report_large_value(failure.skip_bytes - memcache::kValueEndBytes);
+    if (service_.forget_) {
+      forget_replaced_item(failure, service_.forget_);
+    }
   }
   if (failure.error == RequestError::NotText && bytes.front() == memcache_binary::kRequestMagic) {
     service_.context_.commands.on_binary_client(stream_->fd());

@@ -468,14 +468,16 @@ constexpr Section kSections[] = {
     {"slowlog", "Slowlog", info_slow_log, false},
 };
 
-bool is_wanted(const Section& section, std::span<const std::string_view> names) {
+bool is_wanted(const Section& section, std::span<const std::string_view> names, bool is_proxy) {
   if (names.empty()) {
     return section.is_usual;
   }
+  const bool is_in_all = is_proxy || (section.name != "pools" && section.name != "backends");
   return std::ranges::any_of(names, [&](std::string_view name) {
-    return resp::is_word(name, section.name) ||
-           (section.is_usual && resp::is_word(name, "default")) || resp::is_word(name, "all") ||
-           resp::is_word(name, "everything");
+    if (resp::is_word(name, "all") || resp::is_word(name, "everything")) {
+      return is_in_all;
+    }
+    return resp::is_word(name, "default") ? section.is_usual : resp::is_word(name, section.name);
   });
 }
 
@@ -488,7 +490,7 @@ void compose_redis_info(const RedisInfoSources& sources, std::span<const std::st
   }
   const std::size_t begin = out.size();
   for (const Section& section : kSections) {
-    if (is_wanted(section, names)) {
+    if (is_wanted(section, names, sources.asker.is_proxy())) {
       out.append(out.size() == begin ? "# " : "\r\n# ").append(section.title).append("\r\n");
       section.compose(sources, out);
     }

@@ -81,8 +81,18 @@ std::string change_clients(const Place& place, std::string_view value, bool appl
   return error;
 }
 
+/// A durable store keeps its data on disk, so no amount of memory limits it.
+std::string memory_limit(const Place& place) {
+  return text(place.asker.is_durable ? 0 : place.store.snapshot().limit_maxbytes);
+}
+
 std::string change_memory(const Place& place, std::string_view value, bool applies) {
   constexpr std::int64_t kLeast = 1 << 20;
+  if (place.asker.is_durable) {
+    return value == "0" ? ""
+                        : "kvferry: a durable store evicts nothing; durable_memory in its "
+                          "configuration sizes its cache";
+  }
   const WholeNumber bytes = config::parse_redis_bytes(value);
   if (bytes.state != WholeNumber::State::Good || bytes.value < kLeast) {
     return "argument must be a memory value of 1mb or more";
@@ -128,7 +138,7 @@ void take_slow_length(const Place& place, std::int64_t length) {
 
 /// In the order of their names.
 constexpr Setting kSettings[] = {
-    {"appendonly", [](const Place&) { return text("no"); }},
+    {"appendonly", [](const Place& place) { return text(place.asker.is_durable ? "yes" : "no"); }},
     {"cluster-enabled",
      [](const Place& place) { return text(place.asker.cluster == nullptr ? "no" : "yes"); }},
     {"databases", [](const Place& place) { return text(std::uint64_t{place.asker.databases}); }},
@@ -139,9 +149,11 @@ constexpr Setting kSettings[] = {
      change_number<0, kInt32Max, take_latency_threshold>},
     {"loglevel", log_level, change_log_level},
     {"maxclients", [](const Place& place) { return text(place.clients.max()); }, change_clients},
-    {"maxmemory", [](const Place& place) { return text(place.store.snapshot().limit_maxbytes); },
-     change_memory},
-    {"maxmemory-policy", [](const Place&) { return text("allkeys-lru"); }},
+    {"maxmemory", memory_limit, change_memory},
+    {"maxmemory-policy",
+     [](const Place& place) {
+       return text(place.asker.is_durable ? "noeviction" : "allkeys-lru");
+     }},
     {"monitor-rate",
      [](const Place& place) { return text(std::uint64_t{place.console.monitor_rate()}); },
      change_number<1, kInt32Max, take_monitor_rate>},
@@ -162,8 +174,12 @@ constexpr Setting kSettings[] = {
 /// What is wrong with one change; empty when nothing is. A fixed setting may be set to what it is.
 std::string try_change(const Place& place, const Setting& setting, std::string_view value,
                        bool applies) {
-  if (!place.asker.pool.empty() && front::is_server_setting(setting.name)) {
-    return "kvferry: this is a setting of the servers; use KVFERRY BACKEND <label> CONFIG SET";
+  const front::RespOptions& asker = place.asker;
+  if (!asker.pool.empty() && !asker.is_durable && front::is_server_setting(setting.name)) {
+    return asker.is_ring
+               ? "kvferry: this is a setting of the servers; change it in every node's redis.conf"
+               : "kvferry: this is a setting of the servers; use KVFERRY BACKEND <label> CONFIG "
+                 "SET";
   }
   if (setting.change != nullptr) {
     return setting.change(place, value, applies);
@@ -176,7 +192,8 @@ std::string try_change(const Place& place, const Setting& setting, std::string_v
 RedisSettings redis_settings(const SettingsPlace& place) {
   RedisSettings all;
   for (const Setting& setting : kSettings) {
-    if (place.asker.serves_store() || !front::is_server_setting(setting.name)) {
+    if (place.asker.serves_store() || place.asker.is_durable ||
+        !front::is_server_setting(setting.name)) {
       all.emplace_back(setting.name, setting.value(place));
     }
   }

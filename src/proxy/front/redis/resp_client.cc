@@ -8,6 +8,7 @@
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "proxy/front/redis/commands/ring_store_info.h"
+#include "proxy/front/redis/refusals.h"
 #include "proxy/front/redis/resp_lookup.h"
 #include "proxy/front/redis/resp_subscriber.h"
 #include "proxy/front/redis/tracking/resp_tracking.h"
@@ -18,13 +19,6 @@ using call::Call;
 using call::Flow;
 using memcache::ReplyCode;
 using takeover::ClientProtocol;
-
-namespace {
-
-constexpr std::string_view kTooLargeError =
-    "ERR kvferry: the request exceeds this listener's size limit";
-
-}  // namespace
 
 RespClient::RespClient(Session& session)
     : RespConnection(session),
@@ -69,7 +63,8 @@ std::size_t RespClient::consume(std::string_view bytes) {
       // Its arguments are short, or were to be waited for; there are more of them than are kept.
       parser_.rewind();
       parser_.skip();
-      refusal_ = is_too_large ? kTooLargeError : kMemoryError;
+      refusal_ =
+          is_too_large ? request_size_refusal(bytes.size(), options()) : std::string(kMemoryError);
       stats().memory_refusals.add(static_cast<std::uint64_t>(!is_too_large));
       intake_ = Intake::Discard;
       return consume(bytes);
@@ -130,8 +125,9 @@ std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::str
     }
     return begin_stream(run, bytes);
   }
-  if (run.size_bytes + run.streamed_bytes > options().gather_bytes_max) {
-    return begin_discard(run, kTooLargeError);
+  const std::uint64_t known_bytes = run.size_bytes + run.streamed_bytes + base::kLineEndBytes;
+  if (known_bytes > options().gather_bytes_max) {
+    return begin_discard(run, request_size_refusal(known_bytes, options()));
   }
   if (worker().budget.is_exhausted()) {
     stats().memory_refusals.add(1);

@@ -78,8 +78,4 @@ void RespConnection::answer(std::string_view reply) {
   }
 }
 
-std::string RespConnection::refused_text(const redis::Command& command) {
-  return std::string("ERR kvferry: '").append(command.name).append("' is refused by the proxy");
-}
-
 }  // namespace kvferry::front

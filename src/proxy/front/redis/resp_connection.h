@@ -120,9 +120,6 @@ class RespConnection : public call::ReplySink {
   void start_login_timeout() { session_.await_login(); }
   void cancel_login_timeout() { session_.login_timer_.reset(); }
 
-  /// Returns the error text for a command that the proxy does not offer.
-  static std::string refused_text(const redis::Command& command);
-
  protected:
   explicit RespConnection(Session& session);
   ~RespConnection();

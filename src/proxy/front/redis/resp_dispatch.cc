@@ -11,6 +11,7 @@
 #include "proxy/front/admin_commands.h"
 #include "proxy/front/redis/commands/resp_handlers.h"
 #include "proxy/front/redis/redis_host.h"
+#include "proxy/front/redis/refusals.h"
 #include "proxy/front/redis/resp_client.h"
 #include "proxy/front/redis/resp_lookup.h"
 #include "proxy/front/redis/resp_subscriber.h"
@@ -27,26 +28,6 @@ using redis::Routing;
 namespace {
 
 constexpr std::string_view kUnauthenticated = "NOAUTH Authentication required.";
-
-/// "CLUSTER ADDSLOTS" of "cluster|addslots".
-std::string capitals_of(std::string_view name) {
-  std::string text(name);
-  for (char& byte : text) {
-    byte = byte == '|'                  ? ' '
-           : byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A')
-                                        : byte;
-  }
-  return text;
-}
-
-/// Returns the error for a command that the proxy refuses, with a hint for operators.
-std::string refusal_of(const Command& command, const RespOptions& options) {
-  std::string text = RespConnection::refused_text(command);
-  if (options.has_servers) {
-    text.append("; operators may use KVFERRY BACKEND <label> ").append(capitals_of(command.name));
-  }
-  return text;
-}
 
 /// Whether `request`, which the command table refuses inside a transaction, is about the whole
 /// server and `target` has only one. PUBSUB needs a corrected reply, which only a ring gives there.
@@ -105,7 +86,7 @@ void RespClient::run(const Command& command, Args args, std::string_view bytes) 
   const bool is_ours = command.routing == Routing::Local || command.routing == Routing::Session;
   const bool is_hooked = is_ours && options().hooked != nullptr && (*options().hooked)[command.id];
   if (command.routing == Routing::Refused) [[unlikely]] {
-    reject(command, refusal_of(command, options()));
+    reject(command, command_refusal(command, options()));
     return;
   }
   if (is_monitored() && !was_put_off_ && command.id != Id::Exec) [[unlikely]] {

@@ -9,6 +9,7 @@
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/effect.h"
 #include "core/protocol/resp/request_writer.h"
+#include "proxy/front/redis/refusals.h"
 
 namespace kvferry::front {
 
@@ -19,8 +20,6 @@ using resp::ReplyWriter;
 
 namespace {
 
-constexpr std::string_view kTransactionTooLarge =
-    "ERR kvferry: the transaction exceeds this listener's limits";
 constexpr std::string_view kRulesChanged =
     "EXECABORT Transaction discarded because of: NOPERM ACLs rules changed between the moment the "
     "transaction was accumulated and the EXEC call. This command is no longer allowed for the "
@@ -52,7 +51,7 @@ redis::Block RespTransaction::block_of(const Queue& queue) const {
 
 bool RespTransaction::multi(ReplyWriter& reply) {
   if (connection_.options().transactions.mode == TransactionMode::Off) {
-    reply.error(RespConnection::refused_text(redis::command(Id::Multi)));
+    reply.error(command_refusal(redis::command(Id::Multi), connection_.options()));
     return false;
   }
   if (is_open()) {
@@ -91,7 +90,10 @@ bool RespTransaction::queue(const Request& request) {
     return false;
   }
   if (!add(request, is_for_backend)) {
-    connection_.reject(request.command, kTransactionTooLarge);
+    connection_.reject(
+        request.command,
+        transaction_size_refusal(std::uint64_t{queue_.size} + 1,
+                                 queue_.size_bytes + request.bytes.size(), queue_.options));
     return false;
   }
   if (is_select) {
@@ -233,7 +235,7 @@ void RespTransaction::watch(const Request& request) {
   const TransactionOptions& options = connection_.options().transactions;
   call::BlockPlace place = pin_.place;
   if (options.mode == TransactionMode::Off) {
-    connection_.reject(command, RespConnection::refused_text(command));
+    connection_.reject(command, command_refusal(command, connection_.options()));
   } else if (is_open()) {
     connection_.answer("-ERR WATCH inside MULTI is not allowed\r\n");  // It does not fail.
   } else if (is_pin_lost()) {
@@ -241,7 +243,8 @@ void RespTransaction::watch(const Request& request) {
   } else if (const auto error = connection_.target().join(request, place); !error.empty()) {
     connection_.reject(command, error);
   } else if (pin_.watched_bytes + request.bytes.size() > options.bytes_max) {
-    connection_.reject(command, kTransactionTooLarge);
+    connection_.reject(
+        command, transaction_size_refusal(0, pin_.watched_bytes + request.bytes.size(), options));
   } else if (pin_.held == nullptr && connection_.has_outstanding()) {
     connection_.put_off();  // The client's earlier writes must not count as changes.
   } else {

@@ -15,6 +15,7 @@
 #include "proxy/pool/mcp/mcp_failure.h"
 #include "server/runtime/stores/cache_use.h"
 #include "server/runtime/worker/client_spreader.h"
+#include "store/cache/record.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -75,6 +76,7 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
   options.resp.databases = pool.options.redis.databases;
   options.resp.transactions = transaction_options(pool);
   options.resp.pool = is_cache(pool) ? std::string() : pool.name;
+  options.resp.is_durable = pool.durable.is_on();
   options.resp.has_servers = pool.is_redis();
   if (const auto& slow = pool.options.redis.slow_commands; !slow.empty()) {
     options.resp.slow_commands =
@@ -89,6 +91,9 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
   options.resp.parser.args_max = clients.args_max;
   options.resp.parser.bulk_bytes_max = clients.bulk_bytes_max;
   options.resp.gather_bytes_max = clients.request_bytes_max;
+  if (!pool.is_ring()) {
+    options.resp.gather_setting = "max_request_bytes";
+  }
   options.resp.passes_unknown = clients.passes_unknown;
   options.resp.server_name = clients.server_name;
   if (is_store) {
@@ -97,7 +102,8 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
     options.resp.databases = 1;
     // Several values of the largest kind, and what stands around them.
     options.resp.gather_bytes_max =
-        kStoreRequestItems * model.process.store.item_bytes_max + kStoreRequestBytesMin;
+        kStoreRequestItems * model.process.store.item_limit_of(pool) + kStoreRequestBytesMin;
+    options.resp.gather_setting = "16 times item_size_max of 'store', and 1 MiB";
   }
 }
 
@@ -169,8 +175,11 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.allows_admin = listener.is_admin.value_or(is_store);
   options.allows_watch = options.allows_admin;
   options.parser.value_bytes_max =
-      is_store ? model.process.store.item_bytes_max
+      is_store ? model.process.store.item_limit_of(pool)
                : std::min<std::uint64_t>(model.process.item_bytes_max, memcache::kValueBytesMax);
+  if (is_store && !is_memcached_proxy(model, listener)) {
+    options.item_room_bytes = options.parser.value_bytes_max - store::Record::kHeadBytes;
+  }
   options.parser.close_on_long_line = is_store;
   set_protocol(model, pool, listener, options);
   options.resp.limits = limits_of(pool, listener);

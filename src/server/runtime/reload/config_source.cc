@@ -101,7 +101,8 @@ base::Result<void> check_reloadable(const config::ProcessOptions& running,
     return base::Error(base::ErrorCode::Unsupported,
                        "'run_as' cannot change while kvferry runs; restart it to change it");
   }
-  if (running.store.item_bytes_max != next.store.item_bytes_max) {
+  if (running.store.item_bytes_max != next.store.item_bytes_max ||
+      running.store.durable_item_bytes_max != next.store.durable_item_bytes_max) {
     return base::Error(
         base::ErrorCode::Unsupported,
         "'item_size_max' of 'store' cannot change while kvferry runs; restart it to change it");

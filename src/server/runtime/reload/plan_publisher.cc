@@ -15,9 +15,11 @@ namespace {
 /// Adapts a ring's listener to `store`, the pool that holds this node's data.
 void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& options) {
   options.resp.pool = store.has_servers() || store.durable.is_on() ? store.name : std::string();
-  options.resp.has_servers = store.is_redis();
   options.resp.is_ring = true;
-  options.resp.sums_keyspace = store.is_redis();
+  options.resp.is_durable = store.durable.is_on();
+  // The pool of a node with `durable` speaks Redis too, but has no server to ask.
+  options.resp.has_servers = store.is_redis() && store.has_servers();
+  options.resp.sums_keyspace = options.resp.has_servers;
   if (const std::optional<std::uint32_t>& version_db = store.options.redis.version_db;
       version_db && store.has_servers()) {
     options.resp.store_db_base = store.options.redis.db_base;
@@ -36,13 +38,20 @@ constexpr std::uint64_t kCopiesOfLoggedRequest = 6;
 void limit_requests(const ring::ConvergenceOptions& ring, std::uint64_t memory_limit_bytes,
                     front::RespOptions& options) {
   const std::uint64_t fitting = memory_limit_bytes / kCopiesOfLoggedRequest;
-  options.gather_bytes_max = std::min(options.gather_bytes_max, fitting);
+  constexpr std::string_view kSetting = "a sixth of memory_limit";
+  if (fitting < options.gather_bytes_max) {
+    options.gather_bytes_max = fitting;
+    options.gather_setting = kSetting;
+  }
   options.transactions.commands_max = std::numeric_limits<std::uint32_t>::max();
   // The store's pool may have the key too.
   if (ring.transaction_bytes_max != ring::ConvergenceOptions().transaction_bytes_max) {
     options.transactions.bytes_max = ring.transaction_bytes_max;
   }
-  options.transactions.bytes_max = std::min(options.transactions.bytes_max, fitting);
+  if (fitting < options.transactions.bytes_max) {
+    options.transactions.bytes_max = fitting;
+    options.transactions.bytes_setting = kSetting;
+  }
 }
 
 stats::StatsRegistry::Memberships memberships_of(const Plan& plan) {

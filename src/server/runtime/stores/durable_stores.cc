@@ -84,7 +84,8 @@ base::Result<void> DurableStores::prepare(const Configuration& wanted, bool has_
       known.database = std::make_shared<durable::Database>(
           durable::DatabaseOptions{.path = pool.durable.path,
                                    .memory_bytes = pool.durable.memory_bytes,
-                                   .item_bytes_max = model.process.store.item_bytes_max,
+                                   .item_bytes_max = model.process.store.item_limit_of(pool),
+                                   .earlier_item_bytes_max = model.process.store.item_bytes_max,
                                    .policy = policy_of(pool, wanted),
                                    .now_ms =
                                        [&store = store_] {

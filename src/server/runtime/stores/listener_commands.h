@@ -1,5 +1,5 @@
 // ListenerCommands: a worker's local commands as one listener offers them. On the listener of a
-// durable store, `stats` concerns that store instead of the cache.
+// durable store or a ring, `stats` concerns that store or the node's servers instead of the cache.
 //
 // Threads: one worker.
 #pragma once
@@ -7,8 +7,11 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "proxy/front/service.h"
+#include "server/runtime/stores/server_stats.h"
+#include "server/runtime/worker/worker_pools.h"
 #include "store/durable/reports.h"
 
 namespace kvferry::runtime {
@@ -16,8 +19,13 @@ namespace kvferry::runtime {
 // NOLINTNEXTLINE(cppcoreguidelines-virtual-class-destructor): the class is final
 class ListenerCommands final : public front::LocalCommands {
  public:
-  /// `worker` must outlive this object.
-  explicit ListenerCommands(front::LocalCommands& worker) : worker_(worker) {}
+  /// The arguments must outlive this object.
+  ListenerCommands(front::LocalCommands& worker, const WorkerPools<pool::Pool>& pools,
+                   call::CallPool& calls)
+      : worker_(worker), pools_(pools), calls_(calls) {}
+
+  /// Names the pool that holds the data of this listener's ring. It is empty for other listeners.
+  void set_ring_store(std::string pool) { ring_store_ = std::move(pool); }
 
   /// `database` is null unless a durable store serves the listener.
   void set_database(const std::shared_ptr<durable::Database>& database) { database_ = database; }
@@ -31,7 +39,22 @@ class ListenerCommands final : public front::LocalCommands {
                                : durable::compose_stats(*database, of_server, words, out);
   }
 
+  bool needs_store_stats(std::string_view words) const override {
+    const pool::Pool* const store = pools_.find(ring_store_);
+    return store != nullptr && has_server_stats(*store, words);
+  }
+  void ask_store_for_stats(std::string_view words, const call::Origin& origin,
+                           OnStats done) override {
+    std::string own;
+    worker_.stats(words, own);
+    ask_for_server_stats(*pools_.find(ring_store_), calls_, origin, words, std::move(own),
+                         std::move(done));
+  }
+
   std::string_view version() const override { return worker_.version(); }
+  void on_value_too_large(std::uint64_t value_bytes, std::uint64_t limit_bytes) override {
+    worker_.on_value_too_large(value_bytes, limit_bytes);
+  }
   void on_binary_client(int fd) override { worker_.on_binary_client(fd); }
   void set_verbosity(unsigned level) override { worker_.set_verbosity(level); }
   bool administer(const memcache::Request& request, std::string& out) override {
@@ -49,6 +72,9 @@ class ListenerCommands final : public front::LocalCommands {
 
  private:
   front::LocalCommands& worker_;
+  const WorkerPools<pool::Pool>& pools_;
+  call::CallPool& calls_;
+  std::string ring_store_;
   std::weak_ptr<durable::Database> database_;
 };
 

@@ -66,6 +66,7 @@ void ScriptWorker::describe_hooks(const std::string& tag, front::ServiceOptions&
   // Pools may have fewer, and the embedded store has one: they say so.
   options.resp.databases = front::RespOptions().databases;
   options.resp.gather_bytes_max = front::kGatherBytesMaxDefault;
+  options.resp.gather_setting = front::RespOptions().gather_setting;
   options.resp.hooked = redis.taken_from_session();
 }
 

@@ -45,7 +45,8 @@ convergence::EmbeddedFigures measure_for_ring(store::Store& items) {
   return {.figures = {.items = stats.curr_items - stats.hidden_items,
                       .bytes = stats.bytes + stats.index_bytes,
                       .limit_bytes = stats.limit_maxbytes,
-                      .evictions = stats.evictions},
+                      .evictions = stats.evictions,
+                      .item_bytes_max = items.config().item_bytes_max},
           .flush_mark = stats.generations};
 }
 
@@ -142,6 +143,7 @@ struct Worker::Room {
   std::vector<ServiceSlot> retired_services;                     // Draining.
   std::unordered_map<std::string, base::LogThrottle> throttles;  // By pool and backend.
   std::unordered_set<std::string> binary_hosts;                  // Told of in the log.
+  base::LogThrottle large_value_throttle;
   net::Timer house_timer;
   net::Timer drain_timer;
   std::optional<net::WaitTrial> trial;  // Only with `batching: auto`.
@@ -347,7 +349,8 @@ void Worker::join_pools() {
 
 void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
   ServiceSlot slot;
-  slot.commands = std::make_shared<ListenerCommands>(static_cast<front::LocalCommands&>(*this));
+  slot.commands = std::make_shared<ListenerCommands>(static_cast<front::LocalCommands&>(*this),
+                                                     room_->pools, room_->calls);
   const front::ServiceContext context{.loop = *loop_,
                                       .calls = room_->calls,
                                       .sessions = room_->sessions,
@@ -415,7 +418,11 @@ void Worker::set_target(ServiceSlot& slot, const front::ServiceOptions& options)
   call::Target& target = target_of(slot);
   const bool is_routed = slot.has_scripts || !slot.routes.empty();
   slot.service->configure(options, is_routed ? room_->store.guard(target, slot.barrier) : target);
-  const durable::DurableTarget* const store = room_->durable.find(slot.pool);
+  const ring::NodeConfig* const node = room_->node.config();
+  const bool is_ring = node != nullptr && slot.pool == node->name;
+  slot.commands->set_ring_store(is_ring ? node->store_name() : std::string());
+  const durable::DurableTarget* const store =
+      room_->durable.find(is_ring ? node->store_name() : slot.pool);
   slot.commands->set_database(store != nullptr ? store->database() : nullptr);
   std::string name = slot.pool.empty() ? slot.routes : slot.pool;
   const bool is_store = name.empty() && !slot.has_scripts;
@@ -665,6 +672,16 @@ void Worker::run_user_file_task(front::UserFileTask task,
 
 void Worker::renew_clock() {
   mailbox_->post([this] { room_->store.read_clock(); });
+}
+
+void Worker::on_value_too_large(std::uint64_t value_bytes, std::uint64_t limit_bytes) {
+  if (room_->large_value_throttle.allows(loop_->now())) {
+    setup_.log->write(base::LogLevel::Warning, "front",
+                      "refused a value that is too large; raise item_size_max, or -I",
+                      {{"value_bytes", std::to_string(value_bytes)},
+                       {"limit_bytes", std::to_string(limit_bytes)},
+                       {"suppressed", std::to_string(room_->large_value_throttle.suppressed())}});
+  }
 }
 
 void Worker::on_binary_client(int fd) {

@@ -190,6 +190,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   // front::LocalCommands
   std::string_view version() const override;
   bool stats(std::string_view words, std::string& out) override;
+  void on_value_too_large(std::uint64_t value_bytes, std::uint64_t limit_bytes) override;
   void on_binary_client(int fd) override;
   void set_verbosity(unsigned level) override;
   bool administer(const memcache::Request& request, std::string& out) override;

@@ -179,6 +179,21 @@ TEST(Advice, FindsSettingsOfACacheThatNothingUses) {
               ElementsAre(HasSubstr("without 'snapshot'")));
 }
 
+TEST(Advice, FindsAnItemSizeThatLimitsNothing) {
+  const auto idle = [](const std::string& file) {
+    return find_idle_store_keys(load_file(file).model.value_or(Model()));
+  };
+  const std::string of_stores = "kvferry: {store: {item_size_max: 4mb}}\n";
+  const std::string of_pools = "kvferry: {item_size_max: 4mb}\n";
+  const std::string durable = pool("protocol: store, durable: /d");
+  EXPECT_THAT(idle(durable + of_stores), IsEmpty());
+  EXPECT_THAT(idle(memcache("h:1") + of_pools), IsEmpty());
+  EXPECT_THAT(idle(memcache("h:1") + of_stores), ElementsAre(HasSubstr("without a store")));
+  EXPECT_THAT(idle(durable + of_pools), ElementsAre(HasSubstr("under 'store'")));
+  EXPECT_THAT(idle(pool("protocol: redis, servers: [h:2]") + of_pools),
+              ElementsAre(HasSubstr("'max_bulk'")));
+}
+
 TEST(Advice, SaysWhereAKeyBelongs) {
   const std::string cache = pool("protocol: store");
   const std::string sized = store("store: {memory: 1g}");

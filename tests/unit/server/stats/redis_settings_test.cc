@@ -92,5 +92,23 @@ TEST_F(RedisSettingsTest, LeavesTheSettingsOfServersToThem) {
   }
 }
 
+TEST_F(RedisSettingsTest, DoesNotSendARingsOperatorToAProxyCommand) {
+  asker_.pool = "ring";
+  asker_.is_ring = true;
+  EXPECT_TRUE(change({{"save", ""}}).ends_with("change it in every node's redis.conf"));
+}
+
+TEST_F(RedisSettingsTest, DescribesADurableStoreAsAServerThatEvictsNothing) {
+  asker_.pool = "orders";
+  asker_.is_durable = true;
+  EXPECT_EQ(value("appendonly"), "yes");
+  EXPECT_EQ(value("maxmemory"), "0");
+  EXPECT_EQ(value("maxmemory-policy"), "noeviction");
+  EXPECT_EQ(change({{"maxmemory-policy", "noeviction"}, {"maxmemory", "0"}}), "");
+  const std::uint64_t cache_limit = store_.snapshot().limit_maxbytes;
+  EXPECT_NE(change({{"maxmemory", "100mb"}}).find("durable_memory"), std::string::npos);
+  EXPECT_EQ(store_.snapshot().limit_maxbytes, cache_limit);
+}
+
 }  // namespace
 }  // namespace kvferry::stats::redis_settings_test

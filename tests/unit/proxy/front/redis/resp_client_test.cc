@@ -41,6 +41,7 @@ TEST_P(RespClientTest, TakesRequestsCutAnywhere) {
 }
 
 TEST_P(RespClientTest, RefusesWhatNoServerWouldRunAndGoesOn) {
+  options_.resp.pool = "main";
   options_.resp.has_servers = true;
   configure();
   Peer& client = connect();
@@ -130,8 +131,12 @@ TEST_P(RespClientTest, RefusesWhatIsLongerThanIsKept) {
   Peer& client = connect();
   client.send(request({"MSET", "a", value, "b", value}) +
               request({"ECHO", std::string(400'000, 'e')}) + request({"PING"}));
-  const std::string refusal = "-ERR kvferry: the request exceeds this listener's size limit\r\n";
-  expect_client(client, refusal + refusal + "+PONG\r\n");
+  const auto refusal = [](const std::string& sent) {
+    return "-ERR kvferry: the request exceeds this listener's size limit: it has at least " +
+           std::to_string(sent.size()) + " bytes, and may have 300000 (a fixed limit)\r\n";
+  };
+  expect_client(client, refusal(request({"MSET", "a", value, "b", value})) +
+                            refusal(request({"ECHO", std::string(400'000, 'e')})) + "+PONG\r\n");
   EXPECT_EQ(redis_.held.size(), 0U);
 }
 

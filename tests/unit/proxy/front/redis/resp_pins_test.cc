@@ -271,8 +271,8 @@ TEST_P(RespPinsTest, TransactionsCanBeOff) {
   client.send(request({"MULTI"}) + request({"WATCH", "a"}) + request({"EXEC"}) +
               request({"UNWATCH"}));
   expect_client(client,
-                "-ERR kvferry: 'multi' is refused by the proxy\r\n"
-                "-ERR kvferry: 'watch' is refused by the proxy\r\n-ERR EXEC without MULTI\r\n"
+                "-ERR kvferry: 'multi' is refused by the store\r\n"
+                "-ERR kvferry: 'watch' is refused by the store\r\n-ERR EXEC without MULTI\r\n"
                 "+OK\r\n");
 }
 
@@ -343,13 +343,16 @@ TEST_P(RespPinsTest, ATransactionHasLimits) {
   options_.resp.transactions.bytes_max = 100;
   configure();
   Peer& client = connect();
-  const std::string refusal = "-ERR kvferry: the transaction exceeds this listener's limits\r\n";
+  const std::string refusal =
+      "-ERR kvferry: the transaction exceeds this listener's limits: it has ";
   client.send(request({"MULTI"}) + request({"GET", "a"}) + request({"GET", "a"}) +
               request({"GET", "a"}) + request({"DISCARD"}) + request({"MULTI"}) +
               request({"GET", std::string(100, 'x')}) + request({"DISCARD"}) +
               request({"WATCH", std::string(100, 'x')}));
-  expect_client(client, "+OK\r\n+QUEUED\r\n+QUEUED\r\n" + refusal + "+OK\r\n+OK\r\n" + refusal +
-                            "+OK\r\n" + refusal);
+  expect_client(client, "+OK\r\n+QUEUED\r\n+QUEUED\r\n" + refusal +
+                            "3 commands, and may have 2 (txn_max_commands)\r\n+OK\r\n+OK\r\n" +
+                            refusal + "121 bytes, and may have 100 (txn_max_bytes)\r\n+OK\r\n" +
+                            refusal + "123 bytes, and may have 100 (txn_max_bytes)\r\n");
 }
 
 INSTANTIATE_TEST_SUITE_P(Engines, RespPinsTest, testing::ValuesIn(test::kEngines), test::name_of);

@@ -85,8 +85,11 @@ TEST_P(RespRequestsTest, OfARequestThatIsRefusedNothingIsKept) {
     EXPECT_LT(rig_.budget.used_bytes(), 6'000'000U) << at;
   }
   client.send(request({"PING"}));
-  expect_client(client,
-                "-ERR kvferry: the request exceeds this listener's size limit\r\n+PONG\r\n");
+  ASSERT_TRUE(run_until([&] { return client.data.ends_with("+PONG\r\n"); }));
+  EXPECT_TRUE(
+      client.data.starts_with("-ERR kvferry: the request exceeds this listener's size limit"));
+  EXPECT_TRUE(client.data.ends_with("may have 200000 (a fixed limit)\r\n+PONG\r\n")) << client.data;
+  EXPECT_EQ(std::ranges::count(client.data, '\n'), 2);
 }
 
 TEST_P(RespRequestsTest, UnknownCommandsAreRefusedWhereThatIsAskedFor) {
@@ -117,7 +120,7 @@ TEST_P(RespRequestsTest, DefinedCommandsAreServedAsTheyAreDefined) {
   redis_.reply(0, "+x\r\n");
   expect_client(client,
                 "-ERR wrong number of arguments for 'm.get' command\r\n"
-                "-ERR kvferry: 'm.stop' is refused by the proxy\r\n"
+                "-ERR kvferry: 'm.stop' is refused by the store\r\n"
                 "-ERR unknown command 'M.OTHER', with args beginning with: 'k' \r\n"
                 "+x\r\n");
 }
