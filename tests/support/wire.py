@@ -38,9 +38,9 @@ def difference(wanted: bytes, got: bytes) -> str:
 
 
 class Wire:
-    """One connection to 127.0.0.1:port."""
+    """One connection to host:port."""
 
-    def __init__(self, port: int, seconds: float = REPLY_SECONDS, receive_buffer=None):
+    def __init__(self, port: int, seconds: float = REPLY_SECONDS, receive_buffer=None, host: str = "127.0.0.1"):
         self.seconds = seconds
         self.unread = b""
         self._has_closed = False
@@ -48,7 +48,7 @@ class Wire:
         if receive_buffer is not None:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
         self.socket.settimeout(seconds)
-        self.socket.connect(("127.0.0.1", port))
+        self.socket.connect((host, port))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def __enter__(self):

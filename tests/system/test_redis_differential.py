@@ -21,7 +21,9 @@ from support.faulty_ring import FaultyRing
 from support.kvferry import Kvferry, pool
 from support.redis import RedisServer, RedisWire, bulk, inline, request
 from support.redis_comparison import intended_differences, is_alike, parts_of
-from support.redis_requests import CONTENTS, NEWER, ROWS, WRITTEN, Mix, name_of, requests_for
+from support.redis_requests import CONTAINERS, CONTENTS, NEWER, ROWS, WRITTEN, Mix, name_of, requests_for
+from support.refusals import form_of, listed_refusals
+from support.ways import REDIS, WAYS
 from support.wire import shorten
 
 SEED = int(os.environ.get("KVFERRY_DIFFERENTIAL_SEED", "1"))
@@ -150,15 +152,15 @@ def test_is_answered_alike(pair, name):
     judge(pair.intended, "" if pair.is_ring and name == "wait" else name, differences, count)
 
 
-@pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["routing"] == "refused" and (name in INTENDED or name not in NEWER)])
+@pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["routing"] == "refused" and name not in CONTAINERS])
 def test_is_refused(pair, name):
     """What would harm a server is not asked of one, unless the count is wrong."""
     head, least = name.split("|"), abs(int(ROWS[name]["arity"]))
-    wrong = requests_for(name, random.Random(SEED))
+    wrong = [] if name in NEWER else requests_for(name, random.Random(SEED))
     differences = differences_of(name, wrong, *pair.ask(wrong, whole))
-    good = [head + ["x"] * (least - len(head))]
-    replies = converse(pair.ports[1], pair.version, good, whole)
-    judge(pair.intended, name, differences + [(name, good[0], b"", replies[0])], len(wrong) + 1)
+    replies = converse(pair.ports[1], pair.version, [head + ["x"] * (least - len(head))], whole)
+    assert not differences, told(differences, len(wrong))
+    assert form_of(name, replies[0]) == listed_refusals(REDIS, WAYS["redis_ring" if pair.is_ring else "redis_pool"])[name]
 
 
 class MixSide:
