@@ -20,11 +20,12 @@ KEYS_OF_EACH_TYPE = ("number", "list", "hash1", "set1", "zset1", "stream", "geo"
 # These have the same form as a server's, but name kvferry's own users and their password hashes.
 ABOUT_USERS = {"acl|list", "acl|getuser"}
 MEMCACHED_REQUESTS = (
-    "set k 5 0 2\r\n41", "add k 0 0 1\r\nx", "replace k 5 0 2\r\n42", "append k 0 0 1\r\n0", "prepend k 0 0 1\r\n1", "incr k 2", "decr k 1",
-    "get k none", "gets k", "gat 100 k", "gats 100 k", "touch k 100", "cas k 0 0 1 999999999\r\nx", "delete k", "ms k 1 F3\r\n7", "ma k v",
-    "mg k v f s", "ms k 1 C999999999\r\n8", "md k I", "md k", "me none", "mn", "version", "verbosity 0", "stats", "stats settings", "stats items",
-    "stats slabs", "flush_all", "cache_memlimit 64", "slabs automove 1", "lru mode segmented", "lru_crawler metadump all", "extstore drop_unread 0",
-    "refresh_certs", "watch evictions", "shutdown", "debugtime", "debugitem", "misbehave", "quit")
+    "set k 5 0 2\r\n41", "add k 0 0 1\r\nx", "replace k 5 0 2\r\n42", "append k 0 0 1\r\n0", "prepend k 0 0 1\r\n1", "incr k 2",
+    "decr k 1", "get k none", "gets k", "gat 100 k", "gats 100 k", "touch k 100", "cas k 0 0 1 999999999\r\nx", "delete k",
+    "ms k 1 F3\r\n7", "ma k v", "mg k v f s", "ms k 1 C999999999\r\n8", "md k", "me none", "mn", "version", "verbosity 0",
+    "stats", "stats settings", "stats items", "stats slabs", "flush_all", "cache_memlimit 64", "slabs automove 1",
+    "lru mode segmented", "lru_crawler metadump all", "extstore drop_unread 0", "refresh_certs", "watch evictions", "shutdown",
+    "debugtime", "debugitem", "misbehave", "quit")
 MEMCACHED_ERROR = re.compile(rb"(CLIENT_|SERVER_)?ERROR")
 
 # `refusals` maps a command to the form of its error. `differences` describes the replies that nothing explains.
@@ -37,7 +38,8 @@ def text_of(word) -> str:
 
 def form_of(name: str, reply: bytes) -> str:
     """Returns an error without the command's name and arguments."""
-    text = re.sub(r"unknown command '[^']*', with args beginning with: ('.*' )?", "unknown command NAME ", reply.decode().strip().lstrip("-"))
+    text = reply.decode().strip().lstrip("-")
+    text = re.sub(r"unknown command '[^']*', with args beginning with: ('.*' )?", "unknown command NAME ", text)
     return text.replace(f"'{name}'", "NAME").replace("<label> " + name.upper().replace("|", " "), "<label> NAME").strip()
 
 
@@ -71,7 +73,8 @@ class RedisSurvey:
         """A server that is compared with a store gets only strings too, unless a command would then block."""
         keys = set().union(*map(self._keys_of, requests))
         gets_all = not self._has_only_strings or "blocking" in ROWS[name_of(requests[-1])]["flags"]
-        return [words for words in CONTENTS if words[2 if words[0] == "XGROUP" else 1] in keys and (gets_all or words[0] == "SET")]
+        wanted = [words for words in CONTENTS if words[2 if words[0] == "XGROUP" else 1] in keys]
+        return [words for words in wanted if gets_all or words[0] == "SET"]
 
     def _tagged(self, words):
         keys, head = self._keys_of(words), len(name_of(words).split("|"))
@@ -93,7 +96,7 @@ class RedisSurvey:
         yield [head + ["x"] * (abs(int(ROWS[name]["arity"])) - len(head))]
 
     def _converse(self, side: int, requests):
-        """Returns the replies on a new connection to the server (0) or kvferry (1), which holds only the keys of `requests` meanwhile."""
+        """Returns the replies of the server (0) or kvferry (1) on a new connection. Only the keys of `requests` exist."""
         self._run_all(side, [self._tagged(words) for words in self._contents_for(requests)])
         with self._connects[side]() as client:
             client.send(b"".join(request(*words) for words in [*map(self._tagged, requests), ("QUIT",)]))

@@ -5,6 +5,7 @@ A way runs on loopback addresses of its own, so it can use the manual's ports be
 
 import contextlib
 import dataclasses
+import getpass
 import socket
 import ssl
 import subprocess
@@ -56,8 +57,8 @@ class Setup:
 
     @property
     def protocols(self):
-        """Only Redis clients can send the password of a store or a ring."""
-        return tuple(each for each in self.way.protocols if each == REDIS or not self.has_password)
+        """Only Redis clients can send the password of a store or a ring. A memcached pool logs in for its clients."""
+        return tuple(each for each in self.way.protocols if each == REDIS or self.way.is_proxy or not self.has_password)
 
 
 SETUPS = [setup for way in WAYS.values() for has_tls in (False, True) for has_password in (False, True)
@@ -116,7 +117,8 @@ class Running:
         return {"host": self.host, "seconds": WAIT_SECONDS, **tls}
 
     def _run(self, *words):
-        return subprocess.run([program(), *words], cwd=self.folder, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False)
+        return subprocess.run([program(), *words], cwd=self.folder, capture_output=True, text=True, timeout=WAIT_SECONDS,
+                              check=False)
 
     def _output_of(self, *words) -> str:
         done = self._run(*words)
@@ -137,11 +139,12 @@ class Running:
         data = self.folder / ("redis-" + host)
         data.mkdir()
         # Protected mode takes only 127.0.0.1 for a local address.
-        self._start([redis_programs.program("reference"), "--bind", host, "--protected-mode", "no", "--dir", data, *settings], host, 6379)
+        server = redis_programs.program("reference")
+        self._start([server, "--bind", host, "--protected-mode", "no", "--dir", data, *settings], host, 6379)
         return host + ":6379"
 
-    def _start_memcached(self, host: str) -> str:
-        self._start(["memcached", "-u", "nobody", "-t", 1, "-l", host], host, 11211)
+    def _start_memcached(self, host: str, *options) -> str:
+        self._start(["memcached", "-u", getpass.getuser(), "-t", 1, "-l", host, *options], host, 11211)
         return host + ":11211"
 
     def _start_flags_or_file(self, flags):
@@ -155,15 +158,15 @@ class Running:
         files = authority.issue("server", names="IP:" + self.host)
         self.ca = str(authority.cert)
         text = self._store_file() if not self.setup.way.is_proxy else self._output_of("config", "convert", *flags)
-        protocol = ", protocol: redis" * bool(self.password)
+        protocol = ", protocol: redis" * (self.setup.protocols == (REDIS,))
         listener = f"listen: {{address: '{address}'{protocol}, tls: {{cert: {files.cert}, key: {files.key}}}}}"
         assert f"listen: {address}" in text, text
         (self.folder / "kvferry.yml").write_text(text.replace(f"listen: {address}", listener))
         self._start_node("-c", "kvferry.yml")
 
     def _store_file(self) -> str:
-        return (f"store:\n  protocol: store\n  listen: {self.host}:{self.port}\n" + "  durable: data\n" * (self.setup.way.name == "durable")
-                + "  redis_auth: file:app.pw\n" * bool(self.password))
+        return (f"store:\n  protocol: store\n  listen: {self.host}:{self.port}\n"
+                + "  durable: data\n" * (self.setup.way.name == "durable") + "  redis_auth: file:app.pw\n" * bool(self.password))
 
     def _start_store(self):
         (self.folder / "app.pw").write_text(PASSWORD + "\n")
@@ -173,7 +176,9 @@ class Running:
     def _start_proxy(self):
         hosts, self.port = (self._network + "2", self._network + "3"), 22121
         if self.setup.way.protocols == (MEMCACHED,):
-            backends = [self._start_memcached(host) for host in hosts]
+            (self.folder / "users").write_text(f"app:{PASSWORD}\n")
+            login, options = (f"memcached://app:{PASSWORD}@", ["-Y", "users"]) if self.password else ("", [])
+            backends = [login + self._start_memcached(host, *options) for host in hosts]
         else:
             login = f":{self.password}@" if self.password else ""
             backends = ["redis://" + login + self._start_redis(host, "--requirepass", self.password) for host in hosts]
@@ -186,8 +191,9 @@ class Running:
                 self._start_redis(host, "--maxmemory-policy", "noeviction", "--appendonly", "yes", "--appendfsync", "always")
             elif store == "memcached":
                 self._start_memcached(host)
-        self._output_of("ring", "init", *["--store", store] * (store != "durable"), *["--passwords"] * self.setup.has_password,
-                        *["--tls", "--client-tls"] * self.setup.has_tls, *(f"{host}:{rack}:dc1" for host, rack in zip(hosts, "abc")))
+        flags = (["--store", store] * (store != "durable") + ["--passwords"] * self.setup.has_password
+                 + ["--tls", "--client-tls"] * self.setup.has_tls)
+        self._output_of("ring", "init", *flags, *(f"{host}:{rack}:dc1" for host, rack in zip(hosts, "abc")))
         self.password = (self.folder / "ring/app.pw").read_text().strip() if self.setup.has_password else ""
         self.ca = str(self.folder / "ring/ca.crt") if self.setup.has_tls else ""
         for host in hosts:

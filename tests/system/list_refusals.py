@@ -1,4 +1,7 @@
-"""Starts kvferry in every way, and writes the commands that each refuses into docs/commands.md. Run it after a change to a refusal."""
+"""Starts kvferry in every way, and writes the commands that each refuses into docs/commands.md.
+
+Run it after a change to a refusal.
+"""
 
 import sys
 import tempfile

@@ -1,6 +1,7 @@
 """Crosses every way to start kvferry (support/ways.py) with every client, every command and the documented limits.
 
-By default each way starts once, and passwords and TLS alternate among them. KVFERRY_SLOW=1 adds all other combinations and the largest values.
+By default each way starts once, and passwords and TLS alternate among them.
+KVFERRY_SLOW=1 adds all other combinations and the largest values.
 """
 
 import os
@@ -18,13 +19,15 @@ from support.refusals import listed_refusals, survey
 from support.ways import MEMCACHED, REDIS, SETUPS, WAIT_SECONDS, Running
 from support.wire import storage
 
-QUICK = {"ring", "cache", "durable+password", "redis_pool+password+tls", "memcached_pool+tls", "redis_ring+password+tls",
+QUICK = {"ring", "cache", "durable+password", "redis_pool+password+tls", "memcached_pool+password", "redis_ring+password+tls",
          "memory_ring+password", "memcached_ring"}
 CLIENTS = {
-    REDIS: {"clients.js": ("ioredis", "iovalkey", "node-redis", "glide"), "clients.php": ("phpredis", "predis"), "clients.rb": ("redis-rb",),
-            "clients.py": ("redis-py", "redis-py-asyncio"), "hiredis.c": ("hiredis",), "tools.sh": ("redis-cli",)},
-    MEMCACHED: {"clients.js": ("memjs", "node-memcached", "memcache-client"), "clients.php": ("php-memcached",), "clients.rb": ("dalli",),
-                "clients.py": ("pymemcache", "python-memcached", "pylibmc", "bmemcached"), "tools.sh": ("libmemcached-tools",)},
+    REDIS: {"clients.js": ("ioredis", "iovalkey", "node-redis", "glide"), "clients.php": ("phpredis", "predis"),
+            "clients.rb": ("redis-rb",), "clients.py": ("redis-py", "redis-py-asyncio"), "hiredis.c": ("hiredis",),
+            "tools.sh": ("redis-cli",)},
+    MEMCACHED: {"clients.js": ("memjs", "node-memcached", "memcache-client"), "clients.php": ("php-memcached",),
+                "clients.rb": ("dalli",), "clients.py": ("pymemcache", "python-memcached", "pylibmc", "bmemcached"),
+                "tools.sh": ("libmemcached-tools",)},
 }
 WITHOUT_TLS = {"hiredis", "memjs", "node-memcached", "php-memcached", "python-memcached", "pylibmc", "libmemcached-tools"}
 PROXY_WORDS = re.compile(rb"\b(pools?|proxy|backends?)\b", re.IGNORECASE)
@@ -84,11 +87,13 @@ def test_the_redis_exporter_scrapes_without_an_error(running, cleanup):
     with running.redis() as client:
         assert client.command("SET", "watched", "x") == b"+OK\r\n"
     port, scheme = free_port(), "rediss" if running.ca else "redis"
-    exporter = Process(["prometheus-redis-exporter", "-redis.addr", f"{scheme}://{running.host}:{running.port}", "-redis.password", running.password,
-                        "-tls-ca-cert-file", running.ca, "-web.listen-address", f"127.0.0.1:{port}"], running.folder / "exporter.log")
+    exporter = Process(["prometheus-redis-exporter", "-redis.addr", f"{scheme}://{running.host}:{running.port}",
+                        "-redis.password", running.password, "-tls-ca-cert-file", running.ca,
+                        "-web.listen-address", f"127.0.0.1:{port}"], running.folder / "exporter.log")
     cleanup.add(exporter.kill)
     exporter.wait_listening(port)
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}/metrics", timeout=WAIT_SECONDS) as page:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(f"http://127.0.0.1:{port}/metrics", timeout=WAIT_SECONDS) as page:
         metrics = dict(line.rsplit(" ", 1) for line in page.read().decode().splitlines() if not line.startswith("#"))
     assert metrics["redis_up"] == "1" and metrics['redis_exporter_last_scrape_error{err=""}'] == "0"
     assert float(metrics["redis_connected_clients"]) > 0 and float(metrics["redis_memory_used_bytes"]) > 0
@@ -102,7 +107,8 @@ def test_info_and_config_describe_one_server(running):
         assert client.command("SET", "counted", "x") == b"+OK\r\n"
         for sections in ((), ("ALL",), ("keyspace",)):
             report = client.value("INFO", *sections)
-            assert re.search(rb"# Keyspace\r\ndb0:keys=%d," % client.value("DBSIZE"), report) and not PROXY_WORDS.search(report), report
+            assert re.search(rb"# Keyspace\r\ndb0:keys=%d," % client.value("DBSIZE"), report), report
+            assert not PROXY_WORDS.search(report), report
         fields = dict(line.split(b":", 1) for line in client.value("INFO").splitlines() if b":" in line)
         for field, setting in ((b"maxmemory_policy", b"maxmemory-policy"), (b"maxmemory", b"maxmemory")):
             assert client.value("CONFIG", "GET", setting) == [setting, fields[field]]
@@ -122,14 +128,15 @@ def test_stats_show_how_full_the_cache_is(running):
     figures = dict(line.split()[1:3] for line in lines)
     assert len(figures) == len(lines), "a figure is reported twice"
     assert int(figures[b"pid"]) == running.nodes[0].pid
-    assert all(int(figures[name]) > 0 for name in (b"curr_items", b"bytes", b"limit_maxbytes", b"cmd_set")) and figures[b"evictions"] == b"0"
+    assert all(int(figures[name]) > 0 for name in (b"curr_items", b"bytes", b"limit_maxbytes", b"cmd_set"))
+    assert figures[b"evictions"] == b"0"
 
 
 @pytest.mark.parametrize("setup, protocol", cases(arguments=lambda setup: [(protocol,) for protocol in setup.protocols]))
 def test_each_command_gets_the_servers_reply_or_a_listed_refusal(running, protocol):
     found = survey(running, protocol)
     assert not found.differences
-    assert found.refusals == listed_refusals(protocol, running.setup.way), "if that is intended, run tests/system/list_refusals.py"
+    assert found.refusals == listed_refusals(protocol, running.setup.way), "after a change, run tests/system/list_refusals.py"
     assert running.setup.way.is_proxy or not [error for error in found.errors if PROXY_WORDS.search(error)]
 
 
@@ -175,16 +182,19 @@ def test_a_store_gives_memcached_clients_the_usual_errors_and_logs_its_limit(run
     with running.memcached() as client:
         client.ask(storage("set", "large", b"x" * largest) + b"mg large s\r\n", b"STORED\r\nHD s%d\r\n" % largest)
         client.ask(storage("set", "large", b"x" * (largest + 1)), b"SERVER_ERROR object too large for cache\r\n")
-    wait_for(lambda: re.search(rf"item_size_max.*\b{largest + 1}\b.*\b{limit}\b", running.log()), WAIT_SECONDS, "the log names the limit")
+    warning = re.compile(rf"item_size_max.*\b{largest + 1}\b.*\b{limit}\b")
+    wait_for(lambda: warning.search(running.log()), WAIT_SECONDS, "the log names the limit")
 
 
 @on_each(MEMCACHED)
 def test_memcached_keys_and_values_have_the_servers_limits(running):
     with running.memcached() as client:
-        client.ask(storage("set", "k" * KEY_BYTES_MAX, b"x") + b"delete %s\r\n" % (b"k" * KEY_BYTES_MAX), b"STORED\r\nDELETED\r\n")
-        assert client.ask_line(b"get %s\r\n" % (b"k" * (KEY_BYTES_MAX + 1))).startswith(b"CLIENT_ERROR")
+        key = "k" * KEY_BYTES_MAX
+        client.ask(storage("set", key, b"x") + b"delete %s\r\n" % key.encode(), b"STORED\r\nDELETED\r\n")
+        assert client.ask_line(b"get %sk\r\n" % key.encode()).startswith(b"CLIENT_ERROR")
         value = b"x" * (MIB - 1024)
-        client.ask(storage("set", "large", value) + b"get large\r\n", b"STORED\r\nVALUE large 0 %d\r\n%s\r\nEND\r\n" % (len(value), value))
+        client.ask(storage("set", "large", value), b"STORED\r\n")
+        client.ask(b"get large\r\n", b"VALUE large 0 %d\r\n%s\r\nEND\r\n" % (len(value), value))
         if running.setup.way.name != "durable":
             client.ask(storage("set", "large", b"x" * (MIB + 1)), b"SERVER_ERROR object too large for cache\r\n")
         client.expect_in_step()

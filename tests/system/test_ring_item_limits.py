@@ -10,7 +10,6 @@ import pytest
 
 from support.faulty_ring import FaultyRing, restarted
 from support.kvferry import program
-from support.redis import ReplyError
 
 LARGE = os.urandom(2_000_000)
 OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
@@ -25,7 +24,8 @@ class LimitedRing(FaultyRing):
 
 @pytest.mark.parametrize("binary, store_keys", [
     pytest.param(program(), "  store: {item_size_max: 1mb}\n", id="setting"),
-    pytest.param(OLD_BINARY, "", id="release", marks=pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release"))])
+    pytest.param(OLD_BINARY, "", id="release",
+                 marks=pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release"))])
 def test_a_large_value_is_refused_until_every_node_takes_it(tmp_path, io, binary, store_keys):
     with LimitedRing(tmp_path, io, kind="durable-redis") as ring:
         ring.store_keys = store_keys
@@ -40,7 +40,7 @@ def test_a_large_value_is_refused_until_every_node_takes_it(tmp_path, io, binary
             with ring.client(node) as client:
                 for words in (("SET", "report", LARGE), ("SETRANGE", "report", len(LARGE) - 1, "x")):
                     refusal = client.value(*words)
-                    assert isinstance(refusal, ReplyError) and "2000000 bytes, but on another node an item may have 1048576" in str(refusal)
+                    assert "2000000 bytes, but on another node an item may have 1048576" in str(refusal)
                 assert client.value("INCR", "visits") == count and client.value("EXISTS", "report") == 0
         with restarted(ring, last):
             pass

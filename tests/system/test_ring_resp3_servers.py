@@ -15,12 +15,13 @@ from support.redis_requests import ROWS, has_keys, requests_for
 from support.ring import engine_in_turn
 from test_redis_differential import SEED, Pair, differences_of, told, whole
 
-# Random arguments rarely make a valid request for these commands and options of later servers, whose replies have types of their own.
+# Random arguments rarely make a valid request for these forms of later servers, whose replies have types of their own.
 NEWER_FORMS = [line.split() for line in (
-    "ZRANK zset b WITHSCORE", "ZREVRANK zset b WITHSCORE", "ZRANK zset none WITHSCORE", "INCREX number BYFLOAT 1.5", "INCREX fresh BYINT 2",
-    "ARSET array 0 1.5 2 x", "ARINFO array", "ARINFO array FULL", "AROP array 0 5 SUM", "ARSCAN array 0 5", "ARMGET array 0 9",
-    "ARGREP array 0 5 EXACT x WITHVALUES", "HTTL hash FIELDS 1 f", "HGETEX hash FIELDS 2 f none", "HGETDEL hash FIELDS 1 n",
-    "ZSCAN zset1 0 NOSCORES", "ZUNION 1 zset AGGREGATE COUNT WITHSCORES", "MULTI", "ZRANK zset a WITHSCORE", "EXEC")]
+    "ZRANK zset b WITHSCORE", "ZREVRANK zset b WITHSCORE", "ZRANK zset none WITHSCORE", "INCREX number BYFLOAT 1.5",
+    "INCREX fresh BYINT 2", "ARSET array 0 1.5 2 x", "ARINFO array", "ARINFO array FULL", "AROP array 0 5 SUM",
+    "ARSCAN array 0 5", "ARMGET array 0 9", "ARGREP array 0 5 EXACT x WITHVALUES", "HTTL hash FIELDS 1 f",
+    "HGETEX hash FIELDS 2 f none", "HGETDEL hash FIELDS 1 n", "ZSCAN zset1 0 NOSCORES",
+    "ZUNION 1 zset AGGREGATE COUNT WITHSCORES", "MULTI", "ZRANK zset a WITHSCORE", "EXEC")]
 
 
 def is_excused(pair, name: str, wanted: bytes, got: bytes) -> bool:

@@ -10,7 +10,6 @@
 #include "core/base/number_text.h"
 #include "core/base/text.h"
 #include "core/call/reply_callbacks.h"
-#include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "store/local/store_command_stats.h"
 
@@ -28,6 +27,11 @@ struct PendingStats {
   std::size_t server_count = 0;
   std::vector<std::string> replies{};
 };
+
+std::string_view stat_name(std::string_view line) {
+  line.remove_prefix(kStatWord.size());
+  return line.substr(0, line.find(' '));
+}
 
 std::string_view stat_value(std::string_view list, std::string_view name) {
   return resp::info_field(list, fmt::format("STAT {}", name), ' ');
@@ -90,7 +94,7 @@ std::string merge_server_stats(std::string_view words, std::string_view own,
   std::string merged;
   for (std::string_view rest = own; rest.starts_with(kStatWord);) {
     const std::string_view line = base::take_until(rest, "\n");
-    if (std::ranges::count(of_servers, memcache::token_at(line, 1), &local::StatLine::name) == 0) {
+    if (std::ranges::count(of_servers, stat_name(line), &local::StatLine::name) == 0) {
       merged.append(line).append("\n");
     }
   }
@@ -98,7 +102,7 @@ std::string merge_server_stats(std::string_view words, std::string_view own,
     return merged.append(fmt::format("STAT servers_missing {}\r\n{}", missing, kListEnd));
   }
   for (std::string_view rest = replies.front(); rest.starts_with(kStatWord);) {
-    const std::string_view name = memcache::token_at(base::take_until(rest, "\n"), 1);
+    const std::string_view name = stat_name(base::take_until(rest, "\n"));
     if (stat_value(merged, name).empty()) {
       merged.append(fmt::format("STAT {} {}\r\n", name, sum_of_stat(replies, name)));
     }
