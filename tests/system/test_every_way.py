@@ -14,7 +14,7 @@ import pytest
 from support.clients import FOLDER, program_of
 from support.ports import free_port
 from support.process import Process, wait_for
-from support.redis import request
+from support.redis import request, value_of
 from support.refusals import listed_refusals, survey
 from support.ways import MEMCACHED, REDIS, SETUPS, WAIT_SECONDS, Running
 from support.wire import storage
@@ -116,6 +116,21 @@ def test_info_and_config_describe_one_server(running):
         for setting, value in (("maxmemory-policy", "volatile-ttl"), ("notify-keyspace-events", "Egx"), ("save", "60 1")):
             refusal = client.command("CONFIG", "SET", setting, value)
             assert refusal.startswith(b"-ERR CONFIG SET failed") and not PROXY_WORDS.search(refusal), refusal
+
+
+@on_each(REDIS)
+def test_a_client_that_always_asks_for_tracking_keeps_no_stale_value(running):
+    """These are the requests of rueidis for a cached read."""
+    cached_read = [("CLIENT", "CACHING", "YES"), ("MULTI",), ("PTTL", "cached"), ("GET", "cached"), ("EXEC",)]
+    with running.redis(version=3) as reader, running.redis() as writer:
+        assert writer.value("SET", "cached", "old") == reader.value("CLIENT", "TRACKING", "ON", "OPTIN") == b"OK"
+        reader.send(b"".join(request(*words) for words in cached_read))
+        reader.expect(b"+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:-1\r\n$3\r\nold\r\n")
+        assert writer.value("SET", "cached", "new") == b"OK"
+        assert value_of(reader.receive_reply()) in ([b"invalidate", [b"cached"]], [b"invalidate", None])
+        while (reply := reader.command("GET", "cached")).startswith(b">"):
+            assert value_of(reply)[0] == b"invalidate"
+        assert value_of(reply) == b"new"
 
 
 @on_each(MEMCACHED, lambda setup: not setup.way.is_proxy)

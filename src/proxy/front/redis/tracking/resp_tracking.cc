@@ -38,16 +38,21 @@ call::Target* RespClient::Tracking::home_target() const {
 }
 
 /// Moves the watch to the present target. Returns the error text if that cannot be watched.
-std::string_view RespClient::Tracking::follow_target() {
+///
+/// With OPTIN, it accepts such a target, because libraries like rueidis ask for that mode on every
+/// connection. The watch then stays unbound, so each cached read is followed by its invalidation.
+std::string_view RespClient::Tracking::follow_target(const TrackingMode& mode) {
   call::Target* const target = home_target();
-  if (watch_.is_bound() && target == watched_target_) {
+  if (target == watched_target_ && (watch_.is_bound() || (mode.is_opt_in && lacks_sources_))) {
     return {};
   }
   if (watch_.is_bound()) {
     on_all_changed();
   }
   watched_target_ = target;
-  return watch_.bind(dynamic_cast<call::Trackable*>(target), scope_);
+  const std::string_view error = watch_.bind(dynamic_cast<call::Trackable*>(target), scope_);
+  lacks_sources_ = !error.empty();
+  return mode.is_opt_in ? std::string_view() : error;
 }
 
 std::string_view RespClient::Tracking::prepare(const TrackingMode& mode) {
@@ -55,7 +60,7 @@ std::string_view RespClient::Tracking::prepare(const TrackingMode& mode) {
   if (std::exchange(scope_, scope) != scope) {
     watch_.bind(nullptr, scope_);
   }
-  const std::string_view error = follow_target();
+  const std::string_view error = follow_target(mode);
   return error.empty() ? watch_.refusal() : error;
 }
 
@@ -105,7 +110,7 @@ void RespClient::Tracking::begin_call(call::Call& call) {
   // A replica or a near cache could return a value whose change has already been reported.
   call.origin.needs_primary = true;
   call.origin.is_tracked = true;
-  if (!follow_target().empty()) {
+  if (!follow_target(mode_).empty()) {
     check_target();
   }
 }
@@ -241,7 +246,7 @@ void RespClient::Tracking::run_task() {
   if (session.phase_ == Session::Phase::Dead) {
     return;
   }
-  const bool is_watched = follow_target().empty();
+  const bool is_watched = follow_target(mode_).empty();
   if (is_holding_ && !watch_.is_starting()) {
     is_holding_ = false;
     session.unhold(Session::kHub);

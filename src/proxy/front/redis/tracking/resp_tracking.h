@@ -78,7 +78,7 @@ class RespClient::Tracking final : private call::ChangeListener {
 
   net::Loop& loop() const { return client_.loop(); }
   call::Target* home_target() const;
-  std::string_view follow_target();
+  std::string_view follow_target(const TrackingMode& mode);
   void begin_call(call::Call& call);
   template <typename Visit>
   void for_each_key(const redis::Request& request, Visit visit);
@@ -106,6 +106,7 @@ class RespClient::Tracking final : private call::ChangeListener {
   /// RespAccess::changes() at a time since which the client has cached only keys that it may read.
   std::uint64_t rules_seen_;
   call::WatchScope scope_ = call::WatchScope::WatchedKeys;
+  bool lacks_sources_ = false;  // `watched_target_` reports no changed keys.
   bool is_holding_ = false;
   bool is_default_reversed_ = false;
   bool is_redirect_broken_ = false;
