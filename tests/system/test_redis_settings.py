@@ -3,6 +3,7 @@
 import pytest
 
 from support.kvferry import pool
+from support.process import wait_for
 
 OPTIONS = ("--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru", "--notify-keyspace-events", "Egx")
 
@@ -19,8 +20,25 @@ def test_config_get_asks_the_servers(kvferry, redis_server, redis_wire, count):
     assert (everything[b"maxmemory-policy"], everything[b"timeout"]) == (b"allkeys-lru", b"90")
     assert b"requirepass" not in everything
     assert b"a setting of the servers" in ours.command("CONFIG", "SET", "notify-keyspace-events", "")
-    info = ours.value("INFO")
-    assert not any(line in info for line in (b"maxmemory", b"aof_enabled", b"evicted_keys", b"db0:"))
+    assert not any(line in ours.value("INFO") for line in (b"evicted_keys", b"db0:"))
+
+
+def data_fields(client, *sections) -> dict:
+    pairs = [line.split(":", 1) for line in client.value("INFO", *sections).decode().splitlines() if ":" in line]
+    return {name: value for name, value in pairs if name in ("maxmemory", "maxmemory_human", "maxmemory_policy", "aof_enabled")}
+
+
+@pytest.mark.parametrize("is_routed", [False, True])
+def test_info_has_the_fields_on_which_the_servers_agree(kvferry, redis_server, redis_wire, is_routed):
+    servers = [redis_server(*OPTIONS) for _ in range(2)]
+    routes = "kvferry:\n  routes:\n    - {listen: 127.0.0.1:0, protocol: redis, default: main}\n"
+    proxy = kvferry(routes + pool("main", [server.port for server in servers], protocol="redis"))
+    client, direct = redis_wire(proxy.port("routes" if is_routed else "main")), redis_wire(servers[0].port)
+    wait_for(lambda: data_fields(client) == data_fields(direct), 60, "the servers have answered")
+    assert data_fields(client, "Memory") == data_fields(direct, "Memory")
+    if not is_routed:
+        direct.value("CONFIG", "SET", "maxmemory-policy", "noeviction")
+        wait_for(lambda: set(data_fields(client, "memory")) == {"maxmemory", "maxmemory_human"}, 60, "the policy is left out")
 
 
 def test_a_setting_that_is_not_known_for_all_servers_is_left_out(kvferry, redis_server, redis_wire):

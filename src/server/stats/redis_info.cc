@@ -4,6 +4,7 @@
 #include <chrono>
 #include <fmt/format.h>
 #include <map>
+#include <optional>
 #include <set>
 #include <unistd.h>
 #include <utility>
@@ -468,6 +469,27 @@ constexpr Section kSections[] = {
     {"slowlog", "Slowlog", info_slow_log, false},
 };
 
+/// A listener with routes or scripts may reach any pool, so all of them must agree.
+std::optional<pool::InfoValues> agreed_values(const Sources& sources) {
+  std::optional<pool::InfoValues> agreed;
+  for (const auto& entry : sources.registry.pubsubs()) {
+    const bool is_reached = sources.asker.is_routed || entry.pool == sources.asker.pool;
+    if (const auto values =
+            is_reached && entry.redis != nullptr ? entry.redis->info.read() : std::nullopt) {
+      pool::keep_agreed(agreed, *values);
+    }
+  }
+  return agreed;
+}
+
+void agreed_lines(const Section& section, const pool::InfoValues& values, std::string& out) {
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    if (pool::kAgreedFields[i].section == section.title && !values[i].empty()) {
+      info_line(out, pool::kAgreedFields[i].name, values[i]);
+    }
+  }
+}
+
 bool is_wanted(const Section& section, std::span<const std::string_view> names, bool is_proxy) {
   if (names.empty()) {
     return section.is_usual;
@@ -489,10 +511,14 @@ void compose_redis_info(const RedisInfoSources& sources, std::span<const std::st
     return;
   }
   const std::size_t begin = out.size();
+  const auto agreed = sources.serves_store() ? std::nullopt : agreed_values(sources);
   for (const Section& section : kSections) {
     if (is_wanted(section, names, sources.asker.is_proxy())) {
       out.append(out.size() == begin ? "# " : "\r\n# ").append(section.title).append("\r\n");
       section.compose(sources, out);
+      if (agreed) {
+        agreed_lines(section, *agreed, out);
+      }
     }
   }
 }

@@ -1,6 +1,7 @@
 // Composes the replies to Redis's INFO, under the names that its tools read.
 //
-// Lines about the data, such as maxmemory_policy, appear only if the embedded store holds it. The
+// Lines about the data, such as maxmemory_policy, describe the embedded store if it holds the data,
+// and otherwise appear only where the servers agree (proxy/pool/redis/agreed_info.h). The
 // sections pools, backends, slowlog, latency and serverlatency are kvferry's own.
 //
 // Source:  redis.io, INFO; the names are those of redis-server 7.0.

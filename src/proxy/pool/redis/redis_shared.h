@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "proxy/pool/redis/agreed_info.h"
 #include "proxy/pool/redis/scan_positions.h"
 #include "proxy/pool/redis/script_cache.h"
 
@@ -69,6 +70,7 @@ struct RedisShared {
   ScanPositions positions;
   RedisCounts counts;
   TrackingCounts tracking;
+  AgreedInfo info;
 };
 
 }  // namespace kvferry::pool

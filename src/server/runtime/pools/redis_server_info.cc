@@ -80,6 +80,36 @@ void RedisServerInfo::follow(const std::shared_ptr<const pool::PoolSnapshot>& sn
   }
   is_first_round_ = is_first_round_ && servers_.empty();
   lowest_ = find_lowest();  // The caller calls describe() next.
+  publish_agreed_info();
+  if (snapshot->redis != nullptr && !renewal_timer_.is_armed()) {
+    context_.loop.timers().arm(renewal_timer_, context_.loop.now() + kRenewalInterval);
+  }
+}
+
+/// Replicas often have other settings, and writes never reach them, so only primaries count.
+void RedisServerInfo::publish_agreed_info() {
+  std::optional<pool::InfoValues> agreed;
+  for (const auto& server : servers_) {
+    if (server->info && server->index < snapshot_->shard_count()) {
+      pool::keep_agreed(agreed, *server->info);
+    }
+  }
+  if (snapshot_->redis != nullptr) {
+    snapshot_->redis->info.set(std::move(agreed));
+  }
+}
+
+void RedisServerInfo::renew_agreed_info() {
+  if (snapshot_->redis->info.take_demand()) {
+    for (const auto& server : servers_) {
+      // A server that is failing is asked again anyway, and one that refuses INFO is left alone.
+      const bool answers = !server->version.empty() && !server->backoff.is_failing();
+      if (answers && server->index < snapshot_->shard_count()) {
+        ask_soon(*server, base::Millis(0));
+      }
+    }
+  }
+  context_.loop.timers().arm(renewal_timer_, context_.loop.now() + kRenewalInterval);
 }
 
 void RedisServerInfo::on_failed(const std::string& label) {
@@ -144,7 +174,7 @@ void RedisServerInfo::look(Server& server) {
   }
   ++asking_;
   server.is_due = false;
-  ask(server, server, {{"INFO", "server"}},
+  ask(server, server, {{"INFO"}},
       [this, &server](std::string_view reply) { on_info(server, reply); });
 }
 
@@ -211,6 +241,11 @@ void RedisServerInfo::on_info(Server& server, std::string_view reply) {
     rest(server);  // It may not be asked; it is no worse a server for that.
     return;
   }
+  server.info.emplace();
+  for (std::size_t i = 0; i < pool::kAgreedFields.size(); ++i) {
+    (*server.info)[i] = resp::info_field(reply, pool::kAgreedFields[i].name);
+  }
+  publish_agreed_info();
   server.version = *version;
   compare_versions();
   if (!learned_.try_emplace(*version).second) {

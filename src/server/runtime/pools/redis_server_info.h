@@ -1,10 +1,11 @@
 // RedisServerInfo: tracks the versions of a Redis pool's servers, their commands that kvferry's
 // table lacks, and their restarts.
 //
-// It sends INFO server to each server that is new, has moved or has lost a connection. For a
-// version that it has not seen, it also sends COMMAND. With `sync_functions`, it copies another
-// server's functions to a restarted one, with FUNCTION DUMP and FUNCTION RESTORE. The source is the
-// first server that has any, and servers that have not restarted themselves come first.
+// It sends INFO to each server that is new, has moved or has lost a connection, and to all while
+// clients read the fields on which they agree (pool::AgreedInfo). For a version that it has not
+// seen, it also sends COMMAND. With `sync_functions`, it copies another server's functions to a
+// restarted one, with FUNCTION DUMP and FUNCTION RESTORE. The source is the first server that has
+// any, and servers that have not restarted themselves come first.
 //
 // It queries a few servers at a time, and retries with backoff. If a server refuses a command, the
 // pool works without that information.
@@ -49,6 +50,8 @@ class RedisServerInfo {
   /// With `sync_functions`, servers are queried at this interval to detect the restart of an idle
   /// one.
   static constexpr base::Millis kRound{10000};
+  /// The agreed fields of INFO are renewed at this interval, if a client has read them.
+  static constexpr base::Millis kRenewalInterval{5000};
 
   /// The references must outlive this object. `on_news` is called when the result of describe()
   /// changes, but never from within follow().
@@ -96,6 +99,7 @@ class RedisServerInfo {
     bool has_functions = false;       // It lacks no functions, as far as is known for `run_id`.
     std::deque<std::string> sources;  // The labels of the servers still to ask for functions.
     bool has_missed_source = false;   // One of them has not answered.
+    std::optional<pool::InfoValues> info;  // Unset until it has answered.
     backend::Backoff backoff{kRetryMin, kRetryMax};
     net::Timer timer;  // Until the next query.
     std::unique_ptr<backend::CommandConnection> inquiry;
@@ -120,6 +124,8 @@ class RedisServerInfo {
   /// Called when `server` has answered all queries.
   void rest(Server& server);
   void refresh();
+  void publish_agreed_info();
+  void renew_agreed_info();
   ServerVersion find_lowest() const;
   /// Calls `on_news` if the lowest version has changed.
   void compare_versions();
@@ -132,6 +138,7 @@ class RedisServerInfo {
   std::map<ServerVersion, std::vector<redis::CommandDefinition>> learned_;
   std::shared_ptr<const redis::ExtraCommands> commands_;
   ServerVersion lowest_;  // Empty until a server reports its version.
+  net::Timer renewal_timer_{net::Timer::Callback::to<&RedisServerInfo::renew_agreed_info>(this)};
   std::uint64_t random_state_ = 1;
   std::size_t asking_ = 0;  // Queries in flight.
   bool is_first_round_ = true;
