@@ -3,16 +3,19 @@
 import socket
 import threading
 
+CHECK = b"version\r\n"
+
 
 class FakeBackend:
     """Listens on a free port; each connection runs `serve(connection)` in a thread of its own.
 
     `serve` gets a BackendConnection. When it returns, the connection is closed. Errors of sockets that the
     other side closed end the connection silently; anything else is kept in `failures`.
+    With `hides_checks`, a connection that begins with a pool's health check passes it, and `serve` never sees it.
     """
 
-    def __init__(self, serve):
-        self._serve = serve
+    def __init__(self, serve, hides_checks=False):
+        self._serve, self._hides_checks = serve, hides_checks
         self._listener = socket.create_server(("127.0.0.1", 0), backlog=64)
         self.port = self._listener.getsockname()[1]
         self.connections = []
@@ -30,9 +33,23 @@ class FakeBackend:
                 accepted, _ = self._listener.accept()
             except OSError:
                 return
+            if self._hides_checks and self._answer_check(accepted):
+                continue
             connection = BackendConnection(accepted, len(self.connections))
             self.connections.append(connection)
             threading.Thread(target=self._run, args=(connection,), daemon=True).start()
+
+    @staticmethod
+    def _answer_check(accepted) -> bool:
+        try:
+            if accepted.recv(len(CHECK), socket.MSG_PEEK) != CHECK:
+                return False
+            with accepted:
+                accepted.recv(len(CHECK))
+                accepted.sendall(b"VERSION 1.6.0\r\n")
+        except OSError:
+            accepted.close()
+        return True
 
     def _run(self, connection):
         try:

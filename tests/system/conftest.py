@@ -103,8 +103,8 @@ def redis_server(tmp_path, cleanup):
 @pytest.fixture
 def fake_backend(cleanup):
     """fake_backend(serve) starts a server in this process."""
-    def start(serve):
-        backend = FakeBackend(serve)
+    def start(serve, **options):
+        backend = FakeBackend(serve, **options)
         cleanup.add(backend.stop)
         return backend
     return start

@@ -60,7 +60,7 @@ def test_a_lying_reply_is_an_error_for_its_request_only(kvferry, fake_backend, l
             else:
                 connection.send(answer_get(request) if request.startswith(b"get") else b"MN\r\n")
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = start(kvferry, backend)
     with Wire(proxy.port()) as victim, Wire(proxy.port()) as other:
         assert is_right(other, b"before")
@@ -91,7 +91,7 @@ def test_a_backend_that_closes_in_the_middle_of_a_value(kvferry, fake_backend, s
                 return
             connection.send(answer_get(request))
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = start(kvferry, backend)
     with Wire(proxy.port()) as client:
         client.send(b"get fine\r\nget torn\r\nmn\r\n")
@@ -120,7 +120,7 @@ def test_late_answers_are_dropped_with_their_connection(kvferry, fake_backend):
         connection.send(answer_get(request))
         serve_gets(connection)
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = start(kvferry, backend)
     with Wire(proxy.port()) as client:
         assert client.ask_line(b"get late\r\n").startswith(b"SERVER_ERROR ")
@@ -138,7 +138,7 @@ def test_bytes_that_nobody_asked_for_do_not_answer_the_next_request(kvferry, fak
             unasked = b"VALUE next 0 5\r\nwrong\r\nEND\r\n" if b"trigger" in request else b""
             connection.send(answer_get(request) + unasked)
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = start(kvferry, backend)
     with Wire(proxy.port()) as client:
         for _ in range(10):
@@ -152,7 +152,7 @@ def test_answers_byte_by_byte(kvferry, fake_backend):
             for byte in answer_get(connection.read_request()):
                 connection.send(bytes([byte]))
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = start(kvferry, backend, timeout=3000)
     with Wire(proxy.port()) as client:
         client.ask(b"get a b c\r\nget d\r\n", answer_get(b"get a b c") + answer_get(b"get d"))
@@ -168,7 +168,7 @@ def test_error_lines_of_a_backend_come_back_as_it_said_them(kvferry, fake_backen
             number = request.split()[1] if request.startswith(b"touch") else b""
             connection.send(errors[int(number)] if number else answer_get(request))
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = start(kvferry, backend)
     with Wire(proxy.port()) as client:
         for number, error in enumerate(errors):
@@ -182,7 +182,7 @@ def test_one_failed_part_of_a_multi_get_is_one_error_line(kvferry, fake_backend)
         while True:
             connection.read_request()
 
-    healthy, silent = fake_backend(serve_gets), fake_backend(serve_never)
+    healthy, silent = fake_backend(serve_gets, hides_checks=True), fake_backend(serve_never, hides_checks=True)
     proxy = kvferry(pool("main", [healthy.port, silent.port], timeout=TIMEOUT_MS))
     keys = b" ".join(b"part-%d" % (number * number * 7919) for number in range(50))
     with Wire(proxy.port()) as client:
@@ -196,7 +196,7 @@ def test_other_rules_for_a_failed_part(kvferry, fake_backend, rule):
         while True:
             connection.read_request()
 
-    healthy, silent = fake_backend(serve_gets), fake_backend(serve_never)
+    healthy, silent = fake_backend(serve_gets, hides_checks=True), fake_backend(serve_never, hides_checks=True)
     proxy = kvferry(pool("main", [healthy.port, silent.port], timeout=TIMEOUT_MS, on_partial=rule))
     keys = [b"part-%d" % (number * number * 7919) for number in range(50)]
     with Wire(proxy.port()) as client:

@@ -35,7 +35,7 @@ def serve_big(connection):
 
 @pytest.fixture
 def proxy(kvferry, fake_backend):
-    running = kvferry(pool("main", [fake_backend(serve_big).port], server_connections=2))
+    running = kvferry(pool("main", [fake_backend(serve_big, hides_checks=True).port], server_connections=2))
     with Wire(running.port()) as client:
         client.ask(b"get warm\r\n", value_reply("warm", b"x") + b"END\r\n")
     running.process.reset_peak_rss()

@@ -366,7 +366,7 @@ def test_clients_that_stop_in_the_middle_of_a_value_give_their_connections_back(
 
 
 def test_requests_of_one_client_and_key_reach_the_backend_in_order(kvferry, fake_backend):
-    backend = fake_backend(serve_gets)
+    backend = fake_backend(serve_gets, hides_checks=True)
     proxy = kvferry(pool("main", [backend.port]))
     with Wire(proxy.port()) as client:
         client.send(b"".join(storage("set", "ordered", b"%06d" % number) for number in range(2000)))

@@ -52,7 +52,7 @@ def test_a_configured_refusal_is_a_reason_to_fail_over(kvferry, redis_server, re
 
 @pytest.mark.parametrize("route", FAILOVERS + ["{allfastest: {children: [a, b], miss: true}}"])
 def test_a_burst_that_fills_the_queue_gets_errors_and_no_misses(kvferry, memcached, fake_backend, wire, route):
-    first = fake_backend(serve_gets)
+    first = fake_backend(serve_gets, hides_checks=True)
     client = wire(kvferry(config(route, "memcache", first.port, memcached().port, "timeout: 20s, max_inflight: 1")).port())
     full = b"SERVER_ERROR kvferry: backend queue is full (pool a, backend 127.0.0.1:%d)\r\n" % first.port
     client.ask(b"get x y\r\n", full)

@@ -213,7 +213,7 @@ def test_large_values_are_copied_whole(kvferry, memcached, wire):
 
 def test_identical_reads_reach_the_server_once(kvferry, fake_backend, wire):
     slow = Slow()
-    backend = fake_backend(slow.serve)
+    backend = fake_backend(slow.serve, hides_checks=True)
     proxy = kvferry(config(COALESCE, workers=1, a=[backend.port]))
     clients = [wire(proxy.port()) for _ in range(40)]
     for client in clients:
@@ -228,7 +228,7 @@ def test_identical_reads_reach_the_server_once(kvferry, fake_backend, wire):
 
 def test_each_worker_asks_once(kvferry, fake_backend, wire):
     slow = Slow()
-    backend = fake_backend(slow.serve)
+    backend = fake_backend(slow.serve, hides_checks=True)
     proxy = kvferry(config(COALESCE, workers=2, a=[backend.port]))
     clients = [wire(proxy.port()) for _ in range(40)]
     for client in clients:
@@ -288,7 +288,7 @@ def test_routes_change_while_reads_are_under_way(kvferry, memcached, load):
 
 def test_a_read_that_hangs_over_a_reload_is_answered(kvferry, fake_backend, wire):
     slow = Slow()
-    backend = fake_backend(slow.serve)
+    backend = fake_backend(slow.serve, hides_checks=True)
     port = free_port()
     proxy = kvferry(config(BOTH % "1h", port=port, workers=1, a=[backend.port]), ports=[port])
     clients = [wire(port) for _ in range(3)]

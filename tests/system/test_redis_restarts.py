@@ -218,6 +218,9 @@ def test_load_over_a_server_that_freezes(kvferry, redis_server):
 def test_an_idle_connection_is_asked_before_it_is_used(kvferry, redis_server, redis_wire):
     server = redis_server()
     client = redis_wire(kvferry("kvferry:\n  workers: 1\n" + redis_pool([server], idle_check="1s")).port())
+    with server.client() as direct:
+        wait_for(lambda: b"cmdstat_ping:" in direct.value("INFO", "commandstats"), 20, "the new server is checked")
+        direct.value("CONFIG", "RESETSTAT")
     assert client.value("SET", "a", "1") == b"OK"
     time.sleep(4.2)
     assert client.value("GET", "a") == b"1"

@@ -201,7 +201,7 @@ def test_sigterm_answers_what_was_asked(kvferry, fake_backend):
         connection.send(b"END\r\n")
         connection.read_line()
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = kvferry(pool("main", [backend.port], timeout=0))
     with Wire(proxy.port()) as client, Wire(proxy.port()) as idle:
         client.send(b"get slow\r\n")
@@ -237,7 +237,7 @@ def test_sigterm_does_not_wait_for_ever(kvferry, fake_backend):
         while True:
             connection.read_request()
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = kvferry("kvferry:\n  drain_timeout: 1s\n" + pool("main", [backend.port], timeout=0))
     with Wire(proxy.port()) as client:
         client.send(b"get never\r\n")
@@ -255,7 +255,7 @@ def test_sigterm_again_and_again(kvferry, fake_backend, is_last_client_slow):
         while True:
             connection.read_request()
 
-    backend = fake_backend(serve)
+    backend = fake_backend(serve, hides_checks=True)
     proxy = kvferry("kvferry:\n  workers: 4\n  drain_timeout: 60s\n" + pool("main", [backend.port]))
     with Wire(proxy.port()) as client:
         if is_last_client_slow:

@@ -183,7 +183,7 @@ def test_the_end_with_requests_under_way(kvferry, fake_backend, route):
         while True:
             connection.read_request()
 
-    backends = [fake_backend(serve), fake_backend(serve)]
+    backends = [fake_backend(serve, hides_checks=True), fake_backend(serve, hides_checks=True)]
     text = config("default: " + route, a=[backends[0].port], b=[backends[1].port])
     proxy = kvferry(text.replace("timeout: 2s", "timeout: 1h").replace("kvferry:\n", "kvferry:\n  drain_timeout: 500ms\n"))
     with Wire(proxy.port()) as client:

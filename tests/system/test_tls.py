@@ -445,15 +445,19 @@ def test_metrics(authority, tls_memcached, kvferry):
     port, admin = free_port(), free_port()
     config = listener(authority.issue("front"), secure_pool([tls_memcached(authority.issue("back")).port], authority), port)
     kvferry("kvferry:\n  workers: 1\n  admin: { listen: 127.0.0.1:%d }\n" % admin + config, ports=[port, admin])
+
+    def metrics():
+        with urllib.request.urlopen("http://127.0.0.1:%d/metrics" % admin, timeout=5) as answer:
+            return answer.read().decode()
+    wait_for(lambda: 'kvferry_tls_handshakes_total{peer="backend"} 1\n' in metrics(), 20, "the new server is checked")
     with TlsWire(port, client_context(authority)) as client:
         assert_serves(client)
     with Wire(port) as plain:
         plain.send(b"get k\r\n")
         plain.receive_all()
-    with urllib.request.urlopen("http://127.0.0.1:%d/metrics" % admin, timeout=5) as answer:
-        text = answer.read().decode()
+    text = metrics()
     assert 'kvferry_tls_handshakes_total{peer="client"} 1\n' in text
-    assert 'kvferry_tls_handshakes_total{peer="backend"} 1\n' in text
+    assert 'kvferry_tls_handshakes_total{peer="backend"} 2\n' in text
     assert 'kvferry_tls_failures_total{peer="client",kind="not_tls"} 1\n' in text
     expires = int(re.search(r'kvferry_tls_certificate_expires_seconds\{at="listener 127.0.0.1:%d"\} (\d+)' % port, text)[1])
     assert 29 * 86400 < expires - time.time() < 31 * 86400

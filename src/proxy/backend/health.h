@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <string_view>
 
 namespace kvferry::backend {
 
@@ -21,6 +22,7 @@ class BackendHealth {
   }
   /// Resets the failure count. A backend that is down stays down until on_probed().
   void on_reply() noexcept {
+    contact_.store(Contact::Answered, std::memory_order_relaxed);
     if (failures_.load(std::memory_order_relaxed) != 0) {
       failures_.store(0, std::memory_order_relaxed);
     }
@@ -29,8 +31,33 @@ class BackendHealth {
   void set_down() noexcept { is_down_.store(true, std::memory_order_release); }
   /// Marks the backend up after passed health checks.
   void on_probed() noexcept {
+    on_reply();
+    set_up();
+  }
+  /// Marks the backend up without proof that it answers.
+  void set_up() noexcept {
     failures_.store(0, std::memory_order_relaxed);
     is_down_.store(false, std::memory_order_release);
+  }
+  /// Reports a failed health check. Returns true if it is the first, and no reply has ever come.
+  bool on_unanswered_check() noexcept {
+    Contact expected = Contact::Untried;
+    return contact_.compare_exchange_strong(expected, Contact::Silent, std::memory_order_relaxed);
+  }
+  bool has_answered() const noexcept {
+    return contact_.load(std::memory_order_relaxed) == Contact::Answered;
+  }
+  /// Whether a check has failed and no reply has ever come. Such a backend keeps its keys.
+  bool is_silent() const noexcept {
+    return contact_.load(std::memory_order_relaxed) == Contact::Silent;
+  }
+  bool is_reported_up() const noexcept { return !is_down() && !is_silent(); }
+  /// Returns "up", "down" or "ejected". `is_ejecting`: a backend that is down loses its keys.
+  std::string_view reported_state(bool is_ejecting) const noexcept {
+    if (is_down() && is_ejecting) {
+      return "ejected";
+    }
+    return is_reported_up() ? "up" : "down";
   }
   /// An operator's override, which applies whatever the server's health is.
   enum class Order : std::uint8_t {
@@ -49,6 +76,9 @@ class BackendHealth {
   }
 
  private:
+  enum class Contact : std::uint8_t { Untried, Silent, Answered };
+
+  std::atomic<Contact> contact_{Contact::Untried};
   std::atomic<std::uint32_t> failures_{0};
   std::atomic<bool> is_down_{false};
   std::atomic<Order> order_{Order::None};

@@ -263,8 +263,7 @@ MetricValue lookups(const BackendView& view) {
 }
 
 std::string backend_state(const BackendView& view) {
-  const char* const down = view.entry().is_ejecting ? "ejected" : "down";
-  return view.entry().health->is_down() ? down : "up";
+  return std::string(view.entry().health->reported_state(view.entry().is_ejecting));
 }
 
 MetricValue backend_states(const BackendView& view) {
@@ -476,7 +475,8 @@ constexpr auto kRouteMetrics = metric_table<MetricSources>(
     {{[](const MetricSources& s) { return parts_of(s.registry.route_counts()); }, admin::kEachPart,
       "kvferry_route_events_total",
       "Failover retries and rate-limited requests by `stats_name`, which takes `_hits` and "
-      "`_misses` for near caches and `_joined` for coalescing",
+      "`_misses` for near caches, `_joined` for coalescing, and `_moved` and `_move_done` for "
+      "a warm-up with `move`",
       "name"}});
 
 constexpr auto kNearCacheMetrics = metric_table<MetricSources>(

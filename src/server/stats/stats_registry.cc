@@ -69,8 +69,8 @@ std::string_view StatsRegistry::state_of(const BackendEntry& entry,
     case Order::None:
       break;
   }
-  if (entry.health->is_down()) {
-    return entry.is_ejecting ? "ejected" : "down";
+  if (!entry.health->is_reported_up()) {
+    return entry.health->reported_state(entry.is_ejecting);
   }
   return entry.stats->is_spared.get() != 0 || so_far == "suspect" ? "suspect" : "up";
 }

@@ -173,8 +173,7 @@ void backends(const StatsSources& sources, std::string& out) {
   for (const auto& [prefix, workers] : by_prefix) {
     const StatsRegistry::BackendEntry& entry = workers.front();
     stat_line(out, prefix + "address", entry.address);
-    stat_line(out, prefix + "state",
-              entry.health->is_down() ? (entry.is_ejecting ? "ejected" : "down") : "up");
+    stat_line(out, prefix + "state", entry.health->reported_state(entry.is_ejecting));
     stat_line(out, prefix + "links", sum_counter(workers, &BackendStats::links_up));
     stat_line(out, prefix + "inflight", sum_counter(workers, &BackendStats::inflight));
     stat_line(out, prefix + "requests", sum_counter(workers, &BackendStats::requests));

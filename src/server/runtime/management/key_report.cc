@@ -17,15 +17,14 @@ namespace {
 void write_placed_backend(base::JsonWriter& out, const pool::PoolSnapshot& pool,
                           std::uint32_t index) {
   const placement::ServerOptions& server = pool.options.servers[index];
-  const char* const failed_state =
-      pool.options.on_down == backend::OnDown::Keep ? "down" : "ejected";
   out.key("backend");
   out.open('{');
   out.field("label", server.label);
   out.field("address", server.is_unix || server.host.empty()
                            ? server.host
                            : fmt::format("{}:{}", server.host, server.port));
-  out.field("state", pool.health[index]->is_down() ? failed_state : "up");
+  out.field("state",
+            pool.health[index]->reported_state(pool.options.on_down != backend::OnDown::Keep));
   out.close('}');
 }
 

@@ -141,7 +141,8 @@ void RedisOperations::pools(const Words& /*words*/, ReplyWriter& reply) const {
     // Each worker has an entry for each of its backends; the state is that of all.
     const auto is_up = [&](const placement::ServerOptions& server) {
       return std::ranges::none_of(backends, [&](const stats::StatsRegistry::BackendEntry& entry) {
-        return entry.pool == pool.name && entry.label == server.label && entry.health->is_down();
+        return entry.pool == pool.name && entry.label == server.label &&
+               !entry.health->is_reported_up();
       });
     };
     std::string listeners;
@@ -228,7 +229,7 @@ void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
         {"role", status == nullptr ? "master" : std::string(member.role)},
         {"weight", std::to_string(member.server->weight)},
         {"keys", fmt::format("{:.2f}%", i < shares.size() ? shares[i].actual * 100 : 0.0)},
-        {"state", snapshot.health[i]->is_down() ? "down" : "up"}};
+        {"state", snapshot.health[i]->is_reported_up() ? "up" : "down"}};
     if (status != nullptr) {
       const auto age = std::chrono::duration_cast<base::Seconds>(std::chrono::steady_clock::now() -
                                                                  status->fresh_at);

@@ -104,7 +104,7 @@ void add_topology(const PoolKeeper& keeper, const LayoutStatus& status, base::St
   }
   for (std::size_t i = 0; i < snapshot.health.size(); ++i) {
     const bool is_known = !snapshot.options.servers[i].host.empty();
-    view.servers_down += is_known && snapshot.health[i]->is_down() ? 1 : 0;
+    view.servers_down += is_known && !snapshot.health[i]->is_reported_up() ? 1 : 0;
   }
   model.add(kTopologyMetrics, view, {view.pool});
 }
@@ -119,7 +119,7 @@ void write_topology_servers(base::JsonWriter& out, const pool::PoolSnapshot& sna
     out.open('{');
     out.field("label", member.server->label);
     out.field("address", address.is_set() ? address.to_string() : std::string());
-    out.field("state", snapshot.health[i]->is_down() ? "down" : "up");
+    out.field("state", snapshot.health[i]->is_reported_up() ? "up" : "down");
     out.field("role", member.role);
     out.field("shard", member.shard);
     out.field("zone", member.server->zone);

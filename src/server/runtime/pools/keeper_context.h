@@ -11,6 +11,7 @@
 #include "core/net/loop.h"
 #include "core/net/resolver.h"
 #include "core/net/tls_context.h"
+#include "server/runtime/pools/check_slots.h"
 
 namespace kvferry::runtime {
 
@@ -26,6 +27,7 @@ struct KeeperContext {
   std::function<void()> publish_soon;
   net::TlsMonitor* tls_monitor = nullptr;
   std::shared_ptr<DeleteLogs> delete_logs{};  // Only pools with a `delete_log` need it.
+  std::shared_ptr<CheckSlots> check_slots = std::make_shared<CheckSlots>();
 };
 
 }  // namespace kvferry::runtime

@@ -180,7 +180,7 @@ std::optional<Outage> ServerKeeper::outage() const {
     return Outage{.reason = "an operator has ejected it", .since = taken_out_at_};
   }
   // A worker marks the server down shortly before its report arrives here.
-  if (!health_->is_down() || outage_.since == base::WallTime()) {
+  if (health_->is_reported_up() || outage_.since == base::WallTime()) {
     return std::nullopt;
   }
   return outage_;
@@ -194,6 +194,7 @@ void ServerKeeper::mark_down() {
 }
 
 void ServerKeeper::await_check() {
+  ticket_.release();
   const base::SteadyTime now = context_.loop.now();
   const auto next = watch_.next_check(now);
   if (server_.host.empty()) {
@@ -203,7 +204,13 @@ void ServerKeeper::await_check() {
     context_.loop.timers().arm(timer_, *next);
   } else if (has_replicas()) {
     context_.loop.timers().arm(timer_, now + (next ? kReturnCheckInterval : kIdleCheckInterval));
+  } else if (address_.is_set() && !health_->has_answered()) {
+    context_.loop.timers().arm(timer_, health_->is_silent() ? now + kSilentCheckInterval : now);
   }
+}
+
+bool ServerKeeper::is_watched() const {
+  return options_.check_interval.count() != 0 || has_fallen() || has_replicas();
 }
 
 void ServerKeeper::on_resolved(const base::Result<net::Resolution>& answer) {
@@ -276,6 +283,9 @@ void ServerKeeper::on_moved() {
     timer_.cancel();
     watch_.on_moved(context_.loop.now());
     probe();
+  } else if (!is_watched()) {
+    prober_.reset();
+    await_check();
   }
   context_.publish_soon();
 }
@@ -340,7 +350,7 @@ void ServerKeeper::let_in() {
   watch_.on_returned(context_.loop.now());
   health_->set_order(backend::BackendHealth::Order::None);
   if (!server_.host.empty()) {
-    health_->on_probed();
+    health_->set_up();
   }
   await_check();
   context_.publish();
@@ -358,6 +368,13 @@ void ServerKeeper::eject() {
 }
 
 void ServerKeeper::probe() {
+  if (!is_watched() && health_->has_answered()) {
+    ticket_.release();  // A worker has had a reply since the timer was armed.
+    return;
+  }
+  if (!is_watched() && !ticket_.acquire()) {
+    return;
+  }
   if (!address_.is_set()) {
     on_probed(false);
     return;
@@ -387,6 +404,12 @@ void ServerKeeper::on_probed(bool is_well) {
     }
     search_addresses();
   }
+  note_contact(is_well);
+  if (!is_watched()) {
+    prober_.reset();
+    await_check();
+    return;
+  }
   switch (watch_.on_checked(is_well, context_.loop.now())) {
     case WatchChange::None:
       break;
@@ -410,6 +433,23 @@ void ServerKeeper::on_probed(bool is_well) {
       return;
   }
   await_check();
+}
+
+void ServerKeeper::note_contact(bool is_well) {
+  if (is_well && !health_->has_answered()) {
+    if (health_->is_silent()) {
+      report(base::LogLevel::Notice, "backend has answered for the first time");
+    }
+    health_->on_reply();
+  } else if (!is_well && address_.is_set() && health_->on_unanswered_check()) {
+    if (!health_->is_down()) {
+      outage_.since = base::WallTime::clock::now();
+    }
+    context_.log.write(
+        base::LogLevel::Warning, "pool",
+        "backend has never answered; check its address, and that it is running",
+        {{"pool", options_.name}, {"backend", server_.label}, {"reason", outage_.reason}});
+  }
 }
 
 /// The server's items are older than what its clients have written elsewhere, or could not write.

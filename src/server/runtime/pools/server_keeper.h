@@ -9,6 +9,9 @@
 // back; checks only tell them earlier. In a pool with replicas, some servers get no requests that
 // would show their failure or their return, so the keeper checks them all.
 //
+// A server that has never answered is checked until it does, also without `check_interval`. After
+// the first failure it is reported as down. It keeps its keys, because it may just be starting.
+//
 // A server whose name has no address is down. When a server gets a new address, from DNS or from an
 // AddressSearch, the failures of the old one no longer count against it.
 //
@@ -53,6 +56,8 @@ class ServerKeeper {
   /// replicas and without `check_interval`.
   static constexpr base::Millis kIdleCheckInterval{1000};
   static constexpr base::Millis kReturnCheckInterval{500};
+  /// The interval between checks of a server that has never answered, in a pool without others.
+  static constexpr base::Millis kSilentCheckInterval{1000};
 
   /// The references outlive the keeper.
   struct Pool {
@@ -126,6 +131,9 @@ class ServerKeeper {
   void cut();
   void probe();
   void on_probed(bool is_well);
+  void note_contact(bool is_well);
+  /// Whether the server's health is checked, and not only whether it has ever answered.
+  bool is_watched() const;
   void flush();
   void on_flushed(bool is_done);
   base::Result<void> open_delete_log();
@@ -143,8 +151,9 @@ class ServerKeeper {
   std::vector<net::Address> addresses_;  // All addresses of its name; empty unless it has a name.
   std::shared_ptr<backend::BackendHealth> health_;
   backend::ServerWatch watch_;
-  net::Timer timer_;                      // Until the next check.
-  net::Timer grace_timer_;                // Until the requests that it still has are given up.
+  net::Timer timer_;        // Until the next check.
+  net::Timer grace_timer_;  // Until the requests that it still has are given up.
+  CheckTicket ticket_{context_.check_slots, context_.loop, timer_};  // Unless is_watched().
   std::unique_ptr<net::DnsTracker> dns_;  // Null unless the host is a name.
   std::unique_ptr<backend::AddressSearch> search_;
   std::unique_ptr<backend::Probe> prober_;
