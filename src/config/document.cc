@@ -35,7 +35,9 @@ A file is one mapping. The key `kvferry` holds the process's settings, and every
 ```yaml
 cache:
   listen: 127.0.0.1:22121
+  hash: murmur
   timeout: 400
+  check_interval: 1s
   servers:
     - 10.0.0.1:11211:1
     - 10.0.0.2:11211:1

@@ -281,6 +281,35 @@ class Loading {
     return is_below;
   }
 
+  /// Returns why `pool` does not suit a warm-up with `move: true` that names it, or an empty text.
+  std::string_view move_obstacle(const PoolConfig& pool) const {
+    bool is_cold = false;
+    bool is_warm = false;
+    for (const RouteConfig& entry : model_.process.routes) {
+      route::for_each_route(entry.spec, [&](const route::RouteSpec& spec) {
+        if (spec.fill.moves && spec.children.size() == 2) {
+          is_cold = is_cold || spec.children[0].text == pool.name;
+          is_warm = is_warm || spec.children[1].text == pool.name;
+        }
+      });
+    }
+    if (!is_cold && !is_warm) {
+      return {};
+    }
+    if (!pool.has_servers() || pool.is_ring()) {
+      return "it is not a pool of servers";
+    }
+    if (pool.options.placement.distribution == placement::DistributionKind::Random) {
+      return "'distribution: random' gives a key no fixed server";
+    }
+    const bool has_other_use =
+        !pool.listeners.empty() ||
+        std::ranges::count(state_.pool_references, pool.name, &LoadState::PoolReference::name) > 1;
+    return is_warm && has_other_use
+               ? "its own listener, or another route or pool that names it, would lose its keys"
+               : "";
+  }
+
   /// Whether `pool` can serve those who name it.
   void check_fit(LoadState::PoolReference& reference, const PoolConfig& pool) {
     Problem& problem = reference.problem;
@@ -317,6 +346,10 @@ class Loading {
           "'{}' does not report changed keys, which a near cache with 'mode: tracked' needs",
           pool.name);
       problem.hint = "name a pool of Redis servers, or write mode: ttl";
+    } else if (const std::string_view obstacle = move_obstacle(pool); !obstacle.empty()) {
+      problem.message =
+          fmt::format("'{}' cannot be part of a warmup with 'move: true': {}", pool.name, obstacle);
+      problem.hint = "name pools of servers with a hash, and use the warm one nowhere else";
     } else if (is_store && is_foreign) {
       problem.message =
           fmt::format("pool '{}' speaks {}, but this ring speaks {}", pool.name, spoken, wanted);

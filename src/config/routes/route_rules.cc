@@ -86,7 +86,14 @@ class RouteRules {
     require(!spec_.fill.invalidates || spec_.children.size() != 2 ||
                 spec_.children[0] != spec_.children[1],
             second_child,
-            "must differ from the other child, or each write would delete its own key");
+            "must differ from the other child, because the route has no effect otherwise");
+    const auto is_pool = [](const route::RouteSpec& child) {
+      return child.kind == route::RouteKind::Pool;
+    };
+    require(!spec_.fill.moves || std::ranges::all_of(spec_.children, is_pool), "move",
+            "needs the names of pools in 'cold' and 'warm', and not routes");
+    require(!spec_.fill.moves || spec_.fill.invalidates, "move",
+            "deletes the keys from 'warm', which contradicts 'invalidate: false'");
   }
 
  private:

@@ -40,6 +40,12 @@ class FailoverRoute final : public WaitingRoute {
  public:
   FailoverRoute(const RouteSetup& setup, const FailoverOptions& options);
 
+  const RouteChild* usual_child() const override {
+    const bool has_fixed_first = !options_.shuffles || options_.fixed_children != 0;
+    const bool awaits_error = !options_.goes_on_after_miss && !options_.deletes_until_found;
+    return has_fixed_first && awaits_error ? children().data() : nullptr;
+  }
+
  private:
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
@@ -65,6 +71,10 @@ class ZoneFailoverRoute final : public WaitingRoute {
   ZoneFailoverRoute(const RouteSetup& setup, bool goes_on_after_miss,
                     FinalErrors final_errors = FinalErrors::Ignore)
       : WaitingRoute(setup), goes_on_after_miss_(goes_on_after_miss), final_errors_(final_errors) {}
+
+  const RouteChild* usual_child() const override {
+    return goes_on_after_miss_ ? nullptr : children().data();
+  }
 
  private:
   void start(RouteRun& run) override;

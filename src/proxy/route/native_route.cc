@@ -64,6 +64,12 @@ std::string_view NativeRoute::join(const redis::Request& request, call::BlockPla
   return has_child ? children().front().target->join(request, place) : std::string_view();
 }
 
+void NativeRoute::locate(const SoughtKey& key, KeyLocations& locations) const {
+  for (const RouteChild& child : children()) {
+    locations.add(child, key);
+  }
+}
+
 call::Target* NativeRoute::next_target(const redis::Command& /*command*/,
                                        std::string_view /*key*/) {
   return !children().empty() && children().front().serves_redis() ? children().front().target

@@ -23,6 +23,7 @@
 #include "core/net/loop.h"
 #include "core/request/route_reply.h"
 #include "core/request/route_request.h"
+#include "proxy/route/keys/key_locations.h"
 #include "proxy/route/route_child.h"
 #include "proxy/route/route_event.h"
 #include "proxy/route/routing_target.h"
@@ -81,6 +82,12 @@ class NativeRoute : public RoutingTarget {
                                  const RouteChild& self) const {
     return &self;
   }
+
+  /// Adds every location at which any request for `key` can arrive. The default asks all children.
+  /// It must not be called on the routes of scripts, whose children need not be native routes.
+  virtual void locate(const SoughtKey& key, KeyLocations& locations) const;
+  /// Returns the one child that gets all requests while it does not fail, if the others stand by.
+  virtual const RouteChild* usual_child() const { return nullptr; }
 
   /// Returns this route as the child of another route, or as the root of a tree.
   RouteChild as_child() { return {.target = this, .protocols = Protocols::Both, .is_route = true}; }

@@ -103,6 +103,14 @@ call::Target* RenameRoute::next_target(const redis::Command& /*command*/,
   return child_.get();
 }
 
+void RenameRoute::locate(const SoughtKey& key, KeyLocations& locations) const {
+  SoughtKey renamed = key;
+  if (key.name.starts_with(renaming_.from)) {
+    renamed.name = located_key_.assign(renaming_.to).append(key.name.substr(renaming_.from.size()));
+  }
+  locations.add(children().front(), renamed);
+}
+
 void RenameRoute::send(call::Call& call, const memcache::Request& request) {
   refuse(call, request, kNoRenameLine);
 }

@@ -26,6 +26,7 @@ class RenameRoute final : public NativeRoute {
   RenameRoute(const RouteSetup& setup, std::string from, std::string to);
   ~RenameRoute() override;
 
+  void locate(const SoughtKey& key, KeyLocations& locations) const override;
   using RoutingTarget::send;
   /// Refuses memcached requests, which need a MemcacheRenameRoute.
   void send(call::Call& call, const memcache::Request& request) override;
@@ -39,6 +40,7 @@ class RenameRoute final : public NativeRoute {
 
   const Renaming renaming_;
   std::unique_ptr<Child> child_;
+  mutable std::string located_key_;  // Used within locate() only.
   /// A reusable buffer. It is null while a request is sent, as its reply may start another one.
   std::unique_ptr<request::RouteCommand> spare_ = std::make_unique<request::RouteCommand>();
 };

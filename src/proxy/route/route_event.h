@@ -7,12 +7,14 @@
 namespace kvferry::route {
 
 enum class RouteEvent : std::uint8_t {
-  Repeat,   // A failover tried another child.
-  Refused,  // A rate limit refused a request.
-  Hit,      // A near cache answered a read.
-  Miss,     // A near cache forwarded a read.
-  Joined,   // A read shared the reply of a concurrent one.
+  Repeat,    // A failover tried another child.
+  Refused,   // A rate limit refused a request.
+  Hit,       // A near cache answered a read.
+  Miss,      // A near cache forwarded a read.
+  Joined,    // A read shared the reply of a concurrent one.
+  Moved,     // A warm-up moved a key in the background.
+  MoveDone,  // It has moved all keys. The count is 0 or 1.
 };
-inline constexpr std::size_t kRouteEvents = 5;
+inline constexpr std::size_t kRouteEvents = 7;
 
 }  // namespace kvferry::route

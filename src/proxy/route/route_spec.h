@@ -78,6 +78,7 @@ struct FillOptions {
   bool invalidates = true;                  // If false, writes reach only the first child.
   std::optional<std::uint32_t> miss_ttl{};  // If set, the first child also caches misses.
   std::uint32_t miss_refresh = 0;           // One in so many cached misses is checked again.
+  bool moves = false;                       // WarmUp: a KeyMover moves the keys that are left.
 
   friend bool operator==(const FillOptions&, const FillOptions&) = default;
 };

@@ -7,6 +7,7 @@
 #include "core/base/check.h"
 #include "core/protocol/memcache/token_walker.h"
 #include "proxy/fanout/split_get.h"
+#include "proxy/route/tiers/key_mover.h"
 #include "proxy/route/tracking/route_sources.h"
 
 namespace kvferry::route {
@@ -84,6 +85,9 @@ class RouteTree::Builder {
         .loop = setup_.loop, .calls = setup_.calls, .host = host, .children = std::move(children)};
     tree_.routes_.push_back(make_route(spec, setup, resources));
     KVF_CHECK(tree_.routes_.back() != nullptr);
+    if (spec.fill.moves && setup_.move_log != nullptr) {
+      add_mover(spec, static_cast<TierRoute&>(*tree_.routes_.back()));
+    }
     return tree_.routes_.back()->as_child();
   }
 
@@ -96,6 +100,19 @@ class RouteTree::Builder {
     RouteChild child = build(spec, is_redis);
     child.protocols = only(is_redis);
     return child;
+  }
+
+  void add_mover(const RouteSpec& spec, TierRoute& route) {
+    const Host::Counters counters = counters_of(spec);
+    tree_.movers_.push_back(std::make_unique<KeyMover>(
+        KeyMover::Setup{.loop = setup_.loop,
+                        .calls = setup_.calls,
+                        .log = *setup_.move_log,
+                        .route = route,
+                        .cold = setup_.pool(spec.children[TierRoute::kFront].text),
+                        .warm = setup_.pool(spec.children[TierRoute::kBack].text),
+                        .moved = counters[static_cast<std::size_t>(RouteEvent::Moved)],
+                        .is_done = counters[static_cast<std::size_t>(RouteEvent::MoveDone)]}));
   }
 
   Host::Counters counters_of(const RouteSpec& spec) const {
@@ -167,6 +184,16 @@ RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
 RouteTree::~RouteTree() {
   KVF_CHECK(is_idle());
   budget_.release(charged_bytes_);
+}
+
+bool RouteTree::is_idle() const {
+  return held_ == 0 && std::ranges::all_of(movers_, &KeyMover::is_idle);
+}
+
+void RouteTree::stop_moving() {
+  for (const auto& mover : movers_) {
+    mover->stop();
+  }
 }
 
 std::string_view RouteTree::list_sources(std::vector<call::ReachedSource>& sources) {

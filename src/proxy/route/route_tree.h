@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "core/base/counter.h"
+#include "core/base/log.h"
 #include "core/base/memory_budget.h"
 #include "core/call/call.h"
 #include "core/call/key_changes.h"
@@ -35,6 +36,8 @@
 #include "proxy/route/write_generations.h"
 
 namespace kvferry::route {
+
+class KeyMover;
 
 /// A tree charges the memory budget in steps of this size, because all workers share that counter.
 inline constexpr std::size_t kChargeStepBytes = std::size_t{64} << 10;
@@ -67,6 +70,8 @@ class RouteTree final : public RoutingTarget,
     const local::StoreTarget* clock = nullptr;
     WriteGenerations* writes = nullptr;  // For coalescing routes. Outlives the tree.
     std::uint64_t seed = 1;              // Seeds random choices.
+    /// Only the one tree that is to move the keys of warm-ups has this log. It outlives the tree.
+    base::Log* move_log = nullptr;
   };
 
   RouteTree(const Setup& setup, const RouteSpec& spec);
@@ -80,7 +85,9 @@ class RouteTree final : public RoutingTarget,
   }
   std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
   /// Returns true if no request or sub-request is in flight.
-  bool is_idle() const { return held_ == 0; }
+  bool is_idle() const;
+  /// Ends the moving of keys in the background, so that the tree can become idle.
+  void stop_moving();
 
  private:
   class Host;
@@ -109,6 +116,7 @@ class RouteTree final : public RoutingTarget,
   call::CallPool& calls_;
   std::deque<Host> hosts_;
   std::vector<std::unique_ptr<NativeRoute>> routes_;
+  std::vector<std::unique_ptr<KeyMover>> movers_;
   RouteChild root_;
   std::unique_ptr<RouteSources> sources_;  // Null unless the clients speak Redis.
   std::vector<std::string> prefixes_;      // The root's prefixes, and "" for all other keys.

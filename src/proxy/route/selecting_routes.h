@@ -54,6 +54,11 @@ class PrefixRoute final : public SelectingRoute {
                          const RouteChild& /*self*/) const override {
     return find(key);
   }
+  void locate(const SoughtKey& key, KeyLocations& locations) const override {
+    if (const RouteChild* const child = find(key.name)) {
+      locations.add(*child, key);
+    }
+  }
 
  private:
   const RouteChild* find(std::string_view key) const;
@@ -162,6 +167,9 @@ class HashRoute final : public SelectingRoute {
   const RouteChild* pick(const redis::Command& /*command*/, std::string_view /*key*/,
                          const RouteChild& /*self*/) const override {
     return nullptr;
+  }
+  void locate(const SoughtKey& key, KeyLocations& locations) const override {
+    locations.add(*select(memcache::Command::Get, key.name), key);
   }
 
  private:

@@ -16,6 +16,7 @@
 #include "server/runtime/management/ring_report.h"
 #include "server/runtime/management/topology_report.h"
 #include "server/runtime/management/traffic_routes.h"
+#include "server/runtime/reload/move_pause.h"
 #include "server/runtime/stores/cache_use.h"
 #include "server/runtime/stores/flash_tier.h"
 
@@ -418,6 +419,9 @@ base::Result<void> Server::apply(Configuration next) {
       plan_descriptors(running_, workers_.count(), options_.clients_max).clients_max) {
     client_limit_.set_max(descriptors.clients_max);
   }
+  const auto pause = plans_.has_sent_first_plan()
+                         ? pause_for_move(config(), next.model, workers_, log())
+                         : nullptr;
   running_ = std::move(next);
   const config::ProcessOptions& process = config().process;
   admin_.commit();

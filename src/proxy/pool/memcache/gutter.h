@@ -25,6 +25,7 @@ class Gutter {
     seconds_ = std::chrono::ceil<base::Seconds>(ttl).count();
   }
   bool is_there() const { return target_ != nullptr; }
+  call::Target* target() const { return target_; }
 
   /// Passes `request` to the gutter, which answers `call`. Both functions require is_there().
   void send(call::Call& call, const memcache::Request& request);

@@ -141,6 +141,12 @@ void Pool::broadcast(Call& call, const memcache::Request& request) {
   broadcast_flush(context_.calls, call, backends(), bytes);
 }
 
+void Pool::dump_server(std::size_t index, Call& call) {
+  dumps_.push_back(std::make_unique<PoolDump>(context_.loop, kept_.shared_snapshot(), call, index,
+                                              PoolDump::Finished::to<&Pool::forget_dump>(this)));
+  dumps_.back()->start();
+}
+
 void Pool::forget_dump(PoolDump& dump) {
   std::erase_if(dumps_, [&dump](const auto& each) { return each.get() == &dump; });
 }

@@ -41,6 +41,10 @@ class Pool final : public call::Target {
 
   void send(call::Call& call, const memcache::Request& request) override;
 
+  /// Answers `call` with the metadump of the server at `index`, which omits no item. The sink must
+  /// not pause it, except to discard it.
+  void dump_server(std::size_t index, call::Call& call);
+
   /// Applies a new snapshot. Servers that stay keep their connections, and removed ones drain.
   void apply(std::shared_ptr<const PoolSnapshot> snapshot) { kept_.apply(std::move(snapshot)); }
   /// Drains all backends, because the pool has been removed from the configuration.
@@ -57,6 +61,8 @@ class Pool final : public call::Target {
   /// compose such commands themselves.
   void check_meta_commands() { checks_meta_ = true; }
 
+  call::Target* gutter() const { return gutter_.target(); }
+  const PoolSnapshot& snapshot() const { return kept_.snapshot(); }
   const backend::PoolOptions& options() const { return kept_.options(); }
   const std::vector<std::unique_ptr<backend::Backend>>& backends() const { return kept_.list(); }
 

@@ -29,17 +29,24 @@ bool PoolDump::is_for(const memcache::Request& request) {
 }
 
 PoolDump::PoolDump(net::Loop& loop, std::shared_ptr<const PoolSnapshot> snapshot, call::Call& call,
-                   const memcache::Request& request, Finished finished)
+                   std::optional<std::size_t> index, Finished finished)
     : loop_(loop),
       snapshot_(std::move(snapshot)),
       call_(call),
       finished_(finished),
+      request_("lru_crawler metadump hash\r\n"),
+      closing_line_("END\r\n"),
+      only_server_(index),
       silence_timer_(net::Timer::Callback::to<&PoolDump::on_silence>(this)),
-      retry_timer_(net::Timer::Callback::to<&PoolDump::send_request>(this)) {
+      retry_timer_(net::Timer::Callback::to<&PoolDump::send_request>(this)) {}
+
+PoolDump::PoolDump(net::Loop& loop, std::shared_ptr<const PoolSnapshot> snapshot, call::Call& call,
+                   const memcache::Request& request, Finished finished)
+    : PoolDump(loop, std::move(snapshot), call, std::nullopt, finished) {
   const std::string_view form = memcache::token_at(request.line_text(), 1);
   const std::string_view classes = memcache::token_at(request.line_text(), 2);
   // With `hash`, memcached 1.6.18 holds an item lock while it waits for its reader.
-  request_.append("lru_crawler ").append(form).append(" ");
+  request_.assign("lru_crawler ").append(form).append(" ");
   request_.append(classes == "hash" ? "all" : classes).append("\r\n");
   closing_line_ = form == "mgdump" ? "EN\r\n" : "END\r\n";
 }
@@ -63,6 +70,9 @@ bool PoolDump::is_ejected(const backend::BackendHealth& health) const {
 }
 
 bool PoolDump::is_listed(std::size_t server) const {
+  if (only_server_) {
+    return server == *only_server_;
+  }
   const auto& addresses = snapshot_->addresses;
   // A pool may have one server under several names.
   const bool is_alias = addresses[server].is_set() &&

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -33,6 +34,10 @@ class PoolDump final : private net::StreamHandler, private call::ReplySource {
   /// its last reply part.
   PoolDump(net::Loop& loop, std::shared_ptr<const PoolSnapshot> snapshot, call::Call& call,
            const memcache::Request& request, Finished finished);
+  /// Dumps the server at `index`, or all without one, by the hash table. A walk of the LRU lists
+  /// can miss an item that is used meanwhile.
+  PoolDump(net::Loop& loop, std::shared_ptr<const PoolSnapshot> snapshot, call::Call& call,
+           std::optional<std::size_t> index, Finished finished);
   PoolDump(const PoolDump&) = delete;
   PoolDump& operator=(const PoolDump&) = delete;
   virtual ~PoolDump() = default;
@@ -69,6 +74,7 @@ class PoolDump final : private net::StreamHandler, private call::ReplySource {
   Finished finished_;
   std::string request_;
   std::string_view closing_line_;
+  std::optional<std::size_t> only_server_;
   std::size_t server_ = 0;
   net::StreamPtr stream_;
   std::string input_;

@@ -28,6 +28,7 @@ class RedisGutter {
     ttl_ = ttl;
   }
   bool is_there() const { return target_ != nullptr; }
+  call::Target* target() const { return target_; }
 
   /// These pass a request or a transaction to the gutter, and answer `call`. They require
   /// is_there(), and a write needs its target until it is answered, even after lead_to().

@@ -113,6 +113,8 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   /// Returns the one shard that runs all scripts without keys.
   std::uint32_t first_up() const { return placer_.first_up(); }
 
+  call::Target* gutter() const { return gutter_.target(); }
+  const PoolSnapshot& snapshot() const { return kept_.snapshot(); }
   const backend::PoolOptions& options() const { return kept_.options(); }
   const Backends& backends() const { return kept_.list(); }
   const std::shared_ptr<RedisShared>& shared() const { return kept_.snapshot().redis; }

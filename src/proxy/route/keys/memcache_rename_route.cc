@@ -45,6 +45,18 @@ const RouteChild* MemcacheRenameRoute::select(memcache::Command command,
   return memcache::is_meta(command) || rewrite_.changes(key) ? nullptr : children().data();
 }
 
+void MemcacheRenameRoute::locate(const SoughtKey& key, KeyLocations& locations) const {
+  request::KeyBuffer buffer;
+  const auto plain = key.is_base64 ? memcache::decode_base64_key(key.name, buffer) : key.name;
+  SoughtKey renamed = key;
+  if (plain && rewrite_.changes(*plain)) {
+    rewrite_.apply(*plain, located_key_);
+    renamed.name = key.is_base64 ? memcache::encode_base64_key(located_key_, buffer)
+                                 : std::string_view(located_key_);
+  }
+  locations.add(children().front(), renamed);
+}
+
 void MemcacheRenameRoute::send(call::Call& call, const memcache::Request& request) {
   request::KeyBuffer buffer;
   if (rewrite_.changes(request.base64_key ? request::plain_key(request, buffer) : request.key)) {

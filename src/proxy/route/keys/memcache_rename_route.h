@@ -17,6 +17,7 @@ class MemcacheRenameRoute final : public WaitingRoute {
       : WaitingRoute(setup), rewrite_(spec) {}
 
   const RouteChild* select(memcache::Command command, std::string_view key) const override;
+  void locate(const SoughtKey& key, KeyLocations& locations) const override;
   using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
@@ -26,6 +27,7 @@ class MemcacheRenameRoute final : public WaitingRoute {
 
   KeyRewrite rewrite_;
   std::string key_;
+  mutable std::string located_key_;  // Used within locate() only.
   std::string spare_reply_;
 };
 

@@ -28,7 +28,8 @@ MigrateRoute::MigrateRoute(const RouteSetup& setup, const RouteSpec& spec, bool 
       both_before_move_(with_children_reversed(setup), !is_redis),
       both_after_move_(setup, !is_redis),
       both_{both_before_move_.as_child(), both_after_move_.as_child()},
-      divider_(setup.calls, *this) {}
+      divider_(setup.calls, *this),
+      overlap_(this->setup(), ServerAliases::Scope::Likely) {}
 
 std::int64_t MigrateRoute::elapsed_seconds() const {
   return std::chrono::system_clock::to_time_t(now_()) - start_;
@@ -41,6 +42,18 @@ const RouteChild& MigrateRoute::choose(std::int64_t delay, bool is_delete) const
                                                                       : children()[owner];
 }
 
+/// A server that both children share gets one delete. A second one would travel on another
+/// connection, so it could miss the key, or remove what the client has written after the first.
+const RouteChild& MigrateRoute::narrow(const RouteChild& chosen, const SoughtKey& key) {
+  for (std::size_t owner = 0; owner < both_.size(); ++owner) {
+    if (&chosen == &both_[owner] &&
+        overlap_.of(children()[owner], children()[1 - owner], key) == Overlap::Whole) {
+      return children()[owner];
+    }
+  }
+  return chosen;
+}
+
 const RouteChild* MigrateRoute::select(memcache::Command command, std::string_view key) const {
   const std::int64_t hash = placement::hash_spooky32(placement::routing_key_of(key), 0);
   return &choose(hash % std::max<std::int64_t>(interval_seconds_, 1),
@@ -49,7 +62,8 @@ const RouteChild* MigrateRoute::select(memcache::Command command, std::string_vi
 
 void MigrateRoute::send(call::Call& call, const memcache::Request& request) {
   request::KeyBuffer buffer;
-  pass(call, request, *select(request.command, request::plain_key(request, buffer)));
+  const RouteChild& chosen = *select(request.command, request::plain_key(request, buffer));
+  pass(call, request, narrow(chosen, {.name = request.key, .is_base64 = request.base64_key}));
 }
 
 /// The divider above has put this route in `place.way`. This one checks the keys again at EXEC.
@@ -64,9 +78,10 @@ call::Target* MigrateRoute::find_way(const redis::Command& command, std::string_
   if ((command.flags & redis::kPubSub) != 0) {
     return children().back().target;
   }
-  return choose(interval_seconds_ * placement::cluster_slot(key) / placement::kSlotCount,
-                command.id == redis::Id::Del || command.id == redis::Id::Unlink)
-      .target;
+  const RouteChild& chosen =
+      choose(interval_seconds_ * placement::cluster_slot(key) / placement::kSlotCount,
+             command.id == redis::Id::Del || command.id == redis::Id::Unlink);
+  return narrow(chosen, {.name = key}).target;
 }
 
 void MigrateRoute::list_ways(const redis::Command& command, std::vector<call::Target*>& targets) {

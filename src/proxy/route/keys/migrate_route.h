@@ -15,6 +15,7 @@
 #include <cstdint>
 
 #include "proxy/fanout/redis_divider.h"
+#include "proxy/route/keys/child_overlap.h"
 #include "proxy/route/replicating_routes.h"
 #include "proxy/route/route_spec.h"
 
@@ -44,6 +45,8 @@ class MigrateRoute final : public NativeRoute, private fanout::RedisWays {
   std::int64_t elapsed_seconds() const;
   /// `delay` is the number of seconds by which the key's move follows the first interval.
   const RouteChild& choose(std::int64_t delay, bool is_delete) const;
+  /// Returns `chosen`, or the one child that suffices for a delete that `chosen` sends to both.
+  const RouteChild& narrow(const RouteChild& chosen, const SoughtKey& key);
 
   Now now_;
   std::int64_t start_;
@@ -53,6 +56,7 @@ class MigrateRoute final : public NativeRoute, private fanout::RedisWays {
   AllSyncRoute both_after_move_;
   std::array<RouteChild, 2> both_;
   fanout::RedisDivider divider_;
+  ChildOverlap overlap_;
 };
 
 }  // namespace kvferry::route

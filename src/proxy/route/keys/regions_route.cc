@@ -13,6 +13,15 @@ const RouteChild* RegionsRoute::select(memcache::Command /*command*/, std::strin
   return child ? &children()[*child] : nullptr;
 }
 
+void RegionsRoute::locate(const SoughtKey& key, KeyLocations& locations) const {
+  if (const RouteChild* const child =
+          key.is_base64 ? nullptr : select(memcache::Command::Get, key.name)) {
+    locations.add(*child, key);
+  } else {
+    WaitingRoute::locate(key, locations);
+  }
+}
+
 void RegionsRoute::send(call::Call& call, const memcache::Request& request) {
   if (const RouteChild* const child =
           request.base64_key ? nullptr : select(request.command, request.key)) [[likely]] {

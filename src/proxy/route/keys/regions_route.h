@@ -15,6 +15,7 @@ class RegionsRoute final : public WaitingRoute {
       : WaitingRoute(setup), table_(spec) {}
 
   const RouteChild* select(memcache::Command command, std::string_view key) const override;
+  void locate(const SoughtKey& key, KeyLocations& locations) const override;
   using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 

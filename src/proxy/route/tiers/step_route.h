@@ -38,6 +38,7 @@ class StepRun : public call::ReplySink {
 
   const request::RouteRequest& asked() const { return request_; }
   const RequestKeys& keys() const { return keys_; }
+  call::ClientId client() const { return origin_.client; }
   bool is_pinned() const { return pin_ != nullptr; }
   const RouteSetup& setup() const;
   /// Each reply arrives in the slot that its request names, and replaces the one before.

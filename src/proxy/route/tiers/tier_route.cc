@@ -1,17 +1,45 @@
 #include "proxy/route/tiers/tier_route.h"
 
+#include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "proxy/route/tiers/tier_depth.h"
 #include "proxy/route/tiers/tier_run.h"
 
 namespace kvferry::route {
 
+namespace {
+
+std::size_t owner_of_tiers(const RouteSpec& spec) {
+  return spec.kind == RouteKind::Levels && spec.fill.invalidates ? TierRoute::kBack
+                                                                 : TierRoute::kFront;
+}
+
+RouteSetup with_usual_other(RouteSetup setup, std::size_t owner) {
+  const RouteChild usual = without_standbys(setup.children[1 - owner]);
+  setup.children.push_back(usual);
+  return setup;
+}
+
+}  // namespace
+
 TierRoute::TierRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_redis)
-    : StepRoute(setup, spec.kind == RouteKind::Levels && spec.fill.invalidates ? kBack : kFront),
+    : StepRoute(with_usual_other(setup, owner_of_tiers(spec)), owner_of_tiers(spec)),
       options_(spec.fill),
       tier_(tier_depth(spec) - 1),
       is_redis_(is_redis),
-      is_warm_up_(spec.kind == RouteKind::WarmUp) {}
+      is_warm_up_(spec.kind == RouteKind::WarmUp),
+      overlap_(this->setup(),
+               spec.fill.moves ? ServerAliases::Scope::All : ServerAliases::Scope::Likely),
+      mover_client_(spec.fill.moves ? call::reserve_client_ids() : 0) {}
+
+Overlap TierRoute::overlap(const SoughtKey& key) {
+  if (!options_.invalidates) {
+    return Overlap::None;
+  }
+  const Overlap overlap = overlap_.of(children()[owner()], children()[1 - owner()], key);
+  // A cache must go on serving while a server is down. A move must not risk the only copy of a key.
+  return overlap == Overlap::Unknown && !options_.moves ? Overlap::None : overlap;
+}
 
 std::unique_ptr<StepRun> TierRoute::make_run() {
   return is_redis_ ? make_redis_tier_run(*this) : make_memcache_tier_run(*this);
@@ -24,6 +52,9 @@ std::string_view TierRoute::refusal(const redis::Command& command, bool blocks) 
   }
   if (command.has(redis::Trait::Flushes)) {
     return "ERR kvferry: warmup and levels routes cannot flush; flush each of their pools";
+  }
+  if (options_.moves && (command.id == redis::Id::Move || command.id == redis::Id::Swapdb)) {
+    return "ERR kvferry: keys cannot change their database while they move to other servers";
   }
   return {};
 }

@@ -5,6 +5,7 @@
 // Threads: It is used on one worker.
 #pragma once
 
+#include "proxy/route/keys/child_overlap.h"
 #include "proxy/route/route_spec.h"
 #include "proxy/route/tiers/step_route.h"
 
@@ -14,6 +15,8 @@ class TierRoute final : public StepRoute {
  public:
   static constexpr std::size_t kFront = 0;
   static constexpr std::size_t kBack = 1;
+  /// The child that is not the owner, without_standbys().
+  static constexpr std::size_t kUsualOther = 2;
 
   /// `spec` is of the kind WarmUp or Levels. The route serves only the protocol that is given here.
   TierRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_redis);
@@ -21,6 +24,10 @@ class TierRoute final : public StepRoute {
   const FillOptions& options() const { return options_; }
   bool is_warm_up() const { return is_warm_up_; }
   std::uint32_t tier() const { return tier_; }
+  /// Compares the locations of `key` in the two children. A route that never deletes finds none.
+  Overlap overlap(const SoughtKey& key);
+  /// Each request of this client moves its key to the front, as if it were a write.
+  call::ClientId mover_client() const { return mover_client_; }
   /// Counts a cached miss, and returns whether it is to be looked up again.
   bool count_cached_miss() {
     return options_.miss_refresh != 0 && ++cached_misses_ % options_.miss_refresh == 0;
@@ -35,6 +42,8 @@ class TierRoute final : public StepRoute {
   bool is_redis_;
   bool is_warm_up_;
   std::uint64_t cached_misses_ = 0;
+  ChildOverlap overlap_;
+  call::ClientId mover_client_;
 };
 
 }  // namespace kvferry::route

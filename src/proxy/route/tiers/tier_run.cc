@@ -1,5 +1,6 @@
 #include "proxy/route/tiers/tier_run.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proxy/route/final_error.h"
@@ -20,13 +21,66 @@ bool TierRun::step() {
 }
 
 void TierRun::start() {
-  plan_ = keys().size() == 0 ? Plan{} : make_plan();
   tries_ = 0;
   states_.clear();
   for (std::size_t key = 0; key < keys().size(); ++key) {
     states_.push_back({.gate = FillGate(keys().hash(key), tiers_.tier())});
   }
+  choose_plan();
+}
+
+void TierRun::choose_plan() {
+  plan_ = {};
+  if (!compare_children()) {
+    next_ = &TierRun::choose_plan;
+    return;
+  }
+  if (const std::string_view error = overlap_error(); !error.empty()) {
+    answer_error(error, nullptr, call::not_sent(call::FailureKind::Rejected));
+    return;
+  }
+  const auto is_apart = [](const KeyState& state) { return state.overlap != Overlap::Whole; };
+  if (std::ranges::any_of(states_, is_apart)) {
+    plan_ = is_move() ? Plan{} : make_plan();
+    // A write that fails still deletes the old value, so a move copies that before any write.
+    if (options().moves && plan_.copying == Copying::None) {
+      plan_.copying = Copying::Required;
+    }
+  }
   next_ = plan_.copying == Copying::None ? &TierRun::begin_writes : &TierRun::attempt;
+}
+
+bool TierRun::compare_children() {
+  const request::RouteCommand* const command = asked().redis();
+  bool is_pending = false;
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    // A shared key was not copied, so it must not be deleted even if its servers differ later.
+    if (!is_shared(key)) {
+      states_[key].overlap =
+          tiers_.overlap({.name = keys().name(key),
+                          .is_base64 = command == nullptr && asked().shown().base64_key,
+                          .database = command == nullptr ? 0 : command->ask().database()});
+      is_pending = is_pending || states_[key].overlap == Overlap::Pending;
+    }
+  }
+  if (is_pending) {
+    sleep(kFillPollInterval);
+  }
+  return !is_pending;
+}
+
+std::string_view TierRun::overlap_error() const {
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    if (is_written(key) && states_[key].overlap == Overlap::Partial) {
+      return "the children of this warmup or levels route share some of the key's servers but not "
+             "all, so the write would delete itself; give them the same servers or none in common";
+    }
+    if (is_written(key) && states_[key].overlap == Overlap::Unknown) {
+      return "cannot tell whether the key's old and new server differ, because one is unreachable "
+             "or refuses to store a test key; try again";
+    }
+  }
+  return {};
 }
 
 void TierRun::attempt() {
@@ -68,7 +122,7 @@ void TierRun::on_fallen_back() {
 void TierRun::send_probes() {
   for (std::size_t key = 0; key < states_.size(); ++key) {
     reply(status_slot(key)).reset();
-    if (!plan_.reads_front || states_.size() > 1) {
+    if (!is_shared(key) && (!plan_.reads_front || states_.size() > 1)) {
       probe(key);
     }
   }
@@ -77,7 +131,7 @@ void TierRun::send_probes() {
 
 void TierRun::send_fetches() {
   for (std::size_t key = 0; key < states_.size(); ++key) {
-    states_[key].is_fetched = !reply(status_slot(key)).bytes().starts_with(":1");
+    states_[key].is_fetched = !is_shared(key) && !reply(status_slot(key)).bytes().starts_with(":1");
     if (states_[key].is_fetched) {
       fetch(key);
     }
@@ -152,7 +206,7 @@ void TierRun::on_filled() {
 
 void TierRun::begin_writes() {
   for (std::size_t key = 0; key < states_.size(); ++key) {
-    if (keys().is_written(key)) {
+    if (is_written(key)) {
       states_[key].gate.begin_write();
     }
   }
@@ -161,7 +215,7 @@ void TierRun::begin_writes() {
 
 void TierRun::send_to_owner() {
   for (std::size_t key = 0; key < states_.size(); ++key) {
-    if (keys().is_written(key) && states_[key].gate.is_filling()) {
+    if (is_written(key) && states_[key].gate.is_filling()) {
       sleep(kFillPollInterval);
       next_ = &TierRun::send_to_owner;
       return;
@@ -172,6 +226,11 @@ void TierRun::send_to_owner() {
 }
 
 void TierRun::invalidate() {
+  // An ejection or a new address may have given both children one server since the start.
+  if ((keys().has_written() || is_move()) && !compare_children()) {
+    next_ = &TierRun::invalidate;
+    return;
+  }
   // A refused Redis write has changed nothing, and the back may have the only item. memcached
   // drops the old item when it cannot store a new one.
   const request::RouteReply& outcome = reply(kMainSlot);
@@ -180,8 +239,13 @@ void TierRun::invalidate() {
                           !outcome.failure().may_have_run;
   for (std::size_t key = 0; key < states_.size(); ++key) {
     reply(status_slot(key)).reset();
-    if (keys().is_written(key) && options().invalidates && !keeps_back) {
+    if (!is_written(key) || !options().invalidates || keeps_back) {
+      continue;
+    }
+    if (states_[key].overlap == Overlap::None) {
       erase(is_front_owner() ? kBack : kFront, key);
+    } else if (states_[key].overlap == Overlap::Standby) {
+      erase(TierRoute::kUsualOther, key);
     }
   }
   next_ = &TierRun::on_done;
@@ -190,13 +254,13 @@ void TierRun::invalidate() {
 void TierRun::on_done() {
   const request::RouteReply* failed = nullptr;
   for (std::size_t key = 0; key < states_.size(); ++key) {
-    if (keys().is_written(key)) {
+    if (is_written(key)) {
       states_[key].gate.end_write();
       const request::RouteReply& status = reply(status_slot(key));
       failed = status.is_complete() && !status.is_ok() ? &status : failed;
     }
   }
-  if (failed != nullptr && reply(kMainSlot).is_ok()) {
+  if ((failed != nullptr || !overlap_error().empty()) && reply(kMainSlot).is_ok()) {
     answer_error("the write has run, but the route's other cache may keep the old value", failed,
                  call::outcome_unknown(call::FailureKind::Rejected));
   } else {

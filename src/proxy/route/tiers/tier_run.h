@@ -3,6 +3,8 @@
 //
 //   read the front --miss--> probe, fetch and fill --> forward to the owner --> invalidate
 //
+// A key that both children keep on one server is neither copied nor invalidated.
+//
 // Threads: It is used on one worker.
 #pragma once
 
@@ -10,6 +12,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "proxy/route/tiers/fill_gate.h"
@@ -80,12 +83,14 @@ class TierRun : public StepRun {
   struct KeyState {
     FillGate gate;
     bool is_fetched = false;
+    Overlap overlap = Overlap::None;
   };
 
   bool step() final;
 
   // Each step sets `next_`, unless it is the last.
   void start();
+  void choose_plan();
   void attempt();
   void on_front();
   void send_probes();
@@ -100,6 +105,13 @@ class TierRun : public StepRun {
   void on_fallen_back();
 
   void fill_if_allowed(std::size_t key);
+  /// Updates the overlap of each key. Returns false, and sleeps, if one is still pending.
+  bool compare_children();
+  bool is_move() const { return options().moves && client() == tiers_.mover_client(); }
+  bool is_written(std::size_t key) const { return keys().is_written(key) || is_move(); }
+  bool is_shared(std::size_t key) const { return states_[key].overlap == Overlap::Whole; }
+  /// Returns why a written key cannot be deleted from the other child, or an empty text.
+  std::string_view overlap_error() const;
 
   TierRoute& tiers_;
   Step next_ = nullptr;

@@ -159,19 +159,23 @@ WorkerPause::~WorkerPause() {
   }
 }
 
+base::Result<bool> WorkerPause::settle() {
+  // Workers pass accepted clients to each other, so all stop accepting before any settles.
+  if (const auto stopped = repeat_on_workers(workers_, timeout_, stop_accepting);
+      !stopped || !*stopped) {
+    return worker_is_stuck();
+  }
+  return repeat_on_workers(workers_, timeout_, settle_sessions);
+}
+
 base::Result<LeavingClients> WorkerPause::suspend(const std::vector<std::string>& listeners,
                                                   Remaining remaining) {
   // A suspended leader would stall the clients of other nodes until they elect another one.
   if (auto handed = repeat_on_workers(workers_, timeout_, hand_over_ranges); !handed) {
     return std::move(handed).error();
   }
-  // Workers pass accepted clients to each other, so all stop accepting before any settles.
-  if (const auto stopped = repeat_on_workers(workers_, timeout_, stop_accepting);
-      !stopped || !*stopped) {
-    return worker_is_stuck();
-  }
   // A session that has not settled in time stays behind.
-  if (auto settled = repeat_on_workers(workers_, timeout_, settle_sessions); !settled) {
+  if (auto settled = settle(); !settled) {
     return std::move(settled).error();
   }
   const std::shared_future<bool> verdict = is_handed_over_.get_future();

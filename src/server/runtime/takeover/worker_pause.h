@@ -1,4 +1,5 @@
-// WorkerPause: stops the workers of the old process for a handover, reversibly.
+// WorkerPause: stops the workers of the old process for a handover, reversibly. A reload that
+// starts or ends a move of keys uses only the first two steps.
 //
 //   stop accepting --> settle --> suspend --hand_over()--> the moved clients are closed
 //         |              |           |
@@ -66,6 +67,8 @@ class WorkerPause {
   WorkerPause(const WorkerPause&) = delete;
   WorkerPause& operator=(const WorkerPause&) = delete;
 
+  /// Stops accepting, and lets the sessions settle. Returns false if one has not done so in time.
+  base::Result<bool> settle();
   /// Suspends the workers, and returns the clients of `listeners` that can move. Call it once.
   base::Result<LeavingClients> suspend(const std::vector<std::string>& listeners,
                                        Remaining remaining);

@@ -87,6 +87,7 @@ struct Worker::Room {
                                    .budget = budget,
                                    .writes = *worker.setup_.writes,
                                    .near_stores = *worker.setup_.near_stores,
+                                   .log = *worker.setup_.log,
                                    .worker = worker.setup_.index}),
         pool_handles(pools, redis_pools, durable),
         redis_host(*worker.setup_.redis, redis_pools, durable),
@@ -565,6 +566,7 @@ void Worker::drain_ring() {
 void Worker::begin_drain(base::SteadyTime deadline) {
   if (!room_->is_draining) {
     room_->is_draining = true;
+    room_->routes.stop_moving();
     for (std::vector<ServiceSlot>* slots : {&room_->services, &room_->lingering_services}) {
       for (ServiceSlot& slot : *slots) {
         slot.listener.reset();

@@ -28,6 +28,7 @@ void WorkerRoutes::apply(const RoutePlans& plans, const FindPool& find_pool,
     }
   }
   for (auto& [name, slot] : before) {
+    slot.tree->stop_moving();
     retired_.push_back(std::move(slot));
   }
 }
@@ -52,7 +53,8 @@ WorkerRoutes::Slot WorkerRoutes::make(const std::shared_ptr<const RoutePlan>& pl
                                       .near_stores = &setup_.near_stores,
                                       .clock = &clock,
                                       .writes = &setup_.writes,
-                                      .seed = (std::uint64_t{device()} << 32U) | device()};
+                                      .seed = (std::uint64_t{device()} << 32U) | device(),
+                                      .move_log = setup_.worker == 0 ? &setup_.log : nullptr};
   Slot slot{.plan = plan,
             .pools = std::move(found),
             .tree = std::make_unique<route::RouteTree>(setup, plan->config.spec)};
@@ -67,6 +69,12 @@ call::Target& WorkerRoutes::target(const std::string& name) const {
   KVF_CHECK(found != slots_.end());
   const Slot& slot = found->second;
   return slot.front != nullptr ? static_cast<call::Target&>(*slot.front) : *slot.tree;
+}
+
+void WorkerRoutes::stop_moving() {
+  for (const auto& [name, slot] : slots_) {
+    slot.tree->stop_moving();
+  }
 }
 
 void WorkerRoutes::sweep() {

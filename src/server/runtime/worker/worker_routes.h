@@ -34,6 +34,7 @@ class WorkerRoutes {
     base::MemoryBudget& budget;
     route::WriteGenerations& writes;
     local::NearStores& near_stores;
+    base::Log& log;
     std::size_t worker = 0;
   };
 
@@ -46,6 +47,8 @@ class WorkerRoutes {
   /// contains(name) must be true. The target is valid until a sweep() after its replacement.
   call::Target& target(const std::string& name) const;
 
+  /// Ends the moving of keys in the background, because the process is ending.
+  void stop_moving();
   /// Destroys the replaced trees that are idle. No session may still have one as its target.
   void sweep();
   /// Returns true if no tree has a request in flight.

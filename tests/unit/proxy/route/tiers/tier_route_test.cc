@@ -96,6 +96,38 @@ TEST_F(Tiers, ALongQueueForOneKeyDoesNotGrowTheStack) {
   EXPECT_EQ(last->bytes, "HD\r\n");
 }
 
+TEST_F(Tiers, AKeyThatBothChildrenShareIsNeitherCopiedNorDeleted) {
+  for (const RouteKind kind : {RouteKind::WarmUp, RouteKind::Levels}) {
+    RouteSpec spec;
+    spec.kind = kind;
+    TierRoute route(setup({{&a_}, {&a_}}), spec, false);
+    a_.answer_at_once = "2\r\n";
+    EXPECT_EQ(send(route, "incr k 1\r\n").bytes, "2\r\n");
+    EXPECT_EQ(a_.take(), once("incr k 1\r\n"));
+  }
+}
+
+TEST_F(Tiers, AMoveDeletesItsKeyOnlyOnceTheCopyIsStored) {
+  RouteSpec spec;
+  spec.kind = RouteKind::WarmUp;
+  spec.fill.moves = true;
+  TierRoute route(setup({{&a_}, {&b_}}), spec, false);
+  const test::Outcome& failed = client_.send(route, "mg k\r\n", route.mover_client());
+  b_.answer(kOldItem);
+  a_.answer("SERVER_ERROR out of memory\r\n");
+  EXPECT_TRUE(failed.bytes.starts_with("SERVER_ERROR cannot copy the key"));
+  EXPECT_EQ(b_.take(), once("mg k v f t\r\n"));
+
+  const test::Outcome& moved = client_.send(route, "mg k\r\n", route.mover_client());
+  EXPECT_EQ(b_.take(), once("mg k v f t\r\n"));
+  b_.answer(kOldItem);
+  a_.answer("STORED\r\n");
+  a_.answer("HD\r\n");
+  EXPECT_EQ(b_.take(), once("delete k\r\n"));
+  b_.answer("DELETED\r\n");
+  EXPECT_EQ(moved.bytes, "HD\r\n");
+}
+
 TEST(FillGateTest, AWriteBlocksOnlyItsOwnKeyAndTier) {
   FillGate write(0x1'0000'0002, 0);
   FillGate same = write;

@@ -1,0 +1,23 @@
+// Pauses the clients for a reload that starts, changes or ends a move of keys.
+//
+// Workers adopt a plan one after another. Without the pause, one could write a key on its old
+// server after another has moved it, and a client's request could overtake its earlier one in the
+// route.
+//
+// Threads: control, which it blocks for about takeover_timeout at most.
+#pragma once
+
+#include <memory>
+
+#include "config/model.h"
+#include "core/base/log.h"
+#include "server/runtime/takeover/worker_pause.h"
+
+namespace kvferry::runtime {
+
+/// Returns null if neither configuration moves keys. Otherwise no client starts a request until the
+/// result is destroyed, which must happen after the new plan is published.
+std::unique_ptr<WorkerPause> pause_for_move(const config::Model& running, const config::Model& next,
+                                            const WorkerSet& workers, base::Log& log);
+
+}  // namespace kvferry::runtime
