@@ -22,6 +22,7 @@ cache:
   connect_timeout: 100ms
   server_connections: 2
   preconnect: true
+  check_interval: 1s
   on_down: rehash
   server_failure_limit: 3
   server_retry_timeout: 5s

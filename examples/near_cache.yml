@@ -17,4 +17,6 @@ kvferry:
 
 main:
   protocol: memcache
+  hash: murmur
+  check_interval: 1s
   servers: ["127.0.0.1:11212"]

@@ -3,7 +3,7 @@
 # Ketama with named servers. The names determine placement, so a server can change its address.
 sessions:
   listen: 127.0.0.1:22121
-  hash: fnv1a_64
+  hash: murmur
   distribution: ketama
   timeout: 400
   auto_eject_hosts: true

@@ -3,6 +3,7 @@ cache:
   hash: murmur
   distribution: ketama
   timeout: 400
+  check_interval: 1s
   auto_eject_hosts: true
   server_failure_limit: 2
   servers:

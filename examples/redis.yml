@@ -1,11 +1,12 @@
-# Redis: a twemproxy pool of two servers, a pool in kvferry's own format with databases, and the embedded store for both protocols.
+# Redis: a pool of two servers in twemproxy's form, a pool in kvferry's own format with databases, and the embedded store for both protocols.
 sessions:
   listen: 127.0.0.1:22121
   redis: true
-  hash: fnv1a_64
+  hash: murmur
   hash_tag: "{}"
   distribution: ketama
   timeout: 400
+  check_interval: 1s
   servers:
     - 127.0.0.1:6379:1 one
     - 127.0.0.1:6380:1 two
@@ -15,8 +16,10 @@ queues:
   listen: 127.0.0.1:22122
   databases: 4
   same_slot: strict
+  hash: murmur
   hash_tag: "{}"
   timeout: 1s
+  check_interval: 1s
   on_down: keep
   servers:
     - 127.0.0.1:6381

@@ -2,5 +2,8 @@
 cache:
   protocol: redis
   listen: 127.0.0.1:22121
+  hash: murmur
+  hash_tag: "{}"
   timeout: 1s
+  check_interval: 1s
   servers: ["dns+cache.test:7000"]

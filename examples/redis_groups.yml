@@ -2,6 +2,8 @@
 catalog:
   protocol: redis
   listen: 127.0.0.1:22121
+  hash: murmur
+  hash_tag: "{}"
   groups:
     - {name: main, servers: [127.0.0.1:6379, 127.0.0.1:6380, 127.0.0.1:6381]}
   role_source: probe

@@ -17,7 +17,13 @@ kvferry:
 
 main:
   protocol: redis
+  hash: murmur
+  hash_tag: "{}"
+  check_interval: 1s
   servers: ["127.0.0.1:6379"]
 next:
   protocol: redis
+  hash: murmur
+  hash_tag: "{}"
+  check_interval: 1s
   servers: ["127.0.0.1:6380"]

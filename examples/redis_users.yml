@@ -11,6 +11,9 @@ shop:
   protocol: redis
   listen: 127.0.0.1:22123
   handshake_timeout: 5s
+  hash: murmur
+  hash_tag: "{}"
+  check_interval: 1s
   servers:
     - 127.0.0.1:6379
     - 127.0.0.1:6380
@@ -18,6 +21,9 @@ shop:
 copies:
   protocol: redis
   listen: {address: 127.0.0.1:22124, deny: ["@write", publish]}
+  hash: murmur
+  hash_tag: "{}"
+  check_interval: 1s
   servers:
     - 127.0.0.1:6381
     - 127.0.0.1:6382

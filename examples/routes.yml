@@ -20,9 +20,13 @@ kvferry:
 
 main:
   protocol: memcache
+  hash: murmur
+  check_interval: 1s
   servers: ["127.0.0.1:11212"]
 other:
   protocol: memcache
+  hash: murmur
+  check_interval: 1s
   servers: ["127.0.0.1:11213"]
 gutter:
   protocol: store

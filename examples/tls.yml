@@ -12,6 +12,8 @@ cache:
         verify: required
     # A second listener without TLS, for local programs.
     - /tmp/kvferry-tls.sock
+  hash: murmur
+  check_interval: 1s
   servers:
     - cache1.example:11211
     - cache2.example:11211

@@ -6,6 +6,8 @@
 -- the client's request is repeated on the new pool. Writes go to the new pool and delete their key
 -- from the old one, so that the old value cannot return. When user_warmed stops growing, move the
 -- clients to a configuration without the old pool.
+--
+-- The pools must have no server in common, or a write would delete its own key. To add a server to a pool, see docs/proxy.md.
 
 local NEW = { 11311, 11312 }
 local OLD = { 11321 }

@@ -19,7 +19,9 @@ data:
     cache:
       protocol: memcache
       listen: 127.0.0.1:11211
+      hash: murmur  # Keep the hash of a pool that is in use, because another one moves its keys.
       timeout: ${CACHE_TIMEOUT:-400ms}
+      check_interval: 1s
       servers:
         - memcached-0.memcached.${POD_NAMESPACE}.svc.cluster.local:11211:1 memcached-0
         - memcached-1.memcached.${POD_NAMESPACE}.svc.cluster.local:11211:1 memcached-1

@@ -19,11 +19,13 @@ local:
     - 127.0.0.1:11311
     - {address: 127.0.0.1:6479, protocol: redis}
 
-# A proxy for two memcached servers. Write `protocol: redis` for Redis servers.
+# A proxy for two memcached servers. For Redis servers, write `protocol: redis` and add `hash_tag: "{}"`.
 # cache:
 #   protocol: memcache
 #   listen: 127.0.0.1:22121
+#   hash: murmur
 #   timeout: 400ms
+#   check_interval: 1s
 #   servers:
 #     - 10.0.0.1:11211:1
 #     - 10.0.0.2:11211:1

@@ -79,6 +79,17 @@ std::uint32_t KeyPlacer::place_together(const Request& request) {
   return index;
 }
 
+std::string_view KeyPlacer::cross_slot_error(const Request& request) const {
+  if (is_cluster() || !kept_.options().placement.hash_tag.empty()) {
+    return kCrossSlotError;
+  }
+  const bool has_tag = std::ranges::any_of(keys_.all(), [&](const redis::KeyPlace& place) {
+    const std::string_view key = request.args[place.index];
+    return placement::hashed_part(key, "{}").size() != key.size();
+  });
+  return has_tag ? kCrossSlotWithoutTagsError : kCrossSlotError;
+}
+
 std::string_view KeyPlacer::join(const Request& request, call::BlockPlace& place) {
   const placement::Placement& placement = *kept_.snapshot().placement;
   place.is_sole_server = kept_.primaries().size() == 1;
@@ -115,7 +126,7 @@ std::string_view KeyPlacer::join(const Request& request, call::BlockPlace& place
                         std::ranges::all_of(keys_.all(), [&](const redis::KeyPlace& key) {
                           return fits(request.args[key.index]);
                         });
-  return fits_all ? std::string_view() : kCrossSlotError;
+  return fits_all ? std::string_view() : cross_slot_error(request);
 }
 
 std::string_view KeyPlacer::place_block(const Block& block, std::uint32_t& index) {
@@ -149,7 +160,7 @@ std::string_view KeyPlacer::place_pin(const Request& request, std::uint32_t& ind
   }
   const bool has_keys = outcome == redis::KeyOutcome::Found && !keys_.is_empty();
   index = has_keys ? place_together(request) : first_up();  // Any server says what is wrong.
-  return index == kSeveral ? kCrossSlotError : std::string_view();
+  return index == kSeveral ? cross_slot_error(request) : std::string_view();
 }
 
 }  // namespace kvferry::pool

@@ -21,6 +21,9 @@ namespace kvferry::pool {
 
 inline constexpr std::string_view kCrossSlotError =
     "CROSSSLOT Keys in request don't hash to the same slot";
+inline constexpr std::string_view kCrossSlotWithoutTagsError =
+    "CROSSSLOT Keys in request don't hash to the same slot; this pool ignores hash tags until it "
+    "has hash_tag: \"{}\", which moves the existing keys with a tag";
 inline constexpr std::string_view kKeylessError =
     "ERR kvferry: a script without keys is refused by the proxy";
 
@@ -54,6 +57,9 @@ class KeyPlacer {
   const redis::KeyPlaces& keys() const { return keys_; }
   /// Returns the shard of all keys(), which are not empty, or kSeveral or kNoServer.
   std::uint32_t place_together(const redis::Request& request);
+  /// Returns the error for keys() that do not belong together. It names `hash_tag` if the pool
+  /// lacks that setting and a key has a tag.
+  std::string_view cross_slot_error(const redis::Request& request) const;
   /// See call::Target::join().
   /// It checks that the complete `request` can join the transaction at `place`, and updates
   /// `place`.

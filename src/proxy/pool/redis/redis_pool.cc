@@ -222,7 +222,7 @@ void RedisPool::send_apart(Call& call, const Request& request) {
   const bool is_split = options().redis.splits_msetnx && request.command.id == redis::Id::Msetnx &&
                         request.args.size() % 2 == 1;
   if (!is_split) {
-    answer_error(call, kCrossSlotError);
+    answer_error(call, placer_.cross_slot_error(request));
   } else if (const std::uint32_t index = splits_.place(request); index != RedisSplits::kSeveral) {
     send_to(index, call, request);  // `same_slot: strict` is not what keeps it whole.
   } else {
@@ -501,7 +501,7 @@ Explanation RedisPool::explain(const Request& request) {
                         request.command.routing != Routing::SplitKeys &&
                         placer_.place_together(request) == KeyPlacer::kSeveral;
   if (is_apart && told.error.empty()) {
-    told.error = kCrossSlotError;
+    told.error = placer_.cross_slot_error(request);
   }
   if (servers.size() == 1) {
     told.server = *servers.begin();
