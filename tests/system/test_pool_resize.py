@@ -303,7 +303,8 @@ def test_a_transaction_that_outlasts_the_pause_does_not_run_on_the_old_server(kv
     proxy.wait_log("has not ended within takeover_timeout(.|\n)*all keys are moved", PATIENCE_SECONDS)
     assert client.value("EXEC") is None
     assert not any(Redis.stored(server) for server in servers)
-    assert b"cannot change their database" in client.command("MOVE", "key", 1)
+    assert b"refused while keys move" in client.command("MOVE", "key", 1)
+    assert b"refused while keys move" in client.command("COPY", "key", "other", "DB", 1)
 
 
 def routed(protocol, route, **pools):
@@ -327,6 +328,7 @@ SHARING_ROUTES = {
     "migrate": "migrate: {from: two, to: twin, start: %d}" % (time.time() - 60),
     "failover": "warmup: {cold: {failover: {children: [three, spare]}}, warm: {failover: {children: [two, spare]}}}",
     "standby": "levels: {l1: {failover: {children: [spare, three]}}, l2: three}",
+    "owner_standby": "warmup: {cold: {failover: {children: [spare, two]}}, warm: two}",
     "rename": "warmup: {cold: {rename: {child: three, from: writer, to: w}}, warm: {rename: {child: two, from: writer, to: w}}}",
 }
 
@@ -360,6 +362,16 @@ def test_a_write_that_would_delete_itself_is_refused_before_it_runs(kvferry, pro
         refusal = client.ask_line(request("SET", "key", "1") if protocol is Redis else storage("set", "key", b"1"))
     assert b"share some of the key's servers" in refusal
     assert not protocol.stored(one) and not protocol.stored(other)
+
+
+def test_a_write_does_not_fail_over_to_the_server_that_is_invalidated(kvferry, protocol, start_server):
+    new, old = start_server(), start_server()
+    proxy = kvferry(routed(protocol, "warmup: {cold: {failover: {children: [new, old]}}, warm: old}",
+                           new=[new.address], old=[old.address]))
+    new.kill()
+    with protocol.connect(proxy.port()) as client:
+        reply = client.ask_line(request("SET", "key", "1") if protocol is Redis else storage("set", "key", b"1"))
+    assert reply.startswith((b"-", b"SERVER_ERROR")) and not protocol.stored(old)
 
 
 def test_other_databases_and_prefixes_of_one_server_are_still_invalidated(kvferry, redis_server, redis_wire):

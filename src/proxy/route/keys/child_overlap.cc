@@ -28,7 +28,10 @@ Overlap ChildOverlap::of(const RouteChild& owner, const RouteChild& other, const
     return Overlap::Standby;
   }
   owner_.assign(without_standbys(owner), key);
-  return has_same_locations() ? Overlap::Whole : Overlap::Partial;
+  if (has_same_locations()) {
+    return Overlap::Whole;
+  }
+  return find_any() == Sameness::Different ? Overlap::OwnerStandby : Overlap::Partial;
 }
 
 Sameness ChildOverlap::find_any() {

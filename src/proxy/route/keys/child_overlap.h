@@ -13,11 +13,12 @@ namespace kvferry::route {
 
 enum class Overlap : std::uint8_t {
   None,
-  Whole,    // Both children have the same item, so there is nothing to copy or to delete.
-  Standby,  // Only a failover of the other child can reach a server of the owner.
-  Partial,  // The other child has one of the owner's servers, and also differs from the owner.
-  Pending,  // The servers are being compared. The caller asks again a moment later.
-  Unknown,  // A server has no address, or could not be compared.
+  Whole,         // Both children have the same item, so there is nothing to copy or to delete.
+  Standby,       // Only a failover of the other child can reach a server of the owner.
+  OwnerStandby,  // Only a failover of the owner can reach a server of the other child.
+  Partial,       // The other child has one of the owner's servers, and also differs from the owner.
+  Pending,       // The servers are being compared. The caller asks again a moment later.
+  Unknown,       // A server has no address, or could not be compared.
 };
 
 class ChildOverlap {

@@ -14,16 +14,18 @@ std::size_t owner_of_tiers(const RouteSpec& spec) {
                                                                  : TierRoute::kFront;
 }
 
-RouteSetup with_usual_other(RouteSetup setup, std::size_t owner) {
-  const RouteChild usual = without_standbys(setup.children[1 - owner]);
-  setup.children.push_back(usual);
+RouteSetup with_usual_children(RouteSetup setup, std::size_t owner) {
+  for (const std::size_t child : {1 - owner, owner}) {
+    const RouteChild usual = without_standbys(setup.children[child]);
+    setup.children.push_back(usual);
+  }
   return setup;
 }
 
 }  // namespace
 
 TierRoute::TierRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_redis)
-    : StepRoute(with_usual_other(setup, owner_of_tiers(spec)), owner_of_tiers(spec)),
+    : StepRoute(with_usual_children(setup, owner_of_tiers(spec)), owner_of_tiers(spec)),
       options_(spec.fill),
       tier_(tier_depth(spec) - 1),
       is_redis_(is_redis),
@@ -53,8 +55,11 @@ std::string_view TierRoute::refusal(const redis::Command& command, bool blocks) 
   if (command.has(redis::Trait::Flushes)) {
     return "ERR kvferry: warmup and levels routes cannot flush; flush each of their pools";
   }
-  if (options_.moves && (command.id == redis::Id::Move || command.id == redis::Id::Swapdb)) {
-    return "ERR kvferry: keys cannot change their database while they move to other servers";
+  // These can write a key of another database, whose old value may not have moved yet.
+  const bool leaves_database = command.id == redis::Id::Copy || command.id == redis::Id::Move ||
+                               command.id == redis::Id::Swapdb;
+  if (options_.moves && leaves_database) {
+    return "ERR kvferry: COPY, MOVE and SWAPDB are refused while keys move to other servers";
   }
   return {};
 }

@@ -15,8 +15,9 @@ class TierRoute final : public StepRoute {
  public:
   static constexpr std::size_t kFront = 0;
   static constexpr std::size_t kBack = 1;
-  /// The child that is not the owner, without_standbys().
+  /// The child that is not the owner, and the owner, each without_standbys().
   static constexpr std::size_t kUsualOther = 2;
+  static constexpr std::size_t kUsualOwner = 3;
 
   /// `spec` is of the kind WarmUp or Levels. The route serves only the protocol that is given here.
   TierRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_redis);

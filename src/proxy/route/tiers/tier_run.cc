@@ -221,7 +221,10 @@ void TierRun::send_to_owner() {
       return;
     }
   }
-  forward(tiers_.owner(), kMainSlot);
+  // A failover of the owner would put the write on the server from which the key is then deleted.
+  skips_standbys_ = keys().has_written() &&
+                    std::ranges::count(states_, Overlap::OwnerStandby, &KeyState::overlap) != 0;
+  forward(skips_standbys_ ? TierRoute::kUsualOwner : tiers_.owner(), kMainSlot);
   next_ = &TierRun::invalidate;
 }
 
@@ -244,7 +247,10 @@ void TierRun::invalidate() {
     }
     if (states_[key].overlap == Overlap::None) {
       erase(is_front_owner() ? kBack : kFront, key);
-    } else if (states_[key].overlap == Overlap::Standby) {
+    } else if (states_[key].overlap == Overlap::OwnerStandby && !skips_standbys_) {
+      states_[key].overlap = Overlap::Partial;  // The write may have reached the shared server.
+    } else if (states_[key].overlap == Overlap::Standby ||
+               states_[key].overlap == Overlap::OwnerStandby) {
       erase(TierRoute::kUsualOther, key);
     }
   }

@@ -118,6 +118,7 @@ class TierRun : public StepRun {
   Plan plan_;
   std::vector<KeyState> states_;
   std::uint32_t tries_ = 0;
+  bool skips_standbys_ = false;            // The write has gone to TierRoute::kUsualOwner.
   bool has_conflict_ = false;              // A write has prevented a fill of this attempt.
   std::optional<std::size_t> failed_key_;  // A key that this attempt could not copy.
 };
