@@ -27,7 +27,7 @@ lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 p
 test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemcached-tools python3-pymemcache python3-memcache python3-pylibmc
   python3-binary-memcached python3-cryptography redis-server redis-tools python3-redis python3-hiredis ruby ruby-dalli ruby-redis php-cli php-memcached php-redis
   php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib
-  python3-celery python3-rq python3-django-redis ruby-sidekiq haproxy prometheus-redis-exporter
+  python3-celery python3-rq python3-django-redis ruby-sidekiq haproxy prometheus-redis-exporter curl
   chromium chromium-driver python3-selenium
   $packaging skopeo umoci lintian systemd logrotate man-db zsh python3-yaml"
 # What tests/systemd/run needs beyond that. Debian has user-mode Linux only for x86.
