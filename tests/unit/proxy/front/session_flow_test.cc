@@ -436,6 +436,8 @@ TEST_P(LateBodyTest, SingleBytesDoNotBuyTime) {
     if (!client.is_gone()) {
       client.send("x");
     }
+    // Without this pause, a fast machine sends kBodyProgressBytes within the timeout.
+    rig_.run_for(base::Millis(1));
     return target_.held[0].is_lost;
   }));
   EXPECT_LT(target_.held[0].body.size(), 5000 + kBodyProgressBytes);
