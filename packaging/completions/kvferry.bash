@@ -19,7 +19,7 @@ _kvferry() {
     memcached:*) options='--listen --port --unix-socket --user --memory-limit --conn-limit --threads --daemon --pidfile --extended' ;;
     ring:) words='init backup restore status repair scrub leave join force add remove failover' options='--add --remove' ;;
     ring:init)
-      options='--out --store --tls --client-tls --passwords --home --ordering-datacenter --from --remove'
+      options='--out --store --tls --client-tls --passwords --home --ordering-datacenter --from --remove --new-authority'
       [[ $previous != --store ]] || words='durable memory redis memcached'
       ;;
     ring:backup) options='--token-file' ;;
