@@ -202,13 +202,14 @@ def sections(text: bytes):
     return found
 
 
-def test_info_has_the_sections_of_a_server(ports, redis_wire):
+def test_info_has_the_sections_of_a_server(request, ports, redis_wire):
     ours, theirs = (sections(redis_wire(port).value("INFO")) for port in ports)
     assert list(ours) == list(theirs)
     for name in ("Replication", "Clients", "CPU"):
         assert set(ours[name]) <= set(theirs[name]), name
     everything = sections(redis_wire(ports[0]).value("INFO", "everything"))
-    assert {"Commandstats", "Latencystats", "Errorstats", "Pools", "Backends", "Slowlog"} <= set(everything)
+    assert {"Commandstats", "Latencystats", "Errorstats", "Slowlog"} <= set(everything)
+    assert {"Pools", "Backends"} & set(everything) == ({"Pools", "Backends"} if request.node.callspec.params["ports"] == "pool" else set())
 
 
 def test_statistics_are_counted_as_by_a_server_and_reset(ports, redis_wire):

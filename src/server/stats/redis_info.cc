@@ -490,11 +490,11 @@ void agreed_lines(const Section& section, const pool::InfoValues& values, std::s
   }
 }
 
-bool is_wanted(const Section& section, std::span<const std::string_view> names, bool is_proxy) {
+bool is_wanted(const Section& section, std::span<const std::string_view> names, bool has_pools) {
   if (names.empty()) {
     return section.is_usual;
   }
-  const bool is_in_all = is_proxy || (section.name != "pools" && section.name != "backends");
+  const bool is_in_all = has_pools || (section.name != "pools" && section.name != "backends");
   return std::ranges::any_of(names, [&](std::string_view name) {
     if (resp::is_word(name, "all") || resp::is_word(name, "everything")) {
       return is_in_all;
@@ -511,9 +511,10 @@ void compose_redis_info(const RedisInfoSources& sources, std::span<const std::st
     return;
   }
   const std::size_t begin = out.size();
+  const bool has_pools = sources.asker.is_proxy() || !sources.registry.backends().empty();
   const auto agreed = sources.serves_store() ? std::nullopt : agreed_values(sources);
   for (const Section& section : kSections) {
-    if (is_wanted(section, names, sources.asker.is_proxy())) {
+    if (is_wanted(section, names, has_pools)) {
       out.append(out.size() == begin ? "# " : "\r\n# ").append(section.title).append("\r\n");
       section.compose(sources, out);
       if (agreed) {

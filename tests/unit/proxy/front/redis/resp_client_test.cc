@@ -131,12 +131,14 @@ TEST_P(RespClientTest, RefusesWhatIsLongerThanIsKept) {
   Peer& client = connect();
   client.send(request({"MSET", "a", value, "b", value}) +
               request({"ECHO", std::string(400'000, 'e')}) + request({"PING"}));
-  const auto refusal = [](const std::string& sent) {
-    return "-ERR kvferry: the request exceeds this listener's size limit: it has at least " +
-           std::to_string(sent.size()) + " bytes, and may have 300000 (a fixed limit)\r\n";
-  };
-  expect_client(client, refusal(request({"MSET", "a", value, "b", value})) +
-                            refusal(request({"ECHO", std::string(400'000, 'e')})) + "+PONG\r\n");
+  ASSERT_TRUE(run_until([&] { return client.data.ends_with("+PONG\r\n"); }));
+  // The size in the first error is what had arrived by then.
+  const std::string head =
+      "-ERR kvferry: the request exceeds this listener's size limit: it has at least ";
+  const std::string tail = " bytes, and may have 300000 (a fixed limit)\r\n";
+  EXPECT_TRUE(client.data.starts_with(head));
+  EXPECT_EQ(client.data.substr(head.size() + std::string_view("300001").size()),
+            tail + head + "400025" + tail + "+PONG\r\n");
   EXPECT_EQ(redis_.held.size(), 0U);
 }
 
