@@ -82,7 +82,7 @@ def select_files(root: Path, options: argparse.Namespace) -> list[str]:
         return sorted(set(names))
     if options.all:
         return changes.all_files(root)
-    base = changes.marked_commit(root) if options.mark_clean else changes.find_base(root)
+    base = changes.find_base(root)
     if base is None:
         print("tidy: the history has no commit to compare with, so every file counts as changed", file=sys.stderr)
         return changes.all_files(root)
@@ -90,20 +90,11 @@ def select_files(root: Path, options: argparse.Namespace) -> list[str]:
     return changes.changed_files(root, base)
 
 
-def committed_head(root: Path) -> str:
-    head = changes.resolve(root, "HEAD")
-    if head is None or changes.git(root, "status", "--porcelain") != "":
-        raise SystemExit("tidy: --mark-clean needs a work tree without uncommitted changes")
-    return head
-
-
 def main(arguments: list[str], root: Path = ROOT) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("files", nargs="*", default=[], metavar="FILE", help="lint these sources and headers")
     mode.add_argument("--all", action="store_true", help="lint every file")
-    mode.add_argument("--mark-clean", action="store_true",
-                      help=f"lint what changed since the commit in {changes.MARKER}; if that passes, write HEAD there")
     parser.add_argument("--list", action="store_true", help="print the selected files and stop")
     parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)), help="batches to run at once")
     parser.add_argument("--batch", type=int, default=BATCH_SOURCES, help="sources in one batch (default: %(default)s)")
@@ -111,7 +102,6 @@ def main(arguments: list[str], root: Path = ROOT) -> int:
     if options.jobs < 1 or options.batch < 1:
         parser.error("--jobs and --batch must be at least 1")
 
-    head = committed_head(root) if options.mark_clean else None
     names = select_files(root, options)
     if options.list:
         sys.stdout.writelines(name + "\n" for name in names)
@@ -120,9 +110,6 @@ def main(arguments: list[str], root: Path = ROOT) -> int:
         print("tidy: no file to lint")
     elif not lint_files(root, configure(root), names, options.jobs, options.batch):
         return 1
-    if head is not None:
-        (root / changes.MARKER).write_text(head + "\n")
-        print(f"tidy: {changes.MARKER} now names {head[:12]}; commit it")
     return 0
 
 

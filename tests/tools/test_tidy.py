@@ -67,8 +67,9 @@ def repository(tmp_path, monkeypatch):
     made.write("src/pool/link.h", "#pragma once\nnamespace app::pool {\nstruct Link { int size; };\n}\n")
     made.write("src/pool/link.cc", LINK)
     made.git("init", "--quiet")
-    made.first = made.commit()
-    made.write(changes.MARKER, made.first + "\n")
+    with monkeypatch.context() as patch:
+        patch.setenv("GIT_COMMITTER_DATE", "2020-01-01T00:00:00Z")
+        made.first = made.commit()
     made.commit()
     return made
 
@@ -109,18 +110,29 @@ def test_other_edits_are_changes(before, after):
     assert not is_same(before, after)
 
 
-def test_a_fresh_clone_covers_every_commit_since_the_marker(repository):
+def test_a_fresh_clone_lints_its_last_commit_and_ci_lints_the_whole_submission(repository, monkeypatch):
     for name in ("bench/a.cc", "fuzz/b.cc", "tests/c.h"):
         repository.write(name, "int a;\n")
         repository.commit()
     repository.git("update-ref", "refs/remotes/origin/main", "HEAD")
     repository.write("src/untracked.cc", "int a;\n")
+    assert repository.changed() == ["src/untracked.cc", "tests/c.h"]
+    monkeypatch.setenv("CI", "1")
     assert repository.changed() == ["bench/a.cc", "fuzz/b.cc", "src/untracked.cc", "tests/c.h"]
 
 
-def test_the_variable_overrides_the_merge_base_which_overrides_the_marker(repository, monkeypatch):
+def test_a_finding_in_an_early_commit_of_a_submission_fails_ci(repository, monkeypatch):
+    repository.write("src/a.cc", "int* a = 0;\n")
+    repository.commit()
+    repository.git("update-ref", "refs/remotes/origin/main", repository.commit())
+    monkeypatch.setenv("CI", "1")
+    assert repository.tidy() == 1
+
+
+def test_the_variable_overrides_the_merge_base_which_overrides_the_parent(repository, monkeypatch):
     fork = repository.commit()
     repository.git("update-ref", "refs/remotes/origin/main", fork)
+    repository.commit()
     head = repository.commit()
     assert changes.find_base(repository.root) == fork
     monkeypatch.setenv("KVFERRY_TIDY_BASE", "HEAD")
@@ -128,21 +140,6 @@ def test_the_variable_overrides_the_merge_base_which_overrides_the_marker(reposi
     monkeypatch.setenv("KVFERRY_TIDY_BASE", "missing")
     with pytest.raises(SystemExit, match="not a commit"):
         changes.find_base(repository.root)
-
-
-def test_a_marker_outside_the_history_falls_back_to_its_previous_value(repository):
-    repository.write(changes.MARKER, "1" * 40 + "\n")
-    repository.commit()
-    assert changes.find_base(repository.root) == repository.first
-
-
-def test_ci_lints_a_submission_that_moved_the_marker(repository, monkeypatch):
-    repository.write("src/a.cc", "int a;\n")
-    repository.write(changes.MARKER, repository.commit() + "\n")
-    repository.commit()
-    assert repository.changed() == []
-    monkeypatch.setenv("CI", "1")
-    assert repository.changed() == ["src/a.cc"]
 
 
 def test_a_moved_file_is_unchanged_until_its_code_changes(repository):
@@ -198,24 +195,11 @@ def test_the_cache_serves_another_clone_until_an_input_changes(repository, tmp_p
     assert other.tidy(source) == 0 and "0 cached" in capsys.readouterr().out
 
 
-def test_the_marker_advances_only_to_a_commit_without_findings(repository, monkeypatch):
-    monkeypatch.setenv("KVFERRY_TIDY_BASE", "HEAD")
-    repository.write("src/a.cc", "int* a = 0;\n")
-    with pytest.raises(SystemExit, match="uncommitted"):
-        repository.tidy("--mark-clean")
-    repository.commit()
-    assert repository.tidy("--mark-clean") == 1
-    assert changes.marked_commit(repository.root) == repository.first
-    repository.write("src/a.cc", "int* a = nullptr;\n")
-    head = repository.commit()
-    assert repository.tidy("--mark-clean") == 0
-    assert changes.marked_commit(repository.root) == head
-
-
 def test_a_header_is_compiled_alone_when_its_code_or_includes_change(repository, capsys):
     repository.write("src/pool/name.h", "#pragma once\n#include <cstddef>\nstd::size_t length();\n")
     repository.write("src/pool/broken.h", "#pragma once\nstd::size_t width();\n")
-    repository.write(changes.MARKER, repository.commit() + "\n")
+    repository.commit()
+    repository.commit()
     repository.write("src/pool/broken.h", "// A comment is no change.\n#pragma once\nstd::size_t width();\n")
     assert check_headers.main([], repository.root) == 0
     assert check_headers.main(["--all"], repository.root) == 1

@@ -1,4 +1,4 @@
-"""Finds the C++ files that differ from the last commit known to be free of clang-tidy findings."""
+"""Finds the C++ files that differ from the commit at which the present change began."""
 
 import os
 import re
@@ -9,7 +9,9 @@ from lint.cpp_tokens import significant_tokens
 
 CPP_FOLDERS = ("include", "src", "tests", "fuzz", "bench")
 CPP_SUFFIXES = (".cc", ".h")
-MARKER = "tools/lint/clean_commit.txt"
+# A clone of a submitted branch does not show where the submission began. Its commits were made or rebased shortly before
+# the last one, so CI takes all commits of this period for the submission.
+SUBMISSION_HOURS = 12
 # The project opens these namespaces only to specialize templates.
 FOREIGN_NAMESPACES = {"std", "fmt", "testing", "nlohmann"}
 
@@ -25,16 +27,11 @@ def resolve(root: Path, revision: str) -> str | None:
     return commit.strip() if commit else None
 
 
-def marked_commits(root: Path) -> list[str]:
-    """Returns the values that the marker has had, newest first, without commits that a rebase has replaced."""
-    current = (root / MARKER).read_text().split() if (root / MARKER).is_file() else []
-    history = git(root, "log", "--patch", "--format=", "--no-color", "--", MARKER) or ""
-    values = dict.fromkeys(current + re.findall(r"^\+([0-9a-f]{40})$", history, re.MULTILINE))
-    return [commit for commit in values if git(root, "merge-base", "--is-ancestor", commit, "HEAD") is not None]
-
-
-def marked_commit(root: Path) -> str | None:
-    return next(iter(marked_commits(root)), None)
+def commit_before_submission(root: Path) -> str | None:
+    """Returns the latest ancestor of HEAD that is SUBMISSION_HOURS older, or None if there is none."""
+    head_time = int(git(root, "log", "-1", "--format=%ct") or 0)
+    older = git(root, "rev-list", "-1", "--first-parent", f"--min-age={head_time - SUBMISSION_HOURS * 3600}", "HEAD")
+    return (older or "").strip() or None
 
 
 def find_base(root: Path) -> str | None:
@@ -48,11 +45,7 @@ def find_base(root: Path) -> str | None:
     merge_base = (git(root, "merge-base", "HEAD", "origin/main") or "").strip()
     if merge_base and merge_base != resolve(root, "HEAD"):
         return merge_base
-    # In a fresh clone origin/main is HEAD, so git cannot say where the submission began.
-    marked = marked_commits(root)
-    if os.environ.get("CI") and len(marked) > 1:
-        return marked[1]  # The submission may have moved the marker itself, and CI does not take its word.
-    return marked_commit(root)
+    return commit_before_submission(root) if os.environ.get("CI") else resolve(root, "HEAD^")
 
 
 def all_files(root: Path) -> list[str]:
