@@ -16,6 +16,7 @@ A request that ends with an error or without a reply may take effect at any late
 
 import collections
 import contextlib
+import errno
 import itertools
 import math
 import random
@@ -52,7 +53,8 @@ class Request:
     reply: object = None
     datacenters: frozenset = frozenset(["dc"])  # Those in which the request needs a quorum.
     node: object = None
-    closed: float = math.inf  # When the node closed the connection that the client of a BLPOP had left.
+    # When the node closed the connection that the client of a BLPOP had left. A close that was not seen excuses no loss.
+    closed: float = -math.inf
 
     @property
     def is_acknowledged(self) -> bool:
@@ -75,6 +77,17 @@ class Request:
         if self.key.startswith("bulk"):
             return [self.command, self.key, str(self.argument).ljust(PADDING_BYTES)]
         return [self.command, self.key] + [self.argument] * {"SET": 1, "LPUSH": 1, "HSET": 2}.get(self.command, 0)
+
+
+def _wait_for_close(client):
+    """Stops sending, and returns once the node has closed or reset the connection. Otherwise it raises TimeoutError."""
+    try:
+        client.half_close()
+        while client.socket.recv(4096):
+            pass
+    except OSError as error:
+        if not isinstance(error, ConnectionError) and error.errno != errno.ENOTCONN:
+            raise TimeoutError from error
 
 
 class Workload:
@@ -122,10 +135,8 @@ class Workload:
                 client.send(encoded(*request.words()))
             self._stopping.wait(PAUSE_SECONDS)
             # Any server runs a request that it reads together with the end of the connection, so only its own close is a bound.
-            with contextlib.suppress(OSError):
-                client.half_close()
-                while client.socket.recv(4096):
-                    pass
+            with contextlib.suppress(TimeoutError):
+                _wait_for_close(client)
                 request.closed = time.monotonic()
             client.close()
             self.requests.append(request)

@@ -170,3 +170,9 @@ def test_the_check_notices_a_wrong_final_value(key, steps, sound, broken):
     ("mixed", [("SET", FIRST, b"OK"), ("DEL", 0, 1), ("INCR", 0, FIRST + 1)], None)])
 def test_the_check_notices_a_wrong_reply(key, steps, final):
     assert violations(in_sequence(key, *steps), {key: final})
+
+
+@pytest.mark.parametrize("close, is_excused", [({"closed": 3.0}, True), ({"closed": 0.5}, False), ({}, False)])
+def test_only_a_waiter_that_was_seen_to_close_after_a_push_excuses_its_loss(close, is_excused):
+    requests = [Request("BLPOP", "jobs:0", **close), Request("LPUSH", "jobs:0", 7, begin=1.0, end=2.0, reply=1)]
+    assert violations(requests, {}) == ([] if is_excused else ["jobs:0: elements were lost: {7}"])
