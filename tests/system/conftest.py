@@ -14,7 +14,7 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from support import kvferry as kvferry_support  # noqa: E402
-from support import redis_programs, schedule  # noqa: E402
+from support import cpu_report, redis_programs, schedule  # noqa: E402
 from support.fake_backend import FakeBackend  # noqa: E402
 from support.load import Load  # noqa: E402
 from support.mcrouter_mode import McrouterMode  # noqa: E402
@@ -25,6 +25,7 @@ from support.wire import Wire  # noqa: E402
 
 
 def pytest_configure(config):
+    config.pluginmanager.register(cpu_report)
     # Many tests check replies in threads of their own, whose failures pytest would only mention.
     config.addinivalue_line("filterwarnings", "error::pytest.PytestUnhandledThreadExceptionWarning")
     config.addinivalue_line("markers", "slow: runs only with KVFERRY_SLOW=1, which ./test --all sets")
