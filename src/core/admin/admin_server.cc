@@ -146,7 +146,8 @@ void AdminServer::add_data_route(std::string path, Handler handler, std::string 
 void AdminServer::on_accepted(net::StreamPtr stream, const net::Address& peer) {
   if (connections_.size() >= options_.connections_max) {
     ++rejected_;
-    // A client whose command is running must learn its outcome.
+    // Close the least recently active connection. One whose command is running stays, because its
+    // client must learn the outcome.
     const auto idlest = std::ranges::find_if_not(connections_, &Connection::awaits_handler);
     if (idlest == connections_.end()) {
       return;

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::array<std::string_view, 3> kTypeNames = {"counter", "gauge", "histogram"};
 
-/// Microseconds as seconds, without the zeros at the end: 64 is "0.000064", 1500000 is "1.5".
+/// Formats microseconds as seconds without trailing zeros: 64 is "0.000064", 1500000 is "1.5".
 std::string seconds_text(std::uint64_t micros) {
   std::string text = std::to_string(micros % 1'000'000);
   text.insert(0, 6 - text.size(), '0');

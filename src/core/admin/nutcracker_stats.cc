@@ -20,7 +20,8 @@ struct NutcrackerPool {
 struct PoolStatistic {
   std::string_view name;
   std::string_view meaning;
-  std::string_view key;  // Of the listener's metric, or of the servers' if `is_of_servers`.
+  /// Names a metric of the listener, or of the servers if `is_of_servers` is set.
+  std::string_view key;
   bool is_of_servers = false;
 };
 
@@ -52,7 +53,8 @@ std::uint64_t read_responses(const MetricRecord& server) {
   return std::get<SharedHistogram>(server.value("latency_us"))->total() +
          server.number("late_replies");
 }
-/// The unsent calls are a sample that may be a second old, whereas `inflight` is current.
+/// Caps the unsent calls at `inflight`, because their count is a sample that may be a second old,
+/// whereas `inflight` is current.
 std::uint64_t read_unsent_calls(const MetricRecord& server) {
   return std::min(server.number("unsent_calls"), server.number("inflight"));
 }

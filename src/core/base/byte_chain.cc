@@ -5,7 +5,7 @@
 namespace kvferry::base {
 namespace {
 
-/// Below this, copying a piece costs less than carrying one more block through a gather list.
+/// Up to this size, copying the bytes costs less than adding a block to a gather list.
 constexpr std::size_t kSpliceCopyBytes = 4096;
 
 }  // namespace
@@ -50,7 +50,7 @@ char* ByteChain::prepare(BlockPool& pool, std::size_t bytes_max) noexcept {
 void ByteChain::splice(BlockPool& pool, ByteChain& other) noexcept {
   KVF_DCHECK(this != &other);
   if (size_ == 0) {
-    clear();  // A block that was prepared and stayed empty must not stand in front of bytes.
+    clear();  // Drop a prepared block that stayed empty, because the first block must hold bytes.
   }
   if (other.size_ <= kSpliceCopyBytes && tail_ != nullptr) {
     append(pool, other);
@@ -102,7 +102,7 @@ void ByteChain::consume(std::size_t bytes) noexcept {
     clear();
     return;
   }
-  // Bytes remain, so a block that holds some is met before the end.
+  // Some bytes remain, so the loop stops before the end of the chain.
   while (bytes >= head_->size()) {
     Block* used_up = head_;
     bytes -= used_up->size();

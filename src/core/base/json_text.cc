@@ -16,8 +16,8 @@ bool is_continuation(std::uint8_t byte) noexcept {
   return (byte & 0xC0U) == 0x80U;
 }
 
-/// Allowed values of the second byte depend on the first: this is what keeps overlong forms,
-/// surrogates and too large values out (Unicode standard, table 3-7).
+/// Checks the second byte of a UTF-8 character against the first, which rejects overlong forms,
+/// surrogates and values that are too large (Unicode standard, table 3-7).
 bool is_second_byte(std::uint8_t first, std::uint8_t second) noexcept {
   switch (first) {
     case 0xE0:

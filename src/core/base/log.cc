@@ -22,7 +22,7 @@ constexpr std::array<std::string_view, 5> kLevelNames = {"error", "warning", "no
                                                          "debug"};
 constexpr unsigned kLogFileMode = 0640;
 constexpr int kNoFile = -1;
-/// At the end, the log waits this long for a pipe to accept more of the last lines.
+/// When the log closes, it waits this long for a pipe to accept more of the last lines.
 constexpr int kLastLinesWaitMs = 500;
 
 void append_padded(std::string& out, unsigned value, std::size_t width) {
@@ -56,8 +56,8 @@ void append_time(std::string& out, WallTime time) {
   out += 'Z';
 }
 
-/// Appends `text` so that it stays on its line. `quoted`: inside double quotes, so quote and
-/// backslash are escaped too.
+/// Appends `text` with its control characters escaped, so that it stays on one line. If `quoted` is
+/// set, quotes and backslashes are escaped too.
 void append_escaped(std::string& out, std::string_view text, bool quoted) {
   while (!text.empty()) {
     const std::size_t size = utf8_character_bytes(text);
@@ -92,7 +92,7 @@ bool needs_quotes(std::string_view value) noexcept {
   return value.empty();
 }
 
-/// The text itself, or its start and three dots made in `space`.
+/// Returns `text`, or if that is too long, its start followed by "...", which it builds in `space`.
 std::string_view cut_text(std::string_view text, std::string& space) {
   if (text.size() <= kLogValueBytesMax) {
     return text;
@@ -229,8 +229,7 @@ class QueuedLog final : public Log {
  private:
   void enqueue(LogLevel level, std::string_view room, std::string_view message,
                std::initializer_list<LogField> fields) {
-    // The one clock read outside net and app: a line's time is when it was written, and no caller
-    // could know better.
+    // The log reads the clock itself, because a line's time is when it was written.
     std::string line;
     compose_log_line(line, options_.format,
                      {.time = std::chrono::system_clock::now(),
@@ -301,7 +300,7 @@ class QueuedLog final : public Log {
   std::mutex mutex_;
   std::string queue_;               // Guarded by mutex_.
   std::uint64_t queued_lines_ = 0;  // Guarded by mutex_.
-  std::string writing_;             // Control thread only, as all below.
+  std::string writing_;             // Only the control thread uses this and the members below.
   std::uint64_t writing_lines_ = 0;
   std::uint64_t lost_in_writing_ = 0;  // The count of lost lines that writing_ reports up to.
   std::uint64_t lost_told_ = 0;

@@ -5,7 +5,7 @@ namespace {
 
 using TrimmedPools = List<TrimmedPool, TrimmedPoolTag>;
 
-/// A pool may outlive its thread.
+/// Lists a thread's pools. It unlinks them when the thread ends, because a pool may outlive it.
 struct ThreadPools {
   ThreadPools() = default;
   ThreadPools(const ThreadPools&) = delete;

@@ -43,7 +43,7 @@ std::uint64_t count_open_descriptors() noexcept {
     }
   }
   ::closedir(directory);
-  return count - 1;  // The directory itself was open.
+  return count - 1;  // The count includes the descriptor of `directory`.
 }
 
 Micros duration_of(const timeval& time) noexcept {

@@ -34,7 +34,8 @@ constexpr std::size_t words_for(std::size_t bits) {
   return round_up(bits, kWordBits) / kWordBits;
 }
 
-// Under AddressSanitizer a released piece may not be touched, as freed memory may not.
+// Released pieces are poisoned, so that AddressSanitizer reports their use as it does for freed
+// memory.
 #if defined(KVF_ASAN)
 void poison_piece(void* piece, std::size_t bytes) noexcept {
   ASAN_POISON_MEMORY_REGION(piece, bytes);
@@ -47,7 +48,7 @@ void poison_piece(void* /*piece*/, std::size_t /*bytes*/) noexcept {}
 void unpoison_piece(void* /*piece*/, std::size_t /*bytes*/) noexcept {}
 #endif
 
-/// Maps kSlabBytes aligned to their size, by mapping twice as much and giving the ends back.
+/// Maps kSlabBytes aligned to their size, by mapping twice as much and unmapping the ends.
 void* map_slab() noexcept {
   void* raw =
       mmap(nullptr, 2 * kSlabBytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -133,7 +134,7 @@ const void* SlabPool::next_free() noexcept {
   if (slab == nullptr) {
     return nullptr;
   }
-  // The second free piece leaves more time for the fetch than the first.
+  // Return the second free piece, which leaves more time for the prefetch than the first.
   std::uint64_t bits = slab->free_bits()[slab->first_word];
   bits &= bits - 1;
   const std::size_t index =
@@ -182,7 +183,8 @@ void SlabPool::on_no_longer_full(Slab& slab) noexcept {
 
 void SlabPool::on_empty(Slab& slab) noexcept {
   ++empty_slabs_;
-  // Empty slabs wait at the back, so that those in use fill up first and the rest can leave.
+  // Move the empty slab to the back, so that slabs in use fill up first and empty ones can be
+  // freed.
   slab.unlink();
   partial_.push_back(slab);
 }

@@ -17,8 +17,8 @@ namespace {
 
 constexpr std::size_t kFileBlockBytes = 16 << 10;
 
-/// The last content of each path that is no regular file. Pipes belong to the process, so this is
-/// shared by all its servers.
+/// Keeps the last content of each path that is not a regular file. Pipes belong to the process, so
+/// all its servers share this.
 class PipeContents {
  public:
   static PipeContents& of_process() {
@@ -87,7 +87,7 @@ Result<std::string> read_whole_file(const std::string& path, std::size_t bytes_m
   PipeContents& contents = PipeContents::of_process();
   const std::optional<std::string> earlier = contents.find(path);
   if (earlier && !S_ISFIFO(status.st_mode)) {
-    return *earlier;  // A terminal would wait for its user.
+    return *earlier;  // Reading a terminal again would wait for its user.
   }
   Result<std::string> bytes = read_until_end(path, earlier ? O_NONBLOCK : 0, bytes_max);
   if (bytes && bytes->empty() && earlier) {

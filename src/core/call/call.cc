@@ -21,7 +21,7 @@ bool is_hidden(Quiet quiet, memcache::ReplyCode code) noexcept {
     case Quiet::Miss:
       return code == ReplyCode::MetaEn || code == ReplyCode::End;
     case Quiet::Done:
-      // The answer may be that of another command than the client's.
+      // The route may have answered with the reply to a different command than the client's.
       return code == ReplyCode::MetaHd || code == ReplyCode::MetaVa || code == ReplyCode::MetaMe ||
              code == ReplyCode::MetaEn || code == ReplyCode::Value || code == ReplyCode::End ||
              code == ReplyCode::Ok || code == ReplyCode::Number;

@@ -6,7 +6,7 @@
 namespace kvferry::call {
 namespace {
 
-/// Its call owns it, through the call's `sink`.
+/// The call owns this object through its `sink`.
 class ReplyCollector final : public ReplySink {
  public:
   ReplyCollector(CallPool& calls, base::Callback<void(WholeReply&&)> done)
@@ -38,7 +38,7 @@ class ReplyCollector final : public ReplySink {
   std::string bytes_;
 };
 
-/// Its call owns it, through the call's `sink`.
+/// The call owns this object through its `sink`.
 class ReplyWatcher final : public ReplySink {
  public:
   ReplyWatcher(ReplySink& sink, base::Callback<void(const ReplyPart&)> before,

@@ -40,7 +40,7 @@ bool leave(Channel& channel, Subscriber& subscriber) {
   }
   const std::size_t place = found->second;
   heard.erase(found);
-  // The last one takes the place that is free.
+  // The last subscriber fills the gap.
   Subscriber& last = *channel.subscribers.back();
   channel.subscribers.pop_back();
   if (&last != &subscriber) {
@@ -51,7 +51,7 @@ bool leave(Channel& channel, Subscriber& subscriber) {
 }
 
 std::size_t deliver(const Channel& channel, MessageText& message) {
-  // Those who hear a channel lie anywhere: each is fetched while others are told.
+  // Subscribers are scattered in memory, so the loop prefetches a few ahead.
   constexpr std::size_t kAhead = 4;
   const std::vector<Subscriber*>& all = channel.subscribers;
   for (std::size_t i = 0; i < all.size(); ++i) {

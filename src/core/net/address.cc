@@ -21,8 +21,8 @@ T copy_as(const sockaddr_storage& storage) noexcept {
   return address;
 }
 
-/// "fe80::1%eth0": the part behind the percent sign names an interface. 0 when there is none of
-/// that name.
+/// Returns the index of the interface that `zone` names, as "eth0" does in "fe80::1%eth0", or 0 if
+/// there is no such interface.
 std::uint32_t scope_of(const std::string& zone) noexcept {
   return if_nametoindex(zone.c_str());
 }

@@ -205,11 +205,11 @@ void AresChannel::watch(int fd, bool readable, bool writable) {
     socket->watch = std::move(watch).value();
     sockets_.emplace(fd, std::move(socket));
   }
-  // Without a watch the lookup runs into its time limit, which reports it.
+  // If the socket cannot be watched, the lookup times out and reports that.
 }
 
 void AresChannel::process(int fd, unsigned events) {
-  // Errors and hang-ups are found out by reading.
+  // Errors and hang-ups count as readable, because c-ares detects them by reading.
   const bool reads = (events & ~unsigned{POLLOUT}) != 0;
   const bool writes = (events & POLLOUT) != 0;
   call_ares([&] {

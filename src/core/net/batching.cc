@@ -9,10 +9,10 @@ namespace {
 constexpr std::int64_t kEventsPerWaitMin = 2;
 /// Bounds the credit from good waits, and so the number of useless waits that can follow them.
 constexpr std::int64_t kSurplusMax = 32;
-/// At this deficit the loop pauses its waiting.
+/// At this deficit the loop stops waiting for a while.
 constexpr std::int64_t kDeficitMax = 16;
 
-/// A new sample moves a gauge's average by the inverse of this.
+/// A new sample has a weight of 1/kSmoothing in a gauge's moving average.
 constexpr std::int64_t kSmoothing = 32;
 /// Limits a sample, so that one stall does not count as a queue for long.
 constexpr base::Micros kSampleMax{1200};

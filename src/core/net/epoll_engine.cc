@@ -16,9 +16,9 @@ namespace {
 using base::Error;
 using base::Result;
 
-/// Runs of bytes that one sendmsg() gathers.
+/// One sendmsg() gathers at most this many buffers.
 constexpr std::size_t kGatherMax = 64;
-/// epoll's user data is a pointer; this bit says that it is not a stream.
+/// epoll's user data is a pointer. This bit marks one that points to a source, not to a stream.
 constexpr std::uintptr_t kSourceBit = 1;
 
 std::uint64_t tag_of(Stream& stream) noexcept {
@@ -43,7 +43,7 @@ Result<std::unique_ptr<Loop>> EpollEngine::open(base::MemoryBudget& budget) {
   }
   epoll_event event{};
   event.events = EPOLLIN;
-  event.data.u64 = kSourceBit;  // No source: the wake-up.
+  event.data.u64 = kSourceBit;  // A null source stands for the wake-up eventfd.
   if (epoll_ctl(epoll_fd.get(), EPOLL_CTL_ADD, wake_fd.get(), &event) != 0) {
     return Error::from_errno("cannot watch the eventfd of an event loop", errno);
   }
@@ -60,7 +60,7 @@ std::size_t EpollEngine::take_events(base::Millis sleep_max) {
   const int count =
       epoll_wait(epoll_fd_.get(), events_.data(), static_cast<int>(events_.size()), timeout);
   start_turn();
-  // EINTR is a turn without events.
+  // EINTR counts as an iteration without events.
   if (count > 0) {
     note_activity();
   }
@@ -90,7 +90,7 @@ void EpollEngine::dispatch(const epoll_event& event) {
 
 void EpollEngine::on_stream_event(Stream& stream, std::uint32_t events) {
   if (stream.phase_ == Stream::Phase::Closed) {
-    return;  // Closed by a handler earlier in this turn.
+    return;  // A handler has closed it earlier in this iteration.
   }
   if (stream.phase_ == Stream::Phase::Connecting) {
     finish_connect(stream);
@@ -139,7 +139,7 @@ void EpollEngine::receive(Stream& stream) {
     return;
   }
   stream.is_ended_ = true;
-  // An end stays readable for ever, so the flush has to stop asking for input.
+  // The flush must stop polling for input, because a socket at EOF stays readable for ever.
   stream.mark_dirty();
   if (stream.phase_ == Stream::Phase::Lingering) {
     fail_stream(stream, 0);
@@ -148,15 +148,16 @@ void EpollEngine::receive(Stream& stream) {
   }
 }
 
-/// An error or a hang-up while no input is wanted. epoll reports it in every turn whether it was
-/// asked for or not, so something has to change.
+/// Handles an error or a hang-up while no input is wanted. It closes or unregisters the socket,
+/// because epoll would otherwise report the event in every iteration, requested or not.
 void EpollEngine::on_hang_up(Stream& stream) {
   const int error = take_socket_error(stream.fd_);
   if (error != 0 || stream.is_ended_) {
     fail_stream(stream, error != 0 ? error : EPIPE);
     return;
   }
-  // Paused, and the peer of a Unix socket is gone; what it sent can still be read after the pause.
+  // The stream is paused, and the peer of its Unix socket has closed. The data that the peer sent
+  // can still be read after the pause.
   unregister(stream);
 }
 
@@ -232,7 +233,8 @@ void EpollEngine::send_output(Stream& stream, base::ByteChain& chain) {
   if (size < offered) {
     stream.is_full_ = true;
   } else if (stream.output_bytes() != 0) {
-    stream.mark_dirty();  // More than one gather list, or flush of TLS: the next round goes on.
+    // The next flush round sends what exceeded one gather list or one TLS flush.
+    stream.mark_dirty();
   }
   report_drained(stream);
 }
@@ -258,11 +260,11 @@ void EpollEngine::update_registration(Stream& stream) noexcept {
 void EpollEngine::unregister(Stream& stream) noexcept {
   epoll_ctl(epoll_fd_.get(), EPOLL_CTL_DEL, stream.fd_, nullptr);
   stream.is_registered_ = false;
-  // What a paused stream asks for, so that nothing is registered again before it resumes.
+  // A paused stream watches no events, so this keeps it unregistered until it resumes.
   stream.watched_ = 0;
   if (stream.output_bytes() != 0) {
     stream.is_full_ = false;
-    stream.mark_dirty();  // The send will say what is wrong.
+    stream.mark_dirty();  // The next send reports the error.
   }
 }
 
@@ -277,7 +279,8 @@ void EpollEngine::abandon(Stream& stream) noexcept {
 
 Result<StreamPtr> EpollEngine::connect(const Address& address, const ConnectOptions& options,
                                        StreamHandler& handler) {
-  // Its owner counts a time-out from now(), and this turn may have been a long one.
+  // Refresh now(), because the caller starts a timeout from it and this iteration may have been
+  // long.
   start_turn();
   auto attempt = start_connect(address, options);
   if (!attempt) {
@@ -291,7 +294,8 @@ Result<StreamPtr> EpollEngine::connect(const Address& address, const ConnectOpti
     stream.mark_dirty();
     return owner;
   }
-  // Writable at once when it is done already, so the outcome comes with the next turn's events.
+  // A socket that has already connected is writable at once, so the next iteration reports the
+  // outcome in that case too.
   epoll_event event{};
   event.events = stream.watched_ = EPOLLOUT;
   event.data.u64 = tag_of(stream);

@@ -51,7 +51,8 @@ class EpollAcceptor final : public EpollSource {
   }
 
   void on_ready(std::uint32_t) override {
-    // Level-triggered: what is left over comes again in the next turn.
+    // The socket is level-triggered, so the next iteration reports the connections beyond the
+    // batch.
     for (unsigned i = 0; i < batch_ && is_watched_; ++i) {
       const int fd = accept4(socket_->fd(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
       if (fd >= 0) {

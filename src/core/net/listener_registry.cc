@@ -97,7 +97,7 @@ std::vector<Fd> ListenerRegistry::finish_inheriting() {
     if (!inherited.is_wanted) {
       continue;
     }
-    // After a failure the socket works on with its previous settings.
+    // If these calls fail, the socket keeps working with its previous settings.
     static_cast<void>(::listen(inherited.socket.get(), inherited.backlog));
     if (local_address(inherited.socket.get()).is_unix()) {
       static_cast<void>(chmod(inherited.address.c_str(), inherited.unix_mode));

@@ -15,16 +15,16 @@
 namespace kvferry::net {
 namespace {
 
-/// Flushing may make streams dirty again (a failed send answers others). Some of that is settled in
-/// the same turn, the rest in the next.
+/// A flush can make streams dirty again, as when a failed send answers other clients. An iteration
+/// flushes at most this many rounds, and leaves the rest to the next.
 constexpr int kFlushRoundsMax = 4;
-/// Pools look back two periods, so that the third trim after the last activity finds them idle.
+/// Pools look back two periods, so only the third trim after the last activity finds them idle.
 constexpr unsigned kTrimsAfterActivity = 3;
 constexpr base::Millis kTrimInterval{1000};
-/// A Lingering stream is closed after one to two of these.
+/// A Lingering stream is closed after one to two of these intervals.
 constexpr base::Millis kLingerInterval{500};
 
-/// Hears what happens to streams whose owner has left.
+/// Ignores the events of streams that have no owner any more.
 class Nobody final : public StreamHandler {
  public:
   void on_data(std::string_view /*bytes*/) override {}
@@ -147,8 +147,8 @@ void Loop::flush_all(bool heeds_corks) {
   for (int round = 0; round < kFlushRoundsMax && flush_queue_.head != nullptr; ++round) {
     Stream* stream = std::exchange(flush_queue_.head, nullptr);
     while (stream != nullptr) {
-      // A hull is freed only when it is taken from the queue, so `next` stays valid whatever the
-      // handlers do.
+      // A closed stream is freed only when it is taken from the queue, so `next` stays valid
+      // whatever the handlers do.
       Stream* next = stream->next_dirty_;
       if (heeds_corks && stays_corked(*stream)) {
         stream->next_dirty_ = std::exchange(corked, stream);
@@ -222,7 +222,7 @@ void Loop::drain_without_owner(Stream& stream) noexcept {
   linger_on(stream);
 }
 
-/// Its time is limited from now on.
+/// Starts the time limit after which on_linger_due() closes `stream`.
 void Loop::linger_on(Stream& stream) noexcept {
   stream.unlink();
   lingering_[linger_young_].push_back(stream);
@@ -235,7 +235,8 @@ void Loop::fail_stream(Stream& stream, int error) noexcept {
   const bool was_live = stream.is_live();
   stream.phase_ = Stream::Phase::Closed;
   if (stream.kept_ == nullptr) {
-    stream.output_.clear();  // Else its owner may want it back, and the flush clears it.
+    // With keep_sent(), the owner may take the output back, so the flush clears it instead.
+    stream.output_.clear();
   }
   stream.stash_.clear();
   abandon(stream);
@@ -264,7 +265,8 @@ void Loop::on_linger_due() {
     streams_.push_back(*stream);
     const bool is_left = stream->is_live() && !stream->has_owner_;
     if (stream->phase_ == Stream::Phase::Lingering || is_left) {
-      note_activity();  // What it holds becomes free now, maybe long after the last event.
+      // Schedule a trim, because the stream's memory may be freed long after the last event.
+      note_activity();
       fail_stream(*stream, 0);
     }
   }

@@ -36,7 +36,8 @@ std::vector<Mailbox::Message> Mailbox::take() {
 }
 
 void Mailbox::close() {
-  std::vector<Message> dropped;  // Destroyed without the lock: what they own may post.
+  // The messages are destroyed after the unlock, because their destructors may post.
+  std::vector<Message> dropped;
   const std::lock_guard lock(mutex_);
   is_closed_ = true;
   dropped.swap(messages_);

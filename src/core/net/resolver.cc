@@ -206,8 +206,9 @@ class AresResolver final : public Resolver {
           callback(found ? base::Result<Resolution>(found->resolution) : found.error());
         });
   }
-  /// c-ares applies the hosts file and the search list, but hides a cut response and the failure
-  /// of one family. This therefore asks again for the records of the name that c-ares has found.
+  /// c-ares applies the hosts file and the search list, but hides a truncated response and the
+  /// failure of one address family. This therefore queries the records of the name that c-ares has
+  /// found again.
   void resolve_all(const std::string& host, std::uint16_t port, Callback callback) override {
     AresChannels& channels = current_channels();
     channels.udp().find_host(

@@ -38,7 +38,7 @@ bool is_listened_on(const Address& address) noexcept {
   if (!probe.is_set()) {
     return true;  // The state is unknown, and a live listener must not lose its file.
   }
-  // EAGAIN says that the queue of a living listener is full.
+  // EAGAIN means that a live listener's backlog is full.
   return ::connect(probe.get(), address.get(), address.size()) == 0 || errno == EAGAIN ||
          errno == EINPROGRESS;
 }
@@ -50,13 +50,14 @@ bool remove_stale_file(const Address& address) noexcept {
   if (lstat(path.c_str(), &status) != 0) {
     return errno == ENOENT;
   }
-  // Never a regular file, whatever the configuration says.
+  // Only a socket is removed, so that a wrong path in the configuration cannot delete a regular
+  // file.
   return S_ISSOCK(status.st_mode) && !is_listened_on(address) && unlink(path.c_str()) == 0;
 }
 
 int bind_unix(int fd, const Address& address, unsigned mode) noexcept {
-  // The file takes the mode of the descriptor less the umask, so that it never lets more people in
-  // than `mode` does; the umask may have taken too much, which chmod() mends.
+  // bind() creates the file with the descriptor's mode less the umask, so the file never grants
+  // more than `mode`. chmod() then restores the bits that the umask has removed.
   if (fchmod(fd, mode) != 0) {
     return errno;
   }
@@ -80,15 +81,15 @@ int bind_tcp(int fd, const Address& address, bool reuse_port) noexcept {
     return errno;
   }
   if (address.family() == AF_INET6) {
-    // [::] and 0.0.0.0 can be listened on side by side.
+    // This lets listeners on [::] and 0.0.0.0 share a port.
     set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
   }
   return ::bind(fd, address.get(), address.size()) == 0 ? 0 : errno;
 }
 
-/// Calls `bind`, which returns an errno. The kernel takes the io_uring of a process that was killed
-/// apart after that process is gone, and its listeners last as long: a successor that has just
-/// started waits for them.
+/// Calls `bind`, which returns an errno value, and retries on EADDRINUSE shortly after startup. The
+/// kernel tears down a killed process's io_uring only after the process is gone, and its listeners
+/// stay open until then.
 template <typename Bind>
 int outwait_predecessor(Bind bind) noexcept {
   int error = bind();
@@ -162,7 +163,7 @@ base::Result<ListenSocket> ListenSocket::open(const Address& address, const List
     return Error::from_errno("cannot listen on " + address.to_string(), errno);
   }
   if (!bound.is_unix()) {
-    // Accepted sockets inherit it, which saves a system call a connection.
+    // Accepted sockets inherit the option, which saves one system call per connection.
     set_option(fd.get(), IPPROTO_TCP, TCP_NODELAY, 1);
   }
   ListenSocket made(std::move(fd), bound);
@@ -209,7 +210,7 @@ base::Result<ConnectAttempt> start_connect(const Address& address, const Connect
     }
   }
   if (::connect(fd, address.get(), address.size()) != 0) {
-    // An interrupted connect goes on by itself.
+    // An interrupted connect() continues in the background.
     attempt.error = errno == EINTR ? EINPROGRESS : errno;
   }
   return attempt;
@@ -251,7 +252,7 @@ void set_non_blocking(int fd, bool non_blocking) noexcept {
 }
 
 bool is_accept_of_lost_peer(int error) noexcept {
-  // accept() hands over what the network had to say about the connection.
+  // accept() passes on the pending network errors of the new connection.
   switch (error) {
     case ECONNABORTED:
     case ECONNRESET:

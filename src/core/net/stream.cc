@@ -20,10 +20,10 @@ void Stream::set_handler(StreamHandler& handler) noexcept {
 
 void Stream::close_after_output() noexcept {
   if (phase_ == Phase::Connecting) {
-    // Remembered by the flush that follows the connect.
+    // The stream starts to drain once it has connected.
     closes_after_output_ = true;
   } else if (phase_ == Phase::Open && tls_ != nullptr && tls_->is_shaking() && !output_.empty()) {
-    // What was written cannot be sent before the handshake is done, which needs input.
+    // Resume reading, because the output cannot be sent before the handshake, which needs input.
     closes_after_output_ = true;
     is_paused_ = false;
   } else if (phase_ == Phase::Open) {
@@ -34,7 +34,7 @@ void Stream::close_after_output() noexcept {
 
 void Stream::take_back(base::ByteChain& unsent) noexcept {
   if (tls_ == nullptr) {
-    // Copied: the kernel may still read it.
+    // Copy the bytes of the send in flight, because the kernel may still read them.
     kept_->append(*blocks_, sending_);
   }
   unsent.splice(*blocks_, output_);

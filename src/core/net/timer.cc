@@ -11,7 +11,7 @@ std::uint64_t TimerWheel::tick_at(base::SteadyTime now) const noexcept {
 
 void TimerWheel::arm(Timer& timer, base::SteadyTime at) noexcept {
   timer.unlink();
-  // Rounded up: the tick begins when `at` has passed.
+  // Round up, so that the timer never fires before `at`.
   const std::uint64_t tick =
       at <= start_ ? 0 : tick_at(at + kTickLength - base::SteadyTime::duration(1));
   timer.expires_tick_ = std::max(tick, tick_);
@@ -23,7 +23,8 @@ void TimerWheel::arm(Timer& timer, base::SteadyTime at) noexcept {
 std::uint64_t TimerWheel::next_busy_tick() noexcept {
   const std::size_t first = tick_ % kSlots;
   std::size_t word = first / kWordBits;
-  // The first word is looked at twice: its upper bits first, its lower ones after a whole round.
+  // The search visits the first word twice: its upper bits first, and its lower bits after wrapping
+  // around.
   std::uint64_t bits = busy_[word] & (~std::uint64_t{0} << (first % kWordBits));
   for (std::size_t seen = 0; seen <= busy_.size();) {
     if (bits == 0) {
@@ -54,7 +55,7 @@ void TimerWheel::run_slot(std::uint64_t tick) noexcept {
     }
     timer = next;
   }
-  // A callback may cancel others of this list, so take them one by one.
+  // A callback may cancel other timers in this list, so take them one by one.
   while (Timer* timer = due.pop_front()) {
     timer->callback_();
   }
@@ -68,7 +69,7 @@ void TimerWheel::advance(base::SteadyTime now) noexcept {
       tick_ = now_tick + 1;
       return;
     }
-    // What callbacks arm from here on goes to a later tick.
+    // Advance first, so that timers armed by the callbacks go to a later tick.
     tick_ = tick + 1;
     run_slot(tick);
   }

@@ -17,10 +17,10 @@
 namespace kvferry::net {
 namespace {
 
-/// Of our servers, so that a session of another kind of server is never taken for one of ours.
+/// Marks our servers' TLS sessions, so that they never resume a session of another kind of server.
 constexpr std::string_view kSessionIdContext = "kvferry";
 
-/// What OpenSSL has to say about its last failure; the first of its errors is the nearest to it.
+/// Returns the reason for OpenSSL's last failure. The first queued error is closest to the cause.
 std::string reason_text() {
   const unsigned long code = ERR_peek_error();
   const char* const text = ERR_reason_error_string(code);
@@ -37,7 +37,7 @@ std::optional<TlsProblem> check_readable(TlsField field, const std::string& path
   return std::nullopt;
 }
 
-/// In place of OpenSSL's, which would ask at the terminal.
+/// Replaces OpenSSL's password callback, which would prompt on the terminal.
 int refuse_password(char* /*buffer*/, int /*size*/, int /*for_writing*/, void* /*user*/) {
   return 0;
 }
@@ -64,12 +64,12 @@ base::WallTime wall_time(const ASN1_TIME* time) {
   return std::chrono::system_clock::from_time_t(::timegm(&parts));
 }
 
-/// "2026-01-02".
+/// Formats `time` like "2026-01-02".
 std::string date_text(base::WallTime time) {
   const std::time_t seconds = std::chrono::system_clock::to_time_t(time);
   std::tm parts{};
   if (::gmtime_r(&seconds, &parts) == nullptr) {
-    return {};  // A year that no number of type int holds.
+    return {};  // The year does not fit into an int.
   }
   std::array<char, 32> text{};
   return {text.data(), std::strftime(text.data(), text.size(), "%Y-%m-%d", &parts)};
@@ -81,8 +81,8 @@ bool is_address(const std::string& host) {
          inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;
 }
 
-/// OpenSSL reads the extensions of a certificate at its first use, which several workers may make
-/// at once. Done here, they only read what they share.
+/// Makes OpenSSL parse each certificate's extensions now. It would otherwise do so at first use,
+/// when several workers may share the certificate.
 void cache_extensions(X509_STORE* store) {
   auto* const objects = X509_STORE_get0_objects(store);
   for (int at = 0; at < sk_X509_OBJECT_num(objects); ++at) {
@@ -110,8 +110,9 @@ TlsValidity validity_of_chain(SSL_CTX* context, const std::string& path) {
   return std::ranges::min(all, {}, &TlsValidity::not_after);
 }
 
-/// Bundles keep CAs that expired long ago, so those count only if the file has no other. The result
-/// is empty if the file has only revocation lists.
+/// Returns the validity of the CA that expires next. Bundles keep CAs that expired long ago, so
+/// those count only if the file has no other. The result is empty if the file has only revocation
+/// lists.
 std::optional<TlsValidity> validity_of_authorities(X509_STORE* store, const std::string& path) {
   std::vector<TlsValidity> all;
   auto* const objects = X509_STORE_get0_objects(store);
@@ -129,7 +130,8 @@ std::optional<TlsValidity> validity_of_authorities(X509_STORE* store, const std:
   return next == all.end() ? all.back() : *next;
 }
 
-/// A program that contains OpenSSL knows only where the system that built it keeps certificates.
+/// Trusts the system's CAs. It also tries the usual bundles, because a statically linked OpenSSL
+/// knows only the paths of the system that built it.
 void trust_system_authorities(SSL_CTX* context) {
   SSL_CTX_set_default_verify_paths(context);
   if (secure_getenv(X509_get_default_cert_file_env()) != nullptr ||
@@ -221,7 +223,8 @@ TlsContext::Outcome TlsContext::fill() {
   }
   SSL_CTX_set_default_passwd_cb(context_, &refuse_password);
   SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
-  // Idle connections hold no record buffers. Output lies in chains, which move.
+  // Idle connections release their record buffers. A retried write may use another address, because
+  // the output lies in byte chains.
   SSL_CTX_set_mode(context_, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
   if (SSL_CTX_set_min_proto_version(context_, version_number(options_.min_version)) != 1) {
     return TlsProblem{TlsField::MinVersion, "this version of TLS is not available"};
@@ -312,7 +315,7 @@ TlsContext::Outcome TlsContext::load_authorities() {
     validities_.push_back(*std::move(validity));
   }
   if (is_server) {
-    // Tells clients whose certificates are welcome.
+    // The server sends clients the names of the CAs that it accepts.
     SSL_CTX_set_client_CA_list(context_, SSL_load_client_CA_file(options_.ca.c_str()));
   }
   return std::nullopt;
@@ -368,7 +371,7 @@ ssl_st* TlsContext::make_session(std::string_view host) const noexcept {
   }
   if (options_.verify == TlsVerify::Full) {
     SSL_set_hostflags(session, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    // An empty name would match any certificate.
+    // Refuse an empty name, which would match any certificate.
     const bool is_set =
         is_ip ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), name.c_str()) == 1
               : !name.empty() && SSL_set1_host(session, name.c_str()) == 1;

@@ -17,12 +17,12 @@
 namespace kvferry::net {
 namespace {
 
-/// The most that one record holds, so that no read leaves a part of one inside OpenSSL.
+/// A read has room for a whole record, so that it leaves no part of one inside OpenSSL.
 constexpr std::size_t kRecordBytesMax = SSL3_RT_MAX_PLAIN_LENGTH;
-/// Of answers of the TLS layer itself (alerts, keys) that a peer who does not read lets pile up. No
-/// handshake says as much at a time.
+/// Limits the TLS layer's own messages (alerts, key updates) that pile up for a peer that does not
+/// read. No step of a handshake sends this much.
 constexpr std::size_t kWireBytesMax = std::size_t{256} * 1024;
-/// Bytes of a name in a certificate that are of interest.
+/// At most this many bytes of a certificate's name are read.
 constexpr std::size_t kNameBytesMax = 256;
 
 TlsFilter& filter_of(BIO* bio) {
@@ -50,7 +50,7 @@ long control_bio(BIO* /*bio*/, int command, long /*number*/, void* /*pointer*/) 
   return command == BIO_CTRL_FLUSH ? 1 : 0;
 }
 
-/// How OpenSSL reads and writes: from and into the filter's chains.
+/// Creates the BIO through which OpenSSL reads from and writes to the filter's buffers.
 BIO_METHOD* make_bio_method() {
   BIO_METHOD* const method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "kvferry");
   KVF_CHECK(method != nullptr);
@@ -113,7 +113,7 @@ TlsFilter::~TlsFilter() {
 
 std::size_t TlsFilter::take_received(char* to, std::size_t size_max) noexcept {
   const std::size_t size = std::min(size_max, incoming_.size());
-  if (size != 0) {  // Without bytes there may be no place of them either.
+  if (size != 0) {  // An empty view may be null, which memcpy() forbids.
     std::memcpy(to, incoming_.data(), size);
     incoming_.remove_prefix(size);
   }
@@ -125,7 +125,7 @@ void TlsFilter::put_wire(std::string_view bytes) noexcept {
   stream_.mark_dirty();
 }
 
-/// Whether the handler may be given anything.
+/// Whether the handler may still receive events.
 bool TlsFilter::is_open() const noexcept {
   return stream_.phase_ == Stream::Phase::Open;
 }
@@ -165,7 +165,7 @@ void TlsFilter::deliver_held() {
     incoming_ = {};
     held_.consume(offered - left);
     if (left == offered) {
-      break;  // It waits for another turn.
+      break;  // Nothing was consumed, so the rest waits for a later iteration.
     }
   }
   if (owes_end_ && held_.empty() && is_open() && !stream_.is_paused_) {
@@ -174,7 +174,7 @@ void TlsFilter::deliver_held() {
   }
 }
 
-/// Takes as much of incoming_ as may be taken now.
+/// Consumes as much of incoming_ as possible now.
 void TlsFilter::advance() {
   if (phase_ == Phase::Handshake && !shake()) {
     return;
@@ -189,7 +189,7 @@ void TlsFilter::advance() {
   }
 }
 
-/// The next step of the handshake; true when it is done.
+/// Runs the next step of the handshake. Returns true when the handshake is complete.
 bool TlsFilter::shake() {
   Loop& loop = *stream_.loop_;
   const bool is_server = context_->role() == TlsRole::Server;
@@ -201,7 +201,7 @@ bool TlsFilter::shake() {
   ERR_clear_error();
   const int outcome = SSL_do_handshake(session_);
   if (is_server && wire_.size() != wire_before) {
-    loop.note_shaken();  // It was more than waiting for the rest of a message.
+    loop.note_shaken();  // Only a step that produced output counts against the limit per iteration.
   }
   if (outcome == 1) {
     on_shaken();
@@ -214,14 +214,14 @@ bool TlsFilter::shake() {
 }
 
 void TlsFilter::on_turn() {
-  // The flush of this turn takes the step, or asks for another turn.
+  // This iteration's flush runs the handshake step, or defers it again.
   stream_.mark_dirty();
 }
 
 void TlsFilter::on_shaken() {
   phase_ = Phase::Open;
   timer_.cancel();
-  stream_.mark_dirty();  // For what was written meanwhile.
+  stream_.mark_dirty();  // Flush what was written during the handshake.
   if (TlsMonitor* const monitor = context_->monitor()) {
     monitor->on_tls_handshake(context_->role(), SSL_session_reused(session_) == 1);
   }
@@ -276,8 +276,8 @@ void TlsFilter::on_end() {
   }
 }
 
-/// The peer said that this was all, or its end of the socket was closed. Requests and replies know
-/// their lengths, so an end without close_notify cannot make a cut one look whole.
+/// Handles the peer's close_notify or EOF. Requests and replies carry their own lengths, so an EOF
+/// without close_notify cannot make a truncated one look complete.
 void TlsFilter::end_input() {
   if (phase_ < Phase::Open) {
     fail(TlsFailure{.kind = TlsFailureKind::Closed,
@@ -318,7 +318,7 @@ void TlsFilter::on_drained() {
   inner_->on_drained();
 }
 
-// ---- the end
+// ---- closing
 
 void TlsFilter::on_timeout() {
   fail(TlsFailure{.kind = TlsFailureKind::Timeout,
@@ -362,7 +362,7 @@ void TlsFilter::fail(TlsFailure failure, int error) {
   }
   phase_ = Phase::Failed;  // So that on_closed() does not report it again.
   if (stream_.kept_ == nullptr) {
-    stream_.output_.clear();  // Else its owner may want it back.
+    stream_.output_.clear();  // With keep_sent(), the owner may take the output back, so it stays.
   }
   if (has_sent_all()) {
     send_last_words();
@@ -378,12 +378,13 @@ void TlsFilter::report(TlsFailure failure) {
     return;
   }
   const Address peer = stream_.fd_ >= 0 ? peer_address(stream_.fd_) : Address{};
-  failure.peer = peer.is_set() ? peer.to_string() : host_;  // It may be gone already.
+  // The socket may already be disconnected.
+  failure.peer = peer.is_set() ? peer.to_string() : host_;
   monitor->on_tls_failure(context_->role(), context_->label(), failure);
 }
 
-/// Whether what was encrypted before is the kernel's. A quiet send was tried when it was submitted;
-/// should it have failed after all, the peer misses the last words too, and nothing else.
+/// Whether the kernel has taken all earlier encrypted output. A quiet send counts, because it was
+/// attempted on submission. If it has failed after all, the peer merely misses the final alert too.
 bool TlsFilter::has_sent_all() const noexcept {
   return stream_.sending_.empty() || stream_.is_quiet_;
 }
@@ -391,7 +392,8 @@ bool TlsFilter::has_sent_all() const noexcept {
 void TlsFilter::send_last_words() noexcept {
   const std::string_view words = wire_.front();
   if (!words.empty() && stream_.fd_ >= 0) {
-    // Its outcome changes nothing: the peer learns why the connection ends, or only that it does.
+    // The result is ignored: after a failure the peer still sees the close, only without its
+    // reason.
     static_cast<void>(::send(stream_.fd_, words.data(), words.size(), MSG_DONTWAIT | MSG_NOSIGNAL));
   }
   wire_.clear();
@@ -401,7 +403,8 @@ void TlsFilter::say_goodbye() noexcept {
   timer_.cancel();
   turn_task_.cancel();
   forget_peer();
-  // After bytes that were dropped the end must not look like one that was meant.
+  // Send close_notify only if no output was dropped, so that a truncated stream does not look
+  // complete.
   const bool is_complete = stream_.output_.empty() && has_sent_all() && wire_.empty() && is_open();
   if ((phase_ == Phase::Open || phase_ == Phase::Ended) && is_complete && !is_shut_) {
     is_shut_ = true;

@@ -16,11 +16,11 @@ namespace {
 using base::Error;
 using base::Result;
 
-/// How long the end of a loop waits for the kernel to give up what is in flight.
+/// A loop that is being destroyed waits this many rounds for the kernel to end its operations.
 constexpr int kLastRoundsMax = 100;
 constexpr base::Millis kLastRoundWait{10};
 
-/// Posts from other threads, by reading the eventfd again and again.
+/// Wakes the loop for messages from other threads, by keeping a read pending on the eventfd.
 class WakeSource final : public UringSource {
  public:
   WakeSource(UringEngine& engine, int fd) : engine_(engine), fd_(fd) {}
@@ -82,13 +82,13 @@ UringEngine::~UringEngine() {
     take_events(kLastRoundWait);
     flush_all();
   }
-  // Only on a thread that may not use the ring: that of run() has ended, and the kernel has ended
-  // its operations with it.
+  // Streams remain only if this thread may not use the ring. The thread of run() has then ended,
+  // and the kernel has ended its operations with it.
   free_all_hulls();
 }
 
 std::size_t UringEngine::take_events(base::Millis sleep_max) {
-  // After lingering there may be no need to ask the kernel again.
+  // If linger() has already produced completions, the system call is skipped.
   is_usable_ =
       (std::exchange(has_lingered_, false) && ring_->has_completions()) || ring_->wait(sleep_max);
   KVF_CHECK(is_usable_ || is_ending_);
@@ -152,7 +152,7 @@ void UringEngine::on_receive(Stream& stream, int result, unsigned flags) {
   if ((flags & IORING_CQE_F_MORE) == 0) {
     stream.ops_ &= static_cast<std::uint8_t>(~op_bit(kReceive));
     stream.is_cancelling_ = false;
-    stream.mark_dirty();  // The flush arms it again, or frees the hull.
+    stream.mark_dirty();  // The flush rearms the receive, or frees the closed stream.
   }
   if ((flags & IORING_CQE_F_BUFFER) != 0) {
     const unsigned id = flags >> IORING_CQE_BUFFER_SHIFT;
@@ -167,7 +167,8 @@ void UringEngine::on_receive(Stream& stream, int result, unsigned flags) {
   if (result == 0) {
     on_end(stream);
   } else if (result != -ENOBUFS && result != -ECANCELED && result != -EAGAIN && result != -EINTR) {
-    // Without buffers the receive is armed again by the flush, when this turn has returned some.
+    // ENOBUFS is not a failure: the flush rearms the receive once this iteration has returned
+    // buffers.
     fail_stream(stream, -result);
   }
 }
@@ -201,7 +202,7 @@ void UringEngine::deliver_stash(Stream& stream) {
     if (stream.is_paused_ || stream.phase_ != Stream::Phase::Open) {
       return;
     }
-    // Taken out first: the handler may drop the stream, and with it the stash.
+    // Take the bytes out first, because the handler may drop the stream and its stash.
     base::ByteChain run;
     run.splice(*stream.blocks_, stream.stash_, stream.stash_.front().size());
     stream.handler_->on_data(run.front());
@@ -223,7 +224,7 @@ void UringEngine::on_connect(Stream& stream) {
     fail_stream(stream, error);
     return;
   }
-  // io_uring does the waiting; on a non-blocking socket it would answer EAGAIN instead.
+  // Make the socket blocking, or io_uring would return EAGAIN instead of waiting.
   set_non_blocking(stream.fd_, false);
   stream.phase_ = stream.closes_after_output_ && stream.tls_ == nullptr ? Stream::Phase::Draining
                                                                         : Stream::Phase::Open;
@@ -281,7 +282,8 @@ void UringEngine::flush_output(Stream& stream) {
   } else if (stream.is_quiet_ &&
              (!stream.output_.empty() || stream.phase_ == Stream::Phase::Draining ||
               (stream.tls_ != nullptr && stream.tls_->has_wire()))) {
-    // More to do after a send that makes no completion: the loop must not go to sleep before.
+    // A quiet send posts no completion, so stay dirty to keep the loop awake for the remaining
+    // work.
     stream.mark_dirty();
   }
 }
@@ -291,7 +293,7 @@ void UringEngine::flush_closed(Stream& stream) noexcept {
   stream.stash_.clear();
   if (stream.ops_ != 0) {
     if (is_doing(stream, kSend) && stream.is_quiet_) {
-      // It makes no completion, so the loop must not go to sleep before it has been settled.
+      // A quiet send posts no completion, so keep the loop awake until the send is settled.
       stream.mark_dirty();
     }
     if (!std::exchange(stream.is_abandoned_, true)) {
@@ -303,13 +305,13 @@ void UringEngine::flush_closed(Stream& stream) noexcept {
     ::close(std::exchange(stream.fd_, -1));
   }
   if (is_unsettled_) {
-    stream.mark_dirty();  // The list of quiet sends may still name it.
+    stream.mark_dirty();  // The stream cannot be freed yet, because quiet_ may still point to it.
   } else if (!stream.has_owner_) {
     free_stream(stream);
   }
 }
 
-// The flush that follows cancels what is in flight, and closes the descriptor in the end.
+// The next flush cancels the operations in flight, and closes the descriptor when they have ended.
 void UringEngine::abandon(Stream&) noexcept {}
 
 void UringEngine::begin(Stream& stream, Tag tag, io_uring_sqe* entry) noexcept {
@@ -407,12 +409,13 @@ void UringEngine::on_send(Stream& stream, int result) {
     return;
   }
   if (result < 0 && result != -EAGAIN && result != -EINTR) {
-    stream.release_wire(stream.sending_, stream.sending_.size());  // Some of it may have left.
+    // The bytes count as sent, because some of them may have left.
+    stream.release_wire(stream.sending_, stream.sending_.size());
     fail_stream(stream, -result);
     return;
   }
-  // What was written while this send was under way counts too: its writer may have stopped because
-  // of it.
+  // Output that was written during this send counts towards the drain notice too, because its
+  // writer may have paused for it.
   note_output(stream);
   if (result > 0) {
     stream.release_wire(stream.sending_, static_cast<std::size_t>(result));
@@ -436,11 +439,11 @@ void UringEngine::finish_send(Stream& stream) {
 void UringEngine::settle_quiet_sends() {
   is_unsettled_ = !ring_->is_settled();
   if (is_unsettled_) [[unlikely]] {
-    return;  // A complaint may be on its way.
+    return;  // A quiet send may yet post a completion for an error or a short write.
   }
   for (Stream* stream : quiet_) {
     if (!stream->is_quiet_) {
-      continue;  // It complained, and has been dealt with.
+      continue;  // Its send has posted a completion, which on_send() has handled.
     }
     stream->is_quiet_ = false;
     stream->ops_ &= static_cast<std::uint8_t>(~op_bit(kSend));
@@ -460,7 +463,8 @@ void UringEngine::settle_quiet_sends() {
 
 Result<StreamPtr> UringEngine::connect(const Address& address, const ConnectOptions& options,
                                        StreamHandler& handler) {
-  // Its owner counts a time-out from now(), and this turn may have been a long one.
+  // Refresh now(), because the caller starts a timeout from it and this iteration may have been
+  // long.
   start_turn();
   auto attempt = start_connect(address, options);
   if (!attempt) {

@@ -1,5 +1,5 @@
-// What io_uring can do here, found by doing it on a socket pair: versions say little, since filters
-// and backports change what a kernel answers.
+// Detects io_uring's features by trying them on a socket pair. The kernel's version is unreliable,
+// because system call filters and backports change what works.
 #include <array>
 #include <cerrno>
 #include <sys/socket.h>
@@ -14,11 +14,11 @@ namespace {
 
 using base::Result;
 
-constexpr std::size_t kPageBytesMax = std::size_t{64} << 10;  // As some arm64 kernels have.
+constexpr std::size_t kPageBytesMax = std::size_t{64} << 10;  // Some arm64 kernels have such pages.
 constexpr unsigned kProbeEntries = 8;
 constexpr unsigned kProbeBuffers = 2;
 constexpr std::size_t kProbeBufferBytes = 64;
-/// More than any socket buffer that was asked to be small.
+/// A send of this size overflows a socket buffer that was set to be small.
 constexpr std::size_t kTooMuchBytes = std::size_t{1} << 20;
 constexpr __kernel_timespec kProbeTimeout{1, 0};
 
@@ -34,11 +34,11 @@ class Probe {
     }
   }
 
-  /// Errno values; 0 when it worked.
+  /// These return 0 or an errno value.
   int open(bool defer_taskrun) noexcept;
   int add_buffers() noexcept;
   int make_pair() noexcept;
-  /// Whether one armed receive delivers and stays armed.
+  /// Checks that one armed receive delivers data and, if `multishot` is set, stays armed.
   int receive(bool multishot) noexcept;
   bool sends_quietly();
 
@@ -51,7 +51,7 @@ class Probe {
   Completion wait() noexcept;
   Completion send_quietly(const char* bytes, std::size_t size) noexcept;
 
-  // The kernel reads the buffer ring; it has to be aligned like a page.
+  // The kernel requires the buffer ring to be page-aligned.
   alignas(kPageBytesMax) std::array<char, 4096> buffer_ring_{};
   io_uring ring_{};
   bool is_set_up_ = false;
@@ -68,7 +68,7 @@ int Probe::open(bool defer_taskrun) noexcept {
     return -result;
   }
   is_set_up_ = true;
-  // Without it a wait with a time limit costs a request of its own.
+  // Without this feature, each wait with a timeout would need a request of its own.
   return (ring_.features & IORING_FEAT_EXT_ARG) != 0 ? 0 : ENOSYS;
 }
 
@@ -134,7 +134,7 @@ int Probe::receive(bool multishot) noexcept {
   if ((got.flags & IORING_CQE_F_MORE) == 0) {
     return EIO;
   }
-  // The end of input ends the receive, so that nothing is left in flight.
+  // EOF ends the receive, so that no operation is left in flight.
   ::shutdown(far_.get(), SHUT_WR);
   const Completion end = wait();
   return end.came && (end.flags & IORING_CQE_F_MORE) == 0 ? 0 : EIO;
@@ -169,7 +169,7 @@ bool Probe::sends_quietly() {
   if (!full.came || full.result != -EAGAIN) {
     return false;
   }
-  // All that was reported as sent has to be there, and no more.
+  // The peer must receive exactly the bytes that were reported as sent.
   std::string received(zeros.size(), '\0');
   std::size_t size = 0;
   for (;;) {
@@ -182,7 +182,7 @@ bool Probe::sends_quietly() {
   return size == static_cast<std::size_t>(part.result) + 1;
 }
 
-/// Tries one kind of receive on a ring of its own; errno, or 0.
+/// Tries one kind of receive on a ring of its own. Returns 0 or an errno value.
 int try_receive(bool defer_taskrun, bool multishot) noexcept {
   Probe probe;
   int error = probe.open(defer_taskrun);
@@ -215,7 +215,7 @@ Result<UringFeatures> probe_uring(std::uint32_t features_off) {
       return uring_setup_error("cannot receive into a ring of buffers", error);
     }
   }
-  // As old as the ring of buffers, which is there.
+  // Multishot accept came with the same kernel as buffer rings, which work here.
   found.multishot_accept = (features_off & kUringMultishotAccept) == 0;
   if ((features_off & kUringQuietSend) == 0) {
     Probe ring;

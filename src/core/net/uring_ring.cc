@@ -14,13 +14,13 @@
 namespace kvferry::net {
 namespace {
 
-// Modest sizes: ring memory counts against the limit of locked memory of ordinary users.
+// The sizes are modest, because ring memory counts against an ordinary user's locked-memory limit.
 constexpr unsigned kSubmissions = 512;
 constexpr unsigned kCompletions = 8192;
-/// A submission may be interrupted; a kernel that cannot take it after that many tries is out of
+/// An interrupted submission is retried this often. A kernel that still refuses it is out of
 /// memory.
 constexpr int kSubmitTriesMax = 1000;
-constexpr std::size_t kBufferRingMax = 32768;  // The kernel's.
+constexpr std::size_t kBufferRingMax = 32768;  // The kernel's limit.
 
 }  // namespace
 
@@ -63,8 +63,8 @@ int UringRing::set_up() noexcept {
 int UringRing::add_buffers(std::size_t count) noexcept {
   buffer_bytes_ = kRingBufferBytes;
   buffer_mask_ = io_uring_buf_ring_mask(static_cast<unsigned>(count));
-  // One mapping: the ring first, then the buffers. Touched now, so that the first burst of load
-  // neither faults nor grows the process.
+  // One mapping holds the ring and then the buffers. It is populated now, so that the first burst
+  // of load causes no page faults and does not grow the process.
   const std::size_t page = 4096;
   const std::size_t ring_bytes = (count * sizeof(io_uring_buf) + page - 1) / page * page;
   mapped_bytes_ = ring_bytes + count * buffer_bytes_;
@@ -102,7 +102,7 @@ UringRing::~UringRing() {
 
 void UringRing::enable() noexcept {
   is_enabled_ = true;
-  // Version 2.3 of the library declares a function for this and does not export it.
+  // liburing 2.3 declares a function for this but does not export it.
   const long result =
       ::syscall(SYS_io_uring_register, ring_.ring_fd, IORING_REGISTER_ENABLE_RINGS, nullptr, 0);
   KVF_CHECK(result == 0);
@@ -112,7 +112,7 @@ void UringRing::submit() noexcept {
   if (!is_enabled_) {
     enable();
   }
-  // Interrupted or short of memory: what is left is submitted with the next call.
+  // If this call is interrupted or short of memory, the next one submits the rest.
   io_uring_submit(&ring_);
   if (io_uring_sq_ready(&ring_) == 0) {
     gathers_used_ = 0;
@@ -158,12 +158,13 @@ bool UringRing::wait(base::Millis sleep_max) noexcept {
   if (io_uring_sq_ready(&ring_) == 0) [[likely]] {
     gathers_used_ = 0;
   }
-  // ETIME, EINTR, and EBUSY or EAGAIN (completions first) all end the wait, and the turn goes on.
+  // ETIME, EINTR, EBUSY and EAGAIN only end the wait. The last two ask us to reap completions
+  // first.
   return result != -EEXIST;
 }
 
 void UringRing::linger(base::Micros length) noexcept {
-  // A full batch ends it early; there is no use in waiting for more than one turn can take.
+  // The wait ends early at this many completions, which is enough work for one iteration.
   constexpr unsigned kBatch = 256;
   io_uring_cqe* first = nullptr;
   __kernel_timespec time{};

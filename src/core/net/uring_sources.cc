@@ -142,7 +142,7 @@ class UringListener final : public Listener {
   std::unique_ptr<UringAcceptor> acceptor_;
 };
 
-/// Polls once, calls back, polls again: level-triggered.
+/// Emulates a level-triggered watch: it polls once, runs the callback, and polls again.
 class UringWatchSource final : public UringSource {
  public:
   UringWatchSource(UringEngine& engine, int fd, unsigned events,
@@ -157,12 +157,12 @@ class UringWatchSource final : public UringSource {
   void close() noexcept {
     is_closed_ = true;
     engine_.cancel(*this);
-    // The owner closes the descriptor next, and its number must not mean another one by then.
+    // Submit now, because the owner closes the descriptor next, and its number may then be reused.
     engine_.ring().submit_and_settle();
   }
   void on_completion(int result, bool) override {
     if (result < 0) {
-      return;  // Cancelled, or the descriptor is none that can be polled.
+      return;  // The poll was cancelled, or the descriptor cannot be polled.
     }
     if (!is_closed_) {
       callback_(static_cast<unsigned>(result));

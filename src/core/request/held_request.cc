@@ -18,7 +18,7 @@ void HeldRequest::keep() {
     return is_ordered(line.data(), part.data()) &&
            is_ordered(part.data() + part.size(), line.data() + line.size());
   };
-  // With this capacity, no later append moves the views.
+  // Reserve everything first, so that no later append invalidates the views.
   text_.reserve(line.size() + memcache_.key.size() + memcache_.keys.size() +
                 std::max<std::size_t>(memcache_.value.size(), memcache_.value_bytes) +
                 memcache::kValueEndBytes);

@@ -17,9 +17,9 @@ constexpr std::uint64_t bits_of(std::string_view letters) {
   return bits;
 }
 
-/// Flags of mg that a copy can answer.
+/// The flags of mg that a cached or shared reply can answer.
 constexpr std::uint64_t kReadingFlags = bits_of("vfsckOq");
-/// Those that it cannot, and that change nothing.
+/// The flags that such a reply cannot answer, but that change nothing.
 constexpr std::uint64_t kLookingFlags = bits_of("bthl");
 
 /// A route cannot cache or share the reply to flags that it does not know, so it treats them like

@@ -27,7 +27,7 @@ MissReply shape_of(const redis::Command& command, std::size_t word_count) {
   }
 }
 
-/// An array with one element for each word from `first` on.
+/// Writes an array with one element for each word from `first` on.
 template <typename WriteOne>
 void write_each(resp::ReplyWriter& reply, std::size_t words, std::size_t first, WriteOne write) {
   const std::size_t count = words - std::min(words, first);

@@ -1,4 +1,4 @@
-// Replies of Redis as routes hold them: when one is an error, a miss, a value.
+// The Redis half of RouteReply: it classifies a reply as an error, a miss or a value.
 #include <algorithm>
 #include <string_view>
 
@@ -20,7 +20,7 @@ constexpr std::string_view kTooLargeReply =
     "-OVERLOAD kvferry: the reply exceeds the 64 MiB limit of routes\r\n";
 constexpr std::string_view kFormatBytes = "txt:";
 
-/// What stands between the type and the end of the first line.
+/// Returns the first line of `reply` without its type byte and line end.
 std::string_view head_of(std::string_view reply) {
   const std::size_t end = reply.find('\r');
   return end == std::string_view::npos || end == 0 ? std::string_view{} : reply.substr(1, end - 1);
@@ -34,7 +34,7 @@ bool is_aggregate(char type) {
   return type == '*' || type == '~' || type == '%';
 }
 
-/// Whether the array has nothing but nulls in it, as the reply to an MGET that finds nothing.
+/// Whether the array contains only nulls, like the reply to an MGET that finds nothing.
 bool has_only_nulls(std::string_view reply) {
   reply.remove_prefix(std::min(reply.find('\n'), reply.size() - 1) + 1);
   for (const std::string_view null : {std::string_view("$-1\r\n"), std::string_view("_\r\n")}) {
@@ -45,8 +45,8 @@ bool has_only_nulls(std::string_view reply) {
   return reply.empty();
 }
 
-/// No such key: a null, and an empty aggregate where a command reads all of one key, or names of
-/// keys.
+/// Whether `reply` is a miss: a null, an MGET that finds nothing, or an empty aggregate from KEYS
+/// or from a read of one key.
 bool is_miss(std::string_view reply, const redis::Command& command) {
   if (is_null(reply)) {
     return true;
@@ -107,7 +107,7 @@ void RouteReply::take(const call::ReplyPart& part, const redis::Command& command
 
 void RouteReply::keep_part(std::string_view bytes) {
   if (is_closed_ || own_bytes_.size() + bytes.size() > kRedisReplyBytesMax) {
-    is_closed_ = true;  // Nothing of it is kept any more.
+    is_closed_ = true;  // The reply is dropped, and so are its later parts.
     std::string().swap(own_bytes_);
   } else {
     own_bytes_.append(bytes);
@@ -137,7 +137,7 @@ void RouteReply::classify_redis(const redis::Command& command) {
   find_redis_value();
 }
 
-/// The bytes of a bulk or a verbatim string.
+/// Locates the payload of a bulk or verbatim string.
 void RouteReply::find_redis_value() {
   const char type = bytes_.front();
   const std::string_view head = head_of(bytes_);

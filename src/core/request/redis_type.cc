@@ -52,7 +52,7 @@ std::string_view text_of_reply(std::string_view reply) noexcept {
   if (reply.front() != '!') {
     return {};
   }
-  // Its size stands on the first line, and a line end behind it.
+  // A blob error has its size on the first line, and a line end after its text.
   reply.remove_prefix(std::min(end + 2, reply.size()));
   return reply.substr(0, reply.size() < 2 ? 0 : reply.size() - 2);
 }

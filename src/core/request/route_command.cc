@@ -25,7 +25,7 @@ bool lies_in(std::string_view word, std::string_view bytes) {
          is_not_behind(word.data() + word.size(), bytes.data() + bytes.size());
 }
 
-/// Lets `words` view the request that resp::append_request() has made of them.
+/// Points `words` into `bytes`, the request that resp::append_request() has built from them.
 void show_composed(std::string_view bytes, std::span<std::string_view> words) {
   std::size_t at = resp::LengthLine('*', words.size()).text().size();
   for (std::string_view& word : words) {
@@ -82,7 +82,7 @@ void RouteCommand::set_session(const RedisSession& session) {
   }
 }
 
-/// Becomes the command of next_words_, which may be views of what is there.
+/// Replaces the command with next_words_, which may point into the current command.
 void RouteCommand::compose(const RedisSession& session) {
   next_bytes_.clear();
   resp::append_request(next_words_, next_bytes_);
@@ -123,7 +123,8 @@ void RouteCommand::keep() {
           static_cast<std::size_t>(word.data() - before.bytes.data()), word.size());
     }
   } else {
-    show_composed(bytes_, words_);  // An inline request, which was composed for the way.
+    // The request was inline, so `bytes_` holds its RESP encoding, not the original words.
+    show_composed(bytes_, words_);
   }
   request_.emplace(redis::Request{.command = before.command,
                                   .args = words_,
@@ -254,7 +255,7 @@ bool RouteCommand::rename_keys(std::string_view from, std::string_view to) {
     return false;
   }
   names_.clear();
-  names_.reserve(renamed_bytes);  // So that views of it stay.
+  names_.reserve(renamed_bytes);  // Appends must not invalidate the views into it.
   next_words_.assign(request_->args.begin(), request_->args.end());
   bool is_renamed = false;
   for (const redis::KeyPlace& place : keys.all()) {

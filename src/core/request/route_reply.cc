@@ -18,7 +18,7 @@ struct Meaning {
   AnswerCode code;
 };
 
-/// What a reply with a known first word is. Words that answer no routed request are left to
+/// Classifies a reply by its known first word. Words that answer no routed request are left to
 /// classify_other_word().
 constexpr Meaning meaning_of(ReplyCode code) {
   switch (code) {
@@ -346,7 +346,7 @@ bool RouteReply::has_value() const {
 
 std::string_view RouteReply::meta_line() const {
   const std::string_view text = bytes_.substr(meta_at_, meta_bytes_);
-  // Nothing but blanks is left when the only flags were blanked.
+  // Only spaces remain if all flags were blanked out.
   return text.find_first_not_of(' ') == std::string_view::npos ? std::string_view() : text;
 }
 
@@ -355,7 +355,7 @@ bool RouteReply::is_meta() const {
 }
 
 std::string_view RouteReply::flags_text() const {
-  // What ME says about an item are words, no flags.
+  // The line of an ME reply holds name=value pairs, not flags.
   return wire_code_ == ReplyCode::MetaMe ? std::string_view() : meta_line();
 }
 

@@ -21,11 +21,11 @@ constexpr std::string_view kNoreply = " noreply";
 /// Room for a line and for the line end that parse_line() puts behind it.
 using LineBuffer = std::array<char, kEditedLineBytesMax + base::kLineEnd.size()>;
 
-/// Parses the first `line_bytes` of `buffer` as one line without its value. False when they are no
-/// request, or more than one.
+/// Parses the first `line_bytes` of `buffer` as a request line without its value. Returns false
+/// unless they hold exactly one request.
 bool parse_filled(LineBuffer& buffer, std::size_t line_bytes, Request& head) {
-  // An announced value of no bytes still has a line end; longer ones are not waited for, since all
-  // of them count as streamed.
+  // Append the line end of an empty value. Longer values count as streamed here, so the parser does
+  // not wait for them.
   std::ranges::copy(base::kLineEnd, buffer.begin() + static_cast<std::ptrdiff_t>(line_bytes));
   memcache::RequestParser parser(memcache::ParserLimits{.stream_bytes_min = 0});
   const auto parsed = parser.parse({buffer.data(), line_bytes + base::kLineEnd.size()});
@@ -36,7 +36,7 @@ bool parse_filled(LineBuffer& buffer, std::size_t line_bytes, Request& head) {
   return true;
 }
 
-/// The same of a line that lies elsewhere; the views of `head` point into `buffer`.
+/// Copies `line` to `buffer` and parses it there, so the views of `head` point into `buffer`.
 bool parse_line(std::string_view line, LineBuffer& buffer, Request& head) {
   if (line.size() > kEditedLineBytesMax || !line.ends_with(base::kLineEnd)) {
     return false;
@@ -49,7 +49,7 @@ std::string_view moved(std::string_view view, const char* from, const char* to) 
   return view.data() == nullptr ? view : std::string_view(to + (view.data() - from), view.size());
 }
 
-/// `request`, whose bytes have been copied from `from` to `to`.
+/// Returns `request` with its views adjusted, after its bytes were copied from `from` to `to`.
 Request moved(const Request& request, const char* from, const char* to) {
   Request there = request;
   there.line = moved(request.line, from, to);
@@ -191,7 +191,7 @@ void RouteRequest::keep() {
   request_ = moved(request_, from, bytes());
 }
 
-/// Of what is not borrowed.
+/// Returns the request's own bytes. It must not be borrowed.
 char* RouteRequest::bytes() {
   KVF_DCHECK(place_ != Place::Borrowed);
   return place_ == Place::Near ? near_bytes_.data() : own_bytes_.data();
@@ -382,7 +382,7 @@ EditError RouteRequest::replace_flag_token(char letter, std::string_view token) 
     return splice(at, old.size(), {token});
   }
   const std::size_t end = at + old.size();
-  while (request_.line[at - 1] == ' ') {  // The command stands before.
+  while (request_.line[at - 1] == ' ') {  // The command precedes the flag, so this stops.
     --at;
   }
   return splice(at, end - at, {});
@@ -460,8 +460,8 @@ Request RouteRequest::wire() {
   const std::size_t key_end =
       request_.key.empty() ? 0 : static_cast<std::size_t>(request_.key.end() - from);
   const std::size_t removed = request_.quiet ? 0 : noreply_bytes(text.substr(key_end));
-  // This copies the end of the line and the value to their place, and the start of the line
-  // follows.
+  // Copying from offset `removed` puts the line end and the value in their final place. The
+  // memcpy() below then restores the start of the line.
   wire_bytes_.clear();
   wire_bytes_.append(from + removed, request_.size_bytes - removed);
   char* const to = wire_bytes_.data();

@@ -126,7 +126,8 @@ base::Result<void> Channel::send(const Message& message, int descriptor) {
   return {};
 }
 
-/// A peer that has closed the connection may have sent its reason first.
+/// Returns the error for a failed send. It prefers the reason that the peer may have sent before it
+/// closed the connection.
 base::Error Channel::explain_failed_send(int error_number) {
   if (error_number != EPIPE && error_number != ECONNRESET) {
     return base::Error::from_errno("cannot send to the other process", error_number);

@@ -14,7 +14,8 @@
 namespace kvferry::takeover {
 namespace {
 
-/// The service manager's watchdog must apply to the successor, whose id differs.
+/// Returns the environment without WATCHDOG_PID, so that the service manager's watchdog also
+/// applies to the successor, which has another process id.
 std::vector<char*> successor_environment() {
   std::vector<char*> variables;
   for (char** variable = environ; *variable != nullptr; ++variable) {

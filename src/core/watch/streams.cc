@@ -6,7 +6,7 @@
 namespace kvferry::watch {
 namespace {
 
-/// In the order of the enumerators, which is the order in which shortened names are looked for.
+/// The order is that of the enumerators. An abbreviated name selects its first match.
 constexpr std::array<std::string_view, 10> kNames = {
     "rawcmds",    "evictions", "fetchers",    "mutations", "sysevents",
     "connevents", "proxyreqs", "proxyevents", "proxyuser", "deletions"};

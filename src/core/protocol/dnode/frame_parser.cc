@@ -11,11 +11,11 @@ namespace kvferry::dnode {
 
 namespace {
 
-/// With the blank that always follows.
+/// The magic includes the space that always follows it.
 constexpr std::string_view kMagic = "$2014$ ";
 constexpr std::uint8_t kDigitsMax = 20;
 
-/// The flags that have a meaning in the C implementation, and the one that we know.
+/// The mask covers the flags that Dynomite's C implementation defines. We support only encryption.
 constexpr std::uint64_t kFlagsMask = 15;
 constexpr std::uint64_t kFlagEncrypted = 1;
 
@@ -143,7 +143,7 @@ bool FrameParser::take_magic(char byte) noexcept {
     if (has_garbage_ && has_encrypted_) {
       return fail(FrameError::OutOfStep);
     }
-    // The "$" near its end may be the first byte of another.
+    // The magic's second "$" may be the first byte of the real magic.
     const bool is_restart = magic_bytes_ + 1 == kMagic.size() && byte == kMagic[1];
     magic_bytes_ = is_restart ? 1 : 0;
   }
@@ -191,7 +191,7 @@ bool FrameParser::take_number(char byte) noexcept {
   return on_number();
 }
 
-/// A numeric field is complete.
+/// Stores the numeric field that has just ended, and moves on to the next.
 bool FrameParser::on_number() noexcept {
   switch (phase_) {
     case Phase::Id:

@@ -47,7 +47,7 @@ bool is_host(std::string_view text) noexcept {
   return is_name(text) && text.find(' ') == std::string_view::npos;
 }
 
-/// Plain digits up to `max`, without a sign or needless zeros.
+/// Parses a decimal number of at most `max`, which must have no sign and no leading zeros.
 std::optional<std::uint64_t> read_number(std::string_view text, std::uint64_t max) noexcept {
   constexpr std::size_t kNumberDigitsMax = 10;
   if (text.empty() || text.size() > kNumberDigitsMax || (text.size() > 1 && text.front() == '0')) {
@@ -67,7 +67,7 @@ std::uint64_t seconds_of(std::chrono::sys_seconds time) noexcept {
   return static_cast<std::uint64_t>(time.time_since_epoch().count());
 }
 
-/// "a,b,c" cut at its separators; nothing when there are not exactly `Count` parts.
+/// Splits `text` at `separator`. Returns nothing unless there are exactly `Count` parts.
 template <std::size_t Count>
 std::optional<std::array<std::string_view, Count>> cut(std::string_view text, char separator) {
   std::array<std::string_view, Count> parts{};
@@ -111,7 +111,7 @@ std::optional<GossipFault> read_record(std::string_view text, GossipRecord& reco
   return find_fault(record);
 }
 
-/// "10.0.0.7:8101", "[::1]:8101".
+/// Whether `text` is a host and a port, such as "10.0.0.7:8101" or "[::1]:8101".
 bool is_heartbeat(std::string_view text) noexcept {
   const std::size_t colon = text.rfind(':');
   return colon != std::string_view::npos && is_host(text.substr(0, colon)) &&

@@ -12,12 +12,12 @@ namespace kvferry::dnode {
 namespace {
 
 constexpr std::size_t kBlockBytes = 16;
-/// What nodes of the C implementation keep free at the end of a buffer.
+/// Nodes of Dynomite's C implementation keep this many bytes free at the end of a buffer.
 constexpr std::size_t kReservedPlain = 64;
 constexpr std::size_t kReservedEncrypted = 48;
 static_assert(kReservedPlain - kReservedEncrypted == kBlockBytes);
 
-/// Whole blocks, of which the last one has at least one byte of padding.
+/// Returns the encrypted size: whole blocks, with at least one byte of padding.
 constexpr std::uint64_t padded_bytes(std::uint64_t plain_bytes) noexcept {
   return (plain_bytes / kBlockBytes + 1) * kBlockBytes;
 }
@@ -70,7 +70,7 @@ bool PayloadCipher::decrypt(std::string_view encrypted, bool is_last, std::strin
 bool PayloadCipher::pass(Lane& lane, std::string_view bytes, bool is_last,
                          std::string& output) const {
   while (!bytes.empty()) {
-    // A full chunk is ended by what follows it, so that none is empty.
+    // A full chunk ends only when more bytes follow, so that the last chunk is never empty.
     if (lane.chunk_left == 0 && !end_chunk(lane, output)) {
       return false;
     }
@@ -101,7 +101,7 @@ bool PayloadCipher::end_chunk(Lane& lane, std::string& output) const {
   }
   output.resize(begin + static_cast<std::size_t>(made));
   lane.chunk_left = lane.chunk_bytes;
-  // The key stays; the next chunk begins as the first one did.
+  // Keep the key and reset the IV, so that every chunk starts like the first.
   return EVP_CipherInit_ex(lane.context.get(), nullptr, nullptr, nullptr, key_.data(), -1) == 1 &&
          is_good;
 }

@@ -20,14 +20,14 @@ namespace {
 using base::Error;
 using base::ErrorCode;
 
-/// What OpenSSL has to say about its last failure.
+/// Returns the reason for OpenSSL's last failure.
 std::string reason_text() {
   const char* const text = ERR_reason_error_string(ERR_peek_error());
   ERR_clear_error();
   return text == nullptr ? "unknown error" : text;
 }
 
-/// In place of OpenSSL's, which would ask at the terminal.
+/// Replaces OpenSSL's password callback, which would prompt on the terminal.
 int refuse_password(char* /*buffer*/, int /*size*/, int /*for_writing*/, void* /*user*/) {
   return 0;
 }
@@ -37,11 +37,11 @@ struct FreeContext {
 };
 using ContextPtr = std::unique_ptr<EVP_PKEY_CTX, FreeContext>;
 
-/// Ready to encrypt or decrypt, as `begin` says; null when it cannot be.
+/// Returns a context that `begin` has prepared to encrypt or decrypt, or null on failure.
 ContextPtr make_context(evp_pkey_st* key, int (*begin)(EVP_PKEY_CTX*)) {
   ERR_clear_error();
   ContextPtr context(EVP_PKEY_CTX_new(key, nullptr));
-  // The padding's own defaults are SHA-1 and an empty label, as wanted.
+  // OAEP defaults to SHA-1 and an empty label, which is what the protocol uses.
   if (context == nullptr || begin(context.get()) != 1 ||
       EVP_PKEY_CTX_set_rsa_padding(context.get(), RSA_PKCS1_OAEP_PADDING) != 1) {
     return nullptr;

@@ -59,7 +59,7 @@ bool is_field_value(std::string_view text) noexcept {
   });
 }
 
-/// Fills what the request line says; `line` is without its line end.
+/// Parses the request line into `request`. `line` has no line end.
 std::optional<RequestError> parse_request_line(std::string_view line, Request& request) noexcept {
   request.method = base::take_until(line, " ");
   std::string_view target = base::take_until(line, " ");
@@ -120,7 +120,7 @@ std::optional<RequestError> parse_field(std::string_view line, Framing& framing)
   }
   const std::string_view name = line.substr(0, colon);
   const std::string_view value = base::trim(line.substr(colon + 1), " \t");
-  // A name with a blank in it is no token; that refuses folded lines as well.
+  // A name with whitespace is not a token, so this also rejects folded lines.
   if (!is_token(name) || !is_field_value(value)) {
     return RequestError::BadField;
   }

@@ -70,7 +70,7 @@ void compose_response(std::string& out, const Response& response, const Response
     append_field(out, "Content-Type", response.content_type);
     append_field(out, "Content-Length", std::to_string(response.body.size()));
   }
-  // State of a running program: a cache in between would only ever show the past.
+  // Responses show the program's live state, so a cached one would always be stale.
   append_field(out, "Cache-Control", "no-store");
   append_field(out, "X-Content-Type-Options", "nosniff");
   if (!framing.keep_alive) {

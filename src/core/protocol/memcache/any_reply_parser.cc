@@ -13,7 +13,8 @@ namespace kvferry::memcache {
 namespace {
 
 constexpr std::string_view kStatWord = "STAT ";
-/// Any length that a number can say: one that is too large is told from one that is none.
+/// Lengths are parsed with this high limit, so that an oversized one can be distinguished from a
+/// malformed one.
 constexpr std::uint64_t kAnyLength = std::numeric_limits<std::uint64_t>::max() / 16;
 
 bool is_letter(char byte) {
@@ -121,7 +122,8 @@ AnyReplyParser::Phase AnyReplyParser::phase_after(std::string_view line) noexcep
   return Phase::Idle;
 }
 
-/// After a value of a wide reply. An error line ends it too.
+/// Returns the phase for the line that follows a value in a multi-key reply. END or an error line
+/// ends the reply.
 AnyReplyParser::Phase AnyReplyParser::phase_between(std::string_view line) noexcept {
   const ReplyCode code = find_reply_code(line);
   if (code == ReplyCode::Value) {
@@ -153,7 +155,7 @@ bool AnyReplyParser::take_value(std::string_view bytes, std::size_t& at) noexcep
            here[static_cast<std::size_t>(left_bytes_ - from_end)] != wanted;
   };
   if (differs(2, '\r') || differs(1, '\n')) {
-    // The length and the value disagree: passing it on would put the client out of step too.
+    // The value does not match its length. Forwarding it would desynchronise the client too.
     error_ = AnyReplyError::NoReply;
     return false;
   }

@@ -22,7 +22,8 @@ constexpr std::array<std::uint8_t, 256> make_sextets() {
 }
 constexpr std::array<std::uint8_t, 256> kSextets = make_sextets();
 
-/// Joins the sextets of `group` (2 to 4 characters) to 24 bits; false when one is no sextet.
+/// Decodes `group`, which has 2 to 4 characters, into 24 bits. Returns false for an invalid
+/// character.
 bool join_sextets(std::string_view group, std::uint32_t& bits) {
   bits = 0;
   for (const char letter : group) {

@@ -10,11 +10,12 @@
 namespace kvferry::memcache {
 namespace {
 
-/// A length of so many digits cannot be above the limit.
+/// A length with at most this many digits cannot exceed the limit.
 constexpr std::ptrdiff_t kSafeLengthDigits = 9;
 static_assert(999'999'999 <= kValueBytesMax);
 
-/// The first blank or control byte, searched eight bytes at a time; `end` when none is met so.
+/// Returns the first space or control byte, or `end` if it finds none. It reads eight bytes at a
+/// time, and ignores a shorter remainder.
 const char* end_of_key(const char* at, const char* end) {
   constexpr std::uint64_t kEachByte = 0x0101010101010101;
   if constexpr (std::endian::native != std::endian::little) {
@@ -22,7 +23,8 @@ const char* end_of_key(const char* at, const char* end) {
   }
   for (std::uint64_t word = 0; end - at >= 8; at += 8) {
     std::memcpy(&word, at, sizeof(word));
-    // A byte below '!' borrows. That may mark bytes behind it too, never one before it.
+    // Subtracting '!' from a lower byte borrows. That may mark later bytes too, but never earlier
+    // ones.
     const std::uint64_t marks = (word - kEachByte * '!') & ~word & (kEachByte * 0x80);
     if (marks != 0) {
       return at + std::countr_zero(marks) / 8;
@@ -31,7 +33,7 @@ const char* end_of_key(const char* at, const char* end) {
   return end;
 }
 
-/// Moves `at` over a blank and a number, which wraps. Returns how many digits it has.
+/// Moves `at` past a space and a number, which wraps on overflow. Returns the number of digits.
 inline std::ptrdiff_t take_field(const char*& at, const char* end, std::uint64_t& number) {
   if (at == end || *at != ' ') {
     return 0;
@@ -47,7 +49,7 @@ inline std::ptrdiff_t take_field(const char*& at, const char* end, std::uint64_t
 
 ItemHeader peek_item_header(std::string_view bytes) noexcept {
   constexpr std::string_view kWord = ItemHeader::kWord;
-  // Of starts_with() g++ makes a call of memcmp; this becomes two comparisons.
+  // g++ compiles starts_with() to a call of memcmp(), but this form to two comparisons.
   if (bytes.size() < kWord.size() || std::memcmp(bytes.data(), kWord.data(), kWord.size()) != 0) {
     return {};
   }

@@ -16,7 +16,7 @@ MetaError read_or(MetaError error, std::string_view text, Number& number) {
   return read_number(text, number) ? MetaError::None : error;
 }
 
-/// Reads the text of the flag that `token` is.
+/// Parses the argument of the flag in `token`.
 MetaError read_flag(std::string_view token, MetaFlags& flags) {
   const std::string_view text = token.substr(1);
   switch (token.front()) {
@@ -65,7 +65,7 @@ MetaError take_flag(std::string_view token, MetaFlags& flags) {
   return read_flag(token, flags);
 }
 
-/// What is checked when every flag has been read.
+/// Runs the checks that need all flags to have been read.
 MetaError check_whole(Command command, const MetaFlags& flags) {
   if (flags.opaque.size() > kOpaqueTokenBytesMax) {
     return MetaError::OpaqueTooLong;

@@ -67,7 +67,7 @@ ReplyCode find_reply_code(std::string_view line) noexcept {
       return code;
     }
   }
-  // Some of its texts have a colon behind the word: "SERVER_ERROR: shutdown not enabled".
+  // Some of memcached's errors have a colon after the word: "SERVER_ERROR: shutdown not enabled".
   return line.starts_with(kServerError) ? ReplyCode::ServerError : ReplyCode::Other;
 }
 

@@ -15,8 +15,8 @@ namespace {
 constexpr std::string_view kValueWord = ItemHeader::kWord;
 constexpr std::string_view kMetaValueWord = "VA ";
 
-/// Replies of one line that answer classic commands. Words that are not known are let through, as
-/// servers invent new ones; words of the other kinds mean that replies have shifted.
+/// Whether `code` can be the one-line reply to a classic command. Unknown words pass, because
+/// servers add new ones. A word of another kind of reply means that the replies are out of step.
 bool fits_line_kind(ReplyCode code) {
   return code != ReplyCode::None && code != ReplyCode::Value && code != ReplyCode::End &&
          !is_meta(code);
@@ -95,9 +95,10 @@ base::Parsed<ReplyChunk, ReplyError> ReplyParser::next(std::string_view bytes) n
   }
 }
 
-/// Moves `at` over the usual header of an item. False leaves the line to take_line().
+/// Moves `at` past an item header of the usual form. Returns false if take_line() must read the
+/// line.
 inline bool ReplyParser::take_item_header(std::string_view bytes, std::size_t& at) noexcept {
-  // Once a line: one that comes byte by byte must not be read from its beginning each time.
+  // Try only once per line, so that a line that arrives byte by byte is not rescanned each time.
   if (kind_ != ReplyKind::Retrieval || searched_bytes_ != 0) {
     return false;
   }
@@ -113,7 +114,7 @@ inline bool ReplyParser::take_item_header(std::string_view bytes, std::size_t& a
   return true;
 }
 
-/// The line at the front of `bytes`, its line end included; empty when it is not complete.
+/// Returns the first line of `bytes` with its line end, or an empty view if it is incomplete.
 std::string_view ReplyParser::take_line(std::string_view bytes) noexcept {
   const std::string_view window = bytes.substr(0, kReplyLineBytesMax);
   const std::size_t newline = window.find('\n', searched_bytes_);
@@ -175,7 +176,8 @@ ReplyParser::Verdict ReplyParser::fail(ReplyError error) noexcept {
   return Verdict::Failed;
 }
 
-/// Moves `at` over the bytes of the value in progress. False when its line end is not "\r\n".
+/// Moves `at` past the bytes of the current value. Returns false if "\r\n" does not follow the
+/// value.
 bool ReplyParser::take_value(std::string_view bytes, std::size_t& at) noexcept {
   const std::string_view here = bytes.substr(at);
   const std::uint64_t taken = std::min<std::uint64_t>(left_bytes_, here.size());
@@ -202,7 +204,7 @@ ReplyParser::Outcome ReplyParser::chunk(std::size_t size_bytes, bool is_last) no
       .size_bytes = size_bytes, .code = code_, .is_first = is_first, .is_last = is_last});
 }
 
-/// The bytes have run out in the middle of the reply.
+/// Returns the outcome for input that ends in the middle of a reply.
 inline ReplyParser::Outcome ReplyParser::chunk_so_far(std::size_t size_bytes) noexcept {
   return size_bytes == 0 ? Outcome::need_more() : chunk(size_bytes, false);
 }

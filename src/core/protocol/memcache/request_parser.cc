@@ -9,7 +9,7 @@
 namespace kvferry::memcache {
 namespace {
 
-/// What a head line says, and what is wrong with it.
+/// A parsed command line, and its error if it has one.
 struct Head {
   Request request;
   RequestError error = RequestError::None;
@@ -17,7 +17,7 @@ struct Head {
 };
 
 constexpr std::string_view kNoreply = "noreply";
-/// Shorter lines hold no command, "mn" with a bare line end excepted.
+/// A shorter line holds no command, except for "mn\n".
 constexpr std::size_t kLineBytesMin = 4;
 
 std::string_view without_trailing_blanks(std::string_view text) {
@@ -50,7 +50,8 @@ bool may_begin_flag(char byte) {
 void read_retrieval(TokenWalker words, Head& head) {
   Request& request = head.request;
   if (request.command == Command::Gat || request.command == Command::Gats) {
-    // The executor reads it. Lines of any length begin with it, so it has a limit of its own.
+    // The target parses the exptime. Only its length is limited here, because a retrieval's line
+    // may be very long.
     if (words.next().size() > kExptimeBytesMax) {
       head.error = RequestError::BadLine;
       return;
@@ -98,7 +99,8 @@ void read_storage(TokenWalker words, Head& head) {
   words.next_short();  // Client flags.
   words.next_short();  // Exptime.
   take_length(words, head);
-  // The value of such a line is read as a command, so the client must learn of the error.
+  // Without a valid length, the value will be read as a command. noreply is then ignored, so that
+  // the client sees the error.
   head.request.noreply = head.has_length && ends_in_noreply(words.rest());
 }
 
@@ -149,7 +151,7 @@ void read_meta(TokenWalker words, Head& head) {
   read_meta_flags(words, token_count, head);
 }
 
-/// incr, decr, touch need a word behind the key, delete does not.
+/// Reads incr, decr and touch, which need a word after the key, and delete, which does not.
 void read_single_key(TokenWalker words, std::string_view text, Head& head) {
   take_key(words, head);
   const bool has_enough =
@@ -170,7 +172,7 @@ Head read_head(std::string_view line) {
   const std::string_view word = text.substr(0, blank);
   const TokenWalker words(text.substr(word.size()));
 
-  // The two commands that make up nearly all traffic are told from the others at once.
+  // get and set make up nearly all traffic, so they are checked first.
   if (word == "get") {
     request.command = Command::Get;
     read_retrieval(words, head);
@@ -206,7 +208,7 @@ bool begins_retrieval(std::string_view bytes) {
          bytes.starts_with("gats ");
 }
 
-/// A refusal of `size_bytes` bytes of which no key could be read.
+/// Returns a failure without a key that covers `size_bytes` of the input.
 ParseFailure refusal_of(RequestError error, std::size_t size_bytes) {
   ParseFailure failure;
   failure.error = error;
@@ -274,7 +276,7 @@ RequestParser::Outcome RequestParser::finish_value(std::string_view bytes,
     request.has_complete_value = false;
     return Outcome::done(request);
   }
-  // No overflow: both limits are far below the range of size_t.
+  // This cannot overflow, because both limits are far below the range of size_t.
   const std::size_t value_bytes = static_cast<std::size_t>(request.value_bytes);
   const std::size_t needed_bytes = line_bytes + value_bytes + kValueEndBytes;
   if (bytes.size() < needed_bytes) {
@@ -306,7 +308,7 @@ RequestParser::Outcome RequestParser::on_line_without_end(std::string_view bytes
   if (limits_.close_on_long_line) {
     return Outcome::failed(refusal_of(RequestError::Unterminated, bytes_max));
   }
-  // The line end may lie in bytes that came with the excess; the next call finds it.
+  // The bytes beyond the limit may already contain the line end, which the next call finds.
   phase_ = Phase::LongLine;
   return Outcome::failed(refusal_of(RequestError::LineTooLong, bytes_max));
 }

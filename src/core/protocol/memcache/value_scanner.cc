@@ -17,9 +17,9 @@ std::string_view take_front(std::string_view& bytes, std::uint64_t size_max) {
   return front;
 }
 
-/// Tells `event` what the line at the front of `chunk` is. Returns its size with the line end.
+/// Describes the first line of `chunk` in `event`. Returns the line's size with its line end.
 std::size_t read_any_line(std::string_view chunk, ScanEvent& event) {
-  // A chunk never ends inside of a line, so a missing line end can only be our own mistake.
+  // A chunk never ends inside a line, so a missing line end would be a bug.
   const std::size_t newline = chunk.find('\n');
   KVF_DCHECK(newline != std::string_view::npos);
   const std::string_view line = chunk.substr(0, newline);

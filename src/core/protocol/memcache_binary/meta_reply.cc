@@ -17,7 +17,8 @@ MetaReply failure(Status status) noexcept {
   return {.status = status, .text = status_text(status)};
 }
 
-/// The words of a line behind its first one, `word`; what stands for `status` when there are none.
+/// Returns the text of `line` after its first word, `word`, or the default text of `status` if
+/// there is none.
 std::string_view words_of(std::string_view line, std::string_view word, Status status) noexcept {
   line.remove_prefix(std::min(line.size(), word.size()));
   while (line.starts_with(' ') || line.starts_with(':')) {
@@ -26,7 +27,7 @@ std::string_view words_of(std::string_view line, std::string_view word, Status s
   return line.empty() ? status_text(status) : line;
 }
 
-/// Why nothing was stored, in memcached's statuses, which depend on what was asked for.
+/// Returns memcached's status for a value that was not stored, which depends on the command.
 Status unstored_status(Opcode plain) noexcept {
   switch (plain) {
     case Opcode::Add:
@@ -55,7 +56,7 @@ MetaReply read_client_error(Opcode plain, std::string_view line) noexcept {
     return failure(Status::NonNumeric);
   }
   if (plain == Opcode::Flush) {
-    return failure(Status::AuthError);  // It is switched off.
+    return failure(Status::AuthError);  // flush_all is disabled.
   }
   return {.status = Status::InvalidArguments, .text = words};
 }

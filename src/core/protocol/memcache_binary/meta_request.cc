@@ -15,7 +15,7 @@ namespace {
 using memcache::Command;
 
 constexpr std::size_t kEncodedKeyBytesMax = memcache::encoded_base64_bytes(memcache::kKeyBytesMax);
-/// Meta commands read exptimes with a sign, packets have none.
+/// The exptime is signed in meta commands, but unsigned in binary packets.
 constexpr std::uint32_t kExptimeMax = std::numeric_limits<std::int32_t>::max();
 
 void add_flag(std::string& text, std::string_view flag, std::uint64_t number) {
@@ -24,8 +24,8 @@ void add_flag(std::string& text, std::string_view flag, std::uint64_t number) {
   base::append_number(text, number);
 }
 
-/// Whether `key` may stand on a line as it is. memcached reads a line up to its first NUL, and
-/// takes every other control character for one of the key.
+/// Whether `key` can appear in a text line unencoded. memcached reads a line only up to its first
+/// NUL, and treats other control characters as part of the key.
 bool is_plain(std::string_view key) {
   for (const char byte : key) {
     if (byte == ' ' || byte == '\r' || byte == '\n' || byte == '\0') {
@@ -35,7 +35,8 @@ bool is_plain(std::string_view key) {
   return true;
 }
 
-/// Later than can be said is as good as never; memcached would keep such an item for as long.
+/// An exptime above kExptimeMax becomes 0, which means never. memcached would keep such an item
+/// practically as long.
 std::uint32_t exptime_of(std::string_view extras) {
   const auto exptime = read_big_endian<std::uint32_t>(extras);
   return exptime > kExptimeMax ? 0 : exptime;
@@ -66,7 +67,7 @@ void add_storage_flags(const Request& packet, std::string& text) {
   if (const auto flags = read_big_endian<std::uint32_t>(packet.extras); flags != 0) {
     add_flag(text, "F", flags);
   }
-  // With a CAS all three are compare-and-swap.
+  // With a CAS value, set, add and replace all mean compare-and-swap.
   if (packet.cas == 0 && packet.order.plain != Opcode::Set) {
     text += packet.order.plain == Opcode::Add ? " ME" : " MR";
   }

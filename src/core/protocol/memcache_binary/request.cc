@@ -97,10 +97,11 @@ base::Parsed<Request, ParseFailure> parse_request(std::string_view bytes,
     return Outcome::failed(failure);
   }
   request.value_bytes = lengths.value();
-  const bool is_item = request.order.shape != Shape::Auth;  // Which has a limit of its own.
+  // An authentication packet has a size limit of its own.
+  const bool is_item = request.order.shape != Shape::Auth;
   const bool is_too_large = is_item && request.value_bytes > limits.value_bytes_max;
   request.has_complete_value = !is_item || request.value_bytes <= limits.stream_bytes_min;
-  // No overflow: a length of the wire has 32 bits.
+  // This cannot overflow, because a length on the wire has 32 bits.
   request.size_bytes = lengths.head();
   if (request.has_complete_value && !is_too_large) {
     request.size_bytes += static_cast<std::size_t>(request.value_bytes);

@@ -6,7 +6,7 @@
 namespace kvferry::redis {
 namespace {
 
-/// The server prints arguments as texts that end at a NUL.
+/// Appends an argument as Redis prints it in an error: up to its first NUL, and on one line.
 void append_part(std::string_view bytes, std::size_t bytes_max, std::string& text) {
   const std::string_view part = bytes.substr(0, bytes_max);
   for (const char byte : part.substr(0, part.find('\0'))) {
@@ -42,7 +42,7 @@ void append_unknown_subcommand(std::span<const std::string_view> args, std::stri
 }
 
 void append_wrong_count(const Command& command, std::string& text) {
-  // An EXEC that cannot run ends its transaction, and says so.
+  // An EXEC with wrong arguments discards the transaction, and Redis reports that.
   text.append(command.id == Id::Exec
                   ? "EXECABORT Transaction discarded because of: wrong number of arguments for '"
                   : "ERR wrong number of arguments for '")

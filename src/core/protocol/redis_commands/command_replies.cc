@@ -45,7 +45,7 @@ class Composer {
 
  private:
   bool is_shown(const Command& command) const { return !is_shown_ || is_shown_(command); }
-  /// The command `name` when the client is told of it, else null.
+  /// Returns the command `name`, or null if it is hidden from the client.
   const Command* find_shown(std::string_view name) const;
   template <typename Chosen>
   std::size_t count(const Chosen& is_chosen) const;
@@ -60,7 +60,7 @@ class Composer {
   void begin_search(const KeySpec& spec);
   void find_keys_of(const KeySpec& spec);
   void one_doc(const Command& command);
-  /// The names of the bits of `bits`, as a set of simple strings.
+  /// Writes the names of the bits that are set in `bits`, as a set of simple strings.
   void names(std::uint32_t bits, std::span<const std::string_view> names, std::string_view prefix);
   void field(std::string_view name, std::int64_t number) {
     reply_.bulk(name);
@@ -180,7 +180,7 @@ void Composer::one_info(const Command& command) {
   const auto parts =
       static_cast<std::uint64_t>(std::ranges::count_if(command.subcommands, is_part_shown));
   if (parts == 0) {
-    reply_.set(0);  // A server has an empty set, but an array of what there is.
+    reply_.set(0);  // Redis sends an empty set here, but an array if there are subcommands.
   } else {
     reply_.array(parts);
   }

@@ -96,7 +96,7 @@ Resolution resolve(std::span<const std::string_view> args, std::uint32_t arg_cou
   if (!named->is_container() || arg_count < 2) {
     return {.state = Resolution::State::Known, .command = named};
   }
-  // A subcommand that is so long that it is not here is none.
+  // A subcommand name that is too long to have been buffered cannot be a known one.
   const Command* const part = args.size() < 2 ? nullptr : find_subcommand(*named, args[1]);
   return part == nullptr
              ? Resolution{.state = Resolution::State::UnknownSubcommand, .command = named}

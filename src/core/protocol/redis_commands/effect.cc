@@ -51,7 +51,7 @@ bool has_only_options(const Request& request, std::span<const KnownOption> known
   return true;
 }
 
-/// Whether every `step`-th argument from `first` on starts like a number, as no option does.
+/// Whether every `step`-th argument from `first` on starts like a number, and so is not an option.
 bool has_numbers(Args args, std::size_t first, std::size_t step) {
   for (std::size_t at = first; at < args.size(); at += step) {
     if (args[at].find_first_of("0123456789+-.") != 0 && !equal_letters(args[at], "inf")) {

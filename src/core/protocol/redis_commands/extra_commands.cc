@@ -11,20 +11,20 @@ namespace {
 
 constexpr std::uint16_t kAnyAccess = kAccessRw | kAccessAccess | kAccessUpdate;
 
-/// One key, always the same argument.
+/// Whether the command has exactly one key, at a fixed position.
 bool has_sole_key(const std::vector<KeySpec>& specs) {
   return specs.size() == 1 && specs[0].begin == KeySpec::Begin::Index &&
          specs[0].find == KeySpec::Find::Range && specs[0].last == 0 &&
          specs[0].begin_at <= std::numeric_limits<std::uint8_t>::max();
 }
 
-/// Every argument is a key, or belongs to the one before it.
+/// Whether every argument is a key, or a value that belongs to the key before it.
 bool has_only_keys(const std::vector<KeySpec>& specs) {
   return specs.size() == 1 && specs[0].begin == KeySpec::Begin::Index && specs[0].begin_at == 1 &&
          specs[0].find == KeySpec::Find::Range && specs[0].last == -1 && specs[0].limit < 2;
 }
 
-/// The place of the last key as COMMAND tells it: from the first argument, or from the end.
+/// Returns the last key's position as COMMAND reports it. A negative one counts from the end.
 std::int16_t last_key(const KeySpec& spec) {
   return static_cast<std::int16_t>(spec.last < 0 ? spec.last : spec.begin_at + spec.last);
 }
@@ -106,7 +106,7 @@ void CommandShelf::describe(Kept& kept) {
   const bool is_readonly = (command.flags & kReadonly) != 0 && !command.is_write();
   command.retry = is_readonly ? Retry::Read : Retry::No;
   command.may_ask_replica = is_readonly && command.routing != Routing::Broadcast;
-  // What all shards are told to change touches everybody's data.
+  // Only administrators may send a write to all shards, because it affects every client's data.
   command.is_gated = command.routing == Routing::Broadcast && command.is_write();
   command.in_multi = command.routing == Routing::Broadcast || command.routing == Routing::Refused
                          ? InMulti::Refused

@@ -1,5 +1,5 @@
-// Makes the source of the command table when kvferry is built: generate_table <commands.csv>
-// <table.cc>
+// Generates the source of the command table when kvferry is built.
+// Usage: generate_table <commands.csv> <table.cc>
 #include <fstream>
 #include <iostream>
 #include <iterator>

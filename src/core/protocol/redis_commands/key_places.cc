@@ -11,9 +11,8 @@ namespace {
 
 using Args = std::span<const std::string_view>;
 
-/// SORT key [BY x] [LIMIT a b] [GET x] ... [ASC|DESC] [ALPHA] [STORE x]: how many arguments behind
-/// the word belong to it. A word that is no option has none: the server refuses it then, whatever
-/// follows.
+/// Returns how many arguments follow the option `word` of SORT. An unknown word takes none, because
+/// the server refuses it whatever follows.
 std::size_t sort_option_args(std::string_view word) noexcept {
   if (equal_letters(word, "limit")) {
     return 2;
@@ -30,8 +29,8 @@ std::uint16_t set_access(Args args) noexcept {
   return has_get ? kAccessRw | kAccessAccess | kAccessUpdate : kAccessOw | kAccessUpdate;
 }
 
-/// BITFIELD key [GET type offset] [OVERFLOW x] [SET ...] ...: it reads when there is nothing but
-/// whole GETs.
+/// Returns the key access of BITFIELD. It is a read only if it has nothing but complete GET and
+/// OVERFLOW clauses.
 std::uint16_t bitfield_access(Args args) noexcept {
   for (std::size_t at = 2; at < args.size(); ++at) {
     const std::size_t left = args.size() - at - 1;
@@ -77,7 +76,7 @@ class KeyFinder {
 };
 
 KeyOutcome KeyFinder::find_range(const KeySpec& spec, std::size_t first) {
-  // One behind the last place at which a key may be.
+  // `end` is one past the last position that may hold a key.
   std::size_t end = arg_count_;
   if (spec.last >= 0) {
     end = std::min(first + static_cast<std::size_t>(spec.last) + 1, arg_count_);
@@ -132,8 +131,8 @@ KeyOutcome KeyFinder::find_by_specs() {
                                                                     : KeyOutcome::Found;
 }
 
-/// Only commands that the table does not have come here: those of the table whose keys stand behind
-/// a word have rules of their own.
+/// Finds the keys that follow a keyword. Only commands outside the table need this, because such
+/// commands in the table have rules of their own.
 KeyOutcome KeyFinder::find_behind_word(const KeySpec& spec) {
   if (spec.begin == KeySpec::Begin::Unknown || spec.find == KeySpec::Find::Unknown) {
     return KeyOutcome::Found;  // The key specification does not locate these keys.
@@ -163,7 +162,7 @@ KeyOutcome KeyFinder::find_sort() {
     }
     at += sort_option_args(args_[at]);
   }
-  // SORT_RO has none; the server refuses the word.
+  // SORT_RO has no destination, and the server refuses STORE for it.
   if (destination != 0 && command_.key_specs.size() > 2) {
     out_.add(destination, access(2));
   }
@@ -176,7 +175,7 @@ void KeyFinder::find_geo_destinations(const KeySpec& spec) {
     if (is_wanted) {
       out_.add(at + 1, spec.access);
     }
-    // The name of a destination may be the word itself.
+    // Skip the destination, because its name may itself be "store" or "storedist".
     if (is_wanted || equal_letters(args_[at], "store") || equal_letters(args_[at], "storedist")) {
       ++at;
     }
@@ -193,7 +192,8 @@ KeyOutcome KeyFinder::find_geo_store() {
 KeyOutcome KeyFinder::find_streams() {
   for (std::size_t at = 1; at < args_.size(); ++at) {
     if (equal_letters(args_[at], "group")) {
-      at += 2;  // The group and the consumer have any names. XREAD refuses the word.
+      // Skip the group and the consumer, which may be named "streams". XREAD refuses GROUP anyway.
+      at += 2;
     } else if (equal_letters(args_[at], "streams")) {
       const std::size_t half = (args_.size() - at - 1) / 2;
       for (std::size_t key = at + 1; key < at + 1 + half; ++key) {
@@ -269,7 +269,7 @@ KeyOutcome find_keys(const Command& command, std::span<const std::string_view> a
 
 std::uint16_t sole_key_access(const Command& command, std::span<const std::string_view> args,
                               std::uint32_t arg_count) noexcept {
-  // Of a request that is not all here the most that it may do.
+  // An incomplete request counts as having the widest access of its command.
   if (args.size() == arg_count && command.key_rule == KeyRule::Set) {
     return set_access(args);
   }

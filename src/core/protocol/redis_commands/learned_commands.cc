@@ -17,10 +17,10 @@ namespace {
 
 using resp::ReplyCursor;
 
-/// Containers stand at the top; what is in them has no subcommands.
+/// A command may have subcommands, but a subcommand may not.
 constexpr int kNestingMax = 2;
 
-/// What one entry says beside its definition.
+/// One entry of the reply to COMMAND: the definition, and the fields that it does not keep.
 struct Told {
   CommandDefinition definition;
   std::int64_t first_key = 0;
@@ -36,7 +36,7 @@ bool fits(std::int64_t number) {
          number <= std::numeric_limits<std::int16_t>::max();
 }
 
-/// Reads a list of words; those of `names` become bits. `prefix` stands before each.
+/// Reads a list of words, and sets the bit of each one that is in `names`, ignoring `prefix`.
 bool read_bits(ReplyCursor& reply, std::span<const std::string_view> names, std::string_view prefix,
                std::uint32_t& bits) {
   std::int64_t count = 0;
@@ -140,7 +140,7 @@ bool read_find(ReplyCursor& reply, KeySpec& spec) {
     std::int16_t& place = name == "lastkey" || name == "keynumidx" ? spec.last
                           : name == "keystep"                      ? spec.step
                                                                    : spec.limit;
-    return read_number(reply, place);  // else "limit", "firstkey"
+    return read_number(reply, place);  // The other fields are "limit" and "firstkey".
   });
   spec.find = type == "range"    ? KeySpec::Find::Range
               : type == "keynum" ? KeySpec::Find::KeyNum
@@ -148,7 +148,7 @@ bool read_find(ReplyCursor& reply, KeySpec& spec) {
   return is_good;
 }
 
-/// Whether find_keys() can work with it.
+/// Whether find_keys() can use `spec`.
 bool is_sound(const KeySpec& spec) {
   const bool is_known =
       spec.begin != KeySpec::Begin::Unknown && spec.find != KeySpec::Find::Unknown;
@@ -209,7 +209,7 @@ Merge merge_of(const std::string& policy, Merge otherwise) {
                                        : otherwise;
 }
 
-/// Decides where the command goes.
+/// Decides how the command is routed.
 void classify(Told& told) {
   CommandDefinition& command = told.definition;
   const std::uint32_t unfit = category_bit("connection");
@@ -266,7 +266,7 @@ class ListReader {
     }
     command.name = name;
     command.arity = fits(arity) ? static_cast<std::int16_t>(arity) : std::int16_t{0};
-    // What follows came with 6.0 (categories) and 7.0.
+    // Redis 6.0 added the categories, and 7.0 the fields after them.
     const std::size_t before = commands_.size();
     const bool is_good =
         (fields < 7 || read_bits(reply_, kCategoryNames, "@", command.categories)) &&

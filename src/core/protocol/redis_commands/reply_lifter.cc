@@ -17,18 +17,18 @@ constexpr ReplyShape kUnchanged{};
 constexpr std::string_view kNull = "_\r\n";
 constexpr std::string_view kLineTypes = "+-:_,#(";
 constexpr std::string_view kHeadTypes = "$*!=%~";
-/// What stands before the bytes of a text for people.
+/// This prefix marks a RESP3 verbatim string as plain text.
 constexpr std::string_view kTextFormat = "txt:";
-/// A server writes a number with fewer bytes.
+/// No number that a server writes is this long.
 constexpr std::int64_t kNumberBytesMax = 64;
-/// No name that is looked for is longer.
+/// No field name that the lifter looks for is longer.
 constexpr std::size_t kNameBytesMax = 32;
 
 const ReplyShape* or_plain(const ReplyShape* shape) {
   return shape == nullptr ? &kUnchanged : shape;
 }
 
-/// Whether `text` can stand in a line as a number, as servers write them: "-1.5e+20", "inf", "nan".
+/// Whether `text` is a number as servers write it, such as "-1.5e+20", "inf" or "nan".
 bool is_number(std::string_view text) {
   if (text.starts_with('-')) {
     text.remove_prefix(1);
@@ -96,7 +96,7 @@ const ReplyShape* ReplyLifter::next_shape(std::string& out) {
   }
 }
 
-/// Leaves `type` where it is: it belongs to the line.
+/// It does not consume `type`, which is the first byte of the element's line.
 void ReplyLifter::begin_element(char type, std::string& out) {
   is_half_ = is_naming_ = false;
   name_.clear();
@@ -109,7 +109,7 @@ void ReplyLifter::begin_element(char type, std::string& out) {
     return;
   }
   if (is_half_) {
-    out += kNull;  // A value without a name: the map has to have as many of both.
+    out += kNull;  // Add a null name for this value, because a map needs as many names as values.
   }
   phase_ = kLineTypes.find(type) != std::string_view::npos ? Phase::Line : Phase::Raw;
 }
@@ -139,7 +139,7 @@ void ReplyLifter::on_head(std::string& out) {
   const std::string_view line = head_;
   if (line.size() <= 1 + base::kLineEndBytes ||
       !resp::read_integer(line.substr(1, line.size() - 1 - base::kLineEndBytes), number)) {
-    out += line;  // No reply has such a line.
+    out += line;  // The line is malformed, so it passes through unchanged.
     phase_ = Phase::Raw;
     return;
   }
@@ -183,7 +183,7 @@ void ReplyLifter::on_array(std::int64_t count, std::string& out) {
   Form form = Form::Plain;
   std::int64_t elements = count;
   if (type == '%') {
-    // As it is; its names are looked at all the same.
+    // A map keeps its header, but its names still select the shapes of its values.
     form = shape_->form == Form::Map ? Form::Map : Form::Plain;
     elements = 2 * count;
     out += head_;

@@ -26,12 +26,12 @@ constexpr ReplyShape kPairs{.form = Form::Pairs};
 constexpr ReplyShape kScores{.form = Form::Pairs, .inner = &kNumber};
 constexpr ReplyShape kStreams{.form = Form::PairMap};
 
-// A member and its score, with or without the key before them; a key and several of those.
+// Sorted sets: a member and its score, possibly after the key; or a key and a list of such pairs.
 constexpr ReplyShape kScored{.last = &kNumber};
 constexpr ReplyShape kAllScored{.inner = &kScored};
 constexpr ReplyShape kKeyAndScored{.last = &kAllScored};
 
-// Places: arrays inside of what is told about a member are coordinates, and nothing else is one.
+// Geo replies: within a member's entry, the only nested array is its pair of coordinates.
 constexpr ReplyShape kPositions{.inner = &kNumbers};
 constexpr ReplyShape kPlaces{.inner = &kPositions};
 

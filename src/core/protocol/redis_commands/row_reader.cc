@@ -18,12 +18,12 @@ constexpr std::string_view kColumns =
     "routing,merge,replica,retry,"
     "in_multi,gate,traits,value_at,compare,miss_reply,dynomite_arity,note";
 constexpr std::size_t kColumnCount = 25;
-/// Words about the place before the access flags of a key spec with an index, a range and so on.
+/// The numbers in a row lie between -kPlaceMax and kPlaceMax.
 constexpr std::int32_t kPlaceMax = 100;
 
 using Fields = std::array<std::string_view, kColumnCount>;
 
-/// Reads one row; the first thing that is wrong stays in error().
+/// Reads one row. error() returns the first problem that it has found.
 class RowReader {
  public:
   CommandRow read(std::string_view line);
@@ -135,7 +135,8 @@ void RowReader::read_find(std::string_view& words, KeySpec& spec) {
   spec.last = number("key_specs", base::take_until(words, " "));
   const std::int16_t second = number("key_specs", base::take_until(words, " "));
   const std::int16_t third = number("key_specs", base::take_until(words, " "));
-  // COMMAND INFO tells last, step, limit of a range, but place, first, step of a number of keys.
+  // COMMAND INFO orders the numbers as lastkey, keystep, limit for a range, but as keynumidx,
+  // firstkey, keystep for a key count.
   spec.step = is_range ? second : third;
   spec.limit = is_range ? third : second;
   if (spec.step < 1 || spec.limit < 0 || (!is_range && spec.last < 0)) {
@@ -164,7 +165,7 @@ KeySpec RowReader::read_key_spec(std::string_view text) {
   return spec;
 }
 
-/// Sets sole_key.
+/// Checks that the row's key_rule agrees with its key_specs, and sets sole_key.
 void RowReader::check_key_rule(CommandRow& row) {
   Command& command = row.command;
   const std::string_view name = kKeyRuleNames.at(static_cast<std::size_t>(command.key_rule));
@@ -236,7 +237,7 @@ CommandRow RowReader::read(std::string_view line) {
   return row;
 }
 
-/// What is wrong with the place of `row` in the file.
+/// Returns an error text if `row` may not follow `rows` in the file, or else an empty one.
 std::string_view order_error(const std::vector<CommandRow>& rows, const CommandRow& row) {
   const std::string_view container = row.container();
   if (rows.empty()) {

@@ -11,16 +11,16 @@
 namespace kvferry::redis {
 namespace {
 
-/// Some 300 commands take less than a third of the slots, so that most are found at once.
+/// About 300 commands fill less than a third of the slots, so most lookups need one probe.
 constexpr unsigned kSlotBits = 10;
 constexpr std::size_t kSlotCount = std::size_t{1} << kSlotBits;
-/// So many multipliers are tried for the one with the fewest collisions.
+/// The generator tries this many multipliers, and keeps the one with the fewest collisions.
 constexpr int kMultiplierTries = 2000;
 
 struct Slots {
   std::vector<CommandId> ids;
   std::uint64_t multiplier = 0;
-  std::size_t steps = 0;  // That all words together take beyond their first slot.
+  std::size_t steps = 0;  // The total number of probes beyond each name's first slot.
 };
 
 template <typename Number>
@@ -70,7 +70,7 @@ Slots best_slots(std::span<const CommandRow> rows) {
   std::uint64_t multiplier = 0x9e3779b97f4a7c15;
   Slots best = fill_slots(rows, multiplier);
   for (int tries = 0; tries < kMultiplierTries && best.steps > 0; ++tries) {
-    // The next one of a linear generator, made odd.
+    // A linear congruential generator yields the next multiplier, which must be odd.
     multiplier = (multiplier * 6364136223846793005U + 1442695040888963407U) | 1U;
     if (Slots slots = fill_slots(rows, multiplier); slots.steps < best.steps) {
       best = std::move(slots);

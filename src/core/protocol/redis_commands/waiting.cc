@@ -17,7 +17,7 @@ namespace {
 using Args = std::span<const std::string_view>;
 using resp::is_word;
 
-/// Longer times are as good as for ever, and would not fit into every clock.
+/// A longer timeout counts as infinite, because it could overflow a clock.
 constexpr double kMillisMax = 1e15;
 
 Waiting wait_for(double milliseconds) {
@@ -31,8 +31,8 @@ Waiting wait_for(double milliseconds) {
           .time_max = base::Millis(static_cast<std::int64_t>(std::ceil(milliseconds)))};
 }
 
-/// Seconds with a fraction. Servers read them with strtold(), which knows more forms than
-/// std::from_chars().
+/// Parses a timeout in fractional seconds. It uses strtod(), because Redis uses strtold(), which
+/// accepts more forms than std::from_chars().
 Waiting read_seconds(std::string_view word) {
   const std::string text(word);
   char* end = nullptr;
@@ -96,7 +96,7 @@ Waiting waiting_of(const Command& command, Args args) {
   if (command.key_specs.empty()) {  // WAIT and WAITAOF.
     return read_millis(args.back());
   }
-  // BLMPOP and BZMPOP have it before the number of their keys, the others at their end.
+  // BLMPOP and BZMPOP take the timeout as their first argument, and the others as their last.
   const bool is_first = command.key_specs.front().find == KeySpec::Find::KeyNum;
   const std::size_t index = is_first ? 1 : args.size() - 1;
   Waiting waiting = read_seconds(args[index]);

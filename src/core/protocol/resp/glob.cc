@@ -8,13 +8,13 @@
 namespace kvferry::resp {
 namespace {
 
-/// One part of a pattern against one byte: a set, a quoted byte, or a byte.
+/// Matches one byte against one element of a pattern: a set, an escaped byte or a plain byte.
 class ByteMatcher {
  public:
   ByteMatcher(std::string_view pattern, LetterCase letter_case) noexcept
       : pattern_(pattern), is_case_ignored_(letter_case == LetterCase::Ignored) {}
 
-  /// Moves `at` behind the part that begins there.
+  /// Matches the element that begins at `at`, and moves `at` past it.
   bool match(std::size_t& at, char byte) const noexcept {
     const char first = pattern_[at++];
     if (first == '?') {
@@ -69,7 +69,7 @@ bool matches_glob(std::string_view pattern, std::string_view text,
   const ByteMatcher matcher(pattern, letter_case);
   std::size_t at = 0;
   std::size_t text_at = 0;
-  // Where to go on when what follows the last '*' does not fit: the '*' takes one byte more.
+  // On a mismatch, matching resumes after the last '*', which then consumes one more byte.
   std::size_t star_at = std::string_view::npos;
   std::size_t star_text_at = 0;
   while (true) {

@@ -12,7 +12,7 @@ bool is_blank(char byte) {
   return byte == ' ' || (byte >= '\t' && byte <= '\r');
 }
 
-/// What ends a word outside of quotes: not all that is skipped between words does.
+/// Whether `byte` ends an unquoted word. Not all the whitespace that is skipped between words does.
 bool ends_word(char byte) {
   return byte == ' ' || byte == '\t' || byte == '\n' || byte == '\r';
 }
@@ -34,7 +34,7 @@ char escaped(char letter) {
   }
 }
 
-/// Reads one line from its begin to its end.
+/// Splits one line into words.
 class Reader {
  public:
   Reader(std::string_view line, std::string& bytes) : rest_(line), bytes_(bytes) {}
@@ -56,7 +56,7 @@ class Reader {
       if (!(byte == '"' ? read_double_quoted() : read_single_quoted())) {
         return false;
       }
-      // The quote ends the word; nothing may stick to it.
+      // A closing quote must be followed by whitespace or the end of the line.
       return is_at_end() || is_blank(rest_.front());
     }
     return true;

@@ -41,7 +41,7 @@ bool ReplyCursor::array(std::int64_t& count) noexcept {
     count = -1;
     return skip();
   }
-  // Each element takes at least one byte, which bounds a true count.
+  // Each element takes at least one byte, so a valid count cannot exceed the remaining size.
   if ((kind != '*' && kind != '~' && kind != '%') || !number_line(count) || count < -1 ||
       count > std::ssize(rest_)) {
     return fail();

@@ -59,7 +59,7 @@ void ReplyScanner::take_bulk(std::string_view bytes, std::size_t& at) noexcept {
   expect_bulk(bulk_left_ - size);
 }
 
-/// So many bytes of a bulk string, and its line end, are to come.
+/// Expects `bytes` more bytes of a bulk string, and then its line end.
 void ReplyScanner::expect_bulk(std::uint64_t bytes) noexcept {
   phase_ = bytes == 0 ? Phase::BulkEnd : Phase::Bulk;
   bulk_left_ = bytes == 0 ? base::kLineEndBytes : bytes;

@@ -11,7 +11,7 @@ namespace kvferry::resp {
 
 namespace {
 
-/// The longest: a sign, 17 digits with a point, an exponent with a sign and three digits.
+/// This fits the longest number: a sign, 17 digits, a point, and a signed three-digit exponent.
 using NumberText = std::array<char, 32>;
 
 template <typename Number>

@@ -42,7 +42,7 @@ void append_error_line(const ParseFailure& failure, std::string& line) {
   }
   line.append("-ERR Protocol error: ").append(text);
   if (failure.error == RequestError::NoBulk) {
-    // An error is one line, whatever was found.
+    // An error must stay on one line, so CR and LF become spaces.
     const bool ends_lines = failure.found == '\r' || failure.found == '\n';
     line.append({'\'', ends_lines ? ' ' : failure.found, '\''});
   }

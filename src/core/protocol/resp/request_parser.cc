@@ -13,10 +13,10 @@ namespace kvferry::resp {
 
 namespace {
 
-/// redis-server takes a larger count for none.
+/// redis-server treats a larger count as invalid.
 constexpr std::int64_t kCountMax = std::numeric_limits<std::int32_t>::max();
 
-/// How a browser's request begins that some page has made it send here.
+/// Whether `word` begins a line of an HTTP request, which a web page may have made a browser send.
 bool is_of_browser(std::string_view word) {
   return is_word(word, "post") || is_word(word, "host:");
 }
