@@ -12,7 +12,8 @@ namespace {
 
 /// Segments that one round may compact in a shard before it moves values.
 constexpr int kCompactionsPerRoundMax = 16;
-/// A loan lasts for one request. A key that is on loan at every try stays in memory.
+/// A commit is tried this often while its key is on loan, which lasts for one request. After that,
+/// the value stays in memory.
 constexpr int kCommitTriesMax = 4;
 
 }  // namespace
@@ -36,7 +37,7 @@ struct FlashMover::Collector {
 
 FlashMover::FlashMover(flash::Log& log, std::span<const std::unique_ptr<Shard>> shards)
     : log_(log), shards_(shards) {
-  // A vector that grew under a shard's lock would allocate there.
+  // Reserve now, so that the vector never allocates under a shard's lock.
   offered_.reserve(flash::kBatchItemsMax);
   apply(log_.tuning());
   log_.attach(*this);

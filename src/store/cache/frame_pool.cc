@@ -44,7 +44,7 @@ bool FramePool::add_extent() noexcept {
 
   extents_.push_back(extent);
   free_.reserve(extents_.size() * (kExtentBytes / kFrameBytes));
-  // Pushed from the last to the first, so that frames are used upwards.
+  // Push the last frame first, so that frames are handed out in ascending order.
   for (std::size_t at = kExtentBytes; at > 0; at -= kFrameBytes) {
     free_.push_back(extent + at - kFrameBytes);
   }

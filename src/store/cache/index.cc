@@ -175,8 +175,8 @@ void Index::split_next() noexcept {
     split_at_ = 0;
   }
 
-  // The old chain is emptied bucket by bucket; its overflow buckets serve both new chains, which
-  // together cannot need more than there were, the first bucket of the new chain being extra.
+  // Redistribute the old chain bucket by bucket, and reuse its overflow buckets. The two new chains
+  // cannot need more of them, because the split has added a head bucket.
   IndexBucket from = old_bucket;
   old_bucket = IndexBucket{};
   new_bucket = IndexBucket{};

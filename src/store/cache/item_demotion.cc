@@ -15,12 +15,12 @@ namespace {
 constexpr std::size_t kFramesPerHeadroom = 8;
 constexpr std::size_t kHeadroomFramesMin = 4;
 constexpr std::size_t kHeadroomFramesMax = 64;
-// These divide the shard's memory. Movable values start to move above the first share and stop at
-// the second. Writers wait for them only above the third.
+// Each divisor gives a share of the shard's memory. Movable values start to move to flash above the
+// first share, and stop at the second. Writers wait for them only above the third.
 constexpr std::size_t kDemotionStartDivisor = 16;
 constexpr std::size_t kDemotionStopDivisor = 32;
 constexpr std::size_t kWaitDivisor = 8;
-/// After so many records a search gives no second chances.
+/// After this many records, a search gives items no second chance to stay in memory.
 constexpr std::size_t kChoosyRecordsMax = 4096;
 constexpr unsigned kUsesToStayInMemory = 2;
 
@@ -103,7 +103,7 @@ void ItemSpace::request_demotion() const noexcept {
 }
 
 bool ItemSpace::should_wait(std::uint64_t value_bytes) noexcept {
-  // Twice the value leaves room for another worker that got the same answer.
+  // Ask for twice the value's size, because another worker may pass this check at the same time.
   const std::size_t frames =
       std::min<std::uint64_t>(2 * (value_bytes / kFrameBytes + 1), frames_max_ / 3);
   demand_frames_ = std::max(demand_frames_, frames);
@@ -162,7 +162,7 @@ const Record* ItemSpace::select_for_demotion(DemotionScan& scan) noexcept {
     return nullptr;
   }
   scan.wanted_bytes -= footprint;
-  // The segment is about to drain, so compacting it would be wasted.
+  // Exclude the segment from compaction, because it is about to drain anyway.
   Segment& segment = Segment::of(*record);
   LivenessIndex::remove(segment);
   segment.is_walked = true;
@@ -180,8 +180,8 @@ bool ItemSpace::stays_in_memory(const Slot& slot, DemotionScan& scan) noexcept {
     return is_choosy && slot.uses() >= kUsesToStayInMemory &&
            relocate_without_reserve(slot, QueueName::Movable, 0);
   }
-  // An item in use must not hide the idle ones behind it. Any other ends the search, because what
-  // follows is younger.
+  // An item that is in use is moved to the back, so that it does not hide the idle ones behind it.
+  // Any other item ends the search, because the following ones are younger.
   const bool is_in_the_way =
       slot.uses() > 0 && Segment::of(record).opened_at + age <= scan.now.seconds_part();
   scan.is_done =

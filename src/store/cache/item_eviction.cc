@@ -1,4 +1,4 @@
-// Who has to go: the part of ItemSpace that wins memory back.
+// The part of ItemSpace that frees memory by eviction, compaction and expiry.
 #include <algorithm>
 
 #include "store/cache/item_space.h"
@@ -8,26 +8,26 @@ namespace kvferry::store {
 
 namespace {
 
-/// Frames that only moving records may take, so that walks and compaction work when memory is full:
-/// a walk in each queue and a compaction can each have one half filled at a time.
+/// These frames are reserved for moving records, so that walks and compaction work when memory is
+/// full. Each queue's walk and one compaction can each hold a half-filled frame.
 constexpr std::size_t kFramesReservedMin = 2;
 constexpr std::size_t kFramesReservedMax = 4;
 constexpr std::size_t kFramesPerReserved = 64;
-/// Share of the memory that the Small queue is left with.
+/// Eviction shrinks the Small queue down to this share of the memory.
 constexpr std::size_t kSmallPercent = 10;
-/// Movable values are evicted only above this share. Below it, other items are what fills memory.
+/// Movable values are evicted only above this share. Below it, other items are filling the memory.
 constexpr std::size_t kMovablePercent = 25;
-/// Uses in the Small queue that move an item to Main.
+/// An item in the Small queue moves to Main after this many uses.
 constexpr unsigned kUsesToPromote = 2;
-/// Records that one search for memory walks before it stops being choosy.
+/// After this many records, a search for memory evicts whatever it meets.
 constexpr std::size_t kWalkMax = 4096;
-/// Segments with more eighths alive than this are not worth compacting.
+/// A segment is not worth compacting if more than this many eighths of it are live.
 constexpr std::size_t kCompactEighthsMax = 5;
-/// Work of one maintain() per shard.
+/// These limit the work of one maintain() in each shard.
 constexpr std::size_t kCrawlSegmentsMax = 4;
 constexpr std::size_t kCrawlHeadsMax = 128;
 constexpr std::size_t kShrinkFramesMax = 64;
-/// Each maintain() gives up this part of the frames kept for large writes, rounded up.
+/// Each maintain() releases 1/kDemandDecayDivisor of the frames kept for large writes, rounded up.
 constexpr std::size_t kDemandDecayDivisor = 8;
 
 }  // namespace
@@ -119,7 +119,8 @@ bool ItemSpace::walk_next(SegmentQueue& from, Walk& walk, base::Instant now) noe
     return false;
   }
   if (from.walked != segment) {
-    // Compaction would take what is left of it for new.
+    // Exclude the segment from compaction, which would requeue its remaining records as if they
+    // were new.
     LivenessIndex::remove(*segment);
     segment->is_walked = true;
     from.walked = segment;
@@ -134,8 +135,8 @@ bool ItemSpace::walk_next(SegmentQueue& from, Walk& walk, base::Instant now) noe
       return true;
     }
   }
-  // Whatever lay before the walk is dead, so this can only be the open segment: a closed one leaves
-  // with its last record.
+  // All records are dead now. This must be the open segment, because a closed one is freed with its
+  // last live record.
   KVF_CHECK(segment->is_open && segment->live_bytes == 0);
   close_open_segment(from);
   return true;
@@ -186,7 +187,7 @@ bool ItemSpace::compact(base::Instant now) noexcept {
 bool ItemSpace::compact_segment(Segment& segment, base::Instant now) noexcept {
   const QueueName name = segment.queue;
   std::size_t at = Segment::kSegmentHeadBytes;
-  // The segment is gone once its last record has moved, so what is left is counted here.
+  // Count the remaining bytes locally, because moving the last record frees the segment.
   for (std::size_t left = segment.live_bytes; left > 0;) {
     Record& record = *segment.record_at(at);
     const std::size_t bytes = record.total_bytes();
@@ -257,7 +258,7 @@ void ItemSpace::crawl_segment(Segment& segment, base::Instant now) noexcept {
       exptime_min = std::min(exptime_min, exptime.get());
     }
   }
-  // A closed segment that has lost its last record is gone, and the crawl has been moved on.
+  // If a closed segment has lost its last record, it has been freed, and crawled_ has moved on.
   if (crawled_ == &segment) {
     segment.exptime_min = exptime_min;
   }
@@ -267,7 +268,7 @@ void ItemSpace::shrink(base::Instant now) noexcept {
   Walk walk;
   std::size_t returned = 0;
   while (frames_held_ > frames_max_ && returned < kShrinkFramesMax) {
-    // Without spare frames, the stubs of the values that move would evict items.
+    // Keep the spare frames, or the stubs of values that move to flash would evict items.
     if (can_expect_demotion() && free_count_ <= spare_frames()) {
       free_low_ = free_count_;
       return;
@@ -278,7 +279,7 @@ void ItemSpace::shrink(base::Instant now) noexcept {
       break;
     }
   }
-  // What was free all the time since the last call is more than is needed: half of it goes.
+  // Frames that stayed free since the last call are not needed, so return half of them.
   const std::size_t kept = frames_reserved();
   const std::size_t idle = free_low_ > kept ? (free_low_ - kept + 1) / 2 : 0;
   for (std::size_t i = 0; i < std::min(idle, kShrinkFramesMax); ++i) {

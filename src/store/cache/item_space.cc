@@ -8,7 +8,7 @@ namespace kvferry::store {
 
 namespace {
 
-/// A ghost entry for so many bytes of memory.
+/// The ghost has one entry for this many bytes of memory.
 constexpr std::size_t kBytesPerGhost = 256;
 
 }  // namespace
@@ -23,7 +23,7 @@ ItemSpace::ItemSpace(FramePool& frames, std::size_t frames_max, bool is_evicting
 
 ItemSpace::~ItemSpace() {
   release_all_stubs();
-  // The pool unmaps the frames; only the hooks in them have to be let go of.
+  // The pool unmaps the frames, so the segments only need to be unlinked.
   for (SegmentQueue& each : queues_) {
     while (Segment* segment = each.segments.pop_front()) {
       LivenessIndex::remove(*segment);
@@ -63,7 +63,8 @@ bool ItemSpace::make_room(QueueName name, std::size_t bytes, base::Instant now) 
   while (index_.wants_frame()) {
     void* frame = acquire_frame(now);
     if (frame == nullptr) {
-      // Longer chains will do, as long as there are overflow buckets.
+      // The index can do without the frame, at the price of longer chains, while it has overflow
+      // buckets.
       if (!index_.can_insert()) {
         return false;
       }
@@ -71,8 +72,8 @@ bool ItemSpace::make_room(QueueName name, std::size_t bytes, base::Instant now) 
     }
     index_.add_frame(frame);
   }
-  // Moving records to win memory may open a segment that has room as well: a second one would leave
-  // it half empty.
+  // Check again after each step, because reclaim() may itself open a segment with enough room.
+  // Opening a second one would leave that one half empty.
   Walk walk;
   while (!has_open_room(name, bytes)) {
     if (void* frame = try_acquire_frame(Purpose::Growth); frame != nullptr) {
@@ -132,7 +133,7 @@ Record& ItemSpace::append_successor(Slot& slot, QueueName name, std::size_t valu
   RecordShape shape = slot.record().shape();
   shape.value_bytes = value_bytes;
   Record& record = append(name, shape);
-  --counts_.total_items;  // The same item in another place.
+  --counts_.total_items;  // The item only moves, so it does not count as new.
   record.copy_metadata_from(slot.record());
   replace(slot, record);
   return record;
@@ -150,7 +151,7 @@ Slot ItemSpace::reshape(const Key& key, Slot slot, const RecordShape& shape,
   }
   Record& old = slot.record();
   Record& record = append(name, shape);
-  --counts_.total_items;  // The same item in another place.
+  --counts_.total_items;  // The item only moves, so it does not count as new.
   record.copy_from(old);
   note_exptime(record);
   index_.set_record(slot, record);
@@ -282,7 +283,7 @@ void ItemSpace::keep_frame(void* frame) noexcept {
 }
 
 void ItemSpace::flush() noexcept {
-  // No segment holds records of two generations.
+  // Close the open segments, so that no segment holds records of two generations.
   for (SegmentQueue& each : queues_) {
     close_open_segment(each);
   }
@@ -295,7 +296,7 @@ void ItemSpace::flush() noexcept {
   if (++generation_ != 0) {
     return;
   }
-  // The numbers are used up: drop everything for real, so that they can begin anew.
+  // The generation has wrapped around. Remove all items, so that its numbers can be reused.
   remove_all();
   generation_ = 1;
 }

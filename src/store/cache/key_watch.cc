@@ -21,7 +21,7 @@ void KeyWatches::remove(KeyWatch& watch) noexcept {
 void KeyWatches::tell(const Key& key) noexcept {
   List& list = list_of(key);
   for (KeyWatch* watch = list.front(); watch != nullptr; watch = list.next(*watch)) {
-    // Two keys of one hash would change together, which costs a transaction one more try.
+    // Only hashes are compared. A collision merely makes a transaction retry.
     watch->has_changed_ = watch->has_changed_ || watch->key().hash == key.hash;
   }
 }

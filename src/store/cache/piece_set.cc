@@ -32,7 +32,7 @@ Piece* PieceSet::try_acquire() noexcept {
 }
 
 void PieceSet::add_frame(void* frame) noexcept {
-  // At the back: carriers in use fill up first, so that others become empty.
+  // Add it at the back, so that carriers in use fill up first and others can become empty.
   partial_.push_back(*new (frame) Carrier);
 }
 

@@ -177,7 +177,7 @@ Slot Shard::give_exptime(const Key& key, Slot slot, base::Instant exptime, base:
     shape.has_exptime = true;
     shape.has_millis = exptime.millis_part() != 0;
     if (slot = space_.reshape(key, slot, shape, now); !slot) {
-      // Without room for the milliseconds, the existing field takes the next whole second.
+      // There is no memory for a larger record, so the exptime is rounded up to a whole second.
       slot = had_exptime ? space_.find(key, now) : Slot{};
       if (!slot) {
         return slot;
@@ -313,7 +313,8 @@ std::size_t Shard::bucket_count() {
 void Shard::watch(KeyWatch& watch, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
-  space_.find(watch.key(), now);  // An item whose time has come already leaves before.
+  // Remove an item that has already expired, so that its removal does not count as a change.
+  space_.find(watch.key(), now);
   space_.watches().add(watch);
 }
 

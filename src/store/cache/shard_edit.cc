@@ -1,4 +1,4 @@
-// What a shard does with items that were looked at before, without its lock.
+// The shard's operations on items that were copied earlier and examined without the lock.
 #include <cstring>
 #include <utility>
 
@@ -34,7 +34,8 @@ bool Shard::has_same_value(const Record& record, const ItemCopy& copy) {
     return record.is_stub() && copy.is_on_flash && record.value_bytes() == copy.value_bytes &&
            record.flash_entry().checksum == copy.flash_checksum;
   }
-  // Pinned pieces cannot have become another value's, and the rest is compared itself.
+  // Pinned pieces cannot be reused for another value, so comparing their address suffices. The
+  // inline bytes are compared directly.
   return record.value_bytes() == copy.value_bytes &&
          (record.has(kLarge) ? record.first_piece() : nullptr) == copy.first_piece &&
          record.inline_value() == copy.rest_view();

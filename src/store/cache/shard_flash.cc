@@ -63,7 +63,7 @@ ReadResult Shard::read_or_borrow(const Key& key, const ReadOptions& options, bas
   if (const ReadResult plain = read(key, options, now, visit); !plain.is_on_flash) {
     return plain;
   }
-  // The hold makes one step of finding the lent value and reading the stub.
+  // The lock is held across both lookups, so the item cannot change between them.
   const bool is_own_hold = hold();
   const std::optional<flash::Entry> entry = locate(key, now);
   const std::optional<std::string_view> lent =
@@ -81,7 +81,8 @@ ReadResult Shard::read_or_borrow(const Key& key, const ReadOptions& options, bas
     let_go();
   }
   if (lent.has_value() && kept.view.has_value()) {
-    // The page may have been dropped meanwhile, and the view may then be of a new, empty item.
+    // Use the lent value only if the item is still on flash. If its page was dropped meanwhile, the
+    // view may show a new, empty item.
     kept.view->value = kept.view->is_on_flash ? *lent : std::string_view{};
     kept.view->key = key.bytes;
     kept.view->record = nullptr;
@@ -182,7 +183,7 @@ void Shard::step_demotion(DemotionScan& scan, ItemVisitor visit) {
 Shard::Demotion Shard::demote(const Key& key, const WrittenValue& value, const LoanCounts& loans,
                               base::Instant now) {
   const ShardGuard guard(lock_);
-  // A loan counts the key before it takes this lock to locate it.
+  // A relaxed load suffices, because a loan counts its key before it takes this lock to locate it.
   if (loans.counts[LoanCounts::slot_of(key)].load(std::memory_order_relaxed) != 0) {
     return Demotion::OnLoan;
   }
@@ -193,7 +194,8 @@ Shard::Demotion Shard::demote(const Key& key, const WrittenValue& value, const L
   if (!slot) {
     return Demotion::Refused;
   }
-  // Pinned pieces cannot have become another value's, and the rest is compared itself.
+  // Check that the item still has the value that was written. Pinned pieces cannot be reused for
+  // another value, so comparing their address suffices. The inline bytes are compared directly.
   const Record& record = slot.record();
   if (record.is_stub() || record.value_bytes() != value.bytes.size() ||
       (record.has(kLarge) ? record.first_piece() : nullptr) != value.first_piece ||

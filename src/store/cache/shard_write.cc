@@ -13,7 +13,7 @@ namespace kvferry::store {
 
 namespace {
 
-/// The longest number: 2^64 - 1.
+/// The longest number, 2^64 - 1, has this many digits.
 constexpr std::size_t kNumberBytesMax = 20;
 
 /// Reads a counter as memcached does, which uses strtoull(3): white space and a sign may come
@@ -91,7 +91,7 @@ Shard::Decision Shard::decide(const Record* old, const StoreOptions& options) {
   const auto refuse = [](StoreStatus status) {
     return Decision{.verdict = Verdict::Refuse, .status = status};
   };
-  // A CAS of 0 asks for nothing; no item has it.
+  // A CAS value of 0 means no comparison, because no item has that value.
   const bool compares = options.has_compare_cas && options.compare_cas != 0;
   switch (options.mode) {
     case StoreMode::Set:
@@ -146,7 +146,8 @@ StoreResult Shard::finish(const Key& key, Slot slot, NewRecord& item, const Stor
   const Slot stored = put(key, slot, item, now);
   const bool is_base64_key = (item.marks & kBase64Key) != 0;
   if (!stored) {
-    // What is in there now is no longer what the sender wants to be found.
+    // A failed set removes the old item, so that readers do not get the value that it was to
+    // replace.
     const Slot old = options.mode == StoreMode::Set ? space_.find(key, now) : Slot{};
     if (old) {
       space_.remove(key, old);
@@ -199,7 +200,7 @@ std::optional<StoreResult> Shard::store(const Key& key, const StoreOptions& opti
     return StoreResult{
         .is_base64_key = options.is_base64_key, .is_on_flash = true, .value_bytes = value.size()};
   }
-  // Joined outside of the store, because making room may move the old value away.
+  // Join the values in a local buffer, because making room may move the old value.
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): filled as far as it is used
   std::array<char, kInlineBytesMax> joined;
   const std::string_view old_value = lent.value_or(old->inline_value());
@@ -286,7 +287,7 @@ ArithResult Shard::add_delta(const Key& key, const ArithOptions& options, base::
   }
   ArithResult result{.is_base64_key = slot.record().has(kBase64Key)};
   if (slot.record().value_bytes() == 0) {
-    // What holds nothing is no number, whatever its CAS unique.
+    // An empty value is non-numeric, and this error takes precedence over a CAS mismatch.
     result.status = ArithStatus::NonNumeric;
     return result;
   }

@@ -6,7 +6,7 @@ namespace kvferry::store {
 
 namespace {
 
-// Places in a header.
+// The offsets of the header's fields.
 constexpr std::size_t kVersionAt = 8;
 constexpr std::size_t kHeaderBytesAt = 12;
 constexpr std::size_t kWrittenAt = 16;
@@ -14,7 +14,8 @@ constexpr std::size_t kLastCasAt = 24;
 constexpr std::size_t kChecksumAt = 32;
 static_assert(kChecksumAt + sizeof(std::uint64_t) == kSnapshotHeaderBytes);
 
-/// Mixes what is not in the payload into its checksum; the multiplier is odd, so nothing is lost.
+/// This factor mixes data from outside the payload into its checksum. It is odd, so the
+/// multiplication loses no bits.
 constexpr std::uint64_t kPlaceFactor = 0x9e3779b97f4a7c15U;
 
 }  // namespace

@@ -8,7 +8,7 @@ namespace kvferry::store {
 
 namespace {
 
-/// Beyond this a CAS unique of a snapshot would leave no room to count on from.
+/// A snapshot's CAS values may not exceed this, so that the counter has room to continue.
 constexpr std::uint64_t kCasMax = std::uint64_t{1} << 62;
 
 }  // namespace

@@ -42,7 +42,8 @@ bool SnapshotReader::take(std::string_view bytes) {
       return false;
     }
     if (phase_ == Phase::Done) {
-      // Deployments of memcached enlarge the file to the cache's size before each start.
+      // Trailing zeros are allowed, because memcached deployments enlarge the file to the cache's
+      // size before each start.
       return bytes.find_first_not_of('\0') == std::string_view::npos ||
              fail(taken_bytes_, "unexpected bytes after the end of the snapshot");
     }

@@ -13,7 +13,7 @@ namespace kvferry::store {
 
 namespace {
 
-/// A shard has at least so much memory, and room for so many of the largest items.
+/// A shard has at least this much memory, and room for this many of the largest items.
 constexpr std::size_t kShardBytesMin = std::size_t{8} * 1024 * 1024;
 constexpr std::size_t kLargestItemsPerShard = 4;
 
@@ -185,7 +185,7 @@ StoreStatus Store::begin_value(const Key& key, std::uint64_t value_bytes, Pendin
   if (is_too_large(key.bytes.size(), value_bytes)) {
     return StoreStatus::TooLarge;
   }
-  // A value that would push out half of its shard is not worth it.
+  // Refuse a value that would evict more than half of its shard.
   Shard& shard = shard_of(key);
   if (value_bytes > shard.frames_max() * kFrameBytes / 2) {
     return StoreStatus::NoMemory;

@@ -1,4 +1,5 @@
-// Append and prepend where the joined value is large: done without the lock, then checked.
+// Append and prepend for large values. The join runs without the lock, and is stored only if the
+// item has not changed meanwhile.
 #include "core/base/check.h"
 #include "store/cache/shard.h"
 #include "store/cache/store.h"
@@ -7,7 +8,7 @@ namespace kvferry::store {
 
 namespace {
 
-/// How often a join is begun again because the item changed meanwhile.
+/// A join is tried at most this often if the item keeps changing.
 constexpr int kJoinTries = 16;
 
 std::uint64_t size_of(std::string_view part) {
@@ -39,7 +40,7 @@ bool copy_base(PendingValue& joined, Shard::JoinBase& base, base::Instant now) {
   return joined.append(base.item.rest_view(), now);
 }
 
-/// One try; nullopt when the item changed meanwhile.
+/// Makes one attempt. Returns nothing if the item has changed meanwhile.
 template <typename Part>
 std::optional<StoreResult> try_join(const Store& store, Shard& shard, const Key& key,
                                     const StoreOptions& options, Part& part, base::Instant now) {
@@ -55,7 +56,7 @@ std::optional<StoreResult> try_join(const Store& store, Shard& shard, const Key&
   }
   const std::uint64_t joined_bytes = base.item.value_bytes + part_bytes;
   if (!base.item.is_found || joined_bytes <= kInlineBytesMax) {
-    // Nothing to join with any more, or too little to need this.
+    // The item is gone, or the result is small enough to be joined under the lock.
     return shard.store(key, options, part, now);
   }
   if (store.is_too_large(key.bytes.size(), joined_bytes)) {

@@ -56,7 +56,7 @@ base::Result<void> Backups::read_all(const std::string& path) const {
     return std::move(engine).error();
   }
   bool is_whole = true;
-  // Every key begins with a letter.
+  // This range covers all keys, because each begins with a letter.
   base::Result<void> scanned =
       (*engine)->scan({.end = "\xff"}, [&](std::string_view /*key*/, std::string_view /*value*/) {
         is_whole = !should_stop_;

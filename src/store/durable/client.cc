@@ -44,7 +44,7 @@ void Client::submit_read(std::unique_ptr<Job> job) {
 
 ReadResult Client::read_now(ReadJob& job) {
   Shared& shared = *database_->shared_;
-  // The executor's cache is larger and faster than the engine's.
+  // Prefer the executor's cache, which is larger and faster than the engine's.
   if (const std::unique_lock lock(shared.mutex, std::try_to_lock);
       lock && shared.sleeping_executor != nullptr) {
     if (const ReadResult result = shared.sleeping_executor->try_read(job);

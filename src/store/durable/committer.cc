@@ -26,7 +26,7 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
     directory.note_commit(commit.state.commit_number);
   }
   for (const KeyRange& range : commit.reclaimed) {
-    // If the disk is at fault, the next commit fails too and reports it.
+    // An error is ignored: if the disk is at fault, the next commit fails too and reports it.
     [[maybe_unused]] const base::Result<void> dropped = commit.engine->drop_files(range);
   }
   const std::lock_guard lock(shared.mutex);

@@ -38,7 +38,7 @@ void serve_database(Shared& shared, std::promise<base::Result<void>> opened) {
     opened.set_value(std::move(storage).error());
     return;
   }
-  // RocksDB's threads have been started, so they do not inherit the name.
+  // Name the thread only now, so that RocksDB's threads do not inherit the name.
   static_cast<void>(pthread_setname_np(pthread_self(), "kvf-durable"));
   const auto executor = std::make_unique<Executor>(shared, std::move(storage).value());
   opened.set_value({});
@@ -184,7 +184,8 @@ void Database::reset_command_counts() {
   for (const local::StoreCommandStats* const stats : shared_->command_stats) {
     stats->add_to(live);
   }
-  // Only their own threads may write the counters, so the sum starts below zero and wraps around.
+  // Only their own threads may write the counters. The reset therefore stores their negated totals,
+  // which cancel them in the unsigned sum.
   std::ranges::transform(live, shared_->figures.commands.begin(), std::negate());
   shared_->figures.stored_items = 0;
 }

@@ -36,7 +36,7 @@ constexpr std::size_t kMarkerBytesMax = 4096;
 constexpr std::size_t kBackupsMax = 4;
 constexpr std::size_t kCommitDigits = 20;
 constexpr std::size_t kSectorBytes = 512;
-/// The zeros at the end of a manifest are sought in this much of it.
+/// The search for trailing zeros covers this much of a manifest's end.
 constexpr std::size_t kManifestTailBytes = std::size_t{1} << 20;
 /// This stands in for the free space of a file system that does not report it.
 constexpr std::uint64_t kUnknownFreeBytes = std::uint64_t{1} << 50;
@@ -55,8 +55,8 @@ base::Result<void> sync_directory(const fs::path& path) {
   return {};
 }
 
-/// Creates `path` if it is missing, so that it survives a power failure. A missing parent is an
-/// error, because it is more likely a typing mistake or an absent volume.
+/// Creates `path` if it is missing, and syncs its parent, so that it survives a power failure. A
+/// missing parent is an error, because it is most likely a typing mistake or an absent volume.
 base::Result<void> make_directory(const fs::path& path) {
   if (::access(path.c_str(), F_OK) == 0) {
     return {};
@@ -134,7 +134,8 @@ base::Result<void> check_empty(const fs::path& path) {
   return {};
 }
 
-/// Returns false if a store can be created in the directory, which an interrupted creation allows.
+/// Returns true if the directory holds a store, and false if one can be created there. That
+/// includes a directory in which a creation was interrupted.
 base::Result<bool> holds_store(const fs::path& path) {
   const bool is_store = ::access((path / kMarkerName).c_str(), F_OK) == 0;
   if (!is_store && ::access((path / kNewMarkerName).c_str(), F_OK) == 0) {
@@ -264,7 +265,8 @@ base::Result<void> Directory::check_last_commit(std::uint64_t commit_number) con
   std::array<char, kCommitDigits> digits{};
   std::uint64_t known = 0;
   if (::pread(last_commit_.get(), digits.data(), digits.size(), 0) > 0) {
-    // A power failure may leave the file without a number, which proves nothing.
+    // A power failure may leave the file without a number. `known` then stays 0, and the check
+    // passes.
     static_cast<void>(std::from_chars(digits.data(), digits.data() + digits.size(), known));
   }
   if (known <= commit_number) {
@@ -323,7 +325,8 @@ DiskUsage Directory::usage() const {
       found.linked_bytes += status.st_nlink > 1 ? bytes : 0;
     }
   }
-  // A file that a compaction has written or removed meanwhile must not count as free space too.
+  // Measure again and take the minimum, so that a file that a compaction has written or removed
+  // meanwhile does not count as both used and free.
   found.free_bytes = std::min(found.free_bytes, free_bytes());
   return found;
 }

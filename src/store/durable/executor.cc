@@ -31,7 +31,7 @@ std::shared_ptr<const std::string> shared_text(std::string text) {
   return std::make_shared<const std::string>(std::move(text));
 }
 
-/// Clients learn the cause, such as "No space left on device", but no path.
+/// Returns the cause for clients, such as "No space left on device", without revealing any path.
 std::string cause_of(const base::Error& error) {
   const std::string& text = error.text();
   const std::size_t colon = text.rfind(": ");
@@ -235,7 +235,8 @@ bool Executor::end_job(Verdict& verdict) {
   return effect.has_written;
 }
 
-/// While writes are refused, the key space hides the items instead.
+/// Runs a delayed flush that is due. While writes are refused, the key space hides the items
+/// instead.
 void Executor::apply_due_flush(std::int64_t now_ms) {
   if (workspace_.is_flush_due(now_ms) && refusal_ == nullptr) {
     Verdict verdict;
@@ -274,7 +275,8 @@ void Executor::keep_house(base::SteadyTime now) {
     try_to_resume();
   }
   if (upkeep_.tick(now, refusal_ == nullptr)) {
-    group_has_writes_ = true;  // The commit receives the cause of the failure.
+    // Force a commit, because RocksDB reports the cause of the failure only to a write.
+    group_has_writes_ = true;
   }
 }
 
@@ -325,7 +327,8 @@ void Executor::use_idle_committer() {
     }
   }
   wanted_backups_.clear();
-  // Until writes resume, a new engine may show the batch that has failed.
+  // Keep other readers out until writes resume, because a new engine may show the batch that has
+  // failed.
   if (refusal_ == nullptr) {
     shared_.gate.open(storage_->engine());
   }
@@ -339,7 +342,8 @@ void Executor::start_commit() {
     dead = take_dead_epochs();
   }
   const bool has_writes = std::exchange(group_has_writes_, false) || !dead.empty();
-  // Files may be deleted only when the flush that has hidden their keys is on disk.
+  // Dead epochs need an fsync, because their files may be deleted only when the flush that has
+  // hidden their keys is on disk.
   const bool needs_fsync = std::exchange(needs_fsync_, false) || !dead.empty();
   if (refusal_ != nullptr || (!has_writes && !(needs_fsync && has_unsynced_commits_))) {
     finish_jobs(group_);
@@ -349,7 +353,7 @@ void Executor::start_commit() {
     }
     return;
   }
-  // The jobs before the first write have seen only committed data.
+  // The jobs before the first write can finish now, because they have seen only committed data.
   const auto first_write = std::ranges::find(group_, true, &QueuedJob::has_written);
   finish_jobs(std::span(group_.begin(), first_write));
   group_.erase(group_.begin(), first_write);
@@ -424,7 +428,8 @@ void Executor::refuse_writes(const base::Error& error) {
                     {{"path", shared_.options.path}, {"error", error.text()}});
 }
 
-/// The overlay's changes restore what the failed batch may have left in the log.
+/// Reopens the engine and commits the overlay, whose changes undo whatever the failed batch has
+/// left in the log.
 void Executor::try_to_resume() {
   if (!storage_->has_room()) {
     return;

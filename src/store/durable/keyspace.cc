@@ -76,7 +76,8 @@ void Keyspace::roll_back() {
   stored_items_ = stored_items_before_;
   effect_.has_written = false;
   effect_.demand = {};
-  // Otherwise a transaction that runs again would be aborted by its own first run.
+  // Undo the changes to the watch counters, or a transaction that runs again would be aborted by
+  // its own first run.
   for (const std::shared_ptr<std::uint64_t>& changes : counted_changes_) {
     --*changes;
   }
@@ -208,12 +209,12 @@ bool Keyspace::put_item(std::string_view key, const Item& item) {
                     item.value.size(), peer_item_bytes_max_));
     return false;
   }
-  // Either argument may be a view that the next read invalidates.
+  // Copy both arguments, because either may be a view that the next read invalidates.
   plain_key_.assign(key);
   plain_value_.assign(item.value);
   Item stored = item;
   stored.value = plain_value_;
-  // Commands must see the same time as the layout holds.
+  // Round the expiry to the stored precision, so that commands see the time that is on disk.
   stored.expiry_ms =
       item.expiry_ms == 0 ? 0 : base::Instant::from_millis(item.expiry_ms).total_millis();
   stored.cas = item.cas != 0 ? item.cas : ++state_.last_cas;
@@ -327,8 +328,8 @@ Keyspace::Sweep Keyspace::remove_expired(std::size_t count) {
   for (std::size_t i = 0; i < due.size() && !has_fault(); ++i) {
     sweep.removed += sweep_key(due[i]) ? 1U : 0U;
     if (has_fault() && i > 0) {
-      // The job is rolled back. The next sweep repeats the keys before this one, and the one after
-      // that skips it.
+      // The job is rolled back. The next sweep repeats only the keys before the faulty one, and the
+      // sweep after that skips the faulty key.
       sound_sweep_keys_ = i;
       sweep_from_ = due.front();
       return {.removed = 0, .has_more = true};
@@ -374,7 +375,7 @@ WatchedKey Keyspace::watch(std::string_view key) {
           .cas = item ? std::optional(item->cas) : std::nullopt};
 }
 
-/// The CAS value reveals what the counter misses: a flush, an expiry and a failed commit.
+/// Also compares the CAS value, because the counter misses a flush, an expiry and a failed commit.
 bool Keyspace::has_changed(const WatchedKey& watched) {
   const std::optional<Item> item = find_item(watched.key);
   return *watched.changes != watched.changes_before ||

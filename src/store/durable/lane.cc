@@ -18,7 +18,7 @@ namespace {
 
 /// A longer reply is passed on in parts of this size, between which its client may pause it.
 constexpr std::size_t kReplyPartBytes = std::size_t{64} << 10;
-/// Shorter replies are bounded by the number of requests that a client may have in flight.
+/// Shorter replies are not counted, because the limit on a client's requests in flight bounds them.
 constexpr std::size_t kCountedReplyBytesMin = 1024;
 
 void fail_exchange(Exchange& exchange, std::string_view reason, call::Failure failure) {
@@ -72,8 +72,9 @@ class Lane::LaneJob final : public ReadJob {
   Exchange& exchange() noexcept { return exchange_; }
 
   void run(Transaction& transaction) override {
-    // A job that runs again must not be skipped, because later jobs of its lane have been decided.
-    // Nor must the next page of a dump, for which the lane's later replies wait.
+    // Only a new job may be skipped. One that runs again may not, because the lane's later jobs
+    // have already run or been skipped. Nor may a dump's next page, because the lane's later
+    // replies wait for it.
     if (state_ == State::New && exchange_.cursor == 0 &&
         (window_->is_skipping || window_->reply_bytes > kLaneReplyBytesMax)) {
       window_->is_skipping = true;
@@ -208,7 +209,8 @@ void Lane::submit_waiting() {
   if (!submitted_.empty()) {
     return;
   }
-  // The session buffers the replies behind a paused one, so `reply_bytes` no longer counts them.
+  // Keep skipping while a reply is paused. The session would buffer the replies behind it, and
+  // `reply_bytes` would no longer count them.
   if (window_->is_skipping && !deliveries_.empty()) {
     if (has_reordered_request_ && !blocking_timer_.is_armed()) {
       context_.loop->timers().arm(blocking_timer_, context_.loop->now() + call::kReorderedWait);

@@ -45,7 +45,8 @@ Entry* Overlay::find_entry(std::string_view key, std::uint64_t hash) const noexc
   return entry != nullptr ? entry : old_.find(key, hash);
 }
 
-/// No seal() makes room during one long job, or while the database refuses writes.
+/// Stops caching when the young generation is overfull, because no seal() frees memory during one
+/// long job or while the database refuses writes.
 bool Overlay::may_cache(std::size_t value_bytes) const noexcept {
   return value_bytes <= kCachedValueBytesMax &&
          young_.used_bytes() < generation_bytes_ + generation_bytes_ / 2;
@@ -134,7 +135,8 @@ Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind
     if (entry != nullptr) {
       entry->is_dirty = false;
     }
-    // A job that extends one value many times must not keep a copy for each time.
+    // Give a value that grows again spare room, so that a job that extends it many times does not
+    // keep a copy of each version.
     const bool grows_again = entry != nullptr && entry->is_saved;
     entry = &young_.add(key, hash, kind, value, grows_again ? value.size() / kSpareDivisor : 0);
   }

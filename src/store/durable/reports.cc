@@ -51,7 +51,7 @@ void merge_stat_rows(std::string_view list, const ReportRows& rows, std::string&
     const std::string_view line = list.substr(0, list.find('\n') + 1);
     const std::string_view name =
         line.substr(kStat.size(), line.find(' ', kStat.size()) - kStat.size());
-    // The flash tier belongs to the cache.
+    // Omit the ext* statistics, because only the cache has a flash tier.
     if (!name.starts_with("ext") &&
         std::ranges::none_of(rows, [&](const auto& row) { return row.first == name; })) {
       out.append(line);
@@ -127,7 +127,7 @@ void add_to_info(const Database& database, std::size_t begin, std::string& out) 
   const Figures figures = database.figures();
   insert_info_rows("Memory", {{"maxmemory", "0"}, {"maxmemory_policy", "noeviction"}}, begin, out);
   ReportRows persistence = disk_rows(database, figures);
-  // Monitoring for Redis looks for these two.
+  // Monitoring tools for Redis look for these two fields.
   persistence.emplace_back("aof_enabled", "1");
   persistence.emplace_back("aof_last_write_status", figures.is_writable ? "ok" : "err");
   insert_info_rows("Persistence", persistence, begin, out);

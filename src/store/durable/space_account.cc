@@ -14,8 +14,8 @@ constexpr std::uint64_t kCapacityPerSlack = 16;
 constexpr std::uint64_t kSlackBytesMax = std::uint64_t{256} << 20;
 /// Writes that add no data may exceed the limit by this fraction of the slack.
 constexpr std::uint64_t kSlackPerOverrun = 4;
-/// Near the limit, this fraction of the slack is worth a compaction, and ends the state of being
-/// full. It is less than the overrun, so space is freed before the overrun is used up.
+/// Near the limit, a gain of this fraction of the slack justifies a compaction, and ends the full
+/// state. It is less than the overrun, so space is freed before the overrun is used up.
 constexpr std::uint64_t kSlackPerGain = 8;
 
 // Far from the limit, a compaction must free all of these: a fraction of the live data, a fixed

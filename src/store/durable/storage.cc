@@ -10,7 +10,8 @@ namespace kvferry::durable {
 namespace {
 
 constexpr std::size_t kBlockCacheShares = kMemoryShares - kOverlayShares - Engine::kWriteBuffers;
-/// After a crash, clients may have seen CAS values of commits that were lost, but not this many.
+/// The CAS counter skips this many values after a crash, because clients may have seen those of
+/// lost commits.
 constexpr std::uint64_t kCasSkippedAfterCrash = std::uint64_t{1} << 32;
 /// Opening an engine writes its logs as tables, and needs this much besides.
 constexpr std::size_t kReopenExtraBytes = std::size_t{1} << 20;
@@ -62,7 +63,8 @@ base::Result<void> Storage::open_engine(Engine::Mode mode) {
                               .write_buffer_bytes = share_bytes,
                               .block_cache_bytes = kBlockCacheShares * share_bytes,
                               .compacts_by_itself = !shared_.is_damaged});
-  // A compaction may meet damage, and stop all writes, before the journal has reached the tables.
+  // A compaction may hit damage and stop all writes before the journal has reached the tables. In
+  // that case, open again without automatic compactions.
   if (!opened && mode == Engine::Mode::ReadWrite && is_damage(opened.error().text()) &&
       !shared_.is_damaged) {
     note_damage(shared_, opened.error().text());
@@ -89,8 +91,9 @@ base::Result<State> Storage::read_state() const {
   return state.value_or(State{});
 }
 
-/// A power failure may have damaged what followed the last fsync, and only that may be dropped.
-/// This finds out before an engine that writes discards the end of the log for good.
+/// Checks, without writing, that any damage lies after the last fsync, where a power failure can
+/// cause it. This must come first, because a writable engine discards the damaged end of the log
+/// for good.
 base::Result<void> Storage::inspect() {
   const base::Result<void> whole = open_engine(Engine::Mode::Strict);
   const auto open_for_reading = [this] { return open_engine(Engine::Mode::ReadOnly).has_value(); };
@@ -170,7 +173,8 @@ base::Result<void> Storage::commit_now(Overlay* overlay, State state) {
   return {};
 }
 
-/// After a compaction has failed, the engine refuses every batch before it writes any of it.
+/// Repeats a commit that has failed on damage, with a new engine. That is safe, because after a
+/// failed compaction the engine refuses a batch before it writes any of it.
 bool Storage::repeat_after_damage(Commit& commit) {
   if (!commit.error || !is_damage(commit.error->text())) {
     return false;
@@ -215,8 +219,8 @@ base::Result<void> Storage::finish() {
   if (auto written = commit_now(nullptr, state); !written) {
     return written;
   }
-  // The journal holds everything, so these steps may fail. After a failed compaction the flush
-  // could wait for ever.
+  // The journal holds everything, so these steps may fail. The flush is skipped after a failed
+  // compaction, because it could wait for ever.
   if (engine_->background_failures() == 0 && engine_->flush()) {
     [[maybe_unused]] const base::Result<void> marked = directory_->mark(kLayoutWithoutJournal);
   }

@@ -14,7 +14,7 @@ constexpr base::Seconds kFailedCompactionDelay{5};
 /// The delay between two attempts to compact a damaged store doubles within these bounds.
 constexpr base::Seconds kRepairDelayMin{60};
 constexpr base::Seconds kRepairDelayMax = std::chrono::hours(24);
-/// What an item, its key in the expiry index and its version record each add on disk, roughly.
+/// An item, its key in the expiry index and its version record each add about this much on disk.
 constexpr std::uint64_t kEntryOverheadBytes = 48;
 
 std::uint64_t live_bytes_of(const State& state) {
@@ -64,7 +64,8 @@ Admission Upkeep::admit(const WriteDemand& demand) {
     }
     publish();
   }
-  // Later writes do not wait for the same compaction again.
+  // Keep the deadline until the compaction has ended, so that later writes do not wait for it
+  // again.
   if (!is_compacting_ && !has_measured_rewrite_) {
     wait_end_.reset();
   }
@@ -173,7 +174,8 @@ void Upkeep::plan_compaction(base::SteadyTime now, bool is_urgent) {
   is_compacting_ = true;
 }
 
-/// Even an attempt that fails merges the new tables, unless the damaged one is among its first.
+/// Many unmerged tables make a repair due early, because even a failing attempt merges the new
+/// tables, unless it meets the damaged one first.
 bool Upkeep::is_repair_due(base::SteadyTime now) {
   if (!next_repair_) {
     repair_delay_ = kRepairDelayMin;

@@ -282,7 +282,8 @@ ReplyCode Workspace::run_on_scratch(const memcache::Request& request, std::strin
 call::Flow Workspace::on_reply(call::Call& /*call*/, const call::ReplyPart& part) {
   reply_code_ = part.code;
   if (reply_->size() > reply_end_ + scratch_.store().config().item_bytes_max) {
-    fail(Fault::TooLarge);  // A short request can name a large value any number of times.
+    // Limit the reply, because a short request can name a large value any number of times.
+    fail(Fault::TooLarge);
   } else {
     reply_->append(part.bytes);
   }

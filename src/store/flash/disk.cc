@@ -13,7 +13,7 @@ namespace {
 
 /// The system's limit for one pwritev().
 constexpr std::size_t kRunPartsMax = 1024;
-/// A probe ends where the entries of a page begin, and leaves a file's header alone.
+/// A probe is written just before a page's entries, and does not touch the file's header.
 constexpr std::uint32_t kProbeBytes = 512;
 static_assert(kFileHeaderBytes + kProbeBytes <= kPageStartBytes);
 
@@ -125,7 +125,8 @@ void Disk::check_write_back() {
 }
 
 std::optional<Location> Disk::write_probe() {
-  // While no page is at stake, the pages take turns, in case only a part of the disk is bad.
+  // Probe the page that would be dropped next. If there is none, rotate through the pages, in case
+  // only a part of the disk is bad.
   const auto in_turn = static_cast<std::uint32_t>(probes_++ % count_pages(options_));
   const Location probe{.page = pages_.next_to_drop().value_or(in_turn),
                        .offset = kPageStartBytes - kProbeBytes};

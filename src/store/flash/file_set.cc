@@ -76,7 +76,8 @@ base::Result<void> sync_range(const std::string& path, const Extent& from, std::
     return {};
   }
   const int error = errno;
-  // A sandbox or a file system that lacks the call says nothing about the disk.
+  // These errors mean that a sandbox or the file system lacks the call, not that the disk has
+  // failed.
   if (error == ENOSYS || error == EPERM || error == EINVAL || error == EOPNOTSUPP) {
     return {};
   }
@@ -171,7 +172,8 @@ base::Result<void> FileSet::check(const File& file) const {
                            " bytes that is not a kvferry flash file; delete it or choose another "
                            "path");
   }
-  // Growing a file past the limit would raise SIGXFSZ on the caller's thread.
+  // Check the limit first, because growing a file past it would raise SIGXFSZ on the caller's
+  // thread.
   rlimit limit{};
   if (getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur < bytes_of(file)) {
     return base::Error(base::ErrorCode::Exhausted,
@@ -236,7 +238,7 @@ base::Result<void> FileSet::allocate(const File& file) const {
   }
   std::string what =
       "cannot reserve " + std::to_string(bytes) + " bytes for the flash file " + file.path;
-  // A partial allocation would leave the disk full.
+  // Undo the partial allocation, which would leave the disk full.
   if (ftruncate(file.descriptor, before) != 0) {
     what += ", or restore its size";
   }
@@ -321,7 +323,8 @@ base::Result<void> FileSet::write(const Location& location, std::span<iovec> par
 
 base::Result<void> FileSet::check_write_back() const {
   for (const File& file : files_) {
-    // The kernel reports errors for the whole file. A range past its end has nothing to wait for.
+    // The kernel reports errors for the whole file, so syncing a range past its end collects them
+    // without waiting.
     const Extent past_end{file.descriptor, bytes_of(file) + options_.page_bytes};
     if (base::Result<void> synced = sync_range(file.path, past_end, 1, SYNC_FILE_RANGE_WAIT_BEFORE);
         !synced) {

@@ -181,7 +181,8 @@ PageTable::Page* PageTable::find_emptiest(double live_share_max) noexcept {
     if (page.end_bytes == 0 || page.is_open) {
       continue;
     }
-    // The end of a page that no entry fitted into is not a gain, or compaction would never stop.
+    // Do not count a page's unused tail as reclaimable if an entry might not fit there, or
+    // compaction would never stop.
     const std::uint32_t room =
         std::max(page.end_bytes, page_bytes_ - entry_bytes_max_) - kPageStartBytes;
     if (page.live_bytes < std::min(live_share_max, 1.0) * room &&
@@ -201,7 +202,8 @@ std::optional<Compaction> PageTable::select_compaction(const Tuning& tuning) {
   const bool drops_unread = tuning.drops_unread && is_under(tuning.drop_under);
   const Page* page =
       is_under(tuning.compact_under) ? find_emptiest(tuning.max_fragmentation) : nullptr;
-  // A page whose items were all read frees nothing, so this waits for new values.
+  // Drop unread items only after new values have taken a page, because a page whose items were all
+  // read frees nothing.
   if (page == nullptr && drops_unread && has_new_page_) {
     page = find_oldest(false);
   }

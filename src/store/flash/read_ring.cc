@@ -1,4 +1,4 @@
-// Reads by a small io_uring of the reader's own.
+// The read engine that gives each reader a small io_uring of its own.
 #include <cerrno>
 #include <liburing.h>
 

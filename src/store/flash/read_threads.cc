@@ -1,4 +1,4 @@
-// Reads by blocking threads.
+// The read engine that uses blocking threads.
 #include "store/flash/read_engine.h"
 #include "store/flash/threads.h"
 

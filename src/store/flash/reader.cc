@@ -204,7 +204,7 @@ void Reader::poll() {
     state.used_units &= ~slot->units;
     submit_waiting();
   }
-  // The worker's other work comes before further reads.
+  // Yield to the worker's other work. The signal makes the loop call poll() again.
   signal_descriptor(state.descriptor);
 }
 

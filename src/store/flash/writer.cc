@@ -14,9 +14,10 @@ constexpr std::chrono::microseconds kSleepMin{1000};
 constexpr std::chrono::microseconds kSleepMax = std::chrono::hours(1);
 constexpr std::chrono::milliseconds kWriteRetryInterval{250};
 constexpr std::chrono::milliseconds kLockRetryInterval{10};
-/// A lock that the old process of an upgrade keeps for longer counts as an outage.
+/// If the old process of an upgrade holds the file lock for longer, that counts as an outage.
 constexpr std::chrono::seconds kLockPatience{5};
-/// Compaction steps in a round when no page is spare. A page that is 80 % live frees one fifth.
+/// When no page is spare, a round runs this many compaction steps, because a page that is 80 % live
+/// frees only one fifth.
 constexpr std::size_t kUrgentCompactionSteps = 5;
 /// A few batches in a row may be refused merely because clients have replaced their values.
 constexpr std::size_t kRefusedRoundsMax = 4;
@@ -69,7 +70,8 @@ void Writer::retire() {
 void Writer::wake() noexcept {
   if (!is_woken_.load() && !is_woken_.exchange(true)) {
     {
-      // The thread is then either waiting, or has yet to test the flag.
+      // Taking the lock prevents a lost wake-up: the thread is either waiting, or has yet to test
+      // the flag.
       const std::scoped_lock lock(mutex_);
     }
     wakeup_.notify_one();
@@ -129,7 +131,7 @@ void Writer::run() {
 
 std::chrono::microseconds Writer::work(const Tuning& tuning) {
   const std::chrono::microseconds idle = std::clamp(tuning.max_sleep, kSleepMin, kSleepMax);
-  // The first test lets pause() have the lock.
+  // Test before locking too, so that this thread does not keep the lock from pause().
   if (is_paused()) {
     return idle;
   }
@@ -151,7 +153,8 @@ std::chrono::microseconds Writer::work(const Tuning& tuning) {
     return kWriteRetryInterval;
   }
   if (!is_prepared) {
-    // Waiting writers wake this thread at once, so it sleeps here.
+    // Sleep here instead of returning a delay, because waiting writers would cut that short at
+    // once.
     std::this_thread::sleep_for(kLockRetryInterval);
     return {};
   }
@@ -245,7 +248,7 @@ bool Writer::commit() {
       continue;
     }
     Owner* const owner = owners_.find(item.owner);
-    // In a log of few pages, the end of a batch can push out its start.
+    // With few pages, the end of a batch can evict the page that holds its start.
     if (owner == nullptr || !disk_.pages().is_current(item.entry.location) ||
         !owner->commit(i, batch_.key_of(item), batch_.value_of(item), item.entry)) {
       disk_.pages().release(item.entry);

@@ -12,7 +12,7 @@ namespace kvferry::local {
 
 namespace {
 
-/// Routes and scripts let clients select others, for pools.
+/// A request can name another database, because routes and scripts allow SELECT for their pools.
 constexpr std::string_view kOneDatabaseError =
     "ERR kvferry: the embedded store has only database 0";
 
@@ -36,7 +36,8 @@ class StorePin final : public call::RedisPin {
     }
   }
   void execute(call::Call& call, const redis::Block& block) override {
-    target_.execute_if_same(call, block, watches_);  // The client may let go of this within it.
+    // The client may release this pin during the call.
+    target_.execute_if_same(call, block, watches_);
   }
   void unblock(call::Call& asker, call::Unblocking /*how*/) override {
     call::answer(asker, ":0\r\n", memcache::ReplyCode::Number);
@@ -95,7 +96,8 @@ std::string_view RedisStoreTarget::run_now(std::span<const std::string_view> arg
   text.clear();
   resp::ReplyWriter reply(resp::Version::Two, text);
   reply.set_limit(reply_bytes_max());
-  run(redis::unknown_command(), args, now_ms, reply);  // No command is for the hub.
+  // Passing no command keeps the request away from the publish/subscribe hub.
+  run(redis::unknown_command(), args, now_ms, reply);
   if (reply.is_cut()) [[unlikely]] {
     text.clear();
     reply.error(cut_reply_error());
@@ -153,7 +155,7 @@ call::RedisPinPtr RedisStoreTarget::pin(call::Call& call, const redis::Request& 
 void RedisStoreTarget::watch(const redis::Request& request, Watches& watches) {
   const base::Instant now = base::Instant::from_millis(clock_.now_ms());
   for (const std::string_view key : request.args.subspan(1)) {
-    // The store has no other keys, so nothing becomes of them.
+    // An empty or oversized key cannot exist in the store, so it needs no watch.
     if (!key.empty() && key.size() <= store::kKeyBytesMax) {
       store_.watch(watches.emplace_back(key), now);
     }

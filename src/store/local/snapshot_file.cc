@@ -18,11 +18,11 @@
 namespace kvferry::local {
 namespace {
 
-/// Read from the file at a time.
+/// The file is read in pieces of this size.
 constexpr std::size_t kSnapshotReadBytes = std::size_t{256} * 1024;
 /// Only the owner may read and write the file, because it contains the cached values.
 constexpr mode_t kFileMode = 0600;
-/// After so many buckets of the store, or so many bytes, a writer asks whether it has to stop.
+/// A writer checks whether it must stop after this many buckets of the store, or this many bytes.
 constexpr std::size_t kStepsPerQuestion = 256;
 constexpr std::uint64_t kBytesPerQuestion = std::uint64_t{1} << 20;
 
@@ -49,7 +49,7 @@ bool make_room(const std::string& path, int error_number) {
          (unlink((path + kReadSuffix).c_str()) == 0 || unlink((path + kUnreadSuffix).c_str()) == 0);
 }
 
-/// Takes the bytes of the snapshot `path` into a file.
+/// Writes the bytes of the snapshot `path` to a file.
 class FileSink final : public store::SnapshotSink {
  public:
   FileSink(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
@@ -76,7 +76,7 @@ class FileSink final : public store::SnapshotSink {
 };
 
 int open_new(const std::string& path) {
-  static_cast<void>(unlink(path.c_str()));  // Of a writer that was killed.
+  static_cast<void>(unlink(path.c_str()));  // A killed writer may have left the file.
   return open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kFileMode);
 }
 
@@ -123,7 +123,7 @@ bool is_only_allocated(const std::string& path) {
   }
 }
 
-/// Nothing: the time is over.
+/// Returns the size of the snapshot, or nothing if `ask` has stopped the load.
 base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, const base::Fd& file,
                                                     store::SnapshotLoader& loader,
                                                     const AskSnapshotStop& ask) {
@@ -167,7 +167,7 @@ base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, con
 base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
                                                         store::Store& store, base::Instant now,
                                                         const AskSnapshotStop& ask) {
-  // Without O_NONBLOCK a pipe of this name would be waited for.
+  // Without O_NONBLOCK, open() would block if `path` is a named pipe.
   const base::Fd file(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   if (!file.is_set()) {
     if (errno == ENOENT) {
@@ -185,7 +185,8 @@ base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
   if (!bytes) {
     return std::move(bytes).error();
   }
-  // The file is kept after the start, and its padding would take the room of the next allocation.
+  // Cut off the padding. The file is kept after the start, and would take the disk space that the
+  // next allocation needs.
   if (const auto used = static_cast<off_t>(bytes->value_or(0));
       used != 0 && used < status.st_size) {
     [[maybe_unused]] const int result = truncate(path.c_str(), used);
@@ -208,8 +209,8 @@ base::Result<void> retire_snapshot(const std::string& path, bool was_read) {
   if (std::rename(path.c_str(), retired.c_str()) != 0) {
     return error_of(path, "cannot be renamed to " + retired, errno);
   }
-  // A power failure must not bring back a snapshot that lacks later changes. An error must not fail
-  // the start, because the next one would not find the file.
+  // Sync the rename, so that a power failure cannot bring back a snapshot that lacks later changes.
+  // An error is ignored, because a failed start would leave the next one without the file.
   static_cast<void>(base::sync_parent_directory(path));
   return {};
 }
@@ -240,7 +241,7 @@ base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Sto
   if (const int error_number = base::sync_parent_directory(path); error_number != 0) {
     return error_of(path, "its directory cannot be synchronised", error_number);
   }
-  // This may take long, so it comes last: a kill must not cost the snapshot.
+  // Syncing the flash log may be slow, so it comes last, where a kill cannot lose the snapshot.
   if (flash::Log* const log = store.config().flash; log != nullptr) {
     log->sync();
   }

@@ -30,8 +30,8 @@ base::Result<std::unique_ptr<SnapshotLock>> SnapshotLock::try_take(const std::st
   if (descriptor < 0) {
     return base::Error::from_errno("snapshot " + file + ": cannot be created", errno);
   }
-  // On a file system without locks the process goes on unprotected. A file that has lost its name
-  // was removed by a holder that has just ended.
+  // On a file system without locks the process continues unprotected. A file that is no longer at
+  // its path was removed by a holder that has just exited.
   const bool is_held = base::try_lock(descriptor) == EWOULDBLOCK;
   if (is_held || !is_still_named(descriptor, file)) {
     close(descriptor);

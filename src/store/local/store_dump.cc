@@ -60,7 +60,7 @@ void StoreDump::run(call::Call& call) {
 
 void StoreDump::finish(call::Call& call, const std::string& last) {
   const bool is_first = !has_begun_;
-  finished_(*this);  // This object is gone now.
+  finished_(*this);  // This destroys the object.
   call.sink->on_reply(call, call::ReplyPart{.bytes = last,
                                             .code = memcache::ReplyCode::Other,
                                             .is_first = is_first,

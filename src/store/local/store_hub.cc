@@ -15,7 +15,7 @@ using call::ChannelKind;
 
 namespace {
 
-/// Room for longer messages is given back.
+/// A buffer that has grown beyond this is freed after use.
 constexpr std::size_t kTextBytesKept = std::size_t{64} * 1024;
 
 }  // namespace

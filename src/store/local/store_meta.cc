@@ -273,7 +273,7 @@ void StoreTarget::on_meta_get(call::Call& call, const memcache::Request& request
 void StoreTarget::add_request_echoes(const memcache::Request& request, const MetaFlags& flags) {
   for (const char letter : flags.letters()) {
     if (letter == 'k') {
-      // As asked with: there is no item that would know better.
+      // There is no item to take the key from, so echo it as the client sent it.
       text_.add(" k");
       text_.add(request.key);
       text_.add(flags.has('b') ? " b" : "");

@@ -1,4 +1,4 @@
-// What StoreTarget shows to those that look on: watchers, counters by prefix, and dumps.
+// StoreTarget's diagnostics: watchers, counters by prefix, and dumps.
 #include <algorithm>
 #include <array>
 
@@ -19,7 +19,8 @@ struct SizeVisit {
 
 }  // namespace
 
-/// Looks at the keys of `request` as they are before it: memcached reports one look-up for each.
+/// Reports the state of each key before `request` runs, because memcached reports one lookup per
+/// key.
 void StoreTarget::observe(const call::Call& call, const memcache::Request& request) {
   std::array<char, memcache::kDecodedKeyBytesMax> decoded{};
   memcache::KeyWalker keys(request.keys);
@@ -27,7 +28,7 @@ void StoreTarget::observe(const call::Call& call, const memcache::Request& reque
     if (request.base64_key) {
       const auto plain = memcache::decode_base64_key(key, decoded);
       if (!plain.has_value()) {
-        return;  // The command will say so.
+        return;  // The command itself reports the invalid key.
       }
       key = *plain;
     }
@@ -73,7 +74,8 @@ void StoreTarget::report_deleted(std::string_view key, std::string_view command,
   events_.write_delete(key, command, result.value_bytes);
 }
 
-/// lru_crawler metadump <classes>, lru_crawler mgdump <classes>: with one class any list is all.
+/// Handles `lru_crawler metadump` and `lru_crawler mgdump`. The store has one slab class, so any
+/// list of classes selects all items.
 void StoreTarget::on_dump(call::Call& call, const memcache::Request& request) {
   const std::string_view word = memcache::token_at(request.line_text(), 1);
   const bool is_meta = word == "metadump";

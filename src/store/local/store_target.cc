@@ -14,7 +14,7 @@ namespace {
 using memcache::Command;
 using memcache::ReplyCode;
 
-/// What one key of a retrieval can add to the text: its line, a value that is not large, line ends
+/// One key of a retrieval adds at most this much text: its VALUE line, an inline value, line ends
 /// and END.
 constexpr std::size_t kEntryBytesMax = 512 + store::kInlineBytesMax;
 static_assert(kEntryBytesMax * 2 < ReplyText::kCapacityBytes);
@@ -246,7 +246,7 @@ bool StoreTarget::send_value(Delivery& delivery) {
   return true;
 }
 
-/// A lent value dies with its loan, so the lender's sink must take every part without a pause.
+/// A lent value is valid only during its loan, so the sink must take every part without pausing.
 void StoreTarget::send_lent_value(call::Call& call, Retrieval& retrieval, std::string_view value) {
   for (const std::string_view bytes : {text_.take(), value}) {
     const call::Flow flow = send_part(call, retrieval, bytes, false);
@@ -260,7 +260,8 @@ call::Flow StoreTarget::send_part(call::Call& call, Retrieval& retrieval, std::s
   const bool is_first = !retrieval.has_begun;
   retrieval.has_begun = true;
   if (!is_last) {
-    // A write behind this request must not change what its other keys will bring.
+    // While keys remain, the client's later writes must wait, or they could change those keys'
+    // values.
     call.is_half_done = !retrieval.keys.rest().empty();
   }
   const ReplyCode of_values = retrieval.has_hit ? ReplyCode::Value : ReplyCode::End;
@@ -357,8 +358,8 @@ void StoreTarget::finish_upload(call::Call& call, Upload& upload) {
   } else if (order.options.mode == store::StoreMode::Set) {
     forget(order.key);
   }
-  // Composed before the upload goes, since it holds the key; sent after, since nothing may be held
-  // when the last part is out.
+  // Compose the reply before releasing the upload, which holds the key. Send it afterwards, because
+  // the target may hold nothing for a call once its last part is sent.
   const ReplyCode code = compose_stored(call, order, result);
   release(upload);
   answer_text(call, code);
@@ -455,7 +456,7 @@ void StoreTarget::on_touch(call::Call& call, const memcache::Request& request) {
 }
 
 void StoreTarget::on_delete(call::Call& call, const memcache::Request& request) {
-  // An old form had a time here, and noreply may follow; more words are no form of it.
+  // The key may be followed by an obsolete time argument and by noreply, but by nothing more.
   if (!memcache::token_at(request.line_text(), 4).empty()) {
     call::answer(call, "CLIENT_ERROR bad command line format\r\n", ReplyCode::ClientError);
     return;

@@ -43,7 +43,7 @@ void Delivery::discard(call::Call& call) {
   KVF_DCHECK(call_ == &call);
   Retrieval retrieval = retrieval_;
   StoreTarget& target = target_;
-  target.release(*this);  // This object is gone now.
+  target.release(*this);  // This destroys the object.
   StoreTarget::send_part(call, retrieval, {}, true);
 }
 
@@ -66,7 +66,7 @@ call::Flow Upload::on_body(call::Call& call, std::string_view bytes, bool is_las
   const auto value_part =
       static_cast<std::size_t>(std::min<std::uint64_t>(bytes.size(), missing_bytes_));
   if (value_part > 0 && has_memory_ && !take(bytes.substr(0, value_part))) {
-    // The rest is read and dropped, so that the answer comes in its place.
+    // Memory has run out. Read and discard the rest of the value, and report the error at its end.
     has_memory_ = false;
     pending_.drop();
   }

@@ -11,10 +11,11 @@
 namespace kvferry::durable {
 namespace {
 
-/// The insertion of a smaller batch takes less time than the system call that would hide it.
+/// From this size on, a batch's write-back starts early, and overlaps its insertion into the
+/// buffer. For a smaller batch the extra system call costs more than it saves.
 constexpr std::size_t kOverlappedBatchBytesMin = std::size_t{16} << 10;
 
-/// Lists the table file for the only buffer of `layers`.
+/// Passes `visit` the changes for a new table file. `layers` must consist of one buffer.
 void list_table(const Layers& layers, const Tables::ChangeVisitor& visit) {
   const std::vector<KeyRange>& removed = layers.active->removed_ranges();
   for (const KeyRange& range : removed) {
@@ -90,7 +91,8 @@ base::Result<void> Engine::recover(const Options& options) {
   }
   flusher_ = std::thread([this] { run_flushes(); });
   const base::Result<void> moved = flush();
-  // Files behind a damaged record must be gone before new batches reuse their numbers.
+  // Remove all journal files, because new batches could reuse the numbers of those that follow a
+  // damaged record.
   return moved ? journal_.remove_through(UINT64_MAX) : moved;
 }
 
@@ -101,7 +103,8 @@ std::shared_ptr<const Snapshot> Engine::snapshot() const {
 
 template <typename Edit>
 void Engine::publish(const Edit& edit) {
-  std::shared_ptr<const Snapshot> replaced;  // It may free a buffer, and does so after the unlock.
+  // The old snapshot is destroyed after the unlock, because it may free a buffer.
+  std::shared_ptr<const Snapshot> replaced;
   const std::lock_guard lock(mutex_);
   Layers layers = snapshot_->layers();
   edit(layers);

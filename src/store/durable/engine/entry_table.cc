@@ -87,7 +87,7 @@ void EntryTable::grow_index() {
   const std::size_t mask = slots_.size() - 1;
   for (const Slot& slot : before) {
     if (slot.entry != nullptr) {
-      // The keys differ, so no entry has to be read.
+      // All keys are distinct, so rehashing needs no key comparison.
       std::size_t place = slot.hash & mask;
       while (slots_[place].entry != nullptr) {
         place = (place + 1) & mask;

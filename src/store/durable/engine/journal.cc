@@ -135,7 +135,7 @@ base::Result<bool> Journal::replay(std::uint64_t sequence,
   }
   for (const std::uint64_t first : *files) {
     if (first <= sequence) {
-      continue;  // The tables take whole files.
+      continue;  // The tables already hold this file's batches, because a flush covers whole files.
     }
     if (auto is_whole = RecordReader(path_of(first)).replay(sequence, visit);
         !is_whole || !*is_whole) {
@@ -185,7 +185,7 @@ base::Result<void> Journal::append(std::uint64_t sequence, std::string_view chan
 }
 
 void Journal::start_sync() const noexcept {
-  // A call that does not wait leaves any error to fdatasync().
+  // The result is ignored, because this call does not wait, and fdatasync() reports any error.
   static_cast<void>(::sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WRITE));
 }
 
@@ -203,7 +203,7 @@ base::Result<void> Journal::sync() {
 }
 
 void Journal::end_file() {
-  // A descriptor would keep the file's space in use after its removal.
+  // Close the file, because an open descriptor would keep its space in use after its removal.
   unsynced_path_ = std::exchange(is_synced_, true) ? "" : path_;
   file_ = net::Fd();
 }

@@ -35,8 +35,8 @@ void disable_thread_counters(const RocksApi& api) {
   api.set_perf_level(rocksdb_disable);
 }
 
-/// A lookup asks every file that no compaction has merged. These are small, so each has its filter
-/// and its index in one piece, which is faster to search.
+/// A lookup searches every file that no compaction has merged yet. Those files are small, so their
+/// filters and indexes are not partitioned, which makes the search faster.
 constexpr const char* kNewFileOptions =
     "compression=kNoCompression;block_based_table_factory={no_block_cache=true;format_version=5;"
     "filter_policy=bloomfilter:10:false;block_restart_interval=4}";
@@ -63,7 +63,8 @@ std::string options_text(const Tables::Options& options) {
       options.block_cache_bytes);
 }
 
-/// RocksDB's file writer drops its output from the page cache, though it is the most recent data.
+/// Reads a new table back into the page cache. RocksDB's file writer evicts its output, although
+/// that is the most recent data.
 void load_into_page_cache(const std::string& path) {
   constexpr std::size_t kStepBytes = std::size_t{64} << 10;
   const net::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
@@ -198,7 +199,8 @@ base::Result<void> RocksTables::add(const SortedChanges& changes) {
   }
   static_cast<void>(::unlink(new_file_path_.c_str()));
   remove_obsolete_files();
-  // RocksDB reads older tables to place a new one, so a damaged block may be in the way.
+  // Ingestion reads older tables, and fails if one is damaged. The changes then go through
+  // RocksDB's log instead.
   return !step && is_damage(step.error().text()) ? write_through_log(changes) : step;
 }
 
@@ -257,7 +259,7 @@ base::Result<void> RocksTables::write_through_log(const SortedChanges& changes) 
   return result_of(api_, message);
 }
 
-/// RocksDB applies its back-pressure and reports its errors to any write, even an empty one.
+/// Makes an empty write, to which RocksDB applies its back-pressure and reports its errors.
 base::Result<void> RocksTables::check_writable() {
   const RocksPtr<rocksdb_writebatch_t> empty(api_.writebatch_create(), api_.writebatch_destroy);
   const RocksPtr<rocksdb_writeoptions_t> options(api_.writeoptions_create(),
@@ -294,7 +296,7 @@ void RocksTables::compact() {
   api_.compact_range_opt(handle_, options.get(), nullptr, 0, nullptr, 0);
 }
 
-/// RocksDB looks for obsolete files whenever their deletion is allowed again.
+/// Disables and enables file deletions, which makes RocksDB look for obsolete files.
 void RocksTables::remove_obsolete_files() {
   char* message = nullptr;
   api_.disable_file_deletions(handle_, &message);
@@ -310,7 +312,7 @@ void RocksTables::remove_obsolete_files() {
 }
 
 void RocksTables::cancel_compactions() {
-  // The first call ends the rewriting, and the second a wait for a flush.
+  // The first call stops a running compaction, and the second ends its wait for a flush.
   api_.disable_manual_compaction(handle_);
   api_.cancel_all_background_work(handle_, 0);
 }

@@ -15,7 +15,8 @@ namespace {
 
 using SortedKey = WriteBuffer::SortedKey;
 
-/// This many changes share one locking, and their cache misses overlap.
+/// This many changes are inserted under one acquisition of the lock, and their cache misses
+/// overlap.
 constexpr std::size_t kInsertedTogether = 16;
 constexpr std::size_t kShortRunKeysMax = 4096;
 

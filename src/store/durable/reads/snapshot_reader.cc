@@ -23,7 +23,8 @@ ReadResult SnapshotReader::run(Job& job, Reach reach) {
   if (fault == Fault::Unreadable && reach == Reach::Memory) {
     return ReadResult::NeedsDisk;
   }
-  // The executor may have postponed an expiry in time, with a write that is not committed yet.
+  // Decline a read that has met an expired item, because the executor may have extended its expiry
+  // with a write that is not committed yet.
   const bool is_sound = fault == Fault::None && !workspace_.effect().has_met_expired &&
                         engine->drop_count() == drop_count;
   return is_sound ? ReadResult::Done : ReadResult::Declined;

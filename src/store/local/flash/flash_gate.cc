@@ -51,8 +51,9 @@ FlashGate::~FlashGate() {
 void FlashGate::send(call::Call& call, const memcache::Request& request) {
   if (!request.has_complete_value &&
       context_.store.memcache_server().store().is_too_large(0, request.value_bytes)) {
-    context_.store.send(call,
-                        request);  // It is refused at once, and has no earlier request to pass.
+    // The store refuses the value at once, and the client has no earlier request that this could
+    // overtake.
+    context_.store.send(call, request);
     return;
   }
   RequestPtr made = take_request();
@@ -184,7 +185,7 @@ void FlashGate::Queue::abort() {
   gate_.queues_.erase(call::ClientId{id_});
 }
 
-/// Arranges for the end of the first request's wait.
+/// Records what the first request waits for, and arranges its wake-up or timeout.
 void FlashGate::Queue::note(FlashRequest::Wait wait) {
   if (std::exchange(wait_, wait) != wait) {
     timer_.cancel();

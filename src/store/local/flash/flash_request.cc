@@ -23,7 +23,8 @@ constexpr std::size_t kRetrievalPartBytes = std::size_t{64} * 1024;
 /// Only a part that is not the last can be paused, so a larger reply is sent in two.
 constexpr std::size_t kUnsplitReplyBytesMax = std::size_t{8} * 1024;
 constexpr std::size_t kFlashBufferBytesKept = 4 * kRetrievalPartBytes;
-/// A sink whose client has left never pauses, so this bounds the work between two other events.
+/// A request yields to the event loop after this many bytes, because a sink whose client has left
+/// never pauses it.
 constexpr std::size_t kYieldBytes = std::size_t{1} << 20;
 /// A request looks at no more keys than this when it reads ahead.
 constexpr std::size_t kReadAheadKeysMax = 256;
@@ -152,7 +153,8 @@ FlashRequest::Wait FlashRequest::run() {
   if (memcache::is_retrieval(held_.memcache().command)) {
     return run_retrieval();
   }
-  // A value that streamed into the store would take its memory long after the check for room.
+  // Wait for the whole value, because a streamed one would take its memory long after the check for
+  // room.
   if (!held_.memcache().has_complete_value &&
       held_.memcache().value_bytes <= items().config().flash->value_bytes_max()) {
     return Wait::Body;
@@ -189,7 +191,8 @@ FlashRequest::Room FlashRequest::find_room_for(std::string_view key, std::uint64
       !items().should_wait(store::Key(key), value_bytes)) {
     return Room::Granted;
   }
-  // Waiting writes hold their values, and sessions refuse requests at the memory limit.
+  // Writes wait only while half of the memory budget is free, because they hold their values, and
+  // sessions refuse requests at the limit.
   const std::size_t limit = context_.budget.limit_bytes();
   const bool may_wait = limit == 0 || context_.budget.used_bytes() <= limit / 2;
   if (!(may_wait && progress_.is_patient) && !items().is_overdrawn(store::Key(key))) {

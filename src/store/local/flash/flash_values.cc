@@ -20,7 +20,7 @@ FlashValues::Attempt FlashValues::attempt(store::Loan& loan, std::string_view ke
   }
   const store::Key hashed(key);
   const base::Instant now = reads_.target_.now();
-  // After a failed read the item is gone, or its value has moved.
+  // Retry after a failed read, because the item is then gone or its value has moved.
   for (;;) {
     const std::optional<flash::Entry> entry = loan.locate(hashed, now);
     if (!entry || values_.contains(entry->checksum)) {

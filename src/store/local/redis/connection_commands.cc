@@ -1,4 +1,4 @@
-// Commands about no key, as transactions may have them.
+// Commands without keys that a transaction may contain.
 #include <string>
 
 #include "store/local/redis/store_commands.h"
@@ -23,7 +23,7 @@ void StoreCommands::ping(Request& request) {
   }
 }
 
-/// There is one database.
+/// The store has only database 0.
 void StoreCommands::select(Request& request) {
   if (request.args[1] == "0") {
     request.reply.simple("OK");

@@ -1,4 +1,4 @@
-// Commands about the time that items have left.
+// Commands that read and set expiry times.
 #include <algorithm>
 #include <fmt/format.h>
 
@@ -13,7 +13,7 @@ using store::ItemCopy;
 
 namespace {
 
-/// When an exptime is set.
+/// The options NX, XX, GT and LT of EXPIRE.
 struct Conditions {
   bool if_none = false;
   bool if_any = false;
@@ -21,7 +21,7 @@ struct Conditions {
   bool if_earlier = false;
 };
 
-/// Empty when they are read, else the error.
+/// Parses the options. Returns the error, or an empty text.
 std::string read_conditions(std::span<const std::string_view> words, Conditions& conditions) {
   for (const std::string_view word : words) {
     if (is_word(word, "nx")) {
@@ -45,7 +45,7 @@ std::string read_conditions(std::span<const std::string_view> words, Conditions&
   return {};
 }
 
-/// Whether an item with `exptime` may get `wanted`. One without counts as never ending.
+/// Whether `conditions` allow changing `exptime` to `wanted`. No expiry counts as infinitely late.
 bool do_hold(const Conditions& conditions, base::Instant exptime, base::Instant wanted) {
   const bool has_exptime = exptime != base::kNever;
   if ((conditions.if_none && has_exptime) || (conditions.if_any && !has_exptime)) {
@@ -60,7 +60,7 @@ bool do_hold(const Conditions& conditions, base::Instant exptime, base::Instant 
 constexpr std::int64_t kNoKey = -2;
 constexpr std::int64_t kNoExpiry = -1;
 
-/// To the nearest second.
+/// Rounds to the nearest second.
 std::int64_t seconds_of(std::int64_t milliseconds) {
   return (milliseconds + 500) / 1000;
 }

@@ -1,4 +1,4 @@
-// Commands about keys, one and all.
+// Commands on keys and on the whole key space.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -40,7 +40,7 @@ struct KeyCollector {
   }
 };
 
-/// Collects the keys of one moment. Returns false if they exceed kKeysBytesMax.
+/// Collects a consistent snapshot of all keys. Returns false if they exceed kKeysBytesMax.
 bool collect_all_keys(store::Store& store, base::Instant now, KeyCollector& found) {
   const store::StoreHold hold(store);
   store::WalkPlace place;
@@ -67,7 +67,7 @@ std::string_view read_copy_options(std::span<const std::string_view> words, bool
   return {};
 }
 
-/// Chooses one of the items that it is shown, each as likely as the others.
+/// Chooses uniformly at random among the items that it visits.
 struct KeyChooser {
   std::uint64_t random;
   std::string key;

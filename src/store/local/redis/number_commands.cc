@@ -1,4 +1,4 @@
-// Commands that count.
+// Commands that increment and decrement numbers.
 #include <array>
 #include <cerrno>
 #include <charconv>
@@ -38,7 +38,7 @@ bool read_float(std::string_view text, long double& number) {
   return end == copy.data() + text.size() && !std::isnan(number) && !is_out_of_range;
 }
 
-/// As people write it: no exponent, no zeros at the end.
+/// Formats `number` without an exponent or trailing zeros.
 std::string_view write_float(long double number, std::array<char, kFloatTextBytes>& room) {
   const int size = std::snprintf(room.data(), room.size(), "%.17Lf", number);
   std::string_view text(room.data(), static_cast<std::size_t>(size));

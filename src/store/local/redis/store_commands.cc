@@ -58,7 +58,7 @@ void add_key_shards(const redis::Command& command, std::span<const std::string_v
   });
 }
 
-/// Returns whether the command takes several steps that other workers must not come between. A
+/// Returns whether the command takes several steps, between which no other worker may run. A
 /// command that a proxy could split by key takes one step for each key.
 bool needs_hold(const redis::Command& command, std::span<const std::string_view> args) {
   return command.routing == redis::Routing::SameSlotKeys ||
@@ -238,7 +238,7 @@ store::EditStatus StoreCommands::carry_out(Request& request, const store::Key& k
 
 bool StoreCommands::replace_value(Request& request, std::string_view key, std::string_view value,
                                   const store::EditOptions& options) {
-  // Although the shard is held, making room for the value may evict the old item.
+  // Retry, because making room for the value may evict the old item even while the shard is held.
   store::EditStatus status = store::EditStatus::Changed;
   for (int i = 0; i < kEditTries && status == store::EditStatus::Changed; ++i) {
     store_.copy(store::Key(key), request.now, copy_);

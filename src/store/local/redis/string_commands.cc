@@ -17,7 +17,7 @@ using store::Key;
 
 namespace {
 
-/// Writes a small value to the reply. Of a large one it keeps the pieces and the bytes behind them,
+/// Writes a small value to the reply. For a large one it keeps the pieces and the remaining bytes,
 /// so that the pieces are copied outside the shard's lock.
 struct ValueReader {
   resp::ReplyWriter& reply;
@@ -34,7 +34,7 @@ struct ValueReader {
   }
 };
 
-/// The place of an exptime-like option's value, and whether the word is one.
+/// Returns how the option EX, PX, EXAT or PXAT gives its time, or nothing for any other word.
 std::optional<ExpiryForm> form_of(std::string_view word) {
   if (is_word(word, "ex")) {
     return ExpiryForm{.is_in_seconds = true, .is_relative = true};
@@ -112,7 +112,7 @@ void StoreCommands::write_found(Request& request, bool was_found, std::string_vi
 
 void StoreCommands::write_value(Request& request, std::string_view key) {
   if (request.reply.is_cut()) [[unlikely]] {
-    return;  // It would be copied for nothing.
+    return;  // The reply is over its limit and will be dropped.
   }
   ValueReader reader{.reply = request.reply, .rest = value_, .pieces = {}};
   const store::ReadResult result = store_.read(
@@ -136,7 +136,8 @@ void StoreCommands::write_value(Request& request, std::string_view key) {
 
 bool StoreCommands::store_value(Request& request, std::string_view key, std::string_view value,
                                 base::Instant exptime) {
-  // The store would remove the old item, as memcached does. A Redis client expects it to stay.
+  // Check the size first. The store would remove the old item, as memcached does, but a Redis
+  // client expects it to stay.
   if (!check_size(request, key, value.size())) {
     return false;
   }
@@ -381,7 +382,7 @@ void StoreCommands::get_range(Request& request) {
   load_value(copy_);
   const auto size = static_cast<std::int64_t>(value_.size());
   const bool is_backwards = first < 0 && last < 0 && first > last;
-  // Counted from the end, and cut to what is there.
+  // Negative positions count from the end, and the range is clamped to the value.
   first = std::max<std::int64_t>(first < 0 ? std::max(first, -size) + size : first, 0);
   last = std::max<std::int64_t>(last < 0 ? std::max(last, -size - 1) + size : last, 0);
   last = std::min(last, size - 1);
