@@ -31,7 +31,7 @@ std::uint64_t field_count_of(const Selector& selector) {
   return selector.databases().has_all() ? 3 : 4;
 }
 
-/// One request.
+/// Composes the reply to one ACL request.
 class Answer {
  public:
   Answer(Args args, const AclDesk& desk, ReplyWriter& reply)

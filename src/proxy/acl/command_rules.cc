@@ -19,7 +19,8 @@ namespace {
 using redis::Command;
 using resp::is_word;
 
-/// ACL LIST weighs categories by the commands of redis-server 7.0; later ones would tip the scales.
+/// Whether `command` counts when ACL LIST chooses categories. Only the commands of Redis 7.0 do,
+/// because later ones would change the choice.
 bool is_weighed(const Command& command) noexcept {
   return redis::facts(command).since < "7.2";
 }
@@ -28,7 +29,8 @@ constexpr std::uint32_t kModuleCategories = ~(redis::category_bit("bloom") - 1);
 /// No weighed command has one of these categories, so ACL LIST shows them as they were given.
 constexpr std::uint32_t kUnweighedCategories = kModuleCategories | redis::category_bit("array");
 
-/// Names of modules' commands have a dot, which no other command has: a typo is none of them.
+/// Whether `name` can be a module's command. Only those have a dot, so a misspelt ordinary command
+/// is not mistaken for one.
 bool is_module_name(std::string_view name) noexcept {
   return name.find('.') != std::string_view::npos && name.find('|') == std::string_view::npos;
 }
@@ -63,7 +65,7 @@ void CommandRules::set_one(redis::CommandId id, bool is_allowed) {
   std::erase_if(first_arguments_, [id](const FirstArgument& one) { return one.command == id; });
 }
 
-/// A container stands for its subcommands.
+/// A rule for a container command applies to all its subcommands.
 void CommandRules::set(const Command& command, bool is_allowed) {
   set_one(command.id, is_allowed);
   for (const redis::CommandId id : command.subcommands) {
@@ -124,7 +126,8 @@ RuleError CommandRules::allow_or_forbid(std::string_view name, bool is_allowed) 
   return RuleError::None;
 }
 
-/// "client|id" names a subcommand; "select|0" the command with this first argument.
+/// Applies a rule with a bar: "client|id" allows a subcommand, and "select|0" a command with that
+/// first argument.
 RuleError CommandRules::allow_with_argument(std::string_view name, std::size_t bar) {
   const Command* const command = redis::find_full_name(name.substr(0, bar));
   const std::string_view argument = name.substr(bar + 1);
@@ -190,7 +193,7 @@ bool CommandRules::has_later(const Command& command, Args args) const noexcept {
   if ((command.categories & later_forbidden_) != 0) {
     return false;
   }
-  // The categories of a command of which nothing is known are assumed: enough to forbid it.
+  // An unknown command has only assumed categories, which can forbid it but cannot allow it.
   const bool is_described = &command != &redis::unknown_command();
   if (!is_described && (later_forbidden_ & kModuleCategories) != 0 && !args.empty() &&
       is_module_name(args[0])) {
@@ -204,8 +207,9 @@ bool CommandRules::names_module_command(std::string_view name) const noexcept {
   return named != nullptr && named->is_allowed;
 }
 
-/// The category that says most of what is allowed (or, where all else is, forbidden) and least of
-/// what is not; 0 when each says more wrong than right. `named` ones are not considered.
+/// Returns the category that best summarises the exceptions from +@all or -@all: the one with the
+/// fewest wrong commands, and then the most right ones. Returns 0 if none has more right than wrong
+/// ones. The categories in `named` are skipped.
 std::uint32_t CommandRules::best_category(std::uint32_t named) const noexcept {
   std::uint32_t best = 0;
   std::size_t fewest_wrong = SIZE_MAX;
@@ -229,7 +233,7 @@ std::uint32_t CommandRules::best_category(std::uint32_t named) const noexcept {
   return best;
 }
 
-/// What is left to be said when `said` was.
+/// Appends the rules for single commands that turn `said` into these rules.
 void CommandRules::append_differences(CommandRules said, std::string& text) const {
   for (const Command& command : redis::all_commands()) {
     const bool is_allowed = allowed_[command.id];
@@ -254,7 +258,8 @@ void CommandRules::append_to(std::string& text) const {
     said.allow_all();
   }
   text.append(allows_later_ ? "+@all" : "-@all");
-  CommandRules left = *this;  // What the categories that were named do not say yet.
+  // `left` holds the rules that the categories written so far do not cover.
+  CommandRules left = *this;
   std::uint32_t named = 0;
   while (const std::uint32_t category = left.best_category(named)) {
     named |= category;

@@ -59,7 +59,7 @@ bool DatabaseRules::has(std::int64_t database) const noexcept {
   return std::ranges::binary_search(databases_, database);
 }
 
-/// An argument that has not arrived, or is no number, names no allowed database.
+/// An argument that has not arrived, or is not a number, is denied.
 Denial DatabaseRules::check_argument(Args args, std::size_t at) const noexcept {
   if (at >= args.size()) {
     return {.kind = Denial::Kind::Database};

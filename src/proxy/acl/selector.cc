@@ -20,7 +20,7 @@ using resp::is_word;
 
 constexpr std::string_view kAll = "*";
 
-/// Of a letter between % and ~; 0 when it has none.
+/// Returns the right that a letter between % and ~ grants, or 0 for an invalid letter.
 std::uint8_t right_of(char letter) noexcept {
   switch (resp::small_letter(letter)) {
     case 'r':
@@ -32,7 +32,7 @@ std::uint8_t right_of(char letter) noexcept {
   }
 }
 
-/// What stands before a pattern with these rights.
+/// Returns the prefix of a key pattern with these rights.
 std::string_view right_mark(std::uint8_t rights) noexcept {
   switch (rights) {
     case kReadKeys:
@@ -44,7 +44,7 @@ std::string_view right_mark(std::uint8_t rights) noexcept {
   }
 }
 
-/// Which arguments of a command are channels: from the first one on, or that one alone.
+/// Describes which arguments of a command are channels: all of them, or only the first.
 struct ChannelUse {
   bool has_many = false;
   bool are_patterns = false;
@@ -109,7 +109,7 @@ RuleError Selector::add_keys_by_right(std::string_view rule) {
     }
     rights |= right;
   }
-  // "%R" alone is a pattern that only the empty key fits, as a server reads it.
+  // As in Redis, "%R" alone is an empty pattern, which matches only the empty key.
   return rights == 0 ? RuleError::Syntax
                      : add_keys(rule.substr(std::min(at + 1, rule.size())), rights);
 }
@@ -175,7 +175,7 @@ RuleError Selector::apply(std::string_view rule) {
 }
 
 bool Selector::may_use_key(std::string_view key, std::uint16_t access) const noexcept {
-  // To learn whether there is a key, its size or its type, any right will do.
+  // A command that only checks a key's existence, size or type is allowed by either right.
   const auto needed = static_cast<std::uint8_t>((redis::is_read(access) ? kReadKeys : 0) |
                                                 (redis::is_written(access) ? kWriteKeys : 0));
   return std::ranges::any_of(keys_, [key, needed](const KeyPattern& one) {

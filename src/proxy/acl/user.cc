@@ -19,7 +19,8 @@ using resp::is_word;
 constexpr std::uint32_t kNumberMax = 1'000'000'000;
 constexpr std::string_view kRoleWords[] = {"", "read", "write", "admin"};  // In the order of Role.
 
-/// Whether a command may change what others see. Scripts may, unless they are said not to.
+/// Whether a command may change what other clients see. A script may, unless its command is
+/// read-only.
 bool changes_data(const Command& command) noexcept {
   const auto is_changed = [](const redis::KeySpec& spec) { return redis::is_written(spec.access); };
   return command.is_write() || std::ranges::any_of(command.key_specs, is_changed) ||
@@ -61,7 +62,7 @@ void User::reset() {
   *this = std::move(fresh);
 }
 
-/// >password <password #hash !hash
+/// Applies one of the rules >password, <password, #hash and !hash.
 RuleError User::change_password(char sign, std::string_view text) {
   const bool is_hash = sign == '#' || sign == '!';
   const std::optional<PasswordHash> hash =
@@ -84,11 +85,12 @@ RuleError User::change_password(char sign, std::string_view text) {
   return RuleError::None;
 }
 
-/// `rules` stand between parentheses.
+/// `rules` is the text between a selector's parentheses.
 RuleError User::add_selector(std::string_view rules) {
   Selector selector;
   for (const std::string_view rule : base::split_words(rules)) {
-    // One that ends with a parenthesis would close them when it is read again.
+    // Refuse a rule that ends with ')', because it would close the selector when it is parsed
+    // again.
     const RuleError error = rule.ends_with(')') ? RuleError::Syntax : selector.apply(rule);
     if (error != RuleError::None) {
       return error;

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kUserWord = "user";
 
-/// Where the user `name` is, or would be.
+/// Returns the index at which the user `name` is, or would be inserted.
 std::size_t place_of(std::span<const UserPtr> users, std::string_view name) noexcept {
   const auto name_of = [](const UserPtr& user) { return std::string_view(user->name()); };
   return static_cast<std::size_t>(std::ranges::lower_bound(users, name, {}, name_of) -

@@ -30,7 +30,7 @@ void AddressSearch::on_verdict(bool is_healthy) {
     return;
   }
   probe_.reset();
-  // Either callback may destroy this object, and the originals with it.
+  // Call copies of the callbacks, because either may destroy this object.
   if (is_usable && !is_in_use) {
     const auto on_found = setup_.on_found;
     const net::Address found = candidates_[checked_];

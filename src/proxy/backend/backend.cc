@@ -62,7 +62,7 @@ Link* Backend::admit(const Call& call, Failure& why) {
   }
   Link& link = link_for(call);
   if (const auto refusal = link.admit()) {
-    // A backend that an operator has taken out of use has no address either.
+    // A backend that an operator has disabled has no address either, but is reported as down.
     const bool is_out =
         *refusal == FailureKind::Unresolved && setup_.health->order() != BackendHealth::Order::None;
     why = is_out ? Failure{.kind = FailureKind::Down} : link.explain(*refusal);
@@ -156,7 +156,7 @@ void Backend::start_waiting_uploads() {
     base::ByteChain head = std::exchange(call.stash, base::ByteChain{});
     call.body_waits = false;
     if (admit_upload(*link, call)) {
-      // Of a request with many arguments it may be long.
+      // The head may span several blocks if the request has many arguments.
       while (head.size() > head.front().size()) {
         stats_->bytes_sent.add(head.front().size());
         link->write(head.front());
@@ -206,7 +206,7 @@ void Backend::on_wait_timer() {
 }
 
 Flow Backend::on_body(Call& /*call*/, std::string_view /*bytes*/, bool /*is_last*/) {
-  KVF_CHECK(false);  // Nothing may be passed while body_waits.
+  KVF_CHECK(false);  // The client must not send a body while body_waits is set.
   return Flow::Pause;
 }
 
@@ -224,7 +224,8 @@ void Backend::on_body_lost(Call& call) {
 }
 
 bool Backend::has_moved(const Setup& before, const Setup& now) {
-  // Files that were read anew are for new connections; other settings are for all.
+  // Reloaded certificate files apply only to new connections. Other changes replace the open ones
+  // too.
   const bool speaks_otherwise =
       (now.tls == nullptr) != (before.tls == nullptr) ||
       (now.tls != nullptr && now.tls->options() != before.tls->options()) ||
@@ -262,16 +263,16 @@ void Backend::configure(Setup setup) {
       }
       link->follow_options();
       if (!setup_.health->is_down()) {
-        // Something is known anew (an address, a probe): the next call may try at once.
+        // A new address or a passed health check lets the next call connect at once.
         link->clear_backoff();
       }
     }
   }
 }
 
-/// Another number of links gives lanes other links. Those with calls stand aside, where a lane
-/// finds its own until they are answered; they may still have to connect, so they retire when
-/// empty.
+/// Applies a new `server_connections`, which changes the link that each client uses. Links with
+/// calls are set aside, and their clients stay on them until those calls are answered. They may
+/// still have to connect, so they retire only when empty.
 void Backend::renumber_links() {
   Links before = std::exchange(links_, {});
   for (auto& link : before) {
@@ -365,7 +366,7 @@ void Backend::rest() {
   }
 }
 
-/// Once a second: a backend that answers few of its calls in time gets fewer of them.
+/// Updates the circuit breaker once a second. A backend that answers few calls in time gets fewer.
 void Backend::watch_failures() {
   const bool was_closed = breaker_.is_closed();
   if (options().has_breaker) {
@@ -423,7 +424,7 @@ void Backend::on_link_proven(Link& /*link*/) {
 }
 
 bool Backend::wants_reconnect() const {
-  // An ejected backend is left alone until a probe has found it well.
+  // An ejected backend gets no new connections until it has passed a health check.
   return setup_.address.is_set() && (returns_by_itself(options()) || !setup_.health->is_down());
 }
 

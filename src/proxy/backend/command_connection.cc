@@ -192,7 +192,8 @@ void CommandConnection::on_task() {
 
 void CommandConnection::deliver() {
   const std::weak_ptr<bool> lifetime = lifetime_;
-  // Groups that the callbacks add wait for the task, so that empty ones cannot hold up the loop.
+  // Groups that the callbacks add are left to the deferred task, so that empty ones cannot hold up
+  // the loop.
   std::size_t groups_left = groups_.size();
   for (bool goes_on = is_live_; goes_on; goes_on = goes_on && is_live_) {
     if (!has_complete_group()) {
@@ -261,7 +262,7 @@ void CommandConnection::take_login_reply(std::string_view reply) {
   if (refusal == GreetingRefusal::Connection) {
     fail(base::ErrorCode::InvalidInput, "the server answered " + quote_reply(reply), reply);
   } else if (refusal != GreetingRefusal::None) {
-    // The rest of the error may repeat the arguments, which hold the password.
+    // Report only the error's first word, because the rest may repeat the password.
     const std::string_view word =
         first_line(reply.substr(0, reply.find(' ')).substr(is_redis_ ? 1 : 0));
     fail(base::ErrorCode::Refused, "the server refused the login with '" + std::string(word) + "'",
@@ -330,7 +331,7 @@ CommandConnection::Framing CommandConnection::frame_memcached() {
 
 void CommandConnection::arm_timer() {
   if (const auto timeout = current_timeout(); is_live_ && timeout && !groups_.empty()) {
-    // The timer looks again after each timeout, because the extra time shrinks as replies arrive.
+    // The timer rechecks after each timeout, because the extra time shrinks as replies arrive.
     timer_due_ = std::min(waiting_since_ + extra_time_, loop_.now()) + *timeout;
     loop_.timers().arm(timer_, timer_due_);
   }
@@ -346,8 +347,8 @@ void CommandConnection::on_timer() {
     arm_timer();
     return;
   }
-  // After a pause of this process, the reply may be waiting, or the request may only just have
-  // left.
+  // Extend the timeout once if this process was paused, because the reply may be waiting unread, or
+  // the request may only just have left.
   const bool was_paused = now - timer_due_ >= kOwnPauseMin && !has_forgiven_pause_;
   if (setup_.limits_silence && (was_paused || (has_connected_ && stream_->has_waiting_input()))) {
     has_forgiven_pause_ = true;

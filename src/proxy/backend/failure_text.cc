@@ -114,7 +114,7 @@ std::string reason(const PoolOptions& options, const Failure& failure) {
   return "backend failure";
 }
 
-/// The kind, and what happened; both as docs of the proxy list them.
+/// Returns the error code and the reason for a Redis client, as the documentation lists them.
 std::string redis_reason(const PoolOptions& options, const Failure& failure) {
   constexpr std::string_view kMayHaveRun = "; the command may have run";
   switch (failure.kind) {

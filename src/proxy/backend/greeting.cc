@@ -52,7 +52,7 @@ std::string Greeting::bytes() const {
 Greeting redis_greeting(const RedisOptions& options, resp::Version version,
                         std::uint32_t database) {
   Greeting greeting;
-  // A user of the servers may have no password, or an empty one.
+  // A client's own user logs in even with an empty password, because a Redis user may have none.
   if (!options.password.empty() || (options.is_of_client && !options.user.empty())) {
     greeting = login_greeting(options, Greeting::Step::Auth);
   }
@@ -136,7 +136,7 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
   }
   if (step == Greeting::Step::Auth &&
       (says("without any password configured") || says("no password is set"))) {
-    return GreetingRefusal::None;  // The server needs no login, and twemproxy uses it too.
+    return GreetingRefusal::None;  // The server needs no login. twemproxy also uses such a server.
   }
   if (line.starts_with("-NOPERM")) {
     return GreetingRefusal::Permission;
@@ -152,7 +152,7 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
     return GreetingRefusal::Database;
   }
   if (says("unknown command") || line.starts_with("-NOPROTO")) {
-    return GreetingRefusal::None;  // It knows version 2 only.
+    return GreetingRefusal::None;  // The server supports only RESP2.
   }
   return GreetingRefusal::Version;
 }

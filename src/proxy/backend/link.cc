@@ -17,19 +17,20 @@ namespace {
 
 constexpr std::string_view kRedisQuestion = "*1\r\n$4\r\nPING\r\n";
 constexpr std::string_view kMemcacheQuestion = "version\r\n";
-/// A path to the backend on which nothing is confirmed for `timeout` is given up, but not before.
+/// A connection whose data stays unacknowledged for the pool's `timeout` is closed, but never
+/// sooner than this.
 constexpr base::Millis kConfirmMin{1000};
-/// Without stall_timeout a reply may be late by so many times the pool's timeout, ...
+/// Without stall_timeout, a link closes when a reply is missing for this many pool timeouts.
 constexpr int kStallTimeouts = 3;
-/// ... and by this at least.
+/// That default is never shorter than this.
 constexpr base::Millis kStallMin{1000};
-/// A full queue is the backend's fault, not that of a burst, once its oldest call is this old.
+/// A full queue is blamed on the backend, not on a burst, once its oldest call is this old.
 constexpr base::Millis kBehindAge{1000};
 
 constexpr std::string_view kSpared =
     "the circuit breaker is open because most calls to the backend fail";
 
-/// A backend that has come back is to be used within the pool's retry time.
+/// Caps the back-off, so that a backend that has recovered is used within the pool's retry time.
 base::Millis backoff_max(const PoolOptions& options) {
   return std::min(options.backoff_max, std::max(options.backoff_min, options.retry_timeout));
 }
@@ -180,7 +181,8 @@ void Link::commit_upload(Call& call) {
 }
 
 void Link::connect() {
-  // Who has a connection of its own does not wait for others, but counts.
+  // Only shared links wait for connect_rate. The others connect at once, but still count against
+  // it.
   const base::Nanos wait =
       std::exchange(awaits_turn_, false) ? base::Nanos(0) : host_.reserve_connection();
   if (wait.count() != 0 && use_ == Use::Shared) {
@@ -192,7 +194,7 @@ void Link::connect() {
       limits_.reply.count() == 0 ? base::Millis(0) : std::max(limits_.reply, kConfirmMin);
   auto opened = loop_.connect(
       host_.address(),
-      // Who waits for something to come is to hear that the server is gone.
+      // A pinned link uses keepalive, so that a blocked client learns when its server is gone.
       net::ConnectOptions{.keepalive = host_.options().tcpkeepalive || use_ == Use::Pinned,
                           .confirm_max = confirm_max},
       *this);
@@ -207,7 +209,7 @@ void Link::connect() {
   if (use_ == Use::Shared || (use_ == Use::Exclusive && host_.keeps_uploads())) {
     stream_->keep_sent(kept_);
   }
-  // Half of the window is when a paused upload goes on.
+  // A paused upload resumes when its unsent bytes have fallen to half of the window.
   stream_->set_drain_notice(use_ == Use::Exclusive ? kUploadWindowBytes : 0);
   phase_ = Phase::Connecting;
   is_proven_ = false;
@@ -239,7 +241,8 @@ void Link::add_step(Greeting::Step step, std::string_view question) {
   ask(question);
 }
 
-/// The check costs a round trip, so a link starts with it only once it has a reason.
+/// Checks that the server wants no login before it gets a `set` that resembles one. The check costs
+/// a round trip, so a link makes it only after it has seen such a request.
 void Link::guard_against_login(std::string_view request) {
   if (checks_login_ || !host_.greeting().empty() || !resembles_memcached_login(request)) {
     return;
@@ -260,8 +263,8 @@ void Link::send_held() {
   output_ = &stream_->output();
 }
 
-/// Holds calls back until the server has answered `question` on the open connection. One that has
-/// been unused for long, for example, may have ended without a sign.
+/// Holds calls back until the server has answered `question` on the open connection. For example, a
+/// connection that was idle for long may have died silently.
 void Link::check(Greeting::Step step, std::string_view question) {
   stats_.links_up.sub(1);
   deadline_timer_.cancel();
@@ -271,14 +274,14 @@ void Link::check(Greeting::Step step, std::string_view question) {
   step_count_ = step_ = 0;
   obstacles_ |= kGreet;
   add_step(step, question);
-  // Half of the time of the call that waits is left for another connection.
+  // Use at most half of the waiting call's timeout, so that there is time to reconnect.
   const base::Millis connect_max = host_.options().connect_timeout;
   const base::Millis half = limits_.queue / 2;
   loop_.timers().arm(timer_,
                      loop_.now() + (half.count() == 0 ? connect_max : std::min(half, connect_max)));
 }
 
-/// Says something that no call has asked for.
+/// Sends bytes that belong to no call, such as a greeting.
 void Link::ask(std::string_view bytes) {
   stream_->write(bytes);
   kept_from_ -= bytes.size();
@@ -375,7 +378,8 @@ void Link::on_connected() {
 }
 
 void Link::on_up() {
-  // A read that has waited for this connection may follow a delete that has failed meanwhile.
+  // If the server has missed a delete while the link was connecting, fail the waiting calls,
+  // because a read could return the deleted value.
   for (const Call* call = host_.is_withheld() ? calls_.front() : nullptr; call != nullptr;
        call = call->next_at_target) {
     if (!call->origin.is_delete) {
@@ -391,11 +395,11 @@ void Link::on_up() {
   stats_.links_up.add(1);
   if (!std::exchange(is_checking_, false)) {
     connected_at_ = loop_.now();
-    gauge_ = {};  // The server may be another one, at another distance.
+    gauge_ = {};  // Reset the latency gauge, because the connection may lead to another server.
     stats_.connects.add(1);
   }
   timer_.cancel();
-  // What waited for a connection waits for a reply now, which may take another time.
+  // Calls that waited for a connection now wait for a reply, which has a different timeout.
   deadline_timer_.cancel();
   arm_deadline();
 }
@@ -409,7 +413,8 @@ void Link::on_closed(int error) {
     stats_.links_ended.add(1);
   }
   if (is_connected() && inflight_ == 0 && has_lasted()) {
-    // Closed while idle: no failure, the next call connects anew.
+    // The server has closed an idle connection. That is not a failure, and the next call
+    // reconnects.
     backoff_.on_success();
     close_stream();
     host_.on_link_lost(*this);
@@ -446,7 +451,7 @@ bool Link::has_lasted() const {
 void Link::close_stream() {
   if (is_connected()) {
     stats_.links_up.sub(1);
-    held_.clear();  // Whatever it still has belongs to calls that have failed or timed out.
+    held_.clear();  // Any held bytes belong to calls that have failed or timed out.
   }
   phase_ = Phase::Down;
   stream_.reset();
@@ -503,8 +508,8 @@ Flow Link::on_body(Call& call, std::string_view bytes, bool is_last) {
 void Link::on_body_lost(Call& call) {
   KVF_DCHECK(&call == upload_);
   static_cast<void>(call);
-  // The backend waits for bytes that will not come. Closing tells it; it is not the backend's
-  // failure.
+  // Close the connection, because the backend waits for bytes that will never come. This does not
+  // count as the backend's failure.
   shut(FailureKind::Draining);
 }
 
@@ -519,7 +524,8 @@ bool Link::abandon_stalled_upload(base::Millis silence) {
 
 void Link::on_drained() {
   if (upload_ != nullptr && std::exchange(is_upload_paused_, false)) {
-    upload_->sent_at_ms = now_ms();  // The client was not silent by its own choice.
+    // Restart the client's silence timer, because the link had paused it.
+    upload_->sent_at_ms = now_ms();
     upload_->body_source->resume_body(*upload_);
   }
 }

@@ -1,13 +1,13 @@
-// Link: what becomes of calls behind a reply that its client does not take.
+// Link: what happens to the calls behind a reply that its client does not read.
 //
 // A server answers in order, so other clients would wait for that client. Their reads are resent at
 // once on another connection, and the replies on this one are dropped. A session that has sent a
 // write keeps all of its calls here, because the proxy cannot know when that write runs, and later
 // requests must not overtake it.
 //
-// Several clients that do not read take turns at the front of one link after the other. So a read
-// may move again; but not one of a long pipeline, which may be the next to block, and which the
-// server would have to answer once more each time.
+// The next link may be blocked by another such client, so a read may move several times. The reads
+// of a long pipeline move only `retries` times, because they may block the next link themselves,
+// and the server must answer them again after each move.
 #include <memory>
 #include <unordered_map>
 #include <unordered_set>
@@ -23,9 +23,9 @@ using call::Call;
 
 namespace {
 
-/// The reads of a session with at most so many calls on a link move more often than `retries` ...
+/// A session with at most this many calls on a link may move its reads more than `retries` times.
 constexpr std::size_t kShortPipelineCalls = 64;
-/// ... but only so often.
+/// Even such a read moves at most this often.
 constexpr std::uint32_t kMovesMax = 16;
 
 }  // namespace
@@ -33,12 +33,13 @@ constexpr std::uint32_t kMovesMax = 16;
 void Link::on_stalled() {
   host_.on_link_stalled(*this);
   loop_.timers().arm(timer_, loop_.now() + kStallNotice);
-  is_timed_ = false;  // From here on its times are those of a client.
+  is_timed_ = false;  // From now on, the link's latency reflects a slow client, not the server.
   if (is_blocking_others()) {
     ask_elsewhere();
   }
   for (Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
-    call->sent_at_ms = now_ms();  // It is the client's time, not the server's.
+    // Restart the timeout, because the client caused this delay, not the server.
+    call->sent_at_ms = now_ms();
   }
   if (is_blocking_others()) {
     calls_.front()->sink->on_blocked(*calls_.front());
@@ -62,7 +63,8 @@ void Link::ask_elsewhere() {
   }
   const std::uint64_t answered = answered_to_ - kept_from_;
   if (answered > kept_.size()) {
-    return;  // The kernel has not said yet how much it took; the next notice comes soon.
+    // The kernel has not yet reported how much it has sent. The next stall notice tries again.
+    return;
   }
   base::ByteChain copy;
   copy.append(loop_.blocks(), kept_);
@@ -99,7 +101,8 @@ void Link::ask_elsewhere() {
       stand_ins_ = std::make_unique<StandIns>();
     }
     Call& stand_in = stand_ins_->add(*call);
-    stand_in.origin.client = front_client;  // Which waits here in any case.
+    // The stand-in belongs to the blocking client, which stays on this link anyway.
+    stand_in.origin.client = front_client;
     stand_in.repeats = kNeverAgain;
     calls_.push_back(stand_in);
     moving.emplace_back(call, request);

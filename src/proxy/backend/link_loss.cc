@@ -1,11 +1,11 @@
-// Link: what becomes of calls when a connection, or an attempt at one, has failed.
+// Link: what happens to calls when a connection, or an attempt to connect, has failed.
 //
-//   never sent          -> wait for the next connection, where one is to be had in time
-//   sent, may repeat    -> are sent again on it (retries, retry_reads, retry_writes)
-//   everything else     -> fails, and is told whether the request may have run
+//   never sent          -> waits for the next connection, if one can be expected in time
+//   sent, may repeat    -> is resent on it (retries, retry_reads, retry_writes)
+//   everything else     -> fails, and the failure reports whether the request may have run
 //
-// What goes on keeps its order. A read is not repeated when its session has sent a write behind it:
-// it would see what that write left.
+// The surviving calls keep their order. A read is not repeated if its session has sent a write
+// after it, because the read would then see that write's result.
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -46,7 +46,8 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   if (is_ours && !was_checking) {
     host_.on_link_failed(*this, failure);
   }
-  // Answers may bring new calls to this very link; those belong to its next connection.
+  // Take the calls out first, because failing them may queue new ones for this link's next
+  // connection.
   CallFifo lost = std::exchange(calls_, CallFifo{});
   const bool had_calls = !lost.empty();
   inflight_ = 0;
@@ -105,7 +106,8 @@ Link::Remains Link::take_remains() {
     return remains;
   }
   if (use_ != Use::Shared || calls_.empty()) {
-    return remains;  // Of a streamed request nothing is kept, and what is pinned has no next one.
+    // An exclusive link cannot resend its streamed request, and a pinned link never reconnects.
+    return remains;
   }
   stream_->take_back(remains.unsent);
   remains.unsent.splice(loop_.blocks(), held_);
@@ -120,7 +122,8 @@ Link::Remains Link::take_remains() {
 }
 
 void Link::await_next_attempt(const Failure& failure) {
-  // While calls wait for the server they are not to wait for us as well.
+  // While calls wait for the server to return, retry at the shortest interval, so that the back-off
+  // adds no delay.
   base::Millis wait = host_.awaits_return() ? backoff_.on_absence(host_.random())
                                             : backoff_.on_failure(host_.random());
   if (is_lockout(failure.refusal)) {
@@ -129,7 +132,8 @@ void Link::await_next_attempt(const Failure& failure) {
   loop_.timers().arm(timer_, loop_.now() + wait);
 }
 
-/// Takes those of `calls` that go on out of them. `begin` is where the first request begins.
+/// Requeues those of `calls` that can use the next connection, and leaves the others in `calls`.
+/// `begin` is the offset of the first request.
 void Link::keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin,
                       bool is_front_spoilt) {
   const SentRequests requests(host_.options().protocol, calls.front(), begin, remains.sent);
@@ -138,14 +142,14 @@ void Link::keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin,
   for (std::size_t number = 0; Call* call = calls.pop_front(); ++number) {
     const std::uint64_t size = call->written_to - std::exchange(begin, call->written_to);
     if (number == 0 && requests.size() == 0 && (is_front_spoilt || call->repeats == kNeverAgain)) {
-      // The first of its requests were answered before the last had left. The next connection would
-      // return more replies than the call still counts.
+      // Fail a call of several requests whose first replies arrived before its last request was
+      // sent. The next connection would return more replies than the call still expects.
       remains.unsent.consume(size - std::exchange(sent, {}).size());
       lost.push_back(*call);
       continue;
     }
     if (number >= requests.size()) {
-      // What had left of it was not enough to run.
+      // The request was not sent completely, so it has not run.
       held_.append(loop_.blocks(), std::exchange(sent, {}));
       held_.splice(loop_.blocks(), remains.unsent);
       queue_again(*call, size);
@@ -175,7 +179,7 @@ bool Link::may_repeat(const Call& call, base::Effect effect) {
   return is_wanted && is_in_time && call.repeats < options.retries && host_.may_repeat();
 }
 
-/// `call`, whose request of `bytes` stands at the end of the output, waits for its reply here.
+/// Queues `call` for its reply. Its request must be the last `bytes` of the output.
 void Link::queue_again(Call& call, std::uint64_t bytes) {
   written_ += bytes;
   call.written_to = written_;
@@ -184,12 +188,12 @@ void Link::queue_again(Call& call, std::uint64_t bytes) {
   ++inflight_;
 }
 
-/// `calls` have failed. Requests up to `sent_to` may have run; the reply to the first call may have
-/// been cut after a part of it was passed on.
+/// Fails `calls`. Requests up to `sent_to` may have run. `is_reply_cut` means that a part of the
+/// first call's reply has already been passed on.
 void Link::answer_lost(CallFifo& calls, const Failure& failure, std::uint64_t sent_to,
                        bool is_reply_cut) {
   enum Progress : std::size_t { kNotSent, kSent, kSentBefore };
-  std::array<std::string, 3> lines;  // By Progress; each is composed once.
+  std::array<std::string, 3> lines;  // The error line for each Progress, composed on first use.
   bool is_broken = is_reply_cut;
   while (Call* call = calls.pop_front()) {
     if (call == upload_) {

@@ -35,7 +35,7 @@ void Link::after_delivery() {
   release_answered();
 }
 
-/// Lets go of requests that need not be sent again.
+/// Frees the kept bytes of the requests that have been answered.
 void Link::release_answered() {
   const std::uint64_t bytes = std::min<std::uint64_t>(answered_to_ - kept_from_, kept_.size());
   if (bytes != 0) {
@@ -132,7 +132,7 @@ void Link::take_greeting_reply(const ReplyChunk& chunk, std::string_view bytes) 
   }
 }
 
-/// The reply to a call that has run out of time.
+/// Discards a part of the reply to a call that has timed out.
 void Link::drop_late(const ReplyChunk& chunk, std::string_view bytes) {
   is_in_reply_ = !chunk.is_last;
   if (!chunk.is_last) {
@@ -151,8 +151,8 @@ void Link::drop_late(const ReplyChunk& chunk, std::string_view bytes) {
 }
 
 void Link::hand_over(Call& call, const ReplyChunk& chunk, std::string_view bytes) {
-  // With thousands of calls in flight those behind have left the cache; fetch them while this one
-  // is being answered.
+  // With thousands of calls in flight, the next ones have left the CPU cache. Prefetch them while
+  // this one is being answered.
   if (const Call* next = call.next_at_target; next != nullptr) {
     base::prefetch(next->outer_sink != nullptr ? next->outer_sink : next->sink,
                    2 * base::kCacheLineBytes);
@@ -168,8 +168,8 @@ void Link::hand_over(Call& call, const ReplyChunk& chunk, std::string_view bytes
   on_call_answered(call);
   stats_.outcomes.count(call.command, chunk.code, call.key_count, parser_.value_count());
   if (upload_ == &call) [[unlikely]] {
-    // Answered before its body had come: the backend's idea of what follows is unknown, so this
-    // connection ends here.
+    // The backend has answered before the whole body was sent. Close the connection, because it is
+    // unknown how the backend would read the next bytes.
     upload_ = nullptr;
     call.body_sink = nullptr;
     close_stream();
@@ -185,7 +185,7 @@ void Link::hand_over(Call& call, const ReplyChunk& chunk, std::string_view bytes
   check_step(command, chunk.code, bytes);
 }
 
-/// A part that is not the last one.
+/// Passes on a part of a reply that is not its last.
 void Link::hand_over_part(Call& call, ReplyCode code, std::string_view bytes, bool is_first) {
   call.sent_at_ms = now_ms();  // Progress pushes the deadline back.
   if (is_discarding_) {
@@ -201,8 +201,8 @@ void Link::hand_over_part(Call& call, ReplyCode code, std::string_view bytes, bo
   }
 }
 
-/// A server that did not understand the line may read the value behind it as commands, and answer
-/// those too.
+/// Fails the link if the server has rejected a storage command's line, because the server may then
+/// read the value as commands, and answer those too.
 void Link::check_step(memcache::Command command, ReplyCode code, std::string_view bytes) {
   if (memcache::has_value(command) &&
       (code == ReplyCode::Error || code == ReplyCode::ClientError) && phase_ == Phase::Up) {
@@ -240,7 +240,7 @@ void Link::on_sign_of_life() {
 void Link::resume(Call& call) {
   KVF_DCHECK(&call == calls_.front());
   static_cast<void>(call);
-  // Later in this turn: the sink is in the middle of its own work.
+  // Resume later in this iteration, because the sink is in the middle of its own work.
   if (is_paused()) {
     loop_.defer(resume_task_);
   }

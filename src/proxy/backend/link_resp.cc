@@ -1,4 +1,4 @@
-// Link: replies of Redis servers, which are framed rather than read.
+// Link: the replies of Redis servers, whose boundaries it finds without decoding their content.
 #include <algorithm>
 #include <cstddef>
 #include <utility>
@@ -15,8 +15,9 @@ namespace {
 /// The size of a merge's state for about ten keys.
 constexpr std::size_t kMergeBytesFetched = 8 * base::kCacheLineBytes;
 
-/// An array is often a part of a merge, whose state is larger than what hand_over() fetches. Each
-/// step reads what the step for the call before has fetched.
+/// Prefetches for the next calls if `reply` is an array. An array is often a part of a merge, whose
+/// state is larger than what hand_over() prefetches. Each step here reads only memory that the
+/// previous call has prefetched.
 void prefetch_merges_behind(const call::Call& call, std::string_view reply) {
   const call::Call* const next = call.next_at_target;
   if (reply.front() != '*' || next == nullptr) {
@@ -58,20 +59,22 @@ bool refuses_connection(GreetingRefusal refusal, const call::Call& call,
       (refusal == GreetingRefusal::Credentials && is_clients_login)) {
     return false;
   }
-  // Once the connection has worked, the error may be one that a script has made up.
+  // Once the connection has worked, a script may have returned the error as its own text.
   return !has_worked || (refusal == GreetingRefusal::Credentials &&
                          redis::command(call.redis_command).key_rule != redis::KeyRule::Script);
 }
 
-/// Returns whether `chunk` ends a reply that further replies to the same call follow. Such a chunk
-/// is not the call's last, and the sink sees by the count which reply has ended.
+/// Returns whether `chunk` ends one of a call's replies and more will follow. It then clears
+/// `is_last` and decrements `reply_count`, which shows the sink that a reply has ended.
 bool count_off_reply(call::Call& call, memcache::ReplyChunk& chunk) {
   if (!chunk.is_last || call.reply_count == 1) [[likely]] {
     return false;
   }
   chunk.is_last = false;
   --call.reply_count;
-  call.repeats = Link::kNeverAgain;  // All of its requests would run again, for fewer replies.
+  // Forbid a retry, which would resend all of the call's requests although it now expects fewer
+  // replies.
+  call.repeats = Link::kNeverAgain;
   return true;
 }
 
@@ -90,7 +93,8 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
     Call* const call = calls_.front();
     const bool is_other = (obstacles_ & (kGreet | kLate)) != 0;
     if (call == nullptr && !is_other && reader.is_between() && rest.front() != '>') [[unlikely]] {
-      // At its first byte already: the rest of it must not answer a call that comes meanwhile.
+      // Fail at the first byte of an unsolicited reply, so that its rest cannot answer a later
+      // call.
       fail_as_stray(rest);
       return bytes.size();
     }
@@ -119,7 +123,7 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       take_other(handed, rest.substr(0, chunk.size_bytes));
       continue;
     }
-    KVF_CHECK(call != nullptr);  // Without one only pushes begin.
+    KVF_CHECK(call != nullptr);  // Without a call, only a push can have begun.
     if (starts_error(chunk) && fail_if_refused(*call, rest.substr(0, chunk.size_bytes)))
         [[unlikely]] {
       return bytes.size();

@@ -20,7 +20,9 @@ void Link::on_timer() {
   switch (phase_) {
     case Phase::Down:
       if (refusal_ == GreetingRefusal::NotInSync && !awaits_turn_) {
-        backoff_.on_success();  // The server may have become a primary, so only a call tries again.
+        // End the back-off, because the server may have become a primary. The link reconnects only
+        // when a call needs it.
+        backoff_.on_success();
       } else if (!is_retired_ && host_.wants_reconnect()) {
         connect();
       } else if (awaits_turn_) {
@@ -39,8 +41,8 @@ void Link::on_timer() {
   }
 }
 
-/// How long the front call may wait; 0: for ever. Even a pool without a timeout does not wait for
-/// ever for a backend that takes no more of a body: others wait for this connection.
+/// Returns how long the front call may wait, or 0 for no limit. Even without a pool timeout, an
+/// upload that the backend stops reading has a limit, because other calls wait for this connection.
 Millis Link::call_time_max() const {
   if (!is_connected()) {
     return limits_.queue;
@@ -51,8 +53,8 @@ Millis Link::call_time_max() const {
   return limits_.reply;
 }
 
-/// How long the backend has owed its oldest reply. Calls may be older than the connection that they
-/// were sent on.
+/// Returns how long the backend has owed its oldest reply. That is at most the connection's age,
+/// because a call may have been queued before it.
 Millis Link::debt_age() const {
   const bool is_late = late_ != nullptr && !late_->empty();
   if (!is_late && calls_.empty()) {
@@ -76,14 +78,15 @@ void Link::arm_deadline() {
     return;
   }
   if (time_max.count() != 0) {
-    left = std::min(left, time_max);  // A call that comes meanwhile finds the timer armed.
+    // Fire within `time_max`, because a call that arrives meanwhile does not rearm the timer.
+    left = std::min(left, time_max);
   }
   loop_.timers().arm(deadline_timer_, loop_.now() + std::max(left, Millis(0)));
 }
 
 void Link::on_deadline() {
   if (is_paused()) {
-    return;  // It is the client's time; armed again when the reply goes on.
+    return;  // The client causes this delay. The timer is rearmed when the reply resumes.
   }
   if (use_ == Use::Pinned) {
     expire_front();
@@ -96,13 +99,13 @@ void Link::on_deadline() {
   }
 }
 
-/// Calls wait for a connection that does not come.
+/// Fails the calls that have timed out while waiting for a connection.
 void Link::expire_unsent() {
   const bool had_calls = !calls_.empty();
   while (!is_connected() && !calls_.empty() && limits_.queue.count() != 0 &&
          age(calls_.front()->sent_at_ms) >= limits_.queue) {
     Call& call = *calls_.pop_front();
-    // Of an exclusive link what has come of the body goes too.
+    // On an exclusive link, also drop the part of the value that has arrived.
     held_.consume(use_ == Use::Exclusive ? held_.size() : call.written_to - answered_to_);
     answered_to_ = call.written_to;
     --inflight_;
@@ -116,7 +119,7 @@ void Link::expire_unsent() {
   arm_deadline();
 }
 
-/// The connection ends with a call that has run out of time.
+/// Closes the connection if the front call has timed out.
 void Link::expire_front() {
   const Millis time_max = call_time_max();
   const Call* const head = calls_.front();
@@ -124,7 +127,7 @@ void Link::expire_front() {
     return;  // Armed again by the next commit().
   }
   if (head == upload_ && !is_upload_paused_) {
-    // The backend waits for the client's next bytes; the time is not its own.
+    // The backend is waiting for the client's next bytes, so this delay is not its fault.
     loop_.timers().arm(deadline_timer_, loop_.now() + time_max);
   } else if (age(head->sent_at_ms) >= time_max) {
     fail(Failure{.kind = FailureKind::Timeout, .error = ETIMEDOUT, .may_have_run = true});
@@ -157,8 +160,8 @@ void Link::expire_replies() {
   arm_deadline();
 }
 
-/// Tells the host that the backend is silent: once in each `timeout`, as if it had been asked
-/// again.
+/// Reports a silent backend to the host once per `timeout`, as if a new call had timed out each
+/// time.
 void Link::note_lateness() {
   if (loop_.now() - late_since_ >= limits_.reply) {
     late_since_ = loop_.now();

@@ -26,12 +26,13 @@ ProbeQuestion probe_question(const PoolOptions& options, const placement::Server
   const TopologyKind kind = options.topology.kind;
   if (options.check_interval.count() == 0 && kind != TopologyKind::Fixed &&
       kind != TopologyKind::Dns) {
-    // These checks only look for dead servers. SCRIPT KILL skips a replica that counts as down.
+    // Accept BUSY, because these checks only look for dead servers, and SCRIPT KILL would skip a
+    // replica that counts as down.
     question.answers.emplace_back("-BUSY ");
   }
   const RedisOptions login = login_of(options, server);
   if (login.auth_mode == AuthMode::Passthrough && login.password.empty()) {
-    // We may have no login of our own there; a server that says so is up.
+    // The proxy has no login of its own here, so NOAUTH proves that the server is up.
     question.answers.emplace_back("-NOAUTH");
   } else {
     question.greeting = redis_greeting(login, resp::Version::Two, options.redis.db_base);
@@ -110,11 +111,11 @@ void Probe::on_failure(const base::Error& error) {
 void Probe::decide(bool is_healthy) {
   is_asking_ = false;
   has_connected_ = connection_->has_connected();
-  // Without commands, only a new connection can answer the next question.
+  // If the health check sends no command, only a new connection can test the server again.
   if (!is_healthy || question_.reply_count == 0) {
     connection_.reset();
   }
-  const Verdict verdict = verdict_;  // The call may destroy the original.
+  const Verdict verdict = verdict_;  // Call a copy, because the callback may destroy this object.
   verdict(is_healthy);
 }
 

@@ -12,8 +12,8 @@ void append_word(std::string& out, std::string_view word) {
   out += word;
 }
 
-/// All words but the noreply at the end: a server takes the last word for it, however often it is
-/// there.
+/// Appends the words of `text` without any trailing noreply. All of them are removed, because the
+/// server would obey whichever is last.
 void append_classic(std::string& out, std::string_view text) {
   constexpr std::string_view kNoreply = " noreply";
   while (text.ends_with(' ') || text.ends_with(kNoreply)) {
@@ -25,7 +25,8 @@ void append_classic(std::string& out, std::string_view text) {
   }
 }
 
-/// All words but the flags q: one that is left would silence the server.
+/// Appends the words of `text` without any q flag, because one that remained would suppress the
+/// reply.
 void append_meta(std::string& out, std::string_view text, std::size_t fixed_words) {
   memcache::TokenWalker walker(text);
   for (std::string_view word = walker.next(); !word.empty(); word = walker.next()) {
@@ -45,10 +46,10 @@ std::string_view unmute(const memcache::Request& request, std::string& scratch) 
   if (request.noreply) {
     append_classic(scratch, request.line_text());
     if (scratch == "delete") {
-      return memcache::kDeleteOfNoreply;  // The first of those words was the key.
+      return memcache::kDeleteOfNoreply;  // The first noreply was the key.
     }
   } else {
-    // Command and key, and the length of ms.
+    // The fixed words are the command, the key and, for ms, the length.
     append_meta(scratch, request.line_text(), request.command == memcache::Command::Ms ? 3 : 2);
   }
   scratch += "\r\n";

@@ -16,8 +16,8 @@ memcache::ReplyCode RespReader::code_of(char first, char second) noexcept {
   return call::redis_reply_code(first, second);
 }
 
-/// Receivers inspect a line as a whole, so it stays in one piece. Only a script returns a line that
-/// is too long for that.
+/// Whether an incomplete reply of `bytes` may be passed on in parts. A line stays in one piece,
+/// because receivers inspect it whole, unless it is too long, which only a script's can be.
 bool RespReader::may_pass_on(std::size_t bytes) const noexcept {
   return is_begun_ || (bytes >= kReplyPartBytesMin &&
                        (!is_line(scanner_.type()) || bytes > resp::kReplyLineBytesMax));
@@ -36,7 +36,7 @@ RespReader::Outcome RespReader::scan(std::string_view bytes) noexcept {
   }
   const bool is_first = !is_begun_;
   if (is_first) {
-    // Behind an attribute stands the reply that it describes.
+    // An attribute precedes the reply that it describes, so the code comes from that reply.
     const bool has_attribute = bytes[0] == '|';
     is_push_ = bytes[0] == '>';
     code_ = has_attribute ? code_of(scanner_.type(), 0) : code_of(bytes[0], bytes[1]);

@@ -53,7 +53,7 @@ SentRequests::SentRequests(Protocol protocol, const Call* front, std::uint64_t b
   for (const Call* call = front; call != nullptr; call = call->next_at_target) {
     const std::uint64_t size = call->written_to - std::exchange(begin, call->written_to);
     if (size > bytes.size()) {
-      return;  // It and those behind it were not sent, or not whole.
+      return;  // This request and the later ones were not sent completely.
     }
     effects_.push_back(effect_of_sent(protocol, *call, bytes.substr(0, size)));
     bytes.remove_prefix(size);

@@ -37,7 +37,8 @@ void ServerSession::close(std::string_view reason) {
   if (phase_ == Phase::Waiting) {
     return;
   }
-  // With Redis, the host can kill this connection from the next one instead.
+  // Wait until memcached closes the old connection, because it may still run requests from it. With
+  // Redis, the host can kill that connection from the next one instead.
   must_outlast_connection_ =
       phase_ == Phase::Open && setup_.endpoint.protocol == Protocol::Memcached;
   phase_ = Phase::Waiting;

@@ -30,11 +30,11 @@ ServerWatch::Change ServerWatch::on_checked(bool is_well, SteadyTime now) noexce
   }
   if (!is_well) {
     in_a_row_ = 0;
-    state_ = State::Out;  // It has to be well anew before it is held.
+    state_ = State::Out;  // It must pass `rise` checks again before it is Held.
     return Change::None;
   }
   ++in_a_row_;
-  // Without regular checks each one stands for a whole time out.
+  // Without periodic checks one pass suffices, because each check follows a whole ejection time.
   const std::uint32_t rise = rules_.interval.count() == 0 ? 1 : rules_.rise;
   if (state_ == State::Out && in_a_row_ >= rise && now >= out_until_) {
     state_ = State::Held;

@@ -9,7 +9,7 @@ namespace kvferry::fanout {
 
 namespace {
 
-/// What twemproxy says when a part of a command fails, whatever the reason.
+/// twemproxy returns this when a part of a command fails, whatever the reason.
 constexpr std::string_view kTwemproxyPartLine = "-ERR Invalid argument\r\n";
 
 bool is_twemproxy(const backend::PoolOptions& options) {

@@ -24,9 +24,9 @@ using memcache::ScanEvent;
 
 namespace {
 
-/// In the place of kMergeBufferBytes while the memory limit is reached.
+/// This replaces kMergeBufferBytes while the memory limit is reached.
 constexpr std::size_t kScarceBufferBytes = std::size_t{16} * 1024;
-/// Of one run of memory; the processor follows a longer one by itself.
+/// At most this much of one buffer is prefetched, because the CPU prefetches the rest by itself.
 constexpr std::size_t kPrefetchBytesMax = 12 * base::kCacheLineBytes;
 
 }  // namespace
@@ -43,8 +43,8 @@ base::BlockPool& MultiGet::blocks() {
   return home_.loop_.blocks();
 }
 
-/// With thousands of gets in flight all of one has left the cache when its replies come. Asked for
-/// together, its lines are fetched side by side instead of one after the other.
+/// With thousands of gets in flight, a get's state has left the CPU cache when its replies arrive.
+/// Prefetching all of it together overlaps the cache misses.
 void MultiGet::prefetch_for_merging() const {
   base::prefetch(parts_, kPrefetchBytesMax);
   if (parts_left_ != 1) {
@@ -63,12 +63,12 @@ Flow MultiGet::on_reply(Call& call, const ReplyPart& reply) {
     prefetch_for_merging();
   }
   Part& part = parts_[call.owner_index];
-  // The last part to come, when it comes whole, is passed on from where it lies.
+  // If the last outstanding part arrives in one piece, it is forwarded from the receive buffer.
   part.is_direct = parts_left_ == 1 && reply.is_first && reply.is_last && !is_starting_ &&
                    is_of_items(reply.code);
   if (part.is_direct && part_count_ == 1 && !is_row() && !is_discarding_ &&
       reply.bytes.ends_with(memcache::kEndLine)) {
-    // It answers for all keys: nothing is to be merged.
+    // This reply covers all keys, so there is nothing to merge.
     finish_part(part);
     finish(reply.bytes, reply.code);
     return Flow::Continue;
@@ -83,7 +83,8 @@ Flow MultiGet::on_reply(Call& call, const ReplyPart& reply) {
   if (reply.is_last) {
     finish_part(part);
   } else if (part.items.size() > kScarceBufferBytes && blocks().budget().is_exhausted()) {
-    // A client may have a thousand gets in flight, each with a window for each part.
+    // Memory is short, so shrink the window. A client may have a thousand gets in flight, each with
+    // a window for every part.
     window_bytes_ = kScarceBufferBytes;
     is_early_ = true;
   } else if (part.items.size() > kMergeBufferBytes) {
@@ -108,7 +109,7 @@ void MultiGet::on_blocked(Call& call) {
     parent_.sink->on_blocked(parent_);
     return;
   }
-  // Its turn has not come because of another backend: keep more of it rather than hold up others.
+  // This part is paused behind a slower backend. Buffer more of it rather than block other clients.
   window_bytes_ = call::kSpillBytesMax;
   unpause(parts_[call.owner_index]);
 }
@@ -156,8 +157,8 @@ void MultiGet::take(Part& part, const ReplyPart& reply) {
   }
 }
 
-/// Takes the usual items at the front of `reply`, which is all of a part's, and an END behind them.
-/// Returns what is left for the scanner.
+/// Takes the ordinary items at the front of `reply`, which is a part's whole reply, and an END that
+/// follows them. Returns the rest for the scanner.
 std::string_view MultiGet::take_whole(Part& part, std::string_view reply) {
   std::string_view rest = reply;
   std::uint32_t taken = 0;
@@ -196,7 +197,8 @@ inline std::uint32_t MultiGet::match(Part& part, std::string_view key) {
     index = keys_[index].next_of_part;
   }
   if (index == kNone) [[unlikely]] {
-    return kNone;  // It tells nothing of the keys that wait: they fail with the part.
+    // An unrequested key does not make the waiting keys misses. They fail with the part.
+    return kNone;
   }
   for (std::uint32_t i = part.next_key; i != index; i = keys_[i].next_of_part) {
     keys_[i].state = KeyState::Miss;
@@ -344,10 +346,10 @@ bool MultiGet::pass_on() {
         (key.state != KeyState::Passing || part.items.size() < key.item_left)) {
       if (key.state == KeyState::Passing) {
         const bool is_over = parts_left_ == 0;
-        give_up();  // This object is gone when it is over.
+        give_up();  // If `is_over`, this destroys the object.
         return is_over;
       }
-      // Nothing of the item that was cut was passed on: a failed key like those after it.
+      // None of the truncated item was forwarded, so its key fails like the later ones.
       part.items.clear();
       key.state = KeyState::Waiting;
       key.item_left = 0;
@@ -420,7 +422,7 @@ bool MultiGet::pass_on_item(Key& key, Part& part) {
     key.item_left -= static_cast<std::uint32_t>(run.size());
     pass(run);
     part.items.consume(run.size());
-    if (is_early_) {  // Otherwise all go at once, at the end.
+    if (is_early_) {  // Otherwise all bytes are released together at the end.
       kept_bytes_ -= run.size();
       home_.on_dropped(run.size());
     }
@@ -439,8 +441,8 @@ void MultiGet::finish_all() {
 }
 
 void MultiGet::give_up() {
-  // An item was passed on in part and its rest will never come: the parent's stream is lost. Parts
-  // that are still outstanding are waited for, since their calls are ours.
+  // An item was partly forwarded and its rest will never come, so the parent's reply is broken. The
+  // object still waits for the outstanding parts, because it owns their calls.
   is_broken_ = true;
   if (parts_left_ == 0) {
     finish({}, ReplyCode::ServerError, kLostPart);

@@ -15,7 +15,8 @@ void MultiGets::begin(std::size_t key_count) {
   end();  // The answer to one get may begin another.
   places_.clear();
   if (key_count > kPlacesKeptMax) [[unlikely]] {
-    // A line of millions of keys takes a hundred megabytes here; they may not stay.
+    // A line with millions of keys needs a hundred megabytes here, so that is charged to the budget
+    // until end() frees it.
     charged_places_ = key_count;
     budget_.charge(charged_places_ * sizeof(Place));
     places_.reserve(key_count);

@@ -21,7 +21,7 @@ namespace {
 constexpr std::string_view kSeveralPoolsError =
     "ERR kvferry: cannot scan across pools; use a listener that has only one pool";
 
-/// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
+/// Whether the arguments are only groups of `key_step` words, each of which starts with a key.
 bool is_divisible(const redis::Request& request) {
   return request.command.routing == Routing::SplitKeys && request.command.key_step > 0 &&
          (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
@@ -65,7 +65,8 @@ void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
-    // Without keys, or wrong in a way that any server tells. A channel goes the way of a key.
+    // The request has no keys, or is malformed, which any server can report. A channel is routed
+    // like a key.
     const bool has_channel =
         &request.command == &request::publish_command() && request.args.size() > 1;
     const std::string_view key = has_channel ? request.args[1] : std::string_view();
@@ -161,7 +162,7 @@ void RedisDivider::send_block(Call& call, const request::RedisAsk& ask) {
   block.borrow(ask);
   request::RouteCommand command;
   Target* way = nullptr;
-  // Each command was let in when it was queued, but routes may have changed since.
+  // Check the commands again, because routes may have changed since they were queued.
   for (std::size_t i = 0; i < block.queued().size(); ++i) {
     block.show_queued(i, command);
     const redis::Request* const queued = command.ask().request;

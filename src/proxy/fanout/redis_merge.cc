@@ -59,8 +59,8 @@ bool merge_elements(Merge merge, std::span<const std::string> replies, std::stri
   return true;
 }
 
-/// All replies are about the same names, in the order in which they were asked for; a name may
-/// stand there twice.
+/// Sums the counts in replies of name-count pairs. All replies list the same names in request
+/// order, and a name may occur twice.
 bool sum_by_name(std::span<const std::string> replies, std::string& out) {
   Elements names;
   std::vector<std::int64_t> sums;
@@ -94,7 +94,7 @@ bool sum_by_name(std::span<const std::string> replies, std::string& out) {
   return true;
 }
 
-/// Arrays of as many numbers each: the least of those in one place, or whether all are set.
+/// Merges equally long arrays of numbers by position, taking their minimum or their logical AND.
 bool merge_places(Merge merge, std::span<const std::string> replies, std::string& out) {
   std::vector<std::int64_t> all;
   for (std::size_t i = 0; i < replies.size(); ++i) {
@@ -119,7 +119,7 @@ bool merge_places(Merge merge, std::span<const std::string> replies, std::string
   return true;
 }
 
-/// A reply of FUNCTION STATS in which a script is running.
+/// Whether `reply` to FUNCTION STATS reports a running script.
 bool tells_of_running(std::string_view reply) {
   constexpr std::string_view kName = "running_script\r\n";
   const std::size_t at = reply.find(kName);

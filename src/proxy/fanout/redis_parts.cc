@@ -29,7 +29,7 @@ constexpr std::string_view kTooLargeLine =
 constexpr std::string_view kMisfitLine =
     "-BADREPLY kvferry: backend reply does not fit the command\r\n";
 
-/// Texts that pools have in their own wording, in that of kvferry.
+/// Returns pool options that select kvferry's own wording for error lines.
 const backend::PoolOptions& wording() {
   static const backend::PoolOptions kWording = [] {
     backend::PoolOptions options;
@@ -44,7 +44,8 @@ const backend::PoolOptions& wording() {
 constexpr std::size_t kSparePartsMax = 1024;
 constexpr std::size_t kSpareBufferBytesMax = std::size_t{4} * 1024;
 
-/// They belong to the thread, because a reload may destroy a route while its parts are in flight.
+/// The spares belong to the thread, because a reload may destroy a route while its parts are in
+/// flight.
 std::vector<std::unique_ptr<RedisParts>>& spare_parts() {
   static thread_local std::vector<std::unique_ptr<RedisParts>> spares;
   return spares;
@@ -76,7 +77,7 @@ void RedisParts::release() {
   }
 }
 
-/// The other buffers grow in proportion to these.
+/// Counts only the main buffers, because the others grow in proportion to them.
 std::size_t RedisParts::buffer_bytes() const {
   std::size_t bytes = text_.capacity() + words_.capacity() * sizeof(std::string_view) +
                       next_key_.capacity() * sizeof(std::uint32_t);
@@ -144,7 +145,7 @@ redis::Request RedisParts::make_part(std::uint32_t way, const redis::Request& re
   return part;
 }
 
-/// The parts of a large request, such as an MSET, are not kept while their replies are awaited.
+/// Frees the text of a large request, such as an MSET, while its replies are awaited.
 void RedisParts::end_sending() {
   if (text_.capacity() > kSpareBufferBytesMax) {
     std::string().swap(text_);
@@ -189,7 +190,7 @@ void RedisParts::finish() {
   } else if (!merge(reply)) {
     kind = compose_error(reply);
   }
-  // Without any failed way, every way has run.
+  // If no part has failed, all have run, so an error of the merge leaves the outcome unknown.
   const call::Failure failure =
       failures_.empty() ? call::outcome_unknown(kind) : merged_failure(kind, failures_);
   if (failure) {
@@ -200,7 +201,7 @@ void RedisParts::finish() {
   release();
 }
 
-/// False: one is an error, or does not fit.
+/// Returns false if a reply is an error or has the wrong form.
 bool RedisParts::merge(std::string& merged) {
   const std::span<const std::string> all = replies();
   if (command_->merge == Merge::FirstSuccess) {
@@ -217,7 +218,7 @@ bool RedisParts::merge(std::string& merged) {
                                               : merge_replies(command_->merge, all, merged);
 }
 
-/// Elements return to the places of their keys.
+/// Puts the replies' elements back into the order of the request's keys.
 bool RedisParts::merge_by_key(std::string& merged) {
   words_.resize(way_of_key_.size());
   for (std::size_t way = 0; way < first_key_.size(); ++way) {

@@ -14,7 +14,7 @@ using memcache::ReplyCode;
 
 namespace {
 
-/// In place of a reply that a backend has not sent to its end.
+/// This line replaces a reply that a backend has truncated.
 constexpr std::string_view kCutLine = "SERVER_ERROR backend failure\r\n";
 constexpr std::string_view kKeyTooLongLine = "CLIENT_ERROR key too long\r\n";
 constexpr std::string_view kMalformedLine = "CLIENT_ERROR malformed request\r\n";

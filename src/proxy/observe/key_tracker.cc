@@ -117,7 +117,7 @@ void KeyTracker::maintain(base::SteadyTime now) {
   }
   halved_at_ = now;
   counted_since_ += (now - counted_since_) / 2;
-  // A reload has removed the pools that no worker refers to.
+  // Forget the pools that no worker refers to, which a reload has removed.
   std::erase_if(pools_, [](const auto& entry) { return entry.second.use_count() == 1; });
   for (const auto& [place, keys] : pools_) {
     const std::lock_guard pool_lock(keys->mutex_);

@@ -11,7 +11,8 @@
 namespace kvferry::observe {
 namespace {
 
-/// The loop's own time stands still during an iteration, which would hide all work of the worker.
+/// Reads the real clock. The loop's time is fixed during an iteration, and would hide the worker's
+/// own work.
 base::SteadyTime precise_now() noexcept {
   return base::SteadyTime::clock::now();
 }
@@ -75,8 +76,8 @@ class SpanRecorder::RequestTap final : public Tap {
   base::SteadyTime reply_began_at_{};
 };
 
-/// Times a call to a backend, a peer or the convergence engine. It leaves at the first part of the
-/// reply, because some of the sinks that it displaces do so too, and reset Call::sink then.
+/// Times a call to a backend, a peer or the convergence engine. It detaches at the first part of
+/// the reply, because some of the sinks that it wraps do so too, and then reset Call::sink.
 class SpanRecorder::CallTap final : public Tap {
  public:
   explicit CallTap(SpanRecorder& recorder) : recorder_(recorder) {}

@@ -75,7 +75,8 @@ std::optional<AddressPattern::IpBytes> AddressPattern::ip_of(std::string_view ho
   if (!is_valid_host(host) || inet_pton(AF_INET6, text.c_str(), bytes.data()) != 1) {
     return std::nullopt;
   }
-  // A short name such as "db" forms an IPv6 address together with the prefix.
+  // Require a colon or a dot, because a short name such as "db" would form a valid IPv6 address
+  // with the prefix.
   return host.find_first_of(":.") == std::string_view::npos ? std::nullopt : std::optional(bytes);
 }
 

@@ -11,7 +11,8 @@ namespace {
 constexpr std::uint32_t kCrc32Polynomial = 0xedb88320U;  // Reflected.
 constexpr std::uint32_t kCrc16Polynomial = 0x1021U;
 constexpr std::size_t kSlices = 8;  // Bytes taken at once.
-// Bytes after which nothing is left of the upper half of the 32-bit register of crc16.
+// After this many further bytes, crc16's 32-bit register no longer depends on its earlier upper
+// half.
 constexpr std::size_t kCrc16ForgetBytes = 2;
 
 using Crc32Tables = std::array<std::array<std::uint32_t, 256>, kSlices>;
@@ -68,7 +69,8 @@ std::uint32_t take_eight_bytes_of_crc32(std::uint32_t crc, const char* bytes) no
 }
 
 inline std::uint32_t take_eight_bytes_of_crc16(std::uint32_t crc, const char* bytes) noexcept {
-  // This CRC takes the highest bit first, so its register meets the first two bytes crosswise.
+  // This CRC takes the highest bit first, so the register's high byte goes with the first input
+  // byte.
   const auto entry = [bytes](std::size_t at, std::uint32_t mixed) -> std::uint32_t {
     return kCrc16Tables[kSlices - 1 - at][static_cast<unsigned char>(bytes[at]) ^ mixed];
   };
@@ -96,8 +98,8 @@ std::uint32_t hash_crc16(std::string_view key) noexcept {
   std::uint32_t crc = 0;
   const char* bytes = key.data();
   std::size_t left = key.size();
-  // The blocks keep the true CRC only. The bytes after them fill the upper half as byte-wise work
-  // from the start would have.
+  // The blocks compute only the 16-bit CRC. The last bytes are taken one by one, which fills the
+  // upper half of the register as a bytewise computation would.
   for (; left >= kSlices + kCrc16ForgetBytes; left -= kSlices, bytes += kSlices) {
     crc = take_eight_bytes_of_crc16(crc, bytes);
   }
@@ -108,8 +110,8 @@ std::uint32_t hash_crc16(std::string_view key) noexcept {
 }
 
 std::uint32_t crc16_xmodem(std::string_view key) noexcept {
-  // The register starts at zero, so the bytes that fill no slice can go first, and none of their
-  // lookups waits for another.
+  // The register starts at zero, so the bytes that do not fill a slice can go first, with lookups
+  // that are independent of each other.
   const std::size_t odd_bytes = key.size() % kSlices;
   std::uint32_t crc = 0;
   for (std::size_t i = 0; i < odd_bytes; ++i) {

@@ -28,7 +28,7 @@ constexpr std::array<std::uint32_t, kSteps> kSines = {
     0xeb86d391U,
 };
 
-/// Left turns of the steps: a row for each round of 16 steps, used in turn.
+/// The left rotations: each row serves one round of 16 steps, which cycle through it.
 constexpr std::array<std::array<int, 4>, 4> kTurns = {
     {{7, 12, 17, 22}, {5, 9, 14, 20}, {4, 11, 16, 23}, {6, 10, 15, 21}}};
 
@@ -87,7 +87,7 @@ Md5Words md5_words(std::string_view text) noexcept {
     take_block(state, bytes);
   }
 
-  // The end: the remaining bytes, one bit, zeros, and the length in bits in the last eight bytes.
+  // Pad the remaining bytes with a one bit, zeros, and the length in bits in the last eight bytes.
   std::array<char, 2 * kBlockBytes> tail{};
   std::copy_n(bytes, left, tail.begin());
   tail[left] = static_cast<char>(0x80);

@@ -10,11 +10,11 @@ namespace {
 
 constexpr std::uint32_t kPointMax = std::numeric_limits<std::uint32_t>::max();
 constexpr double kCircle = 4294967296.0;
-// Beyond this many slices the table outgrows the caches, and a walk of some points is cheaper.
+// With more slices the table outgrows the CPU caches, and scanning a few points is cheaper.
 constexpr int kSliceBitsMax = 18;
 
-/// Sorts by value and keeps equal points in their order. The position is a part of the sorted
-/// number, since the library's stable sort of g++ 12 uses what clang calls deprecated.
+/// Sorts by value and keeps equal points in order, by making the position part of the sort key. It
+/// avoids std::stable_sort, whose g++ 12 version uses a function that clang reports as deprecated.
 void sort_stably(std::vector<HashRing::Point>& points) {
   std::vector<std::uint64_t> order;
   order.reserve(points.size());
@@ -64,7 +64,8 @@ HashRing::Point HashRing::point_at(std::uint32_t hash) const noexcept {
 }
 
 std::vector<double> HashRing::arcs(std::size_t owner_count) const {
-  std::vector<double> parts(owner_count + 1, 0.0);  // The last one is of places without an owner.
+  // The extra entry collects the arcs without an owner.
+  std::vector<double> parts(owner_count + 1, 0.0);
   const auto part_of = [&](std::uint32_t owner) -> double& {
     return parts[std::min<std::size_t>(owner, owner_count)];
   };
@@ -73,7 +74,8 @@ std::vector<double> HashRing::arcs(std::size_t owner_count) const {
     parts.pop_back();
     return parts;
   }
-  // The first arc begins behind the last point and wraps; with one value it is the whole circle.
+  // The first arc starts after the last point and wraps around. If all points are equal, it is the
+  // whole circle.
   const double last = sorted.back().value;
   part_of(sorted.front().owner) += (kCircle - last + sorted.front().value) / kCircle;
   for (std::size_t at = 1; at < sorted.size(); ++at) {

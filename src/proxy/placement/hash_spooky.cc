@@ -27,7 +27,8 @@ std::uint64_t spooky_of_short(std::string_view text, std::uint64_t seed) noexcep
   constexpr std::array kEndTurns = {15, 52, 26, 51, 28, 9, 47, 54, 32, 25, 63};
   const std::uint64_t size = text.size();
   SpookyState<4> state{{seed, seed, kSpookyFill, kSpookyFill}};
-  // Pairs of words go alternately to the upper half, which a mix follows, and to the lower one.
+  // Pairs of words are added alternately to the state's upper and lower half. A mix follows each
+  // addition to the upper half.
   for (std::size_t half = 2; text.size() >= 16; half ^= 2, text.remove_prefix(16)) {
     state[half] += load_little64(&text.front());
     state[half + 1] += load_little64(text.data() + 8);

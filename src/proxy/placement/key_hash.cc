@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-// The header-only form: short keys are hashed in line, without a call through a dispatcher.
+// The header-only form inlines the hash of short keys, and avoids a call through a dispatcher.
 // NOLINTNEXTLINE(readability-identifier-naming): the name is the library's.
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -15,8 +15,8 @@
 namespace kvferry::placement {
 namespace {
 
-/// Leading decimal number with an optional sign, as C's atol reads it; 0 when there is none.
-/// Overflow wraps, which keeps the placement a function of the text.
+/// Parses a leading decimal number with an optional sign, as C's atol() does, or returns 0.
+/// Overflow wraps, so that every key has a defined placement.
 std::uint64_t hash_atol(std::string_view key) noexcept {
   std::size_t at = 0;
   while (at < key.size() && (key[at] == ' ' || (key[at] >= '\t' && key[at] <= '\r'))) {
@@ -95,7 +95,7 @@ std::uint64_t hash_key(HashKind kind, std::string_view key) noexcept {
     case HashKind::Crc16:
       return hash_crc16(key);
     case HashKind::Crc32:
-      // Twemproxy keeps 15 bits of the middle, as an old memcached client did.
+      // Twemproxy keeps only bits 16 to 30, as an old memcached client did.
       return (hash_crc32a(key) >> 16) & 0x7fffU;
     case HashKind::Crc32a:
       return hash_crc32a(key);

@@ -83,7 +83,7 @@ std::uint32_t unsalted_ch3_bucket(std::string_view key, std::uint32_t count) noe
   return 0;
 }
 
-/// A key with a salt behind it. Of a key that is too long for memcached, only the start counts.
+/// A key followed by a salt. A key that is too long for memcached is truncated.
 class SaltedKey {
  public:
   SaltedKey(std::string_view key, std::string_view salt) noexcept

@@ -13,7 +13,7 @@
 namespace kvferry::placement {
 namespace {
 
-// Up to so many slots modula looks its owner up in a table; beyond, it searches.
+// Up to this many slots, modula finds the owner in a table. With more, it searches.
 constexpr std::uint64_t kSlotTableMax = 4096;
 constexpr std::size_t kHashTagBytes = 2;
 constexpr std::size_t kFilterBytesMax = 5;
@@ -22,12 +22,14 @@ base::Error invalid(std::string text) {
   return {base::ErrorCode::InvalidInput, std::move(text)};
 }
 
-/// The hashes that only predixy has count modula in the order of the file.
+/// Whether servers keep the order of the file. With modula, that is so for the hashes that only
+/// predixy has.
 bool keeps_file_order(const PlacementOptions& options) {
   if (options.distribution == DistributionKind::Modula) {
     return options.hash == HashKind::Crc16Slot || options.hash == HashKind::Atol;
   }
-  // Libmemcached and memcached's proxy do not sort; equal points fall to the first in the file.
+  // Libmemcached and memcached's proxy do not sort. Of equal points, the first server in the file
+  // wins.
   return options.distribution == DistributionKind::Jump ||
          is_mcrouter_distribution(options.distribution) ||
          options.distribution == DistributionKind::RingMemcached ||
@@ -156,10 +158,10 @@ std::shared_ptr<const Placement> Placement::make_cluster(
   return placement;
 }
 
-/// Gives each place of a server that is not live to the next live one.
+/// Gives each position of a server that is not live to the next live server.
 void Placement::succeed(const std::vector<bool>& is_live) {
   const auto hand_on = [&is_live](auto& places, auto owner_of) {
-    // Twice around: the last places go to the first server.
+    // Go around twice, because the last positions wrap around to the first live server.
     std::uint32_t heir = kNoServer;
     for (std::size_t i = 2 * places.size(); i-- > 0;) {
       std::uint32_t& owner = owner_of(places[i % places.size()]);
@@ -328,7 +330,7 @@ std::uint32_t Placement::index_of(std::uint64_t hash) const noexcept {
 }
 
 std::uint32_t Placement::draw(std::uint64_t& random_state) const noexcept {
-  // A step of xorshift; its one fixed point is 0, which the sum steps over.
+  // This is one step of xorshift. A state of 0 is replaced, because it would stay 0.
   std::uint64_t state = random_state == 0 ? 0x9e3779b97f4a7c15U : random_state;
   state ^= state << 13;
   state ^= state >> 7;

@@ -46,7 +46,7 @@ void append_hash_points(const RingServer& server, std::uint32_t count, HashKind 
 
 std::uint32_t ketama_point_count(std::uint32_t weight, std::uint64_t total,
                                  std::size_t live) noexcept {
-  // Every step is stored in a float on purpose; the last sum is made in double and then rounded.
+  // Each step is rounded to a float on purpose. Only the last sum is computed as a double first.
   const float part = static_cast<float>(weight) / static_cast<float>(total);
   const float points = part * static_cast<float>(kKetamaPointsPerServer);
   const float digests = points / static_cast<float>(kPointsPerDigest);

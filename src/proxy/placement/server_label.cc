@@ -21,7 +21,7 @@ std::string label_of(const ServerOptions& server) {
 }
 
 std::string point_label_of(const ServerOptions& server) {
-  // Twemproxy takes the text up to the weight, and its length counts the colon.
+  // Twemproxy hashes the text before the weight, which for a Unix socket includes the colon.
   return server.name.empty() && server.is_unix ? server.host + ':' : label_of(server);
 }
 

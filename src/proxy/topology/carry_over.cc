@@ -60,7 +60,7 @@ bool is_same_deployment(const backend::PoolOptions& before, const Layout* layout
     case TopologyKind::Dns:
       break;
   }
-  return true;  // The servers of the old names serve until the new names have resolved.
+  return true;  // The old servers stay in use until the new names have resolved.
 }
 
 Layout without_excluded(Layout layout, const backend::PoolOptions& options) {

@@ -220,7 +220,8 @@ ClusterNode node_of_line(std::string_view id, std::string_view address) {
   return node;
 }
 
-/// CLUSTER NODES does not say which kind of endpoint redirects use, so a spare takes after `model`.
+/// Returns the spare's endpoint of the same kind as `model`'s, because CLUSTER NODES does not show
+/// which kind redirects use.
 std::string endpoint_like(const ClusterNode& model, const ClusterNode& spare) {
   if (model.endpoint.empty()) {
     return {};
@@ -236,7 +237,7 @@ void add_node_lines(ClusterMap& map, std::string_view lines) {
       listed[replica.id] = &replica;
     }
   }
-  // CLUSTER SLOTS leaves them out. The key is the id of their primary.
+  // CLUSTER SLOTS omits failed replicas. The map's key is the id of their primary.
   std::multimap<std::string_view, ClusterNode> failed_replicas;
   while (!lines.empty() && map.spares.size() + failed_replicas.size() <= kClusterNodesMax) {
     std::string_view line = take_until(lines, '\n');

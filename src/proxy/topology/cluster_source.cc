@@ -65,7 +65,8 @@ void ClusterSource::ask_next() {
   const std::size_t order = round_.asked++;
   Node& node = *round_.queue[order];
   ++round_.pending;
-  node.turn = context_.loop.now() + kFailedNodeRest;  // A usable view in time corrects this.
+  // Assume a failure. A usable view that arrives in time resets this.
+  node.turn = context_.loop.now() + kFailedNodeRest;
   node.inquiry->ask([this, &node, order, number = round_number_](base::Result<ClusterView> view) {
     if (number == round_number_) {
       on_view(node, order, std::move(view));
@@ -121,7 +122,8 @@ std::string ClusterSource::weigh(Node& node, Opinion& opinion) {
     node.has_led_here = node.has_led_here || current_.has_value();
     return {};
   }
-  // Only a seed that used to lead to this cluster may lead to its successor.
+  // A doubtful view is accepted after kDoubtPeriod. One of another cluster must come from a seed
+  // that used to lead to this cluster.
   if (doubt != Doubt::OtherCluster || (node.is_seed && node.has_led_here)) {
     const base::SteadyTime since = doubted_since_.value_or(context_.loop.now());
     doubted_since_ = since;
@@ -138,7 +140,8 @@ std::string ClusterSource::weigh(Node& node, Opinion& opinion) {
 }
 
 bool ClusterSource::is_credible(const Opinion& opinion) const {
-  // A seed's name and a node's address may be the same node.
+  // The second opinion must come from another address, because a seed's name may resolve to a known
+  // node.
   return !opinion.needs_second || std::ranges::any_of(round_.opinions, [&](const Opinion& other) {
     return other.address != opinion.address &&
            has_same_owners(other.view.layout, opinion.view.layout);
@@ -201,7 +204,7 @@ void ClusterSource::end_round() {
 
 void ClusterSource::report_failure() {
   std::vector<std::string> reasons = std::move(round_.bad_answers);
-  // The order of the answers varies, and the same failure should read the same each time.
+  // Sort the reasons, so that the same failure reads the same whatever the order of the answers.
   std::ranges::sort(reasons);
   std::ranges::sort(round_.silences);
   reasons.insert(reasons.end(), round_.silences.begin(), round_.silences.end());

@@ -166,7 +166,7 @@ bool is_same_cluster(const ClusterView& current, const ClusterView& other) {
   if (shares_node(current, other)) {
     return true;
   }
-  // One reused address proves nothing, so each must have all of its primaries among the other's.
+  // One reused address proves nothing, so each view must contain all primaries of the other.
   const auto has_primaries_of = [](const Layout& layout, const Layout& from) {
     const std::set<std::string> labels = labels_of(layout);
     return std::ranges::all_of(

@@ -102,7 +102,8 @@ void DnsSource::on_answer(Entry& entry, DnsServers servers, std::optional<base::
   if (servers) {
     entry.servers = std::move(*servers);
   }
-  // A layout with only some of the names would place keys on the wrong servers.
+  // Wait for all names, because a layout with only some of them would place keys on the wrong
+  // servers.
   if (std::ranges::any_of(entries_, &Entry::is_awaited)) {
     return;
   }

@@ -108,7 +108,8 @@ void GroupSource::elect(Group& group) {
   for (std::size_t index = 0; index < group.members.size(); ++index) {
     if (Member& member = group.members[index]; member.role == Role::Primary) {
       claimants.push_back(index);
-      // Its name may have been repointed to the server in use.
+      // A stale member's name may now resolve to the primary in use, and then it is stale no
+      // longer.
       member.is_stale = member.is_stale && member.address != group.primary_address;
     }
   }
@@ -181,7 +182,7 @@ void GroupSource::end_round() {
   const auto has_primary = [](const Group& group) { return group.primary.has_value(); };
   const bool is_settled = failure.empty() && std::ranges::all_of(groups_, has_primary);
   schedule_.finish(is_settled ? RefreshOutcome::Settled : RefreshOutcome::Unsettled);
-  // The trouble of one group must not hold back the failover of another.
+  // A failure in one group must not hold back the failover of another.
   const auto can_serve = [&](const Group& group) {
     return has_primary(group) ||
            (!failure.empty() && std::ranges::any_of(group.members, [](const Member& member) {

@@ -113,7 +113,8 @@ void NodeConnection::on_push(std::string_view push) {
     on_failure(bad_answer("it sent a reply without a request"));
     return;
   }
-  const MessageCallback receiver = on_message_;  // The call may destroy the original.
+  // Call a copy, because the callback may destroy this object.
+  const MessageCallback receiver = on_message_;
   receiver(message->item(1).text, message->item(2).text);
 }
 

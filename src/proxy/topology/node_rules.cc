@@ -32,7 +32,8 @@ std::vector<std::string> unmatched_zone_patterns(const backend::TopologyOptions&
   const std::vector<placement::ServerOptions> servers = servers_of(layout);
   for (const backend::AddressRule& rule : options.zones) {
     const auto pattern = placement::AddressPattern::parse(rule.pattern);
-    // A layout lacks the addresses from before a rewrite. The zone shows that one may have matched.
+    // A layout lacks the addresses from before a rewrite, so a server in the rule's zone counts as
+    // a match.
     const auto matches = [&](const placement::ServerOptions& server) {
       return pattern->matches(server.host, server.port) ||
              (!options.rewrite.empty() && server.zone == rule.value);

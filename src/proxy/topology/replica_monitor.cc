@@ -12,11 +12,12 @@
 namespace kvferry::topology {
 namespace {
 
-/// A replica's last answer can be older than the primary's by its timeouts, which this covers.
+/// The history reaches back this much further, because timeouts can make a replica's last answer
+/// older than the primary's.
 constexpr base::Seconds kOffsetHistoryMargin{10};
 constexpr std::string_view kUncheckedReplica = "it has not been checked yet";
 
-/// A configured server's label may be its name, which need not be unique among groups.
+/// Identifies a server by its address, because its label may be a name that several groups use.
 std::string monitor_key(const placement::ServerOptions& server) {
   return address_label(server.host, server.port);
 }
@@ -96,7 +97,7 @@ void ReplicaMonitor::watch(std::map<std::string, Server>& watched,
                            const placement::ServerOptions& options,
                            const placement::ServerOptions* primary) {
   const std::string key = monitor_key(options);
-  // Moving the node keeps the address of the Server, to which a running question refers.
+  // Move the map's node, so that the Server keeps its address, to which a pending request refers.
   watched.insert(servers_.extract(key));
   Server& server = watched[key];
   if (server.connection == nullptr) {
@@ -197,7 +198,8 @@ void ReplicaMonitor::on_answer(Server& server, base::SteadyTime time,
       note_alive(server, time);
     }
   }
-  // The offsets of a primary and its replicas compare only once all of one poll have arrived.
+  // The offsets of a primary and its replicas are comparable only when all answers of a poll have
+  // arrived.
   if (!is_asking()) {
     conclude();
   }
@@ -205,14 +207,15 @@ void ReplicaMonitor::on_answer(Server& server, base::SteadyTime time,
 
 void ReplicaMonitor::take_state(Server& server, base::SteadyTime time, const ReplyValue& info) {
   if (info.is_error() && info.text.starts_with("BUSY")) {
-    return;  // A server that runs a script has not changed.
+    return;  // The server is running a script, so its last known state stays.
   }
   const backend::ReadOptions& reads = context_.options.reads;
   auto state = parse_replication(info);
   server.has_state = state && server.is_replica;
   server.refuses_info = !state;
   if (!state) {
-    // A user who may not run INFO can still read, unless a limit on lag has to be kept.
+    // A user without the permission for INFO can still read, unless a limit on lag must be
+    // enforced.
     server.problem = limits_lag(reads) ? "its lag is unknown, because it refuses INFO" : "";
     warnings_.write("cannot check the replication of a server",
                     server.connection->server().label + ": " + state.error().text());

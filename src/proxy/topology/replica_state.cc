@@ -78,7 +78,8 @@ std::string_view ReplicaRecord::lag_problem(const OffsetHistory& primary,
     return "its lag is unknown, because the primary has not reported its offset";
   }
   const std::uint64_t ahead = std::max(primary.offset_at(asked_at_), state_.offset) - state_.offset;
-  // A primary that seems dead may be taking writes behind a partition.
+  // A replica whose link is down for too long counts as late, because a primary that seems dead may
+  // be taking writes behind a partition.
   const base::SteadyTime oldest = asked_at_ - reads.max_lag_time;
   const bool is_late =
       reads.max_lag_time.count() != 0 &&

@@ -106,7 +106,8 @@ void SentinelLink::on_answer(const NodeConnection::Answer& answer) {
   if (is_outdated_) {
     query();
   }
-  const std::function<void()> notify = on_change_;  // The call may destroy the original.
+  // Call a copy, because the callback may destroy this object.
+  const std::function<void()> notify = on_change_;
   notify();
 }
 
@@ -124,13 +125,14 @@ void SentinelLink::on_event(std::string_view channel, std::string_view payload) 
     query();
     return;
   }
-  // The event has no epoch, but a failover raises it by at least one. That is enough to leave the
-  // old primary at once, and too little for the late event of a lagging Sentinel to move the pool.
+  // The event has no epoch, but a failover raises it by at least one. Adding one is enough to leave
+  // the old primary at once, and too little for a lagging Sentinel's late event to move the pool.
   master.report->primary = change->to;
   ++master.report->epoch;
   master.has_switched = true;
   query();
-  const std::function<void()> notify = on_change_;  // The call may destroy the original.
+  // Call a copy, because the callback may destroy this object.
+  const std::function<void()> notify = on_change_;
   notify();
 }
 

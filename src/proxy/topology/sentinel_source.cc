@@ -76,8 +76,8 @@ void SentinelSource::on_slow() {
 
 void SentinelSource::on_change() {
   track_sentinels();
-  // The first answer may come from a lagging Sentinel. After a reload the pool is serving, and can
-  // wait for all of them.
+  // Wait for all Sentinels, because the first answer may come from a lagging one. Only a pool's
+  // first start stops waiting when it is overdue; after a reload the pool is already serving.
   is_following_ = is_following_ || (is_overdue_ && context_.before == nullptr) ||
                   std::ranges::all_of(links_, &SentinelLink::was_asked);
   if (!is_following_) {
@@ -135,8 +135,8 @@ bool SentinelSource::is_disputed(std::size_t master) const {
 void SentinelSource::follow_reports() {
   for (std::size_t index = 0; index < masters_.size(); ++index) {
     SentinelMaster& master = *masters_[index];
-    // The last report of an unreachable Sentinel counts until its primary contradicts it, or is
-    // gone while the other Sentinels name another.
+    // An unreachable Sentinel's last report counts until the primary that it names is demoted, or
+    // stays silent while the other Sentinels name another.
     const base::SteadyTime now = context_.loop.now();
     const bool is_gone =
         now - master.silent_since().value_or(now) >= kSilentPrimaryPeriod && is_disputed(index);

@@ -7,7 +7,8 @@
 namespace kvferry::backend {
 namespace {
 
-constexpr std::size_t kFormatOffset = 8;  // In the header. The others are in a record.
+// This offset is in the header, and the others in a record.
+constexpr std::size_t kFormatOffset = 8;
 constexpr std::size_t kLengthOffset = 4;
 constexpr std::size_t kDatabaseOffset = 8;
 constexpr std::size_t kKindOffset = 12;

@@ -21,7 +21,7 @@ namespace {
 constexpr std::uint64_t kEmptyLogBytes = kDeleteLogHeader.size();
 constexpr int kLogOpenFlags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK;
 
-/// The bytes of the file that processes lock. They are part of the format.
+/// Processes lock these bytes of the file. Their offsets are part of the format.
 enum class LockByte : std::uint8_t { Content, Replay, Presence };
 
 struct flock lock_range(LockByte byte, short type) {
@@ -128,14 +128,14 @@ std::string delete_log_path(const PoolOptions& pool, const placement::ServerOpti
   if (host != server.host) {
     host += fmt::format("-{:08x}", placement::hash_crc32a(server.host));
   }
-  // A flush empties only the pool's own databases.
+  // A Redis log's name includes db_base, because a flush empties only the pool's own databases.
   const std::string databases =
       pool.protocol == Protocol::Redis ? fmt::format("-db{}", pool.redis.db_base) : "";
   return std::filesystem::path(pool.delete_log.directory) /
          fmt::format("{}-{}{}.deletes", host, server.port, databases);
 }
 
-/// Excludes the other threads, and then the other processes.
+/// Locks the log against the other threads, and then against the other processes.
 class DeleteLog::Guard {
  public:
   explicit Guard(const DeleteLog& log) : threads_(log.mutex_), file_(log.file_.get()) {
@@ -187,7 +187,7 @@ base::Result<void> DeleteLog::check(const std::string& path) {
 }
 
 bool DeleteLog::is_pending() const noexcept {
-  // refresh() writes the two in the opposite order.
+  // Read the size before the flag, because refresh() writes them in the opposite order.
   return (is_shared_ && size_of_file(file_.get()) != kEmptyLogBytes) || is_pending_;
 }
 

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t kReplayBatchBytesMax = std::size_t{128} << 10;
 static_assert(kReplayBatchBytesMax >= kDeleteOverheadBytes + kDeleteKeyBytesMax);
-/// It leaves room for an error reply to each command of a batch.
+/// This limit leaves room for an error reply to each command of a batch.
 constexpr std::size_t kReplayReplyBytesMax = 32 * kReplayBatchBytesMax;
 
 void append_delete_command(const DeleteRecord& record, std::string& out) {
@@ -27,8 +27,9 @@ void append_delete_command(const DeleteRecord& record, std::string& out) {
   }
 }
 
-/// memcached holds no item whose key it rejects, and no binary key if it lacks the meta commands. A
-/// cluster's node holds no key for which it names another node.
+/// Whether `reply` shows that the server no longer has the key. Some errors do: memcached has no
+/// item whose key it rejects, and no binary key if it lacks the meta commands, and a cluster node
+/// has no key that it redirects.
 bool confirms_delete(std::string_view reply) {
   if (reply.starts_with("ERROR") || reply.starts_with("CLIENT_ERROR")) {
     return !call::is_server_state_error(reply);
@@ -122,7 +123,8 @@ void DeleteReplay::send_next() {
     connection_->expect(commands.count, {}, [this](Replies replies) { on_deleted(replies); });
     return;
   }
-  // Deletes that were pipelined behind a refused SELECT would run in the wrong database.
+  // Send SELECT alone, because deletes pipelined behind a refused one would run in the wrong
+  // database.
   const std::string number = std::to_string(database);
   std::string select;
   resp::append_request(std::array<std::string_view, 2>{"SELECT", number}, select);
@@ -155,7 +157,7 @@ void DeleteReplay::on_deleted(Replies replies) {
 }
 
 void DeleteReplay::on_refused(std::string_view reply) {
-  // One forbidden key would otherwise block the rest of the log for ever.
+  // Give the log up, because one forbidden key would otherwise block the rest of it for ever.
   if (reply.starts_with("-NOPERM")) {
     end_as_lost("the server does not permit one of its deletes");
   } else {
@@ -175,7 +177,7 @@ void DeleteReplay::end_as_lost(std::string reason) {
 }
 
 void DeleteReplay::end(const base::Result<void>& outcome) const {
-  const auto on_end = setup_.on_end;  // The call may destroy the original.
+  const auto on_end = setup_.on_end;  // Call a copy, because the callback may destroy this object.
   on_end(outcome);
 }
 

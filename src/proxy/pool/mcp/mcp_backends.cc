@@ -87,8 +87,8 @@ void McpBackends::on_resolved(const std::string& host, std::uint16_t port,
   if (place == live_.end()) {
     return;
   }
-  // What this brings about may answer calls, and scripts may drop or make pools then: those go on
-  // in `aside_` at worst.
+  // Iterate over a copy, because answering calls runs scripts, which may drop or create pools. A
+  // dropped server stays alive in `aside_`.
   const std::vector<McpServer*> servers(place->second.begin(), place->second.end());
   for (McpServer* server : servers) {
     server->on_resolved(host, port, address);
@@ -108,7 +108,7 @@ void McpBackends::shut() {
   for (McpServer* const server : held) {
     server->shut();
   }
-  // What is answered may drop pools, whose backends come here too.
+  // Answering calls may drop pools, whose servers then join `aside_` too.
   // NOLINTNEXTLINE(modernize-loop-convert): the list may grow meanwhile.
   for (std::size_t i = 0; i < aside_.size(); ++i) {
     aside_[i]->shut();

@@ -10,7 +10,7 @@ namespace {
 
 constexpr fanout::MergeWords kMcpMergeWords{.cut_line = kMcpFailureLine,
                                             .foreign_key_line = kMcpFailureLine};
-/// Requests of one part for which room is kept.
+/// The buffer for one part's requests is freed after use if it has grown beyond this.
 constexpr std::size_t kBytesKeptMax = std::size_t{64} * 1024;
 
 bool can_be_wide(const memcache::Request& request) {

@@ -9,8 +9,8 @@ base::Seconds mcp_flap_pause(const McpBackendOptions& options, std::uint32_t fla
   const auto longest = static_cast<double>(options.flap_backoff_max.count());
   const double pause = static_cast<double>(options.retry_waittime.count()) *
                        std::pow(options.flap_backoff_ramp, static_cast<double>(flaps));
-  // Also right when the power is beyond all numbers. Without any pause a backend that closes at
-  // once would be connected to in a circle.
+  // min() also handles a power that overflows to infinity. The pause is at least a second, or a
+  // backend that closes at once would cause a reconnect loop.
   return std::max(base::Seconds(static_cast<std::int64_t>(std::min(pause, longest))),
                   base::Seconds(1));
 }

@@ -16,7 +16,7 @@ using memcache::ReplyCode;
 namespace {
 
 constexpr std::string_view kVersionRequest = "version\r\n";
-/// Unsent bytes from which on_drained() tells that the backend takes them.
+/// Once this many bytes are unsent, on_drained() reports that the backend is reading them.
 constexpr std::size_t kDrainNoticeBytes = std::size_t{256} * 1024;
 
 McpFailure failure_of_errno(int error) {
@@ -34,11 +34,11 @@ McpFailure failure_of_handshake(int error) {
     case ECONNRESET:
       return McpFailure::Disconnected;
     default:
-      return McpFailure::Connecting;  // It did not come to a handshake.
+      return McpFailure::Connecting;  // The connection failed before the handshake.
   }
 }
 
-/// Whether the answer to "version" is another one than the version; otherwise it is none at all.
+/// Whether `line`, received instead of the version, is a valid reply to some other command.
 bool is_other_answer(std::string_view line) {
   const ReplyCode code = memcache::find_reply_code(line);
   return code != ReplyCode::None && code != ReplyCode::Other && !memcache::is_error(code);
@@ -86,7 +86,8 @@ void McpLink::forward(Call& call, std::string_view bytes) {
 // ---- connecting
 
 void McpLink::start() {
-  // Never at once: a failure that needs no waiting would come from within the last one's handling.
+  // Always defer the connect, or an immediate failure would be reported while the previous one is
+  // still being handled.
   phase_ = Phase::Starting;
   loop_.defer(start_task_);
 }
@@ -131,7 +132,7 @@ void McpLink::on_connected() {
   arm(host_.options().read_timeout);
 }
 
-/// Looks at the answer to the question for the version, as far as it has come.
+/// Checks the reply to `version`, as far as it has arrived.
 void McpLink::validate() {
   const std::string_view bytes = carry_.view();
   const std::size_t newline = bytes.find('\n');
@@ -279,11 +280,11 @@ void McpLink::on_timer() {
   }
 }
 
-/// The timer is set once and looks at the time of the last read when it fires; setting it anew at
-/// each read would cost every reply something.
+/// Compares the time of the last read with the timeout. The timer is not rearmed at each read,
+/// because that would add a cost to every reply.
 void McpLink::on_read_timer() {
   if (is_paused_) {
-    // The silence is our own: a client that does not read holds everyone up.
+    // The link is paused for a client that does not read, so the backend is not to blame.
     Call& front = *calls_.front();
     arm(backend::kStallNotice);
     if (front.next_at_target != nullptr) {
@@ -303,7 +304,7 @@ void McpLink::on_read_timer() {
 }
 
 void McpLink::on_drained() {
-  quiet_since_ = loop_.now();  // It takes what it is sent: that is no silence.
+  quiet_since_ = loop_.now();  // A backend that is reading requests does not count as silent.
 }
 
 }  // namespace kvferry::pool

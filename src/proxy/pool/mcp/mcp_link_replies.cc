@@ -1,5 +1,5 @@
-// What a connection to a backend of a script reads, and whom it goes to; see mcp_link.cc for the
-// rest.
+// McpLink: reads the replies of a script's backend, and passes them to their calls. mcp_link.cc has
+// the rest.
 #include <algorithm>
 #include <utility>
 
@@ -19,7 +19,7 @@ using memcache::ReplyCode;
 
 namespace {
 
-/// Of a sink and of a call behind the one that is answered.
+/// This much of a waiting call's sink, and of the call itself, is prefetched.
 constexpr std::size_t kSinkBytesFetched = 7 * base::kCacheLineBytes;
 constexpr std::size_t kCallBytesFetched = 2 * base::kCacheLineBytes;
 
@@ -46,8 +46,8 @@ bool may_be_out_of_step(memcache::Command command) {
          command == memcache::Command::Get || command == memcache::Command::Gets;
 }
 
-/// Fetches what the calls behind `call` will need, while that is being answered: of each first the
-/// call, then its sink, then what the sink knows.
+/// Prefetches for the calls behind `call` while it is being answered. Each of them passes three
+/// stages: the call, then its sink, and then the sink's data.
 void prefetch_behind(const Call& call) {
   const Call* const next = call.next_at_target;
   if (next == nullptr) {
@@ -128,8 +128,8 @@ std::size_t McpLink::deliver(std::string_view bytes) {
   return taken;
 }
 
-/// Takes what other whole replies to `call` follow the chunk, when that is one, together with it:
-/// they are passed on in one piece. How many they are in all.
+/// If `chunk` is a whole reply, extends it over the whole replies to `call` that follow, so that
+/// they are passed on in one piece. Returns the number of replies in it.
 std::uint32_t McpLink::gather_row(const Call& call, std::string_view bytes,
                                   memcache::ReplyChunk& chunk) {
   std::uint32_t replies = 1;
@@ -141,7 +141,7 @@ std::uint32_t McpLink::gather_row(const Call& call, std::string_view bytes,
     parser_.start();
     const auto parsed = parser_.next(bytes.substr(chunk.size_bytes));
     if (!parsed.is_done() || !parsed.value().is_last || !is_of_items(parsed.value().code)) {
-      break;  // Begun anew, and looked at by itself.
+      break;  // The caller parses this reply again by itself.
     }
     count_lookups(call, parsed.value().code);
     chunk.size_bytes += parsed.value().size_bytes;
@@ -173,8 +173,8 @@ std::optional<McpFailure> McpLink::failure_behind(const Call& call, ReplyCode co
   return std::nullopt;
 }
 
-/// Passes a part on, with which `replies` of the call end if that is the last of one. False when
-/// the connection has failed.
+/// Passes `chunk` on. If it ends a reply, it completes `replies` of the call's replies. Returns
+/// false if the connection has failed.
 bool McpLink::hand_over(Call& call, const memcache::ReplyChunk& chunk, std::uint32_t replies,
                         std::string_view bytes, std::string_view rest) {
   prefetch_behind(call);
@@ -194,15 +194,15 @@ bool McpLink::hand_over(Call& call, const memcache::ReplyChunk& chunk, std::uint
     call.sink->on_reply(call, part);
     return phase_ == Phase::Ready;
   }
-  // The reply is good, the connection is not. It is given up first, so that a call that the reply
-  // brings about goes to the next one.
+  // The reply is valid, but the connection is not. Close it first, so that a call that the reply
+  // triggers uses the next connection.
   Broken broken = give_up(*failure, rest);
   call.sink->on_reply(call, part);
   report(std::move(broken));
   return false;
 }
 
-/// Passes a part on that is not the call's last.
+/// Passes on a part that is not the call's last.
 bool McpLink::pass_on(Call& call, const ReplyPart& part) {
   if (is_discarding_) {
     return true;
@@ -216,7 +216,7 @@ bool McpLink::pass_on(Call& call, const ReplyPart& part) {
   return phase_ == Phase::Ready;
 }
 
-/// The front call has had `replies` more, whole.
+/// Records that the front call has received `replies` more complete replies.
 void McpLink::finish_replies(const Call& call, std::uint32_t replies) {
   begun_ += replies;
   inflight_ -= replies;
@@ -232,7 +232,7 @@ void McpLink::finish_replies(const Call& call, std::uint32_t replies) {
 void McpLink::resume(Call& call) {
   KVF_DCHECK(&call == calls_.front());
   static_cast<void>(call);
-  // Later in this turn: the sink is in the middle of its own work.
+  // Resume later in this iteration, because the sink is in the middle of its own work.
   if (is_paused_) {
     loop_.defer(resume_task_);
   }

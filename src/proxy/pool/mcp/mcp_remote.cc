@@ -16,7 +16,7 @@ using call::ReplyPart;
 
 namespace {
 
-/// Answers the calls that still wait. Scripts run meanwhile, and may let the remote end go.
+/// Answers the calls that still wait. Scripts run meanwhile, and may destroy the McpRemote.
 void take_replies(McpWaiting& waiting, const std::vector<McpRemoteReply>& replies) {
   for (const McpRemoteReply& reply : replies) {
     const auto found = waiting.calls.find(reply.id);
@@ -25,7 +25,8 @@ void take_replies(McpWaiting& waiting, const std::vector<McpRemoteReply>& replie
     }
     Call& call = *found->second;
     waiting.calls.erase(found);
-    // What takes a call of several requests, or a wide reply, uses what has come of it.
+    // Pass on the start of a truncated reply, because the sink of a multi-key or multi-request call
+    // uses the part that has arrived.
     if (reply.is_cut) {
       call.sink->on_reply(
           call,

@@ -16,11 +16,11 @@ using memcache::Command;
 
 namespace {
 
-/// A line may have no room for an exptime that is longer than its own.
+/// Inserting the gutter's exptime can make a line exceed the length limit.
 constexpr std::string_view kTooLongLine =
     "SERVER_ERROR kvferry: the line is too long for the gutter pool\r\n";
 
-/// Which word of a classic line is the exptime, counted from the command; 0: none.
+/// Returns the index of the exptime among a classic line's words, or 0 if it has none.
 std::size_t exptime_word(Command command) {
   switch (command) {
     case Command::Set:
@@ -44,7 +44,7 @@ bool has_exptime_flag(Command command) {
 
 }  // namespace
 
-/// What cannot be read is for the server to refuse.
+/// Appends `exptime`, capped at the gutter's limit. An invalid one stays, for the server to refuse.
 void Gutter::append_capped(std::string_view exptime) {
   std::int64_t value = 0;
   const auto [end, error] = std::from_chars(exptime.data(), exptime.data() + exptime.size(), value);
@@ -56,7 +56,8 @@ void Gutter::append_capped(std::string_view exptime) {
   }
 }
 
-/// T is the exptime of what is written, N that of what mg and ma make when there is nothing.
+/// Caps flag T, the item's exptime, and flag N, the exptime of an item that mg or ma creates on a
+/// miss.
 bool Gutter::shorten_meta(const memcache::Request& request) {
   memcache::TokenWalker words(request.line_text());
   const std::size_t fixed = request.command == Command::Ms ? 3 : 2;

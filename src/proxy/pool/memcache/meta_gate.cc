@@ -44,12 +44,12 @@ class MetaGate::Server {
     });
   }
 
-  /// A server that is failing gets its requests, so that they fail as any others do.
+  /// A server that is down still gets its requests, so that they fail in the usual way.
   void on_failure(const base::Error& error) {
     if (!connection_->has_connected() || error.code() != base::ErrorCode::System) {
       decide(Verdict::Send);
     } else if (!std::exchange(was_closed_, true)) {
-      ask();  // The server may just have ended.
+      ask();  // The server may just have shut down, so ask once more.
     } else {
       decide(Verdict::Refuse);
     }
@@ -116,7 +116,8 @@ bool MetaGate::examine(call::Call& call, const memcache::Request& request) {
   return verdict != Verdict::Send;
 }
 
-/// A client's queue exists until it is empty, so a request that an answer causes joins its end.
+/// A client's queue is erased only when it is empty, so a request that an answer triggers stays in
+/// order.
 void MetaGate::release() {
   for (auto client = waiting_.begin(); client != waiting_.end();) {
     std::deque<Waiter>& queue = client->second;

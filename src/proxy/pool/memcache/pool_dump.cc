@@ -45,7 +45,8 @@ PoolDump::PoolDump(net::Loop& loop, std::shared_ptr<const PoolSnapshot> snapshot
     : PoolDump(loop, std::move(snapshot), call, std::nullopt, finished) {
   const std::string_view form = memcache::token_at(request.line_text(), 1);
   const std::string_view classes = memcache::token_at(request.line_text(), 2);
-  // With `hash`, memcached 1.6.18 holds an item lock while it waits for its reader.
+  // Replace `hash` with `all`, because with it memcached 1.6.18 holds an item lock while it waits
+  // for its reader.
   request_.assign("lru_crawler ").append(form).append(" ");
   request_.append(classes == "hash" ? "all" : classes).append("\r\n");
   closing_line_ = form == "mgdump" ? "EN\r\n" : "END\r\n";

@@ -19,7 +19,7 @@ constexpr fanout::MergeWords kPoolMergeWords{
     .cut_line = "SERVER_ERROR kvferry: connection to backend lost\r\n",
     .foreign_key_line = "SERVER_ERROR kvferry: backend sent a key that was not asked for\r\n"};
 
-/// The words before the keys, with one blank between them: what the line of each part begins with.
+/// The words before the keys, separated by single spaces. Each part's line begins with them.
 class GetHead {
  public:
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): only what is written is read
@@ -36,7 +36,7 @@ class GetHead {
     }
   }
 
-  /// The longest command, a blank, the exptime.
+  /// This fits the longest command, a space and the exptime.
   static constexpr std::size_t kBytesMax = 5 + memcache::kExptimeBytesMax;
 
   std::string_view text() const { return {bytes_.data(), size_}; }
@@ -49,8 +49,9 @@ class GetHead {
 constexpr std::size_t kTouchKeysBytesMax =
     fanout::kTouchLineBytesMax - GetHead::kBytesMax - base::kLineEnd.size();
 static_assert(1 + memcache::kKeyBytesMax <= kTouchKeysBytesMax);
-/// Two parts in a row of one backend have more than fits into one; a backend's last part may be
-/// small, and no pool has so many of them.
+/// The number of parts stays within kGetPartsMax. Any two consecutive parts of one backend exceed
+/// kTouchKeysBytesMax together, which bounds them to half of the limit. The other half is for each
+/// backend's last part, which may be small.
 static_assert(2 * memcache::kGetLineBytesMax / kTouchKeysBytesMax <= fanout::kGetPartsMax / 2);
 
 }  // namespace
@@ -115,7 +116,8 @@ void PoolGets::send(Call& parent, const memcache::Request& request,
     gutter_.send(parent, request);
     return;
   }
-  // Only a merge can put something else in the place of the backend's failure.
+  // Forward the get whole only with on_partial: error, because only a merge can replace the
+  // backend's failure with misses.
   if (backend_of_part_.size() == 1 && !is_too_long(request) &&
       on_partial == backend::OnPartial::Error) {
     parent.key_count = request.key_count;

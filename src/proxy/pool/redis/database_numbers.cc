@@ -43,7 +43,8 @@ std::vector<std::size_t> find_database_args(const redis::Request& request) {
   return positions;
 }
 
-/// The backend itself refuses a word that is negative, too large or no number.
+/// Translates a client's database number for the backend. A word that is negative, too large or not
+/// a number stays, for the backend to refuse.
 std::string backend_database(std::string_view word, const backend::RedisOptions& options) {
   std::int64_t number = 0;
   if (!resp::read_integer(word, number) || number < 0 || number > kMissingDatabase) {

@@ -29,7 +29,7 @@ std::uint32_t KeyPlacer::first_up() const {
       return i;
     }
   }
-  // A call may be what finds the server well again.
+  // All are down. Try the first anyway, because the call may find it healthy again.
   return kept_.primaries().empty() ? placement::kNoServer : 0;
 }
 
@@ -134,7 +134,7 @@ std::string_view KeyPlacer::place_block(const Block& block, std::uint32_t& index
     index = place({});
     return {};
   }
-  // Each command was let in when it was queued, but keys may have moved since.
+  // Check the commands again, because keys may have moved since they were queued.
   call::BlockPlace place;
   std::string_view error;
   redis::for_each_request(block, [&](const Request& request) {
@@ -159,7 +159,8 @@ std::string_view KeyPlacer::place_pin(const Request& request, std::uint32_t& ind
     return error;
   }
   const bool has_keys = outcome == redis::KeyOutcome::Found && !keys_.is_empty();
-  index = has_keys ? place_together(request) : first_up();  // Any server says what is wrong.
+  // Without keys, any server can report the error.
+  index = has_keys ? place_together(request) : first_up();
   return index == kSeveral ? cross_slot_error(request) : std::string_view();
 }
 

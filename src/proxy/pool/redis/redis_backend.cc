@@ -95,7 +95,8 @@ void RedisBackend::note_failure(const backend::Failure& failure) {
 
 void RedisBackend::note_well() {
   if (backend::returns_by_itself(*setup_.options)) {
-    setup_.health->on_probed();  // As for a lane's reply: a pool that never ejects has no probes.
+    // A pool that never ejects has no health checks, so this counts as one, as a lane's reply does.
+    setup_.health->on_probed();
   } else {
     setup_.health->on_reply();
   }
@@ -114,7 +115,7 @@ void RedisBackend::rest() {
 }
 
 void RedisBackend::keep_house(Counting counting) {
-  // Each lane notes its own bytes where all count.
+  // The lanes share one set of counters, so the sum of their queues is published last.
   const bool has_others = counting == Counting::BesideOthers;
   backend::QueueSample sample = has_others ? setup_.stats->queues() : backend::QueueSample();
   for (const Lane& lane : lanes_) {

@@ -38,7 +38,7 @@ std::string select_request(std::uint32_t database) {
   return bytes;
 }
 
-/// "-<begin><text of reply><end>\r\n", of one line and not too long.
+/// Returns "-<begin><text of reply><end>\r\n" as a single line of limited length.
 std::string error_line(std::string_view begin, std::string_view reply, std::string_view end) {
   std::string text(fanout::error_text(reply));
   std::replace_if(
@@ -70,7 +70,8 @@ void RedisBlock::start(const PoolContext& context, const Road& road, Call& paren
   parent.source = &made;
   const bool has_select = std::ranges::any_of(block.commands, is_select);
   made.write(block, has_select);
-  // One for each command, MULTI and EXEC.
+  // Expect a reply to MULTI, to each command, to EXEC, and to any SELECT that restores the
+  // database.
   made.exec_left_ = has_select ? 2 : 1;
   made.send(static_cast<std::uint32_t>(block.commands.size()) + 1 + made.exec_left_);
 }
@@ -126,7 +127,8 @@ Flow RedisBlock::on_reply(Call& call, const ReplyPart& part) {
   context_.calls.release(call);
   leave();
   if (link != nullptr && link->phase() == backend::Link::Phase::Up) {
-    link->shut(call::FailureKind::BadReply);  // It is in a database that it is not to be in.
+    // The final SELECT has failed, so the connection is in the wrong database.
+    link->shut(call::FailureKind::BadReply);
   }
   return flow;
 }
@@ -136,7 +138,7 @@ void RedisBlock::note_queued(bool is_multi, const ReplyPart& part) {
     return;
   }
   if (is_multi && memcache::is_error(part.code)) {
-    // What followed was no transaction to the server.
+    // Without MULTI, the server has run the following commands one by one.
     refusal_ = error_line("ERR kvferry: the backend refused MULTI (", part.bytes,
                           "); the commands may have run");
     refusal_failure_ = call::outcome_unknown(call::FailureKind::Rejected);
@@ -145,7 +147,7 @@ void RedisBlock::note_queued(bool is_multi, const ReplyPart& part) {
   }
 }
 
-/// A part of EXEC's reply, or the failure in its place.
+/// Passes on a part of EXEC's reply, or the failure that replaces it.
 Flow RedisBlock::pass_on(const ReplyPart& part, bool is_last) {
   if (part.is_first) {
     is_replaced_ = !refusal_.empty() && memcache::is_error(part.code);
@@ -182,7 +184,8 @@ void RedisBlock::on_blocked(Call& /*call*/) {
 }
 
 void RedisBlock::discard(Call& call) {
-  // Not the link's business: replies that are not the parent's may follow.
+  // Discard here instead of in the link, because the call may have further replies that this object
+  // needs.
   is_discarding_ = true;
   resume(call);
 }

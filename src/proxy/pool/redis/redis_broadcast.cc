@@ -20,8 +20,8 @@ using redis::Request;
 
 namespace {
 
-/// What a script that cannot be killed, or a server that cannot be reached, says is more than that
-/// another runs none.
+/// Whether `error` only reports that a server runs no script. Any other error, such as an
+/// unkillable script or an unreachable server, is more useful to the client.
 bool is_of_no_interest(const std::string& error) {
   return error.starts_with("-NOTBUSY ");
 }
@@ -132,7 +132,7 @@ void RedisBroadcast::take(std::string& reply, const ReplyPart& part) {
 }
 
 void RedisBroadcast::drop_replies() {
-  // A string that is only made empty keeps its memory.
+  // Replace the strings, because clearing them would keep their memory.
   replies_ = std::vector<std::string>(replies_.size());
   charge(0);
 }
@@ -168,7 +168,7 @@ void RedisBroadcast::on_timeout() {
   }
 }
 
-/// One of them is enough; else the error that tells most.
+/// Answers with the first success, or else with the most informative error.
 void RedisBroadcast::answer_first_success() {
   const auto is_error = [](const std::string& reply) { return fanout::is_error_reply(reply); };
   auto found = std::ranges::find_if_not(replies_, is_error);

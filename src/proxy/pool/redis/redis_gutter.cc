@@ -24,7 +24,7 @@ using redis::Request;
 
 namespace {
 
-/// Gives the keys of a write to the gutter their short time to live.
+/// Sets the gutter's short TTL on the keys of a write that went to the gutter.
 struct ShortLife {
   PoolContext context;
   call::Target& target;
@@ -33,7 +33,8 @@ struct ShortLife {
   std::uint32_t database;
   call::Origin origin;  // That of the write.
 
-  /// The write's sink goes first, because a store that answers at once reuses its reply buffer.
+  /// Shortens the TTL of `keys` once the write's sink has taken its reply. Doing so earlier could
+  /// overwrite that reply, because a store that answers at once reuses its buffer.
   void follow(Call& write, std::vector<std::string> keys) const {
     if (!keys.empty()) {
       call::watch_reply(write, {}, [*this, keys = std::move(keys)] {
@@ -44,7 +45,7 @@ struct ShortLife {
     }
   }
 
-  /// Servers before Redis 7.0 refuse the option LT, so there each write renews the time.
+  /// Servers before Redis 7.0 refuse the option LT, so there each write renews the TTL.
   void shorten(const std::string& key, bool is_conditional) const {
     const redis::Command& pexpire = redis::command(redis::Id::Pexpire);
     const std::string time = std::to_string(ttl.count());

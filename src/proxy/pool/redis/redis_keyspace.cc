@@ -17,13 +17,14 @@ namespace {
 constexpr std::string_view kInfoKeyspaceRequest = "*2\r\n$4\r\nINFO\r\n$8\r\nkeyspace\r\n";
 constexpr std::string_view kDatabase = "db";
 
-/// The number behind `name` in `line`; 0 when there is none.
+/// Returns the number after `name` in `line`, or 0 if there is none.
 std::uint64_t number_after(std::string_view line, std::string_view name) {
   const std::size_t at = line.find(name);
   return at == std::string_view::npos ? 0 : base::leading_number(line.substr(at + name.size()));
 }
 
-/// The calls to the servers share it, and it reports at the latest when the last has ended.
+/// Sums the servers' key counts. Their calls share it, and it reports when the last has ended, or
+/// earlier on a timeout.
 struct KeyspaceCount {
   void tell() {
     if (hidden) {

@@ -75,7 +75,8 @@ bool RedisLogin::is_ready(Call& call) {
   return true;
 }
 
-/// The reply cannot be completed, which is what ends the client's connection.
+/// Sends an error as a reply that cannot be completed, which makes the session close the client's
+/// connection.
 void RedisLogin::dismiss(Call& call) {
   call.source = this;
   const call::Flow flow = call.sink->on_reply(call, ReplyPart{.bytes = kNotLoggedIn,

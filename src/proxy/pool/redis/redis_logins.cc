@@ -82,8 +82,8 @@ void RedisLogins::judge_nobody(Call& call) {
   ask(nobody_, call, resp::kPingRequest);
 }
 
-/// Of the first server that is up: all of a pool have the same users, or their clients would be
-/// strangers at some of them.
+/// Sends the login to the first server that is up. All servers of a pool must have the same users,
+/// because a client may use any of them.
 void RedisLogins::ask(const std::shared_ptr<RedisLogin>& login, Call& call,
                       std::string_view bytes) {
   const RedisPool& pool = login->pool();
@@ -96,7 +96,7 @@ void RedisLogins::ask(const std::shared_ptr<RedisLogin>& login, Call& call,
 }
 
 void RedisLogins::follow(std::shared_ptr<const PoolSnapshot> base, Stats stats) {
-  // Options of the old one are in use until all have followed.
+  // Keep the old snapshot alive, because each login uses its options until it has switched.
   const std::shared_ptr<const PoolSnapshot> before = std::exchange(base_, std::move(base));
   stats_ = std::move(stats);
   for_each([this](RedisLogin& login) { login.follow(*base_, stats_); });

@@ -52,16 +52,17 @@ std::optional<call::FailureKind> RedisPin::take(PinUse use) {
   return std::nullopt;
 }
 
-/// False: `call` is answered.
+/// Returns false if it has answered `call` with a failure.
 bool RedisPin::can_write(Call& call) {
   call.answerer = lane_.answerer();
   if (phase_ == Phase::Held && lane_.is_withheld()) {
-    drop(backend::kWithheld.detail);  // A transaction must not go on without a refused WATCH.
+    // Drop the pin, because a transaction must not continue after its WATCH was refused.
+    drop(backend::kWithheld.detail);
     lane_.refuse(call, backend::kWithheld);
     return false;
   }
-  std::optional<call::FailureKind> refusal =
-      call::FailureKind::Closed;  // It is not made anew behind a client.
+  // A lost connection is not reopened, because the client relies on its state.
+  std::optional<call::FailureKind> refusal = call::FailureKind::Closed;
   if (phase_ == Phase::Held && link_.phase() != backend::Link::Phase::Down) {
     refusal = link_.admit();
   }
@@ -103,7 +104,7 @@ void RedisPin::send(Call& call, const Request& request) {
   }
 }
 
-/// A script by its name in full; empty when `request` can go as it is.
+/// Returns an EVALSHA rewritten as EVAL, or an empty string if `request` can be sent unchanged.
 std::string RedisPin::spell_out(const Request& request) {
   if (scripts_ == nullptr || script_use(request.command) == ScriptUse::None) [[likely]] {
     return {};
@@ -129,7 +130,7 @@ void RedisPin::note_effect(const Request& request) {
     debt_ = Debt::Discard;
   } else if (command == redis::Id::Exec) {
     is_counted_on_ = false;
-    debt_ = Debt::Unwatch;  // It may have failed.
+    debt_ = Debt::Unwatch;  // A failed EXEC may leave keys watched.
   } else if (is_watch && debt_ == Debt::Nothing) {
     debt_ = Debt::Unwatch;
   }
@@ -182,7 +183,8 @@ void RedisPin::unblock(Call& asker, call::Unblocking how) {
         "CLIENT", "UNBLOCK", id, how == call::Unblocking::Timeout ? "TIMEOUT" : "ERROR"};
     std::string bytes;
     resp::append_request(words, bytes);
-    // The request may end by itself first, and the command must not reach the next client's.
+    // Never reuse this connection. The blocking command may end by itself first, and CLIENT UNBLOCK
+    // must not hit the next client's command.
     debt_ = Debt::Close;
     lane_.forward(asker, bytes);
   } else {
@@ -199,7 +201,7 @@ Flow RedisPin::on_reply(Call& call, const ReplyPart& part) {
   if (errand == Errand::AskId) {
     take_id(part);
   } else if (memcache::is_error(part.code)) {
-    link_.retire();  // Whatever the client has left behind is still there.
+    link_.retire();  // The cleanup has failed, so the client's state is still there.
   }
   return Flow::Continue;
 }
@@ -253,7 +255,7 @@ void RedisPin::release() {
   }
 }
 
-/// Its client has let go of it, or lost it.
+/// Runs when the client has released the pin or lost it.
 void RedisPin::end_use() {
   home_.on_let_go(*this, use_);
   keys_.clear();
@@ -273,7 +275,7 @@ void RedisPin::drop(std::string_view why) {
     shut();
     return;
   }
-  link_.retire();  // What is outstanding is answered.
+  link_.retire();  // Outstanding calls still get their replies.
   on_closed_link();
 }
 
@@ -283,7 +285,7 @@ void RedisPin::shut() {
   on_closed_link();
 }
 
-/// The connection is gone, or must not be counted on any more.
+/// Runs when the connection is closed or can no longer be relied on.
 void RedisPin::on_closed_link() {
   switch (phase_) {
     case Phase::Held:
@@ -312,8 +314,9 @@ void RedisPin::go() {
 std::string RedisPin::failure_line(const backend::Failure& failure) const {
   if (failure.kind == call::FailureKind::Timeout && failure.may_have_run &&
       use_ == PinUse::Waiting) {
-    backend::PoolOptions options =
-        lane_.options();  // Rare: a server has forgotten a request that waits.
+    // Copying the options is acceptable here, because a server rarely overruns a blocking command's
+    // timeout.
+    backend::PoolOptions options = lane_.options();
     options.timeout = wait_max_;
     return backend::failure_line(options, lane_.server().label, failure);
   }

@@ -19,7 +19,7 @@ RedisPins::~RedisPins() {
   }
 }
 
-/// `refusal_` says so then.
+/// Returns whether the limit on pins is reached, and then sets `refusal_`.
 bool RedisPins::is_full(const backend::RedisOptions& options, PinUse use) {
   const std::uint32_t waiting = count_of(PinUse::Waiting);
   const std::uint32_t used = waiting + count_of(PinUse::Transaction);
@@ -70,7 +70,7 @@ RedisPin* RedisPins::find_idle(const backend::Backend& lane) {
 
 RedisPin& RedisPins::make(const PoolContext& context, backend::Backend& lane) {
   if (pins_.size() >= lane.options().redis.max_pins && !idle_.empty()) {
-    idle_.back()->shut();  // Of another lane; it makes room.
+    idle_.back()->shut();  // Close an idle pin of another lane to make room.
   }
   pins_.push_back(std::make_unique<RedisPin>(*this, context, lane));
   return *pins_.back();
@@ -113,7 +113,8 @@ void RedisPins::on_unreachable(const backend::PoolOptions& options, std::uint64_
 }
 
 void RedisPins::drop_all() {
-  // Clients that are told may ask for others, which come behind these.
+  // Visit only the present pins, because a client whose pin is dropped may request a new one at
+  // once.
   const std::size_t count = pins_.size();
   for (std::size_t i = 0; i < count; ++i) {
     const RedisPin::Phase phase = pins_[i]->phase();

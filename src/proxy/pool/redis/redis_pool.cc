@@ -35,7 +35,7 @@ namespace {
 constexpr std::uint32_t kKeyspaceCategory = redis::category_bit("keyspace");
 constexpr std::uint32_t kScripting = redis::category_bit("scripting");
 
-/// WAIT and WAITAOF.
+/// Whether `command` is WAIT or WAITAOF.
 bool asks_replicas(const redis::Command& command) {
   return command.routing == Routing::Blocked && command.merge == redis::Merge::Minimum &&
          command.key_specs.empty();
@@ -95,8 +95,8 @@ void RedisPool::dispatch(Call& call, const Request& request) {
   route(call, request);
 }
 
-/// Only the bytes are translated. A gutter pool gets the client's own numbers, because it has a
-/// `db_base` of its own.
+/// Translates the database numbers in the request's bytes, but not in its `args`. A gutter pool
+/// gets the client's own numbers, because it has a `db_base` of its own.
 void RedisPool::send_translated(Call& call, const Request& request) {
   if (placer_.is_cluster() && options().redis.databases == 1 &&
       request.command.id == redis::Id::Move) {
@@ -136,7 +136,8 @@ void RedisPool::route(Call& call, const Request& request) {
   }
 }
 
-/// A reload may have left fewer; lanes are made for no others. False: `call` is answered.
+/// A reload may have reduced `databases`. If `database` is out of range, this answers `call` and
+/// returns false, so that no lane is created for it.
 bool RedisPool::has_database(Call& call, std::uint32_t database) const {
   if (database == 0 || database < options().redis.databases) [[likely]] {
     return true;
@@ -169,7 +170,7 @@ void RedisPool::send_split(Call& call, const Request& request) {
   } else if (!request.is_complete()) {
     refuse_large(call);
   } else if (request.args.size() < 2 || (request.args.size() - 1) % stride != 0) {
-    send_keyless(call, request);  // Any server says what is wrong with it.
+    send_keyless(call, request);  // Any server can report the wrong number of arguments.
   } else if (const std::uint32_t index = splits_.place(request); index != RedisSplits::kSeveral) {
     send_to(index, call, request);
   } else {
@@ -179,7 +180,8 @@ void RedisPool::send_split(Call& call, const Request& request) {
 
 void RedisPool::start_split(Call& call, const Request& request, redis::Merge merge) {
   const call::ClientId client = call.origin.client;
-  // With one part for each slot, one client's pipeline could otherwise fill a link.
+  // Hold the client's next requests, because with one part per slot, its pipeline could otherwise
+  // fill a link.
   if (splits_.start(Resp3Upgrader::over(context_, kept_, call, request), request, merge) ==
       RedisSplits::Load::Crowded) [[unlikely]] {
     redirector_.hold_next(client);
@@ -217,14 +219,15 @@ void RedisPool::send_together(Call& call, const Request& request) {
   send_script(index, call, request);
 }
 
-/// The keys of a command that is for one shard are on several.
+/// Handles a command that needs all its keys on one shard, but whose keys are on several.
 void RedisPool::send_apart(Call& call, const Request& request) {
   const bool is_split = options().redis.splits_msetnx && request.command.id == redis::Id::Msetnx &&
                         request.args.size() % 2 == 1;
   if (!is_split) {
     answer_error(call, placer_.cross_slot_error(request));
   } else if (const std::uint32_t index = splits_.place(request); index != RedisSplits::kSeveral) {
-    send_to(index, call, request);  // `same_slot: strict` is not what keeps it whole.
+    // The keys are on one server after all, and only `same_slot: strict` had separated them.
+    send_to(index, call, request);
   } else {
     start_split(call, request, redis::Merge::Minimum);
   }
@@ -249,8 +252,8 @@ void RedisPool::send_keyless(Call& call, const Request& request) {
     return;
   }
   if ((request.command.categories & kScripting) != 0) {
-    send_to(first_up(), call,
-            request);  // All have the same functions; the first is asked for them.
+    // All servers have the same functions, so the first one answers.
+    send_to(first_up(), call, request);
     return;
   }
   send_to(placer_.next_up(), call, request);
@@ -309,7 +312,8 @@ void RedisPool::broadcast(Call& call, const Request& request, redis::Merge merge
   });
 }
 
-/// PUBSUB: the servers know of our own connections, not of the sessions behind them.
+/// Answers PUBSUB. The servers' replies need correcting, because they count our own connections
+/// instead of the sessions behind them.
 void RedisPool::ask_who_listens(Call& call, const Request& request) {
   if (const std::string error = pubsub::pubsub_error(request.args); !error.empty()) {
     answer_error(call, error);
@@ -400,7 +404,8 @@ void RedisPool::send_by_policy(std::uint32_t index, Call& call, const Request& r
 
 inline void RedisPool::send_to_primary(std::uint32_t index, Call& call, const Request& request) {
   backend::Backend& lane = backends()[index]->lane(request.version, request.database);
-  call.answerer = lane.answerer();  // Another call may travel in its place.
+  // Set it here, because a wrapper call may be forwarded instead of this one.
+  call.answerer = lane.answerer();
   if (!request.is_complete() || (request.bytes.size() >= call::kApartBytesMin &&
                                  options().sends_large_apart && !call.origin.is_unawaited))
       [[unlikely]] {
@@ -447,7 +452,8 @@ void RedisPool::send_script(std::uint32_t index, Call& call, const Request& requ
 }
 
 void RedisPool::send_elsewhere(Call& call, const Request& request) {
-  // Messages, and what is about all keys, are for servers of this pool.
+  // Only commands with keys go to the gutter. Messages and keyless commands need this pool's own
+  // servers.
   const bool is_for_keys = request.command.routing == Routing::SingleKey ||
                            request.command.routing == Routing::SplitKeys ||
                            request.command.routing == Routing::SameSlotKeys;

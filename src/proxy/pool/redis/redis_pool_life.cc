@@ -1,4 +1,4 @@
-// RedisPool: how it begins, follows its snapshots, and ends.
+// RedisPool: its construction, its updates to new snapshots, and its shutdown.
 #include <memory>
 #include <utility>
 #include <vector>
@@ -63,7 +63,7 @@ std::vector<std::shared_ptr<backend::BackendStats>> RedisPool::shared_stats() co
 
 void RedisPool::follow_slow_lane() {
   if (options().redis.slow_commands.empty() && slow_lane_ == nullptr) {
-    return;  // One that is wanted no more stays, unused, until the pool goes.
+    return;  // A slow lane that is no longer wanted stays, unused, until the pool is destroyed.
   }
   auto snapshot = std::make_shared<PoolSnapshot>(kept_.snapshot());
   snapshot->options.redis.slow_commands.clear();
@@ -84,7 +84,7 @@ void RedisPool::set_gutter(call::Target* gutter) {
   }
 }
 
-/// Users have connections to the backends that there are now.
+/// Applies `auth_mode`, and moves the logged-in users' connections to the current backends.
 void RedisPool::follow_auth_mode() {
   if (options().redis.auth_mode == backend::AuthMode::Proxy) {
     if (logins_ != nullptr) {

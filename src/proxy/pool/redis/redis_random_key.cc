@@ -30,7 +30,7 @@ void RedisRandomKey::start(const PoolContext& context, Kept& kept, Call& parent,
 
 void RedisRandomKey::ask() {
   const auto count = static_cast<std::uint32_t>(kept_.primaries().size());
-  if (count == 0) {  // A reload has left none.
+  if (count == 0) {  // A reload has removed all primaries.
     Call& parent = parent_;
     const backend::Failure down{.kind = call::FailureKind::Down};
     const std::string line = backend::failure_line(kept_.options(), {}, down);

@@ -26,9 +26,9 @@ static_assert(ScanPositions::kNumberBits == ScanCursor::kFingerprintShift);
 constexpr std::string_view kOver = "*2\r\n$1\r\n0\r\n*0\r\n";
 constexpr std::string_view kBadCursor = "-ERR invalid cursor\r\n";
 
-/// A cursor of another server is meaningless, so the shard then begins again, which repeats keys
-/// but misses none. If the slots have moved too, the order of the shards may be another one, and
-/// the whole iteration begins again.
+/// Restarts the shard if its server has changed, because another server's cursor is meaningless.
+/// That repeats keys but misses none. If slots have moved too, the order of the shards may differ,
+/// so the whole iteration restarts.
 void check_server_tag(const PoolSnapshot& snapshot, const ScanOrder& order,
                       ScanPosition& position) {
   if (position.shard >= order.shards.size() ||
@@ -38,7 +38,7 @@ void check_server_tag(const PoolSnapshot& snapshot, const ScanOrder& order,
   }
 }
 
-/// The bytes of "$3\r\nabc\r\n" between its ends.
+/// Returns the payload of a bulk string: "abc" for "$3\r\nabc\r\n".
 std::string_view bulk_text(std::string_view bulk) {
   const std::size_t begin = bulk.find('\n') + 1;
   return bulk.size() < begin + 2 ? std::string_view() : bulk.substr(begin, bulk.size() - begin - 2);
@@ -78,7 +78,8 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
     check_server_tag(kept.snapshot(), order, *position);
   }
   if (position->shard >= order.shards.size()) {
-    call::answer(parent, kOver, ReplyCode::Value);  // There were more shards once.
+    // The pool has fewer shards than when the scan began.
+    call::answer(parent, kOver, ReplyCode::Value);
     return;
   }
   position->fingerprint = fingerprint;
@@ -120,8 +121,8 @@ bool RedisScan::is_server_replaced() const {
 std::uint64_t RedisScan::next_cursor(std::uint64_t backend_cursor) const {
   ScanPosition next = position_;
   if (tags_ && is_server_replaced()) {
-    // The successor may have answered, for a cursor that is not its own, so the shard begins again.
-    // Any tag fits a beginning, but 0 could make the whole cursor 0.
+    // Restart the shard, because the new server may have answered a cursor of the old one. Any tag
+    // is valid at a shard's start, but 0 could make the whole cursor 0, which ends the scan.
     next.backend_cursor = 0;
     next.server_tag = std::max(tags_->own, 1U);
   } else {

@@ -48,7 +48,7 @@ void RedisScriptCall::ask_again() {
   backend::Link* const link = lane_.admit(parent_, why);
   if (link != nullptr) {
     ask(*link, home_.body_to_load(*link, digest_));
-    is_loaded_ = true;  // By this request, or by one before it.
+    is_loaded_ = true;  // This request or an earlier one loads the script.
     return;
   }
   Call& parent = parent_;
@@ -70,7 +70,7 @@ Flow RedisScriptCall::on_reply(Call& call, const ReplyPart& part) {
   is_elsewhere_ = call.source != link_;
   if (is_of_load) {
     has_load_ = left_ == 2;
-    return Flow::Continue;  // What came of it shows in the next reply.
+    return Flow::Continue;  // The next reply shows whether SCRIPT LOAD has worked.
   }
   if (!part.is_last) {
     return pass_on(part);

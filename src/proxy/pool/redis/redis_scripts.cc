@@ -22,7 +22,7 @@ using redis::Request;
 
 namespace {
 
-/// EVAL in the place of EVALSHA.
+/// Returns the EVAL command that corresponds to EVALSHA or EVALSHA_RO.
 const redis::Command& eval_for(const redis::Command& command) {
   return redis::command(command.id == redis::Id::EvalshaRo ? redis::Id::EvalRo : redis::Id::Eval);
 }
@@ -102,7 +102,7 @@ void RedisScripts::note_known(RedisBackend& backend, const ScriptDigest& digest)
   backend.known_scripts().add(digest, epoch_of(backend, shared_), context_.loop.now());
 }
 
-/// The body when the server is to be given it before it is asked.
+/// Returns the script's body if the server must load it before EVALSHA, or else null.
 std::shared_ptr<const std::string> RedisScripts::missing_body(RedisBackend& backend,
                                                               const backend::Link& link,
                                                               const ScriptDigest& digest) {
@@ -114,7 +114,7 @@ std::shared_ptr<const std::string> RedisScripts::missing_body(RedisBackend& back
     return nullptr;
   }
   if (answer == KnownScripts::Answer::Due) {
-    shared_.scripts.find(digest);  // So it stays.
+    shared_.scripts.find(digest);  // The lookup keeps the script in the cache.
     return nullptr;
   }
   return body_to_load(link, digest);
@@ -124,7 +124,7 @@ std::shared_ptr<const std::string> RedisScripts::body_to_load(const backend::Lin
                                                               const ScriptDigest& digest) {
   for (RedisScriptCall* call = asked_.front(); call != nullptr; call = asked_.next(*call)) {
     if (call->loads(digest, link)) {
-      return nullptr;  // It is on its way, before this request.
+      return nullptr;  // An earlier request on this link is already loading it.
     }
   }
   return shared_.scripts.find(digest);
@@ -134,7 +134,7 @@ void RedisScripts::send(RedisBackend& backend, backend::Backend& lane, Call& par
                         const Request& request) {
   const std::optional<ScriptDigest> digest = ScriptDigest::parse(request.args[1]);
   if (!digest) {
-    lane.forward(parent, request.bytes);  // No script has such a name: the server says so.
+    lane.forward(parent, request.bytes);  // The digest is malformed, and the server reports that.
     return;
   }
   parent.answerer = lane.answerer();
@@ -157,7 +157,8 @@ void RedisScripts::send(RedisBackend& backend, backend::Backend& lane, Call& par
 
 template <typename Use>
 void RedisScripts::take_waiting(const RedisScriptCall& like, Use use) {
-  Calls taken;  // Apart, since `use` answers clients, who may do anything.
+  // Collect the calls first, because `use` answers clients, which may change `waiting_`.
+  Calls taken;
   for (RedisScriptCall* call = waiting_.front(); call != nullptr;) {
     RedisScriptCall& waiting = *call;
     call = waiting_.next(waiting);
@@ -226,7 +227,7 @@ bool RedisScripts::spell_out(const Block& block, SpelledBlock& spelled) {
     const std::optional<ScriptDigest> digest = script_use(*command) == ScriptUse::EvalSha
                                                    ? ScriptDigest::parse(request.args[1])
                                                    : std::nullopt;
-    // The first EVAL leaves the script with the server.
+    // Only a script's first use becomes EVAL, which loads it for the later ones.
     const bool is_new = digest && std::ranges::find(done, *digest) == done.end();
     const auto body = is_new ? shared_.scripts.find(*digest) : nullptr;
     if (body != nullptr) {

@@ -27,7 +27,7 @@ using resp::ArrayWalker;
 
 namespace {
 
-/// No command counts so many keys; sums of such numbers fit.
+/// No command counts this many keys, and sums of such numbers cannot overflow.
 constexpr std::int64_t kPartNumberMax = std::int64_t{1} << 40;
 /// Replies up to this size share blocks.
 constexpr std::size_t kSmallReplyBytesMax = base::kBlockBytesSmall - sizeof(base::Block);
@@ -304,7 +304,8 @@ void RedisSplit::finish_all() {
   }
 }
 
-/// How many shards have done all of their part. A shard may have several parts.
+/// Returns the error that reports how many shards have completed all their parts. A shard may have
+/// several.
 std::string RedisSplit::partial_error(const Part& first_failed, std::int64_t counted) const {
   std::map<std::uint32_t, bool> is_done;
   for (std::uint32_t i = 0; i < part_count_; ++i) {
@@ -322,7 +323,7 @@ std::string RedisSplit::partial_error(const Part& first_failed, std::int64_t cou
 
 void RedisSplit::finish_numbers() {
   const Part* failed = first_failed();
-  // OK, or 1, may not be said of what did not happen.
+  // Only a sum may hide a failed part. A reply of OK or 1 would claim a write that did not happen.
   const bool may_hide = on_partial_ == backend::OnPartial::Null && merge_ == Merge::Sum;
   if (failed != nullptr && !may_hide) {
     finish_failed(partial_error(*failed, sum_), fanout::partial_kind(failed->failure));
@@ -375,7 +376,8 @@ std::size_t RedisSplit::merged_bytes_max() const {
 }
 
 void RedisSplit::compose() {
-  // Taken out of home_: what the parent's sink does may bring another split to its end.
+  // Take the buffer out of home_, because the parent's sink may finish another split, which needs
+  // it too.
   std::string text = std::exchange(home_.text_, std::string());
   text.resize(kComposeBytesMax);
   char* end = std::ranges::copy(resp::LengthLine('*', key_count_).text(), text.data()).out;
@@ -383,7 +385,7 @@ void RedisSplit::compose() {
     end = move_element(key, end);
   }
   RedisSplits& home = home_;
-  finish(std::string_view(text.data(), end), ReplyCode::Value);  // This object is gone.
+  finish(std::string_view(text.data(), end), ReplyCode::Value);  // This destroys the object.
   home.text_ = std::move(text);
 }
 

@@ -111,7 +111,7 @@ std::uint32_t RedisSplits::place(const Request& request) {
   const bool is_one = differences == 0;
   const std::uint32_t batch = options().redis.split_batch;
   if (is_one && first == gutter_place()) [[unlikely]] {
-    return placement::kNoServer;  // It goes there whole.
+    return placement::kNoServer;  // The whole request goes to the gutter.
   }
   return is_one && (batch == 0 || places_.size() <= batch) ? first : kSeveral;
 }
@@ -226,7 +226,8 @@ void RedisSplits::with_part(const RedisSplit& split, std::uint32_t index, const 
   }
 }
 
-/// A trace has a span for each request, and the read policy places each request by itself.
+/// Traced requests and those under a read policy are not bundled, because each part needs its own
+/// span or its own choice of server.
 bool RedisSplits::may_bundle(const Call& parent, const Request& request) const {
   return is_cluster() && redis::is_always_read(request.command) && parent.origin.trace == 0 &&
          !reads_.is_involved(parent);
@@ -251,7 +252,7 @@ void RedisSplits::send_bundles(RedisSplit& split, const Request& request) {
       parts[next].is_follower = true;
     }
   }
-  // Sending may start another split, which needs the scratch to be clean.
+  // Reset bundle_of_shard_ first, because sending may start another split, which uses it too.
   for (const RedisSplit::Part& part : parts) {
     if (part.shard < shard_count) {
       bundle_of_shard_[part.shard] = RedisSplit::kNone;
@@ -334,7 +335,8 @@ void RedisSplits::send_to_primary(const RedisSplit& split, std::uint32_t index, 
                                   const Request& request) {
   backend::Backend& lane =
       kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
-  // A cluster may get thousands of small parts, which would take turns on the exclusive links.
+  // A cluster's parts stay on the shared links, because thousands of small ones would queue for the
+  // exclusive links.
   if (request.bytes.size() >= call::kApartBytesMin && options().sends_large_apart &&
       !is_cluster() && !call.origin.is_unawaited) [[unlikely]] {
     base::ByteChain bytes;
@@ -360,7 +362,7 @@ void RedisSplits::send_to_primary(const RedisSplit& split, std::uint32_t index, 
   note_load(*link, split.parts_[index].shard);
 }
 
-/// Room that a request of very many keys took is not kept.
+/// Frees the memory that a request with very many keys has needed.
 void RedisSplits::trim() {
   if (places_.capacity() > fanout::kPlacesKeptMax) {
     places_ = std::vector<std::uint32_t>();

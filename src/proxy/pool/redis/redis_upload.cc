@@ -27,7 +27,7 @@ void RedisUpload::start(const PoolContext& context, backend::Backend& lane, Call
   parent.source = upload;
   const std::string head(upload->rest_.front());
   upload->rest_.consume(head.size());
-  // Before it is sent: when that fails at once, this object is gone, and the task with it.
+  // Defer the task before sending, because an immediate failure destroys this object and its task.
   context.loop.defer(upload->feed_task_);
   lane.start_upload(call, head);
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its call holds it

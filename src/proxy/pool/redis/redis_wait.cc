@@ -31,7 +31,7 @@ namespace {
 /// The number of slots of a node in which the marker is tried.
 constexpr std::uint32_t kMarkerAttemptsMax = 4;
 constexpr std::string_view kMarkerName = "__kvferry__:wait";
-/// So many numbers in a hash tag reach every slot of a cluster.
+/// This many numbers, used as hash tags, reach every slot of a cluster.
 constexpr std::uint32_t kMarkerNumbersMax = 110'000;
 
 /// Returns a key in one of the slots of `shard`. The search begins at `next_number`, and moves it.
@@ -47,13 +47,13 @@ std::string marker_key(const placement::Placement& placement, std::size_t shard,
   return fmt::format("{}:{{{}}}", kMarkerName, number);
 }
 
-/// Whether `reply` to WAIT or WAITAOF counts nothing, and therefore cannot be too high.
+/// Whether `reply` to WAIT or WAITAOF is zero, and therefore cannot be too high.
 bool is_zero_count(std::string_view reply) {
   return reply == ":0\r\n" || reply == "*2\r\n:0\r\n:0\r\n";
 }
 
-/// The time that a server may take, as text: what the client has said, but no more than `limit`.
-/// What is no time is for the server to refuse.
+/// Returns the client's timeout capped at `limit`, as text. An invalid one stays, for the server to
+/// refuse.
 std::string bounded_time(std::string_view word, base::Millis limit) {
   std::int64_t time = 0;
   if (!resp::read_integer(word, time) || time < 0) {
@@ -168,8 +168,9 @@ void RedisWait::on_count(std::size_t index, const WholeReply& reply) {
   replies_[index] = reply.is_broken ? fanout::lost_part_line(snapshot_->options) : reply.bytes;
   if (!markers_[index].refusal.empty() && !fanout::is_error_reply(replies_[index]) &&
       !is_zero_count(replies_[index])) {
-    // The release that needs the marker also added WAITAOF. A server checks a command's name and
-    // number of arguments before the user's permissions, so every user can ask this.
+    // Find out whether the server needs the marker: Redis 7.2, which does, also added WAITAOF.
+    // Every user can send this, because a server checks a command's name and arity before the
+    // permissions.
     ask(index, &RedisWait::on_version, std::array<std::string_view, 1>{"WAITAOF"});
   }
 }
@@ -211,7 +212,8 @@ void RedisWait::fail_for_marker(std::size_t index) {
   failures_[index] = failure.summary();
 }
 
-/// Answers after the last one; this object may be gone then.
+/// Counts one server as done. After the last one it answers the client, which may destroy this
+/// object.
 void RedisWait::end_one() {
   if (--left_ != 0) {
     return;

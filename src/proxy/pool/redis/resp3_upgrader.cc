@@ -23,7 +23,8 @@ using Answer = backend::Backend::VersionAnswer;
 
 namespace {
 
-/// One server speaks for its shard, because the read policy may leave the others unused.
+/// Whether every shard has accepted the RESP version. One server suffices for its shard, because
+/// the read policy may leave the others unused.
 bool has_version_everywhere(const Resp3Upgrader::Kept& kept, const Request& request) {
   const auto is_sure = [&](const backend::Backend& lane) {
     return lane.version_answer() == Answer::Yes;
@@ -132,7 +133,7 @@ Flow Resp3Upgrader::on_reply(Call& call, const ReplyPart& part) {
     lifter_.lift(part.bytes, text);
     passed.bytes = text;
     if (text.empty() && !part.is_last) {
-      return Flow::Continue;  // The begin of a line, of which more comes.
+      return Flow::Continue;  // The part holds only the start of a line.
     }
   }
   passed.is_first = !std::exchange(has_passed_, true);
@@ -146,7 +147,7 @@ Flow Resp3Upgrader::on_reply(Call& call, const ReplyPart& part) {
     return parent.sink->on_reply(parent, passed);
   }
   const Flow flow = parent.sink->on_reply(parent, passed);
-  text_ = std::move(text);  // Its memory is used again.
+  text_ = std::move(text);  // Keep the buffer for the next part.
   return flow;
 }
 

@@ -26,10 +26,12 @@ namespace {
 /// The pause between two attempts grows by the first of these, up to the second.
 constexpr base::Millis kWaitPauseStep{10};
 constexpr base::Millis kWaitPauseMax{200};
-/// An attempt that a server has kept blocked for this long has ended the outage before it.
+/// Once an attempt has stayed blocked on a server for this long, the preceding outage counts as
+/// over.
 constexpr base::Millis kWaitSettledMin{1000};
 constexpr base::Millis kRoleWaitMax{1000};
-/// A server may round a shorter time down to 0, which means for ever.
+/// The remaining timeout is at least this, because a server may round a shorter one down to 0,
+/// which means for ever.
 constexpr base::Millis kRemainingTimeMin{10};
 
 constexpr std::string_view kUnblockedByCommand =
@@ -96,7 +98,7 @@ void FollowingWait::send(Call& call, const redis::Request& request) {
   database_ = request.database;
   waiting_ = redis::waiting_of(request.command, request.args);
   has_relative_id_ = has_relative_id(request, keys_.size());
-  // The clock cannot hold every time that a server accepts.
+  // A timeout of a year or more gets no deadline, because it could overflow the clock.
   if (waiting_.time_max && *waiting_.time_max < std::chrono::years(1)) {
     deadline_ = loop().now() + *waiting_.time_max;
   }
@@ -147,8 +149,9 @@ void FollowingWait::attempt() {
   }
 }
 
-/// A cluster lists a dead primary that has been replaced as a primary without slots. Such a node
-/// therefore counts only if it has had none all along, as the target of a first migration.
+/// Returns the last attempt's server if it is still a primary. A cluster lists a replaced, dead
+/// primary as one without slots, so such a node counts only if it never had any, like the target of
+/// a first migration.
 RedisBackend* FollowingWait::last_primary() const {
   return had_shard_ ? shard_primary_at(home_.kept_, address_) : spare_at(home_.kept_, address_);
 }
@@ -373,7 +376,8 @@ void FollowingWait::follow() {
   if (state_ == State::Pausing || state_ == State::Probing) {
     loop().timers().arm(timer_, loop().now());
   } else if (state_ == State::Blocked && !home_.is_retired_ && must_leave()) {
-    // Closing the connection at once could lose an element that the server has just popped.
+    // Unblock the command first, because closing the connection could lose an element that the
+    // server has just popped.
     state_ = State::Leaving;
     error_.clear();
     setbacks_ = 1;
@@ -388,7 +392,7 @@ void FollowingWait::unblock(Call& asker, call::Unblocking how) {
     pin_->unblock(asker, how);
     return;
   }
-  // A command that is leaving its server may still return an element.
+  // A command that is leaving its server is not unblocked, because it may still return an element.
   const bool is_between = state_ == State::Pausing || state_ == State::Probing;
   call::answer(asker, is_between ? ":1\r\n" : ":0\r\n", ReplyCode::Number);
   if (!is_between) {

@@ -158,7 +158,7 @@ void FollowingWatch::send(Call& call, const Request& request) {
       home_.copy_keys(request, keys_);
     }
   } else if (id == redis::Id::Multi) {
-    role = Sent::Role::Watch;  // Its reply is OK too.
+    role = Sent::Role::Watch;  // MULTI is treated like WATCH, because its reply is OK too.
     is_queueing_ = true;
   } else if (id == redis::Id::Exec) {
     role = Sent::Role::Exec;

@@ -16,9 +16,9 @@ using redis::Request;
 
 namespace {
 
-/// A read that is sent again may queue behind a later call of its own client. If the session paused
-/// that call's reply to wait for the read, neither would end. The replies of tracked calls do not
-/// pause their links.
+/// Makes the redirector track the client's next calls, whose replies then never pause their links.
+/// A resent read may queue behind a later call of the same client, and would deadlock if the
+/// session paused that call's reply to wait for the read.
 void track_client(const ReplicaReads::Kept& kept, call::ClientId client) {
   if (kept.list().empty()) {
     return;
@@ -72,7 +72,7 @@ bool ReplicaRead::fall_back(Call& failed, bool is_redirected) {
   if (has_fallen_back_ && !is_redirected) {
     return false;
   }
-  // A new snapshot voids the indexes, so the pool places the request anew.
+  // A new snapshot invalidates the server indexes, so the pool must place the request again.
   const bool is_outdated = !home_.is_current() || generation_ != home_.generation_;
   const bool needs_pool = is_redirected || is_outdated;
   const ReadCandidate* const next = needs_pool ? nullptr : home_.choose(shard_, parent_, server_);
@@ -94,7 +94,7 @@ bool ReplicaRead::fall_back(Call& failed, bool is_redirected) {
 void ReplicaRead::send_again(const ReadCandidate* next) {
   Call& call = *child_;
   track_client(home_.kept_, call.origin.client);
-  // A reply that arrives at once ends this object, so the loop reads from copies.
+  // Use copies, because a reply that arrives at once destroys this object.
   const std::string bytes(request_.bytes);
   const redis::QueuedCommand command = command_;
   redis::Block block = request_;

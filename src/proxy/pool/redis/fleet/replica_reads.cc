@@ -72,7 +72,8 @@ void ReplicaReads::read(std::uint32_t shard, Call& call, const Request& request)
     return;
   }
   if (candidate == nullptr) {
-    candidate = &all.back();  // All are down, but a call may be what finds one healthy again.
+    // All are down, but try one anyway, because the call may find it healthy again.
+    candidate = &all.back();
   }
   ReplicaRead::start(*this, shard, *candidate, call, request);
 }

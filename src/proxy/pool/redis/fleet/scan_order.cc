@@ -46,7 +46,8 @@ double mean_slot(const topology::Shard& shard) {
   return count == 0 ? 0 : sum / count;
 }
 
-/// The migration of a few slots rarely changes the order of the shards' mean slots.
+/// Sorts `shards` by their mean slot, and returns a hash of their slot ranges. The migration of a
+/// few slots rarely changes that order.
 std::uint32_t order_by_slots(const topology::Layout& layout, std::vector<std::uint32_t>& shards) {
   std::vector<double> means(layout.shards.size());
   std::ranges::transform(layout.shards, means.begin(), mean_slot);

@@ -19,7 +19,8 @@ using redis::Merge;
 using resp::ReplyWriter;
 using Row = SubscriptionCounts::Row;
 
-/// PUBSUB CHANNELS: what others hear at the servers, and what sessions hear here.
+/// Rewrites a reply to PUBSUB CHANNELS, so that it lists the channels of our own sessions and those
+/// of the servers' other clients.
 bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std::string* pattern,
                   const std::vector<std::string>& left, std::string& reply) {
   std::vector<std::string_view> elements;
@@ -29,8 +30,8 @@ bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std:
   std::vector<std::string_view> names = pubsub::subscribed_names(counts, kind, pattern);
   for (const std::string_view element : elements) {
     const std::string_view name = resp::bulk_of(element).value_or("");
-    // With sessions it is there already; without any our own connection is about to leave it, or
-    // has left it since the server was asked.
+    // Skip a name that has sessions here, because it is already listed. Also skip one that our own
+    // connection is about to leave, or has left since the server was asked.
     const Row row = counts.find(kind, name);
     if (row.sessions == 0 && row.taps == 0 && !std::ranges::binary_search(left, name)) {
       names.push_back(name);
@@ -43,7 +44,7 @@ bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std:
   return true;
 }
 
-/// PUBSUB NUMSUB: names, and the number behind each.
+/// Merges the replies to PUBSUB NUMSUB, which are pairs of a name and a count.
 bool merge_channel_counts(const SubscriptionCounts& counts, ChannelKind kind,
                           std::span<const std::string> replies, std::string& merged) {
   std::vector<std::string_view> elements;
@@ -94,7 +95,8 @@ bool merge_pattern_counts(const SubscriptionCounts& counts, std::span<const std:
   return true;
 }
 
-/// Names that our own connections hear for no session any more, in order: servers may list them.
+/// Returns the sorted names that our own connections still subscribe to although no session does.
+/// The servers may list them.
 std::vector<std::string> names_being_left(pubsub::SharedSubscriptionCounts& shared,
                                           ChannelKind kind) {
   const std::lock_guard lock(shared.mutex);

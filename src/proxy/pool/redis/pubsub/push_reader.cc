@@ -14,7 +14,7 @@ namespace {
 using Kind = call::ChannelKind;
 using Verb = PushFrame::Verb;
 
-/// A type, a sign and 19 digits.
+/// This fits a type byte, a sign and 19 digits.
 constexpr std::size_t kNumberLineBytesMax = 21;
 constexpr std::int64_t kWordBytesMax = std::int64_t{1} << 32;
 
@@ -35,7 +35,7 @@ constexpr std::array<VerbWord, 9> kVerbs = {{
     {"sunsubscribe", Verb::Unsubscribed, Kind::Shard},
 }};
 
-/// Goes through the parts of one frame.
+/// Reads the fields of one frame.
 class Cursor {
  public:
   enum class State : std::uint8_t { Good, More, Bad };
@@ -44,10 +44,10 @@ class Cursor {
 
   State state() const noexcept { return state_; }
   bool is_good() const noexcept { return state_ == State::Good; }
-  /// What was taken; after More how many bytes there have to be.
+  /// Returns the number of bytes consumed, or in state More, the number required.
   std::size_t at() const noexcept { return at_; }
 
-  /// The rest of a line of at most `bytes_max`, without its end.
+  /// Reads the rest of a line of at most `bytes_max`, and returns it without its line end.
   std::string_view line(std::size_t bytes_max) noexcept {
     const std::string_view rest = bytes_.substr(at_);
     const std::size_t end = rest.substr(0, bytes_max + base::kLineEnd.size()).find(base::kLineEnd);
@@ -59,7 +59,7 @@ class Cursor {
     at_ += end + base::kLineEnd.size();
     return rest.substr(0, end);
   }
-  /// The number behind `type`.
+  /// Reads a line that consists of `type` and a number.
   std::int64_t number(char type) noexcept {
     const std::string_view text = line(kNumberLineBytesMax);
     std::int64_t number = 0;
@@ -68,7 +68,7 @@ class Cursor {
     }
     return number;
   }
-  /// A bulk string; empty for null.
+  /// Reads a bulk string. A null yields an empty view.
   std::string_view word() noexcept {
     const std::int64_t size = number('$');
     if (!is_good() || size == -1) {
@@ -99,12 +99,12 @@ class Cursor {
   State state_ = State::Good;
 };
 
-/// An array of words, the first of which says what the others are.
+/// Reads an array of words, the first of which gives the kind of frame.
 PushFrame read_array(Cursor& cursor) noexcept {
   PushFrame frame;
   const std::int64_t count = cursor.number('*');
   if (!cursor.is_good() || count < 2 || count > 4) {
-    return frame;  // Verb::Error, which no array is.
+    return frame;  // The default Verb::Error marks the array as invalid.
   }
   const std::string_view word = cursor.word();
   if (!cursor.is_good()) {

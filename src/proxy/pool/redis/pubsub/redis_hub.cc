@@ -15,7 +15,7 @@ using call::Subscriber;
 
 namespace {
 
-/// A message of version 3 that was longer gives its room back.
+/// The buffer for RESP3 messages is freed after use if it has grown beyond this.
 constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
 
 template <typename Item>
@@ -74,12 +74,12 @@ void RedisHub::subscribe(Subscriber& subscriber, ChannelKind kind,
   }
 }
 
-/// Sees to it that all channels of `request` will be present. False: one cannot be now, and
-/// `refusal` says why.
+/// Starts subscribing to all channels of `request`. Returns false if one cannot be subscribed now,
+/// with the reason in `refusal`.
 bool RedisHub::await(Request& request, std::string& refusal) {
   for (Channel* const channel : request.channels) {
     if (!channel->waiting.empty() && channel->waiting.back() == &request) {
-      continue;  // It is named twice.
+      continue;  // The request names this channel twice.
     }
     if (!channel->is_wanted()) {
       place(*channel);
@@ -181,7 +181,7 @@ void RedisHub::forget(Subscriber& subscriber) {
   stats_->subscribers.sub(1);
 }
 
-/// Closes the sessions that hear any of `channels`: they have missed something, and are to know.
+/// Closes the sessions that subscribe to any of `channels`, so that they notice the lost messages.
 void RedisHub::drop_all(const std::vector<Channel*>& channels) {
   std::vector<Subscriber*> dropped;
   for (const Channel* const channel : channels) {
@@ -209,7 +209,7 @@ std::size_t RedisHub::on_feed_message(SubscriberFeed& feed, const PushFrame& fra
   const Channel* const channel = channels_.find(frame.kind, frame.name);
   stats_->messages.add(1);
   if (channel == nullptr) {
-    return 1;  // The last one has just left.
+    return 1;  // The last subscriber has just left.
   }
   if (is_cluster() && is_duplicate(*channel, feed, frame)) {
     return 1;
@@ -263,7 +263,8 @@ void RedisHub::on_tap_refused(Tap& tap, std::string_view error) {
     return;
   }
   const std::vector<Request*> requests = channel.waiting;
-  // Those who heard it before the connection was lost cannot any more.
+  // The existing subscribers are dropped too, because the server refuses to renew their
+  // subscription.
   const std::vector<Subscriber*> subscribers = channel.subscribers;
   if (requests.empty() && subscribers.empty()) {
     settle(channel);
@@ -279,7 +280,7 @@ void RedisHub::on_tap_refused(Tap& tap, std::string_view error) {
 void RedisHub::on_feed_lost(SubscriberFeed& feed, const backend::Failure& failure) {
   std::vector<Channel*> owned;
   std::vector<Channel*> others;
-  std::vector<Channel*> heard;  // By sessions that miss messages from now on.
+  std::vector<Channel*> heard;  // The channels whose subscribers miss messages from now on.
   std::vector<Request*> requests;
   for (Tap* tap = feed.taps().front(); tap != nullptr; tap = feed.taps().next(*tap)) {
     Channel& channel = channel_of(*tap);
@@ -297,23 +298,23 @@ void RedisHub::on_feed_lost(SubscriberFeed& feed, const backend::Failure& failur
     }
     uncount(*tap);
   }
-  // The other channels may become present now. That must not complete a request which also names a
-  // channel of this server, so those are looked at first.
+  // Update the channels that this server owns first. The others may become present now, which must
+  // not complete a request that also names an owned one.
   owned.insert(owned.end(), others.begin(), others.end());
   for (Channel* const channel : owned) {
     look_at(*channel);
   }
-  // From here on channels may go.
+  // The calls below may destroy channels.
   fail_all(std::move(requests), failure_line(&feed, failure));
   note_gap(heard);
   for (Tap* tap = feed.taps().front(); tap != nullptr;) {
     Tap* const next = feed.taps().next(*tap);
-    settle(channel_of(*tap));  // It has no other tap of this feed.
+    settle(channel_of(*tap));  // The channel has no other tap on this feed, so `next` stays valid.
     tap = next;
   }
 }
 
-/// Why `channel` cannot become present now; empty: it can be waited for.
+/// Returns why `channel` cannot become present now, or an empty text if it is worth waiting for.
 std::string RedisHub::refusal_of(const Channel& channel) const {
   bool has_home = false;
   for (const auto& tap : channel.taps) {
@@ -347,7 +348,7 @@ base::Millis RedisHub::other_servers_wait() const {
   return timeout ? std::min(kOtherServersWait, *timeout / 2) : kOtherServersWait;
 }
 
-/// Requests that have waited long enough go on without the servers that do not own their channels.
+/// Lets overdue requests complete without the servers that do not own their channels.
 void RedisHub::on_other_servers_late() {
   std::vector<Channel*> channels;
   for (const Request& request : requests_) {

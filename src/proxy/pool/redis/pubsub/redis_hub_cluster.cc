@@ -106,8 +106,8 @@ SubscriberFeed* RedisHub::choose_lead(const Channel& channel, std::uint32_t owne
   return fallback;
 }
 
-/// A node knows before the snapshot whether it owns a slot, so a channel stays on a primary that
-/// has confirmed it, or that a redirect has named.
+/// Chooses the node for a shard channel. The channel stays on a primary that has confirmed it, or
+/// that a redirect has named, because a node knows its own slots before the snapshot does.
 SubscriberFeed* RedisHub::choose_shard_lead(const Channel& channel, std::uint32_t owner) const {
   const Tap* const tap = find_tap(channel.taps, channel.lead);
   const bool is_confirmed = tap != nullptr && tap->phase == Tap::Phase::Present;

@@ -1,4 +1,4 @@
-// RedisHub: at which servers channels are heard, and what a new snapshot of the pool changes.
+// RedisHub: on which servers a channel is subscribed, and what a new snapshot of the pool changes.
 #include <algorithm>
 #include <span>
 #include <string>
@@ -20,7 +20,8 @@ constexpr std::string_view kKeyspacePrefixes[] = {"__keyspace@",        "__keyev
 
 }  // namespace
 
-/// Notifications are published by the server that has the key, on whatever server that is.
+/// Whether `name` is a keyspace notification channel. Any server may publish on it, for its own
+/// keys.
 bool RedisHub::is_of_keyspace(std::string_view name) {
   return std::ranges::any_of(kKeyspacePrefixes,
                              [name](std::string_view prefix) { return name.starts_with(prefix); });
@@ -63,7 +64,7 @@ std::vector<RedisHub::Home> RedisHub::homes_of(Channel& channel) {
   const bool wants_others = options().redis.subscribe_on == backend::SubscribeOn::All;
   std::vector<Home> homes;
   for (std::size_t i = 0; i < feeds_.size(); ++i) {
-    // An ejected server gets no messages of this pool's clients.
+    // Skip an ejected server, because this pool's clients publish nothing there.
     const bool is_ejected = options().on_down != backend::OnDown::Keep &&
                             feeds_[i]->backend().shared_health()->is_down();
     if (index != placement::kNoServer && first_aliases_[index] == i) {
@@ -75,8 +76,8 @@ std::vector<RedisHub::Home> RedisHub::homes_of(Channel& channel) {
   return homes;
 }
 
-/// Makes `tap` follow `home`, which is null if the channel is not wanted from its server. Returns
-/// true if that server has sent the channel's messages and owns it no longer.
+/// Updates `tap` to match `home`, which is null if the channel is not wanted from its server.
+/// Returns true if that server was delivering the channel's messages and no longer owns it.
 bool RedisHub::update_tap(Tap& tap, const Home* home) {
   const bool was_required = std::exchange(tap.is_required, home != nullptr && home->is_owner);
   const bool was_wanted = std::exchange(tap.is_wanted, home != nullptr);
@@ -90,7 +91,8 @@ bool RedisHub::update_tap(Tap& tap, const Home* home) {
   return was_required && !tap.is_required && tap.is_counted;
 }
 
-/// Makes its taps those of its homes. True: it has left a server that has sent its messages.
+/// Gives `channel` one tap for each of its homes. Returns true if it has left a server that was
+/// delivering its messages.
 bool RedisHub::place(Channel& channel) {
   std::vector<Home> homes = homes_of(channel);
   bool has_left = false;
@@ -122,7 +124,7 @@ void RedisHub::sweep(Channel& channel) {
   });
 }
 
-/// Tells those who wait for `channel` when it has become present, or is so no longer.
+/// Updates the requests that wait for `channel` when it becomes present, or stops being so.
 void RedisHub::look_at(Channel& channel) {
   const auto is_missing = [](const std::unique_ptr<Tap>& tap) {
     return tap->is_wanted && tap->phase != Tap::Phase::Present &&
@@ -144,14 +146,16 @@ void RedisHub::look_at(Channel& channel) {
     }
   }
   if (ready.size() == channel.waiting.size()) {
-    channel.waiting.clear();  // So that none of many searches for itself.
+    // Clear the list at once, so that each finished request need not search it for its own entry.
+    channel.waiting.clear();
   }
   for (Request* const request : ready) {
     finish(*request);
   }
 }
 
-/// `channel` may have become superfluous: then the servers are told, and it goes once they know.
+/// Unsubscribes from `channel` if it is no longer wanted, and destroys it once the servers have
+/// confirmed that.
 void RedisHub::settle(Channel& channel) {
   if (channel.is_wanted()) {
     sweep(channel);

@@ -21,11 +21,11 @@ constexpr std::array<std::string_view, call::kChannelKinds> kSubscribe = {"SUBSC
                                                                           "SSUBSCRIBE"};
 constexpr std::array<std::string_view, call::kChannelKinds> kUnsubscribe = {
     "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"};
-/// A greeting is answered with shorter lines.
+/// No reply to a greeting is this long.
 constexpr std::size_t kGreetingLineBytesMax = std::size_t{64} * 1024;
 
-/// Whether connections that are made now speak TLS as one with `before` does. Files that were read
-/// anew are for new connections.
+/// Whether `before` and `now` have the same TLS settings. Reloaded certificate files do not count,
+/// because they apply only to new connections.
 bool is_same_tls(const net::TlsContextPtr& before, const net::TlsContextPtr& now) {
   return (before == nullptr) == (now == nullptr) &&
          (before == nullptr || before->options() == now->options());
@@ -96,7 +96,7 @@ void SubscriberFeed::follow_options() {
       fail(backend::Failure{.kind = call::FailureKind::Draining});
     }
   } else if (timer_.is_armed() && wants_connection() && !backend_.shared_health()->is_down()) {
-    connect();  // Something is known anew: an address, a probe.
+    connect();  // A new address or a passed health check ends the back-off.
   }
 }
 
@@ -174,7 +174,7 @@ void SubscriberFeed::close_stream() {
   }
 }
 
-/// Gives the connection up, tells, and sees to the next one.
+/// Closes the connection, schedules the next attempt, and reports the loss to the host.
 void SubscriberFeed::fail(const backend::Failure& failure) {
   const bool was_proven = std::exchange(is_proven_, false);
   has_failed_ = true;
@@ -189,7 +189,7 @@ void SubscriberFeed::fail(const backend::Failure& failure) {
   if (was_proven) {
     awaited_until_ = loop_.now() + options().restart_wait;
   }
-  // One that worked is replaced at once; one that never did waits longer each time, and new
+  // A connection that has worked is replaced at once. Otherwise the feed backs off, and new
   // channels are refused meanwhile.
   const bool is_at_once = was_proven || failure.kind == call::FailureKind::Draining;
   const base::Millis wait =
@@ -203,14 +203,15 @@ void SubscriberFeed::fail(const backend::Failure& failure) {
   host_.on_feed_lost(*this, failure);
 }
 
-/// Asks for what is wanted and missing, and leaves what is there and not wanted.
+/// Subscribes the taps that are wanted but absent, and unsubscribes those that are no longer
+/// wanted.
 void SubscriberFeed::sync() {
   std::array<std::vector<Tap*>, 2 * call::kChannelKinds> groups;
   while (Tap* tap = work_.pop_front()) {
     const bool is_missing = tap->phase == Phase::Absent && tap->is_wanted;
     const bool is_idle = tap->phase == Phase::Present && !tap->is_wanted;
     if (!is_missing && !is_idle) {
-      continue;  // As it should be, or on its way.
+      continue;  // The tap is in the wanted state, or has a command in flight.
     }
     // A node of a cluster refuses a command with shard channels of several slots.
     if (tap->is_alone || (tap->channel.kind == call::ChannelKind::Shard && is_of_cluster())) {
@@ -232,7 +233,7 @@ void SubscriberFeed::sync() {
   }
 }
 
-/// One command about `taps`, which are of one kind and phase; leaves them empty.
+/// Sends one command for `taps`, which must have the same kind and phase, and clears the vector.
 void SubscriberFeed::send(std::vector<Tap*>& taps) {
   const bool subscribes = taps.front()->phase == Phase::Absent;
   const auto kind = static_cast<std::size_t>(taps.front()->channel.kind);
@@ -299,7 +300,7 @@ std::size_t SubscriberFeed::deliver(std::string_view bytes) {
   return is_cut_ ? bytes.size() : taken;
 }
 
-/// Returns how many bytes it took; 0: the line has not come whole.
+/// Returns the number of bytes consumed, or 0 if the line is incomplete.
 std::size_t SubscriberFeed::take_greeting_reply(std::string_view bytes) {
   const std::size_t end = bytes.find("\r\n");
   if (end == std::string_view::npos && bytes.size() < kGreetingLineBytesMax) {
@@ -317,7 +318,7 @@ std::size_t SubscriberFeed::take_greeting_reply(std::string_view bytes) {
   return end + 2;
 }
 
-/// False: that was not to be expected.
+/// Returns false if the frame is unexpected.
 bool SubscriberFeed::take(const PushFrame& frame, std::string_view bytes) {
   switch (frame.verb) {
     case PushFrame::Verb::Message:
@@ -352,7 +353,7 @@ bool SubscriberFeed::take(const PushFrame& frame, std::string_view bytes) {
   return take_refusal(frame.name);
 }
 
-/// One tap of the command that was sent first has been dealt with.
+/// Handles the server's confirmation of the next tap in the oldest command.
 bool SubscriberFeed::take_answer(const PushFrame& frame) {
   if (sent_.empty() || sent_.front().taps.empty()) {
     return false;
@@ -394,8 +395,8 @@ void SubscriberFeed::end_fence() {
   host_.on_tap_absent(tap);
 }
 
-/// The command that was sent first is refused as a whole. Among several channels there may be one
-/// that the user of the pool may not hear: they are asked for one by one.
+/// Handles an error that refuses the oldest command as a whole. If that named several channels,
+/// they are retried one by one, because the pool's user may lack the permission for only some.
 bool SubscriberFeed::take_refusal(std::string_view line) {
   if (sent_.empty()) {
     return false;
@@ -410,7 +411,7 @@ bool SubscriberFeed::take_refusal(std::string_view line) {
   const Command command = std::move(sent_.front());
   sent_.pop_front();
   if (command.taps.empty()) {
-    return true;  // PING is not allowed; an answer it is nevertheless.
+    return true;  // The server has refused PING, which still shows that it is alive.
   }
   if (command.answered != 0 || command.taps.front()->phase != Phase::Asked) {
     return false;
@@ -429,7 +430,7 @@ bool SubscriberFeed::take_refusal(std::string_view line) {
   return true;
 }
 
-/// After a break, in which the sessions of other connections had their turn.
+/// Resumes delivery after the feed has yielded to the other connections.
 void SubscriberFeed::go_on() {
   has_a_break_ = false;
   deliveries_ = 0;

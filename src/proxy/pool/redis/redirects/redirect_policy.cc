@@ -18,8 +18,9 @@ constexpr Millis kFirstRetryDelay{10};
 constexpr std::uint32_t kRetryDoublingsMax = 4;
 /// Further MOVED replies are followed after a delay, in which two nodes can agree on the owner.
 constexpr std::uint32_t kImmediateRedirects = 2;
-/// A cluster's old primary answers with MOVED, so waiting saves writes. Any other may still accept
-/// writes that will be lost, and its clients' later requests wait for this long.
+/// A replaced primary gets this long to answer its outstanding calls. In a cluster it answers with
+/// MOVED, so waiting saves writes. Elsewhere it may still accept writes that will be lost, and its
+/// clients' later requests wait meanwhile, so the time is short.
 constexpr Millis kClusterGrace{1000};
 constexpr Millis kFailoverGrace{100};
 
@@ -69,7 +70,7 @@ bool is_followed(const PoolOptions& options, const TrackedCall& tracked, std::st
   switch (redirect.kind) {
     case Redirect::Kind::Moved:
     case Redirect::Kind::Ask:
-      // A redirect for another slot is a script's own text.
+      // A script's redirect for another slot is text that the script itself has returned.
       return is_cluster &&
              (!tracked.is_script || !tracked.request.is_known() ||
               (key && redirect.port != 0 && redirect.slot == placement::cluster_slot(*key)));
@@ -78,7 +79,8 @@ bool is_followed(const PoolOptions& options, const TrackedCall& tracked, std::st
     case Redirect::Kind::ClusterDown:
       return is_cluster && key && options.topology.clusterdown_wait.count() != 0;
     case Redirect::Kind::ReadOnly:
-      return key && !tracked.is_script;  // A script fails with it in the middle of its work.
+      // A script may get READONLY after it has done some of its work, so it is not resent.
+      return key && !tracked.is_script;
     case Redirect::Kind::Loading:
     case Redirect::Kind::MasterDown:
       return key && tracked.is_replica_read;
@@ -100,7 +102,8 @@ RetryVerdict plan_retry(const PoolOptions& options, TrackedCall& tracked, base::
     case Redirect::Kind::Ask:
       return plan_redirect(tracked, kind, now);
     case Redirect::Kind::TryAgain:
-      // The command stays whole, because clients rely on its atomicity within a slot.
+      // Retry the command whole instead of splitting it, because clients rely on its atomicity
+      // within a slot.
       return plan_backoff(tracked, options.topology.tryagain_timeout, now);
     case Redirect::Kind::ClusterDown:
       return plan_backoff(tracked, options.topology.clusterdown_wait, now);

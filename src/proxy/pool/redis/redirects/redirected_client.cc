@@ -79,7 +79,8 @@ TrackedCall& RedirectedClient::track(Call& call, backend::UnansweredRequests& re
     entry->request = KeptRequest::parse(requests.copy(), home_.keys_);
     entry->is_replica_read = entry->request.is_read && home_.routes_.is_replica(place.node);
   }
-  note_repeats(*entry);  // The link of a replaced primary overwrites the count.
+  // Note a retry now, because the link of a replaced primary overwrites the count.
+  note_repeats(*entry);
   return *entry;
 }
 
@@ -144,7 +145,7 @@ void RedirectedClient::send_round() {
               "the command did not run");
       return;
     }
-    // Outside a cluster the unit of order is the shard.
+    // Order is kept per slot in a cluster, and per shard elsewhere.
     std::uint32_t slot = placement::kSlotCount + tracked.shard;
     if (const auto& key = tracked.request.first_key) {
       slot = home_.routes_.is_cluster() ? placement::cluster_slot(*key)
@@ -224,7 +225,7 @@ std::string RedirectedClient::spelled_script(const TrackedCall& tracked) const {
 }
 
 void RedirectedClient::resend(TrackedCall& tracked, RedisBackend& node, bool is_asking) {
-  // The next node may lack the script, and ASKING covers one command only, so EVAL is sent.
+  // Resend a script as EVAL, because the next node may lack it, and ASKING covers only one command.
   if (tracked.is_script && tracked.replies_unseen == 1) {
     std::string eval = spelled_script(tracked);
     tracked.request.replace(eval.empty() ? std::string(tracked.request.last()) : std::move(eval));

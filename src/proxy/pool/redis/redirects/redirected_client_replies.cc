@@ -17,7 +17,8 @@ using call::ReplyPart;
 
 namespace {
 
-/// EXECABORT because of NOPERM proves nothing: if MULTI was refused too, the commands have run.
+/// Whether `exec_error` proves that the transaction did not run. EXECABORT for NOPERM does not: if
+/// MULTI was refused too, the commands have run.
 bool proves_abort(std::string_view exec_error) {
   return exec_error.starts_with("-EXECABORT")
              ? exec_error.find("NOPERM") == std::string_view::npos
@@ -280,7 +281,8 @@ void RedirectedClient::give_up(TrackedCall& tracked, std::string_view reason) {
   }
 }
 
-/// The script has made its error up, or the slot has changed since. It may have run either way.
+/// Ends a script whose node has not confirmed its error. The script has returned the error itself,
+/// or the slot has changed since, so it may have run.
 void RedirectedClient::end_unverified(TrackedCall& tracked) {
   note_run(tracked);
   if (backend::parse_redirect(tracked.error).names_node()) {

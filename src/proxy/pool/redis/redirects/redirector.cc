@@ -32,7 +32,7 @@ constexpr base::Millis kMigrationMemory{1000};
 /// A command for all servers does not use an older slot map. A node that has joined the cluster
 /// since then is too new to have received keys.
 constexpr base::Millis kSlotMapAgeMax{500};
-/// Such a command uses the map that there is if the refresh takes longer than this.
+/// Such a command uses the current map if the refresh takes longer than this.
 constexpr base::Millis kRefreshWaitMax{1000};
 
 }  // namespace
@@ -141,7 +141,8 @@ std::string Redirector::find_gap(const Block& block, const Call* /*call*/) {
 }
 
 bool Redirector::awaits_refresh(const redis::Command& command, base::SteadyTime since) const {
-  // SCRIPT KILL is urgent, and some clients send SCRIPT EXISTS before every pipeline.
+  // These commands do not wait: SCRIPT KILL is urgent, and some clients send SCRIPT EXISTS before
+  // every pipeline.
   if (command.routing != redis::Routing::Broadcast || !routes_.is_cluster() ||
       (command.flags & (redis::kAllowBusy | redis::kPubSub)) != 0 ||
       command.id == redis::Id::ScriptExists) {
@@ -226,7 +227,7 @@ void Redirector::on_redirect(backend::Backend& backend, Call& call, std::string_
   }
   const bool is_of_replicas =
       redirect.kind == Redirect::Kind::Loading || redirect.kind == Redirect::Kind::MasterDown;
-  // The replies to the client's later calls on this link may follow at once.
+  // Track the client's later calls on this link now, because their replies may follow at once.
   kept_.for_each([&](RedisBackend& node) {
     if (node.shared_stats() != backend.shared_stats() ||
         (is_of_replicas && !routes_.is_replica(node))) {

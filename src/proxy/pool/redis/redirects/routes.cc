@@ -101,7 +101,8 @@ RedisBackend* Routes::primary_of(std::uint32_t shard) const {
     return nullptr;
   }
   RedisBackend& node = *kept_.primaries()[shard];
-  // A node that an operator has taken out has no address either, but nothing is to be waited for.
+  // A node that an operator has disabled has no address either. It is returned anyway, so that
+  // calls fail instead of waiting for one.
   const bool is_out = node.shared_health()->order() != backend::BackendHealth::Order::None;
   return node.address().is_set() || is_out ? &node : nullptr;
 }

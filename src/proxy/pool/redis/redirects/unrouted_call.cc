@@ -31,7 +31,7 @@ void UnroutedCall::dispatch(Dispatcher& dispatcher) {
   call.body_sink = nullptr;
   call.body_waits = false;
   const auto is_answered = std::make_shared<bool>(false);
-  // An answered call must not be touched.
+  // Watch for an immediate answer, because an answered call must not be touched.
   call::watch_reply(call,
                     [is_answered](const call::ReplyPart& part) { *is_answered = part.is_last; });
   visit(send);
@@ -48,7 +48,7 @@ void UnroutedCall::fail(std::string_view error, call::Failure failure) {
 }
 
 call::Flow UnroutedCall::on_body(Call& /*call*/, std::string_view /*bytes*/, bool /*is_last*/) {
-  KVF_CHECK(false);  // Nothing may be passed while body_waits is set.
+  KVF_CHECK(false);  // The client must not send a body while body_waits is set.
   return call::Flow::Pause;
 }
 

@@ -154,7 +154,7 @@ bool RedisTracking::update_feeds() {
   return has_changed || before.size() != feeds_.size();
 }
 
-/// Derives the refusal and the end of the start from the feeds.
+/// Updates `refusal_` from the feeds, and ends the Starting phase once each has tried to connect.
 void RedisTracking::update_status() {
   const auto refused =
       std::ranges::find_if(feeds_, [](const auto& feed) { return !feed->refusal().empty(); });
