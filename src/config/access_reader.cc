@@ -22,9 +22,9 @@ namespace {
 using acl::ListProblem;
 using acl::RuleError;
 
-/// Longest piece of a wrong rule that a message repeats.
+/// A message quotes at most this much of an invalid rule.
 constexpr std::size_t kShownRuleBytesMax = 80;
-/// Users that a warning names before it only counts the rest.
+/// A warning names at most this many users, and only counts the rest.
 constexpr std::size_t kNamesShownMax = 8;
 
 /// Returns the command or category (with its @) that `name` was probably meant to be, or nothing.
@@ -41,7 +41,7 @@ std::string nearest_command(std::string_view name) {
   return std::string(suggest(name, words));
 }
 
-/// "unknown command 'gett'; did you mean 'get'?" `name` may have an @.
+/// Returns a text such as "unknown command 'gett'; did you mean 'get'?". `name` may begin with @.
 std::string unknown_command_text(std::string_view name) {
   const std::string near = nearest_command(name);
   return fmt::format("unknown {} '{}'{}", name.starts_with('@') ? "category" : "command",
@@ -49,7 +49,8 @@ std::string unknown_command_text(std::string_view name) {
                      near.empty() ? "" : fmt::format("; did you mean '{}'?", near));
 }
 
-/// If the name or the space behind it was forgotten, the name holds a password.
+/// Hides the part of `name` that may be a password. The name holds one if the real name, or the
+/// space after it, was forgotten.
 std::string shown_user_name(std::string_view name) {
   const std::size_t sign = name.find_first_of("><#!");
   const std::string shown = printable(name.substr(0, sign), kShownRuleBytesMax);
@@ -124,7 +125,7 @@ std::string user_problem_text(const ListProblem& problem, std::string_view line)
   return text;
 }
 
-/// Checks one entry of `allow` or `deny`. False: it was told what is wrong.
+/// Checks one entry of `allow` or `deny`. Returns false after reporting an error.
 bool check_command_name(const Node& item, const Value& value, Reader& reader) {
   if (!item.is_scalar()) {
     reader.fail(item, "E-type", value.info->name,
@@ -143,7 +144,7 @@ bool check_command_name(const Node& item, const Value& value, Reader& reader) {
   return true;
 }
 
-/// Whether YAML took the hash of a password, and all behind it, for a comment.
+/// Whether YAML read a password hash, which begins with '#', as the start of a comment.
 bool is_cut_by_hash(const Node& item, const Source& source) {
   const std::string_view line = source.raw_line(item.end.line);
   const std::string_view rest =
@@ -153,7 +154,7 @@ bool is_cut_by_hash(const Node& item, const Source& source) {
          acl::PasswordHash::parse(rest.substr(sign + 1, 2 * acl::kHashBytes)).has_value();
 }
 
-/// `text` with passwords in place of the files and variables that hold them.
+/// Returns the text of `line`, with each file or variable replaced by the password that it holds.
 base::Result<std::string> with_secrets(const UserLine& line, const SecretFiles& files) {
   std::string out;
   for (const std::string_view word : base::split_words(line.text)) {
@@ -181,7 +182,7 @@ Problem file_problem(const std::string& path, const ListProblem& problem, std::s
   return out;
 }
 
-/// Reads a file of users; what is wrong with its lines goes to `problems`.
+/// Reads a file of users, and appends the errors of its lines to `problems`.
 base::Result<acl::UserList> read_user_file(const std::string& path,
                                            std::vector<Problem>& problems) {
   base::Result<std::string> text = base::read_text_file(path, kUserFileBytesMax);
@@ -208,7 +209,8 @@ std::string shown_names(const std::vector<std::string>& names) {
   return out;
 }
 
-/// Whether `user` has limits and may run scripts, inside of which a server does not know the user.
+/// Whether `user` is restricted but may run scripts. The server does not know the user, so the
+/// restrictions do not apply inside a script.
 bool escapes_by_script(const acl::User& user) {
   constexpr std::array<std::string_view, 3> kArgs{"eval", "", "0"};
   const redis::KeyPlaces none;
@@ -218,7 +220,7 @@ bool escapes_by_script(const acl::User& user) {
          (!denial || denial.kind == acl::Denial::Kind::Database);
 }
 
-/// One look at the users of a configuration.
+/// Checks the users of one configuration.
 class UserCheck {
  public:
   UserCheck(const Model& model, LoadState& state) : model_(model), state_(state) {}
@@ -269,7 +271,7 @@ std::optional<acl::UserList> UserCheck::load(bool reads_files) {
     }
   }
   acl::UserList users;
-  std::vector<ListProblem> told;  // When the lines were read.
+  std::vector<ListProblem> told;  // These were already reported when the lines were read.
   for (const UserLine& line : model_.process.users) {
     users.read_line(line.text, line.where.line, told);
   }
@@ -369,7 +371,7 @@ void UserCheck::check(bool reads_files) {
 acl::CommandRules command_rules(const std::vector<std::string>& names) {
   acl::CommandRules rules;
   for (const std::string& name : names) {
-    static_cast<void>(rules.apply("+" + name));  // Checked when it was read.
+    static_cast<void>(rules.apply("+" + name));  // The loader has validated the name.
   }
   return rules;
 }

@@ -30,7 +30,7 @@ namespace {
 class Loading {
  public:
   Loading() = default;
-  /// `ring` takes the place of the node of a ring that a file has.
+  /// Uses `ring` as the pool that represents the ring node in the files.
   explicit Loading(PoolConfig ring) : has_ring_(true) {
     taken_.pools.emplace(ring.name, ring.where);
     for (const ListenerOptions& listener : ring.listeners) {
@@ -63,7 +63,7 @@ class Loading {
   /// Reads the files that hold secrets, and adds W40 and W45. load_text() leaves this out.
   void read_secrets() {
     if (state_.problems.has_errors()) {
-      return;  // The file of a ring node is loaded twice, and the first attempt ends here.
+      return;  // A ring node's file is loaded twice, and the first attempt ends here.
     }
     model_.process.secret_files = read_secret_files(model_);
     for (SecretUse& use : secrets_of(model_)) {
@@ -81,7 +81,7 @@ class Loading {
     }
   }
 
-  /// W14.
+  /// Adds warning W14.
   void warn_of_skipped_file(const std::string& path) {
     state_.problems.add(
         {.severity = Severity::Warning,
@@ -91,7 +91,7 @@ class Loading {
          .hint = "rename it, or move it out of the directory"});
   }
 
-  /// Looks at the files of certificates and keys, so load_text() leaves it out.
+  /// Opens the certificate and key files, which is why load_text() leaves this out.
   void check_tls() {
     for (const TlsUse& use : state_.tls_uses) {
       check_tls_files(use, state_.problems);
@@ -230,7 +230,8 @@ class Loading {
     taken_.add_address(endpoint.to_string(), "pool 'kvferry: admin'", node, reader);
   }
 
-  /// Routes and pools may stand in any order and in several files, so this comes last.
+  /// Checks the pools that routes and gutters name. This comes last, because routes and pools may
+  /// appear in any order and in several files.
   void check_references() {
     std::map<std::string_view, const PoolConfig*> pools;
     for (const PoolConfig& pool : model_.pools) {
@@ -310,7 +311,7 @@ class Loading {
                : "";
   }
 
-  /// Whether `pool` can serve those who name it.
+  /// Reports an error if `pool` does not suit the use that `reference` makes of it.
   void check_fit(LoadState::PoolReference& reference, const PoolConfig& pool) {
     Problem& problem = reference.problem;
     const bool is_gutter = reference.use == PoolUse::Gutter;
@@ -371,7 +372,7 @@ class Loading {
   void fail_reference(LoadState::PoolReference& reference,
                       const std::map<std::string_view, const PoolConfig*>& pools) {
     if (taken_.pools.contains(reference.name)) {
-      return;  // It is there and could not be read, which has been told.
+      return;  // The pool exists but is invalid, which has already been reported.
     }
     std::vector<std::string_view> names;
     names.reserve(pools.size());
@@ -399,7 +400,7 @@ class Loading {
   bool has_ring_ = false;
 };
 
-/// The *.yml files of a directory, sorted; the path itself for anything else.
+/// Returns the sorted *.yml files of `path` if it is a directory, and otherwise `path` itself.
 std::vector<std::string> expand(const std::string& path, Loading& loading) {
   std::error_code error;
   if (!std::filesystem::is_directory(path, error)) {

@@ -244,7 +244,7 @@ struct RouteConfig {
 /// The mapping `lua`: scripts, and the listeners whose requests they route.
 struct LuaOptions {
   std::vector<std::string> files;         // Paths; "routelib" is the built-in library.
-  std::optional<std::string> argument{};  // None: none was given.
+  std::optional<std::string> argument{};  // The script argument, if one was given.
   std::vector<ListenerOptions> listeners{};
   bool profiles_memory = false;  // Report Lua's allocations once a second (-o proxy_memprofile).
 

@@ -13,7 +13,7 @@
 namespace kvferry::config {
 namespace {
 
-/// Longest part of a source line that is shown; a generated file may have one line of a megabyte.
+/// A message shows at most this much of a source line, which may be a whole generated file.
 constexpr std::size_t kShownBytesMax = 200;
 
 std::string marked_line(const Problem& problem) {
@@ -143,7 +143,7 @@ std::vector<Problem> ProblemList::take() {
   for (const Problem& problem : problems_) {
     file_rank.try_emplace(problem.where.file, file_rank.size());
   }
-  // Places in the list break ties; std::stable_sort would need what clang calls deprecated.
+  // The index breaks ties, because std::stable_sort causes a deprecation warning in clang.
   std::vector<std::size_t> order(problems_.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
   const auto place = [&](std::size_t index) {

@@ -16,7 +16,7 @@
 namespace kvferry::config {
 namespace {
 
-/// Longest piece of a wrong value that a message repeats.
+/// A message quotes at most this much of an invalid value.
 constexpr std::size_t kFoundBytesMax = 80;
 
 std::string found(std::string_view text) {
@@ -56,7 +56,7 @@ WholeNumber parse_number(const KeyInfo& info, std::string_view text) {
   }
 }
 
-/// twemproxy reads each number into an int, and knows no units.
+/// Whether twemproxy would accept `text` for this key. It reads numbers into an int, without units.
 bool is_valid_for_twemproxy(const KeyInfo& info, std::string_view text) {
   const WholeNumber number = parse_whole(text);
   return info.origin == Origin::Twemproxy && number.state == WholeNumber::State::Good &&
@@ -134,7 +134,7 @@ Problem Reader::make_problem(Severity severity, const Node& node, std::string_vi
   problem.message = std::move(message);
   problem.hint = std::string(hint);
   problem.source_line = source_.line(node.start.line);
-  // Messages quote values, and parts of them. Only those about secret keys are written not to.
+  // Replace a message that could quote a password. Messages about secret keys never quote values.
   if (severity == Severity::Error && !problem.message.empty() && !is_secret_key(key) &&
       holds_secret(node.text)) {
     problem.key = key == node.text ? "***" : key;
@@ -353,7 +353,7 @@ bool Reader::check_node_kind(const KeyInfo& info, const Node& value_node) {
     case ValueType::Listen:
     case ValueType::Route:
     case ValueType::Routes:
-      return true;  // The setter tells the shapes apart.
+      return true;  // The key's setter checks which form the value has.
     case ValueType::EnumOrMapping:
       if (value_node.is_mapping()) {
         return true;

@@ -46,7 +46,7 @@ struct LoadState {
   std::vector<PoolReference> pool_references;
   /// Pools without listeners, each with the error to report if no route names it.
   std::vector<PoolReference> pools_without_listener;
-  bool has_unread_routes = false;  // They may name any pool.
+  bool has_unread_routes = false;  // Routes that were not read may name any pool.
   /// Codes of notices that are given once.
   std::set<std::string, std::less<>> codes_noted;
   /// The position of `users` or `acl_file`, as a problem without a message.

@@ -34,7 +34,8 @@ void check_scopes(const PoolDraft& pool, Reader& reader) {
     if (applies_to(key.info.scope, pool.config.protocol) || pool.node->find(name) == nullptr) {
       continue;
     }
-    // `redis: true` contradicts a `protocol`, and is not enough for the keys of a topology.
+    // Suggest `redis: true` only where it helps: it contradicts a `protocol`, and is not enough for
+    // the keys of a topology.
     const bool selects_topology = name == "sentinels" || name == "groups";
     std::string_view need = scope_refusal(key.info.scope, backend::TopologyKind::Fixed);
     if (pool.config.protocol == PoolProtocol::Store) {
@@ -51,7 +52,8 @@ void check_scopes(const PoolDraft& pool, Reader& reader) {
   }
 }
 
-/// memcached clients cannot log in, so they would bypass the password of a store.
+/// Refuses memcached listeners on a store with a password, because their clients cannot log in and
+/// would bypass it.
 void check_store_password(const PoolDraft& pool, Reader& reader) {
   if (pool.config.protocol != PoolProtocol::Store || !pool.config.redis_auth.is_set()) {
     return;
@@ -87,7 +89,7 @@ void check_protocol(PoolDraft& pool, Reader& reader) {
   }
 }
 
-/// Clients of memcached know no clusters, and without one there are no nodes to announce.
+/// Refuses `present_as: cluster` for memcached clients, and `cluster_announce` without a cluster.
 void check_presence(const PoolDraft& pool, Reader& reader) {
   const PoolConfig& config = pool.config;
   if (config.is_cluster && config.protocol == PoolProtocol::Memcache) {
@@ -142,7 +144,8 @@ void check_tls(const PoolDraft& pool, Reader& reader) {
   }
 }
 
-/// `durable: true` reads like a switch, but would create a directory of that name.
+/// Returns false for words such as "true". `durable: true` reads like a switch, but would create a
+/// directory of that name.
 bool may_name_directory(std::string_view path) {
   constexpr std::array<std::string_view, 7> kWords = {"",   "true", "false", "yes",
                                                       "no", "on",   "off"};
@@ -230,8 +233,8 @@ void check_backoff(const PoolDraft& pool, Reader& reader) {
   }
 }
 
-/// The pool that serves the keys of servers that are down; the rest is known when all files are
-/// read.
+/// Checks that `on_down` and `gutter` agree. The gutter pool itself, which serves the keys of
+/// failed servers, is checked when all files have been read.
 void check_gutter(const PoolDraft& pool, Reader& reader) {
   const Node::Entry* const gutter = pool.node->find("gutter");
   const bool is_wanted = pool.config.options.on_down == backend::OnDown::Pool;
@@ -316,7 +319,7 @@ void note_missing_timeout(const PoolDraft& pool, Reader& reader) {
       "has no timeout: a silent server blocks its clients forever, as with twemproxy");
 }
 
-/// Reports what a listener has that only clients of another protocol could use.
+/// Reports the settings of `listener` that apply only to clients of another protocol.
 void check_listener_fit(const ListenerDraft& listener, PoolProtocol served, Reader& reader) {
   const ListenerOptions& config = listener.config;
   const bool has_redis =
@@ -374,7 +377,7 @@ void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol s
     }
   }
   if (served == PoolProtocol::Store) {
-    return;  // Serves all of them.
+    return;  // A store serves every protocol.
   }
   const ListenerProtocol only =
       served == PoolProtocol::Redis ? ListenerProtocol::Redis : ListenerProtocol::Memcache;
@@ -397,7 +400,7 @@ void check_addresses(const std::vector<ListenerDraft>& listeners, const std::str
   for (const ListenerDraft& listener : listeners) {
     const std::string address = listener.config.endpoint.as_bound().to_string();
     if (!listener.config.endpoint.is_unix() && listener.config.endpoint.port == 0) {
-      continue;  // Each gets a port of its own.
+      continue;  // Each such listener gets its own free port.
     }
     if (listener.node->text.starts_with(":::")) {
       taken.dual_stack_ports.insert(listener.config.endpoint.port);
@@ -467,7 +470,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_slow_lane(pool, reader);
   check_jump(pool, reader);
   check_mcrouter_placement(pool, reader);
-  // Advice about a pool that is broken would only hide what is broken.
+  // An invalid pool gets no advice, which would only distract from its errors.
   if (reader.error_count() == pool.errors_before) {
     check_server_entries(pool, reader);
     warn_of_idle_pool_keys(pool, reader);

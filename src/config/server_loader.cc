@@ -29,8 +29,8 @@ void complain(Loaded& loaded, const RingNodeFile& file, Severity severity, std::
   loaded.problems.push_back(std::move(problem));
 }
 
-/// What a file may ask for and a server does not do yet. Whatever decides where data is, or who
-/// gets it, is an error.
+/// Checks the settings of a node that matter only when it runs as a server. A problem that affects
+/// where data is stored, or who receives it, is an error.
 void check_served(const RingNodeFile& file, Loaded& loaded) {
   const NodeConfig& node = file.node;
   const auto refuse = [&](std::string_view key, std::string message, std::string_view hint = {}) {
@@ -64,7 +64,8 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
   }
 }
 
-/// A node as a pool: its listeners, and the server or the database that it names as its store.
+/// Returns the pool that represents a node: its listeners, and the server or database that it names
+/// as its store.
 PoolConfig ring_pool(const RingNodeFile& file) {
   const NodeConfig& node = file.node;
   PoolConfig pool;
@@ -124,11 +125,12 @@ std::uint32_t ring_databases(const NodeConfig& node, const Model& model) {
       store->is_ring()
           ? std::clamp(version_db, backend::RedisOptions().databases, kRingDatabasesMax)
           : redis.databases;
-  // Most servers end with version_db. If the pool allows more, the ring itself refuses that number.
+  // version_db is usually the last database, and is then left out. If the pool allows higher ones,
+  // the ring itself refuses that number.
   return count > 1 && redis.db_base + count - 1 == version_db ? count - 1 : count;
 }
 
-/// What a node decides of the rest of its file.
+/// Applies the node's settings to the process and the pools of its file.
 void adjust_to_node(const RingNodeFile& file, Model& model) {
   if (file.tracing.is_on()) {
     model.process.tracing = file.tracing;
@@ -145,7 +147,7 @@ void adjust_to_node(const RingNodeFile& file, Model& model) {
       if (file.node.convergence.is_on && pool.is_redis()) {
         pool.options.redis.version_db = file.node.convergence.version_db;
       }
-      // What follows a large write must find room behind it. The memory limit still holds.
+      // The queue needs room for the requests after a large write. The memory limit still holds.
       pool.options.max_queue_bytes += kLargeWriteRoomBytes;
     }
     if (pool.name == file.node.store_pool) {
@@ -169,12 +171,12 @@ LoadedServerFiles read_server(const std::function<Loaded(std::optional<PoolConfi
   }
   if (nodes.nodes.size() == 1) {
     server.loaded = read_pools(ring_pool(nodes.nodes.front()));
-    // Both loaders have read the text.
+    // Both loaders have reported these problems in the text, so drop the duplicates.
     std::erase_if(nodes.problems, [](const Problem& problem) {
       return problem.code == kLookalikeCode || problem.code == kUnexpandedCode;
     });
   } else {
-    server.loaded.problems.clear();  // They only say that this is a node of a ring.
+    server.loaded.problems.clear();  // They only report that the file defines a ring node.
   }
   std::vector<Problem>& problems = server.loaded.problems;
   problems.insert(problems.end(), nodes.problems.begin(), nodes.problems.end());

@@ -41,7 +41,7 @@ std::string Writer::user_text(const UserLine& line) const {
   std::string out;
   for (const std::string_view rule : base::split_words(line.text)) {
     if (hides && (rule.starts_with('<') || rule.starts_with('!'))) {
-      continue;  // The rule removes a password, and hidden passwords all look alike.
+      continue;  // The rule removes a password, and all hidden passwords look alike.
     }
     const bool has_password =
         rule.starts_with('>') && !rule.starts_with(">file:") && !rule.starts_with(">env:");

@@ -11,7 +11,7 @@ namespace {
 struct IdleRule {
   std::string_view keys;  // Separated by spaces.
   bool (*applies)(const PoolDraft& pool);
-  std::string_view reason;  // Continues "has no effect".
+  std::string_view reason;  // This text follows "has no effect".
   std::string_view hint{};
 };
 

@@ -172,7 +172,8 @@ std::optional<KeyAdvice> advise_on_top_level(const Node::Entry& entry) {
   if (!node.is_mapping() && has_word(kPasswordNames, name)) {
     return advise_on_password(KeyHome::Other, node);
   }
-  // A pool may well be called `redis` or `store`, so the keys below the name must fit too.
+  // The first key below the name must fit the section too, because `redis` and `store` are
+  // plausible names for a pool.
   const auto is_its_section = [&](const KeySection& section) {
     const std::string_view first = node.entries.front().key->text;
     return section.place.ends_with(fmt::format(" {}:`", name)) &&

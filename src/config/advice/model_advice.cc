@@ -88,7 +88,7 @@ class RequestPaths {
   }
 
   std::map<std::pair<std::string, std::uint16_t>, std::string_view> owners_;
-  std::map<std::string_view, std::set<std::string_view>> senders_;  // By receiver.
+  std::map<std::string_view, std::set<std::string_view>> senders_;  // The key is the receiver.
 };
 
 }  // namespace

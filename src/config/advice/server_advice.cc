@@ -62,8 +62,9 @@ void check_scheme(const Node& item, std::string_view key, const ServerAccess& ac
   }
 }
 
-/// A server that has moved may keep its old address as its name, so that its keys stay. Such a name
-/// has no weight, and stands on the line of the address.
+/// Whether the name of `entry` is probably a second server, which a missing dash or comma has
+/// joined to it. A server that has moved may keep its old address as its name, so that its keys
+/// stay. Such a name has no weight, and is on the same line as the address.
 bool has_server_as_name(const Node& item, const ServerEntry& entry) {
   const std::optional<ServerEntry> named = parse_entry(entry.server.name);
   if (!named ||
@@ -77,9 +78,9 @@ bool has_server_as_name(const Node& item, const ServerEntry& entry) {
 }
 
 bool is_plausible_host(std::string_view host) {
-  host = host.substr(0, host.find('%'));  // The interface of an IPv6 address follows.
+  host = host.substr(0, host.find('%'));  // This drops the interface of an IPv6 address.
   const bool is_numeric = host.find_first_not_of("0123456789.") == std::string_view::npos;
-  // Only a valid address can be a network.
+  // The pattern "HOST/32" parses only if the host is a valid IPv4 address.
   return is_numeric ? placement::AddressPattern::parse(fmt::format("{}/32", host)).has_value()
                     : placement::is_valid_host(host);
 }
@@ -113,7 +114,8 @@ std::span<const Node* const> items_below(const Node& mapping, std::string_view k
   return entry == nullptr ? std::span<const Node* const>() : entry->value->items;
 }
 
-/// The servers of groups are known before the start. Other pools log such a pattern at run time.
+/// Warns of patterns in `zones` that match no server. Only the servers of groups are known before
+/// the start, so other pools log such a pattern at run time.
 void check_zone_patterns(const PoolDraft& pool, Reader& reader) {
   const Node::Entry* const zones = pool.node->find("zones");
   const std::vector<backend::ServerGroup>& groups = pool.config.options.topology.groups;

@@ -48,7 +48,7 @@ constexpr Key<RouteDraft> kRenameKeys[] = {
         return spec.knows_routing_prefix ? yaml_scalar(spec.rename.routing_prefix) : YamlValue();
       }}},
 };
-// The reader takes the routes of `map` and `default` as it does those of an entry.
+// read_nested_map() reads the routes of `map` and `default`, in the same way as for an entry.
 constexpr Key<RouteDraft> kPrefixesKeys[] = {
     {{.name = "map", .type = ValueType::Mapping, .doc = "Routes by key prefix. Required."},
      {kNotStored, write_children_by_prefix}},

@@ -65,8 +65,8 @@ bool is_for_servers(const KeyInfo& info) {
   return !is_for_every_pool(info) && !is_for_durable_store(info);
 }
 
-/// Selects among our own keys whose scope names no protocol. The scope cannot tell them apart,
-/// because a store accepts most keys about servers with only a warning.
+/// Returns those of our own keys for any protocol that `select` accepts. The scope alone cannot
+/// separate the keys for servers, because a store accepts most of them with only a warning.
 std::vector<const KeyInfo*> general_pool_infos(bool (*select)(const KeyInfo&)) {
   std::vector<const KeyInfo*> infos = own_pool_infos(Scope::All, Scope::Servers);
   std::erase_if(infos, [select](const KeyInfo* info) { return !select(*info); });

@@ -1,4 +1,4 @@
-// The keys of a pool that say what becomes of commands of Redis, and the mappings below them.
+// The pool keys that control the handling of Redis commands, and the mappings below them.
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"

@@ -1,4 +1,4 @@
-// Keys of a pool about who may use its servers, and how those are spared.
+// The pool keys that restrict access to its servers, and protect them from overload.
 #include "config/access_reader.h"
 #include "config/choices.h"
 #include "config/field.h"

@@ -34,7 +34,7 @@ void read_protocol(PoolDraft& pool, const Value& value, Reader& /*reader*/) {
                                                        : PoolProtocol::Redis;
 }
 
-/// The full form shows an empty list too, since the lists decide who may run what.
+/// YamlForm::Everything shows even an empty list, because these lists control access to commands.
 template <auto Parse, auto Member>
 constexpr Binding<Pool> kCommandListField{
     parse_field<Pool, Parse, &PoolConfig::redis_clients, Member>,

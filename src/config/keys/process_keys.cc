@@ -67,7 +67,7 @@ YamlValue write_batching(const Process& process, const Writer& /*writer*/) {
   return yaml_plain(micros == 0 ? std::string("off") : std::to_string(micros) + "us");
 }
 
-/// How messages call a mapping and its keys.
+/// The words with which messages name a mapping and its keys.
 struct GroupName {
   std::string_view noun;
   std::string_view path;

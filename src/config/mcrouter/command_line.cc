@@ -215,8 +215,8 @@ base::Result<void> apply_flag(const Flag& flag, std::string_view value, CommandL
   return {};
 }
 
-/// Judges what getopt_long() has refused with `code`. mcrouter only logs a long flag that it does
-/// not know, so such a flag is an error only if it may be meant for one that matters.
+/// Handles an argument that getopt_long() has refused with `code`. mcrouter only logs an unknown
+/// long flag, so this is an error only if it resembles a flag that kvferry supports or refuses.
 base::Result<void> judge_unknown_flag(int code, std::string_view word,
                                       const std::vector<Flag>& flags, CommandLine& line) {
   if (code == ':') {
@@ -325,7 +325,7 @@ base::Result<void> settle_listeners(FlagDraft& draft, std::string_view any_host)
     return bad_flag("--ssl-port needs --server-pem-cert-path and --server-pem-key-path");
   }
   if (settings.clients_max == 1) {
-    settings.clients_max = 0;  // mcrouter takes 1 for as many as the file descriptors allow.
+    settings.clients_max = 0;  // For mcrouter, 1 means as many as the descriptors allow.
   }
   const bool serves = !draft.line.wants_validation && !draft.line.wants_yaml;
   if (serves && settings.listen.empty() && settings.tls_listen.empty()) {
@@ -368,7 +368,7 @@ base::Result<void> settle_configuration(FlagDraft& draft) {
   return {};
 }
 
-/// The reader of the translated configuration would report these under their keys.
+/// Validates --io and --admin here, so that an error names the flag and not its configuration key.
 base::Result<void> check_own_flags(const Settings& settings) {
   if (!settings.io.empty() && !config::parse_io_engine(settings.io)) {
     return bad_flag("--io needs auto, uring or epoll, found " + cite(settings.io));

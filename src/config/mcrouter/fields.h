@@ -19,9 +19,9 @@ enum class JsonType : std::uint8_t { Any, String, Integer, Number, Boolean, Arra
 
 /// Returns whether `node` has `type`, and otherwise reports that `what` must have it.
 bool check_type(Translation& out, const Node& node, JsonType type, std::string_view what);
-/// Returns the number in `node`, or reports that it is none from 0 to 1 and returns 0.
+/// Returns the number in `node`. Unless it is from 0 to 1, this reports an error and returns 0.
 double read_fraction(Translation& out, const Node& node, std::string_view what);
-/// Returns the routing prefix in `node` with all its slashes, or reports that it is none.
+/// Returns the routing prefix in `node` with all its slashes, or reports that it is invalid.
 std::string read_routing_prefix(Translation& out, const Node& node);
 /// Returns the members of `object` by name. mcrouter reads policies in this order, which decides
 /// whether a name is defined before its use.

@@ -60,8 +60,8 @@ const Node* route_without_servers(Translation& out, const Node& at, bool is_null
   return is_null ? out.route(at, "null") : out.error_route(at, "this route has no servers");
 }
 
-/// Returns a route for each server of `pool`, which is right for the keys that `hash` places there.
-/// Where possible that is one native pool, which repeats the placement.
+/// Returns one route for each server of `pool`, valid for the keys that `hash` places on that
+/// server. Where possible, they are all the same native pool, which repeats the placement.
 Nodes routes_by_server(Handles& handles, const Pool& pool, const HashChoice& hash,
                        bool logs_deletes) {
   if (std::ranges::any_of(pool.servers, &Node::is_mapping)) {
@@ -79,12 +79,12 @@ bool read_range(const Node* json, Number& first, Number& second) {
 }
 
 struct Shadow {
-  std::size_t first = 0;  // It applies to the children from `first` to before `end`.
+  std::size_t first = 0;  // The shadow applies to the children in [first, end).
   std::size_t end = 0;
-  Members arguments{};  // Those of `split`, without its first child.
+  Members arguments{};  // The arguments of `split`, without its first child.
 };
 
-/// mcrouter serves without a shadow that is malformed, so that is only a warning.
+/// Reads one shadow. A malformed one is only a warning, because mcrouter starts without it.
 Shadow read_shadow(Handles& handles, Fields& fields, std::size_t count) {
   Translation& out = handles.out();
   const auto skip = [&](std::string_view need) {

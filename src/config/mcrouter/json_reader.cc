@@ -31,12 +31,12 @@ std::string_view first_piece(std::string_view rest) {
   return rest.substr(0, std::max<std::size_t>(1, rest.find_first_not_of(kJsonWordBytes)));
 }
 
-/// The library refuses trailing commas and reports no positions, so this makes up for both. It
-/// validates nothing.
+/// Removes trailing commas and records where each value is, because the JSON library refuses the
+/// former and does not report the latter. This validates nothing.
 struct JsonOutline {
   explicit JsonOutline(std::string_view text) : without_trailing_commas(text) {
     constexpr std::size_t kNone = std::string_view::npos;
-    std::size_t comma = kNone;  // The last piece, if it is a comma behind a value.
+    std::size_t comma = kNone;  // The offset of the last piece, if it is a comma after a value.
     char before = '[';
     for (std::size_t at = 0; at < text.size();) {
       const std::string_view piece = first_piece(text.substr(at));
@@ -71,7 +71,7 @@ class JsonReader final : public nlohmann::json::json_sax_t {
            fmt::format("the text is larger than {} bytes", config::kFileBytesMax));
       return nullptr;
     }
-    // The library would take it for the end of the text.
+    // The library would treat a NUL byte as the end of the text.
     if (const std::size_t nul = text_.find('\0'); nul != std::string_view::npos) {
       fail(place(text_.substr(nul, 1)), "the text has a NUL byte");
       return nullptr;
@@ -130,7 +130,8 @@ class JsonReader final : public nlohmann::json::json_sax_t {
     std::map<std::string_view, std::size_t> places{};  // The index of each member of an object.
   };
 
-  /// Counts only from the previous offset on, so that a file of one long line takes linear time.
+  /// Returns the line and column of `offset`. It counts on from the previous offset, so that a file
+  /// of one long line takes linear time.
   config::Mark move_to(std::size_t offset) {
     const config::Source& source = translation_.source();
     if (const std::uint32_t line = source.line_of(offset); line != mark_.line) {
@@ -143,7 +144,7 @@ class JsonReader final : public nlohmann::json::json_sax_t {
     return mark_;
   }
 
-  /// Returns a node for `piece`, which is a view into text_ behind all earlier ones.
+  /// Returns a node for `piece`, which must be a view into text_ that follows all earlier pieces.
   Node& place(std::string_view piece) {
     Node& node = translation_.add_node();
     node.text = piece;

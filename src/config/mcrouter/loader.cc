@@ -39,7 +39,7 @@ void refuse_macros(Translation& out, const Node& json) {
 }
 
 /// Returns whether routes need the routing prefixes of keys, which are otherwise removed first.
-/// Shadows and migrations always take a leading /a/b/ for one.
+/// Shadows and migrations always treat a leading /a/b/ as a routing prefix.
 bool needs_routing_prefixes(const Node& json) {
   return std::ranges::any_of(json.items,
                              [](const Node* item) { return needs_routing_prefixes(*item); }) ||
@@ -83,7 +83,7 @@ std::vector<Region> read_regions(Translation& out, const Node& routes) {
   return regions;
 }
 
-/// Lowers the top level of a file, together with the flags.
+/// Translates the top level of a file, together with the flags.
 class FileLowering {
  public:
   FileLowering(Translation& out, const Settings& settings, const Node& root)
@@ -241,7 +241,7 @@ config::Loaded load_text(const config::NamedText& json, const Settings& settings
   Translation out(source);
   const Node* const root = translate(out, settings);
   config::Loaded loaded = root == nullptr ? config::Loaded() : config::load_tree(*root, source);
-  // The reader sees a shared route once for each use.
+  // Duplicates are dropped, because the reader reports a shared route once for each use.
   std::set<std::string> seen;
   for (config::Problem& problem : loaded.problems) {
     if (problem.where == config::Position{json.name, 0, problem.where.column}) {
@@ -276,7 +276,7 @@ bool is_mcrouter_file(const std::vector<std::string>& paths) {
   const auto has = [text](std::string_view name) {
     return text.find(fmt::format("\"{}\"", name)) != std::string_view::npos;
   };
-  // JSON is also YAML, so a file that kvferry can read in its own format is its own.
+  // JSON is also YAML, so a file that loads in kvferry's own format does not count as mcrouter's.
   return (text.starts_with('{') || text.starts_with('/')) &&
          (has("pools") || has("route") || has("routes")) && !has("listen") &&
          !config::load_server(paths).loaded.model;

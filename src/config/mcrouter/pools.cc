@@ -13,7 +13,7 @@ namespace kvferry::mcrouter {
 namespace {
 
 constexpr std::size_t kPoolNameBytesMax = 200;
-/// Each use of a pool walks its servers, of which this many count as one expanded value.
+/// Each use of a pool visits all its servers. This many count as one value in the expansion limit.
 constexpr std::size_t kServersPerValue = 16;
 
 /// Reads the servers of one pool: HOST:PORT or unix:PATH, then
@@ -50,7 +50,7 @@ class ServerReader {
       out_.warn(json, "this server has port 0, so its requests fail");
       return out_.mapping(json, {{"type", out_.text(json, "ErrorRoute")}});
     }
-    // A server may be listed several times, but its names must differ.
+    // A server may be listed several times, so each repetition gets a unique name.
     const std::size_t uses = ++uses_[address];
     return out_.text(
         json, uses == 1 ? address + ":1" : fmt::format("{}:1 repeat-{}", address, ++repeats_));

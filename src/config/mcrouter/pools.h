@@ -28,7 +28,7 @@ struct Pool {
   /// A scalar is an address in the syntax of YAML files, and a mapping is the JSON of a route.
   Nodes servers;
   const Node* weights = nullptr;  // JSON, or null.
-  Members keys;                   // What all its native pools have in common.
+  Members keys;                   // The keys that all its native pools share.
   bool keeps_routing_prefix = false;
   bool is_null_if_empty = false;
 };

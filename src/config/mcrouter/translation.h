@@ -1,7 +1,8 @@
 // A Translation owns the nodes and problems that arise from one JSON file, and bounds the work.
 //
 // Lifetime: The source must outlive it. Nodes live as long as it does, and may have several
-// parents. Threads:  one translation, one thread.
+//           parents.
+// Threads:  one translation, one thread.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +27,7 @@ using Members = std::vector<std::pair<std::string_view, const Node*>>;
 
 /// The limit on values once each named handle and pool is expanded wherever it is used.
 inline constexpr std::size_t kExpandedValuesMax = 200'000;
-/// A text counts as one more value for each time that it has this many bytes.
+/// A text counts as one more value for each multiple of this size.
 inline constexpr std::size_t kBytesPerValue = 64;
 /// Further warnings about a file are dropped.
 inline constexpr std::size_t kWarningsMax = 100;
@@ -48,8 +49,8 @@ class Translation {
   const Node* mapping(const Node& at, const Members& members);
   const Node* route(const Node& at, std::string_view kind, const Members& arguments = {});
   const Node* error_route(const Node& at, std::string_view message);
-  /// Returns a `commands` route. A child that is one too gives only its route for the command.
-  /// `commands` must have an entry `all`.
+  /// Returns a `commands` route. If a child is a `commands` route too, only its route for that
+  /// command is used. `commands` must have an entry `all`.
   const Node* by_command(const Node& at, Members commands);
   /// Returns a route that removes the routing prefix from keys, and passes them to `child`.
   const Node* without_routing_prefix(const Node& child);

@@ -35,7 +35,7 @@ AddressRules rules_of(Dialect dialect) {
   return {.port_zero_allowed = is_ours, .weight_may_be_missing = is_ours};
 }
 
-/// One entry of a list: an address, or a mapping with one.
+/// Reads one entry of `listen`, which is an address or a mapping that contains one.
 void read_listener(const Node& node, Reader& reader, std::vector<ListenerDraft>& listeners) {
   ListenerDraft listener;
   listener.node = &node;
@@ -70,7 +70,7 @@ void set_dialect_defaults(Dialect dialect, backend::PoolOptions& options) {
     options.timeout = base::Millis(1000);
     return;
   }
-  // twemproxy's values where they differ from ours (docs/configuration.md has both columns).
+  // These are twemproxy's defaults where they differ from ours. docs/configuration.md lists both.
   options.timeout.reset();
   options.tcpkeepalive = false;
   options.failure_limit = 2;
@@ -197,7 +197,7 @@ std::string read_script_pool(const Node& mapping, backend::PoolOptions& pool) {
   pool = std::move(options(draft));
   for (const Problem& problem : state.problems.take()) {
     if (problem.severity == Severity::Error) {
-      // The hints about values show YAML's syntax, so they would mislead.
+      // Other hints are left out, because they show YAML's syntax and would mislead in a script.
       return problem.code == "E-missing" ? problem.message + ": " + problem.hint : problem.message;
     }
   }

@@ -11,8 +11,8 @@
 namespace kvferry::config {
 namespace {
 
-/// The output groups keys by topic, while the table groups them by origin. A new key needs an entry
-/// here only if it is not to come last.
+/// The output groups keys by topic, while the table groups them by origin. A key that is missing
+/// here is written last.
 // clang-format off
 constexpr std::string_view kPoolKeyOrder[] = {
     "dialect", "protocol", "listen", "reuseport", "client_idle_timeout", "client_max_age",

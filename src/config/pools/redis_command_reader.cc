@@ -164,7 +164,7 @@ constexpr Key<RedisClientOptions> kEmulationKeys[] = {
       write_field<RedisClientOptions, &RedisClientOptions::server_version>}},
 };
 
-/// Whether `name` can be that of a command: "json.get", "ft.config|get".
+/// Whether `name` is a valid command name, such as "json.get" or "ft.config|get".
 bool is_name(std::string_view name) {
   return !name.empty() && name.size() <= redis::kExtraNameBytesMax &&
          std::ranges::all_of(name, [](char byte) { return byte > ' ' && byte <= '~'; });
@@ -186,7 +186,7 @@ void settle_keys(CommandDraft& draft) {
   }
 }
 
-/// What makes no sense; empty when nothing does not.
+/// Returns how the keys of `draft` contradict each other, or an empty text if they do not.
 std::string_view misfit(const CommandDraft& draft) {
   const Routing routing = draft.definition.routing;
   const Merge merge = draft.definition.merge;

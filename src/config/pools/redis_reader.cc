@@ -46,7 +46,7 @@ void read_address(const Node& node, Reader& reader, std::vector<std::string>& an
   }
 }
 
-/// "get", "all", or either behind a minus sign.
+/// Reads a command name such as "get", or "all". A minus sign may precede either.
 void read_command(const Node& node, Reader& reader, backend::LatencyMonitor& monitor) {
   const std::string_view text = node.text;
   const std::string_view name = text.starts_with('-') ? text.substr(1) : text;
@@ -79,7 +79,7 @@ void read_bound(const Node& node, Reader& reader, backend::LatencyMonitor& monit
   monitor.bounds_us.push_back(static_cast<std::uint32_t>(number.value));
 }
 
-/// Hands each item of the list `key` of `monitor` to `read`.
+/// Calls `read` for each item of the list `key` of `monitor`.
 template <typename Read>
 void read_list(const Node& monitor, std::string_view key, std::size_t count_max, Reader& reader,
                Read read) {

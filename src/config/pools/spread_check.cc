@@ -11,9 +11,9 @@
 namespace kvferry::config {
 namespace {
 
-/// Share of keys a server may be off its weight before W11 says so.
+/// W11 warns if a server's share of the keys deviates from its weight by more than this fraction.
 constexpr double kSpreadTolerance = 0.20;
-/// Servers that W10 and W11 name before they only count the rest.
+/// W10 and W11 name at most this many servers, and only count the rest.
 constexpr std::size_t kSharesShownMax = 8;
 
 std::string shares_text(const std::vector<placement::ServerOptions>& servers,

@@ -16,7 +16,7 @@ using backend::TopologyKind;
 
 constexpr base::Millis kClusterRefreshInterval{5000};
 
-/// The checks of one pool.
+/// Checks the topology keys of one pool.
 class TopologyRules {
  public:
   TopologyRules(PoolDraft& pool, Reader& reader)
@@ -135,7 +135,7 @@ void TopologyRules::settle_sentinel() {
   }
 }
 
-/// This is the form that twemproxy documents.
+/// Reads each entry of `servers` as a master name, which is the form that twemproxy documents.
 void TopologyRules::take_masters_from_servers() {
   std::set<std::string_view> names;
   for (std::size_t index = 0; index < options_.servers.size(); ++index) {

@@ -32,8 +32,8 @@ std::string ordering_choices(std::span<const std::string_view> datacenters) {
                      printable(join(datacenters), kListBytesShown));
 }
 
-/// A seed provider may name further datacenters, so the running node checks the name instead.
-/// Gossip adds no datacenter.
+/// Checks that `name` is a known datacenter. A seed provider may add datacenters, so the running
+/// node then checks the name instead. Gossip adds no datacenter.
 void check_ordering_name(const Node& name, const ring::NodeConfig& node, Reader& reader) {
   const std::vector<std::string_view> datacenters = datacenters_of(node);
   const bool may_be_provided =

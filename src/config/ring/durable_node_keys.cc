@@ -45,7 +45,7 @@ std::string_view find_second_store(const NodeDraft& draft) {
   if (has("durable") && has("noxu_path")) {
     return "noxu_path";
   }
-  // Files that were written for dynomite-engine name a server even though they use none.
+  // Files for dynomite-engine list a server although they use none, so that is no conflict.
   return has("servers") && !draft.is_noxu ? "servers" : "";
 }
 

@@ -27,7 +27,7 @@ constexpr std::int64_t kPathBytesMax = 4096;
 constexpr std::array<std::string_view, 14> kNodeHashWords = {
     "one_at_a_time", "md5",      "crc16", "crc32",  "crc32a",  "fnv1_64", "fnv1a_64",
     "fnv1_32",       "fnv1a_32", "hsieh", "murmur", "jenkins", "murmur3", "murmur3_x64_64"};
-// The first two in the order of ring::Distribution; what follows are other names for them.
+// The first two words are in the order of ring::Distribution, and the rest are aliases.
 constexpr std::array<std::string_view, 6> kNodeDistributionWords = {
     "vnode", "random_slicing", "random-slicing", "ketama", "modula", "random"};
 constexpr std::size_t kFirstLegacyWord = 3;

@@ -29,13 +29,13 @@ using ring::Consistency;
 using ring::NodeConfig;
 using ring::Token;
 
-/// What an entry of a small mapping says; null when the key is not there.
+/// Returns the value of `key` in `mapping`, or null if the key is absent.
 const Node* value_of(const Node& mapping, std::string_view key) {
   const Node::Entry* const entry = mapping.find(key);
   return entry == nullptr ? nullptr : entry->value;
 }
 
-/// Complains of keys of `mapping` that are not among `known`, and of values that are not one text.
+/// Reports keys of `mapping` that are not in `known`, and values that are empty or not scalars.
 bool check_small_mapping(const Node& mapping, std::string_view owner,
                          std::span<const KeyInfo> known, Reader& reader) {
   if (!mapping.is_mapping()) {
@@ -68,7 +68,7 @@ std::optional<Consistency> read_level(const Node* node, std::string_view key, Re
   return level;
 }
 
-/// Weights mean nothing here, and 0 stands in files that have worked for years.
+/// Replaces a weight of 0 by 1. A node ignores the weight, and existing Dynomite files contain 0.
 std::string with_good_weight(std::string text) {
   constexpr std::string_view kZero = ":0";
   const std::size_t end = std::min(text.find(' '), text.size());
@@ -88,7 +88,8 @@ void check_pair(const ring::PeerTls& tls, const Node& node, std::string_view key
   }
 }
 
-/// The store is one server, with keys of the node for it, or a pool, which has its own.
+/// Checks the node's store, which is durable, one server that the node's own keys configure, or a
+/// pool with its own keys.
 void check_node_store(NodeDraft& draft, Reader& reader) {
   if (draft.is_noxu || draft.node->find("durable") != nullptr) {
     check_durable_node(draft, reader);
@@ -322,7 +323,7 @@ void check_node(NodeDraft& draft, Reader& reader) {
   check_pair(node.peer_tls, *draft.name_node, "peer_tls_cert", reader);
   check_buckets(draft, reader);
   if (draft.node->find("tokens") == nullptr) {
-    node.tokens = {Token{.sign = Token::Sign::Zero}};  // Alone it has all keys.
+    node.tokens = {Token{.sign = Token::Sign::Zero}};  // A single node owns all keys.
   }
   complete_advertised(draft, reader);
   check_peer_options(draft, reader);
@@ -418,7 +419,7 @@ class NodesLoading {
 
   LoadState state_;
   LoadedNodes loaded_;
-  bool has_node_ = false;  // The file that is being read has one.
+  bool has_node_ = false;  // The current file defines a node.
 };
 
 }  // namespace
@@ -561,7 +562,7 @@ ring::NodeAddress parse_advertised(std::string_view text, std::uint16_t default_
       text.starts_with('[') ? !text.ends_with(']') : std::ranges::count(text, ':') == 1;
   const std::string whole = has_port ? std::string(text) : fmt::format("{}:{}", text, default_port);
   Endpoint endpoint;
-  // Gossip, seeds and Sentinel's messages are divided at these characters.
+  // These characters are separators in gossip, seed lists and Sentinel's messages.
   if (parse_endpoint(whole, {}, endpoint).is_set() ||
       whole.find_first_of(" ,|$/") != std::string::npos) {
     return {};

@@ -25,7 +25,8 @@ YamlValue write_level(std::optional<ring::Consistency> level) {
   return level ? yaml_plain(ring::name_of(*level)) : YamlValue();
 }
 
-/// Removes the idle keys that have their default, since the output would be warned of otherwise.
+/// Removes the keys that have no effect and are at their default, because loading the output would
+/// otherwise warn of them.
 void remove_idle_defaults(const RingNodeFile& file, const Model& model,
                           std::vector<Key<NodeDraft>>& keys) {
   const PoolConfig* const store = model.find_pool(file.node.store_name());

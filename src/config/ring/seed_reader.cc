@@ -16,7 +16,7 @@ namespace {
 using ring::SeedOptions;
 using ring::SeedProvider;
 
-/// "http://host:port", "https://host:port" or "host:port".
+/// Parses "http://host:port", "https://host:port" or "host:port".
 std::optional<ring::SeedEndpoint> parse_seed_endpoint(std::string_view text) {
   const bool has_tls = text.starts_with("https://");
   if (has_tls || text.starts_with("http://")) {

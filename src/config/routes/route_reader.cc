@@ -64,7 +64,7 @@ void put_zone_first(RouteDraft& draft, Reader& reader) {
     return;
   }
   if (draft.spec.children.size() != draft.spec.zones.size()) {
-    return;  // An error of a child has been told.
+    return;  // The error in a child has already been reported.
   }
   const auto child = draft.spec.children.begin() + (found - draft.spec.zones.begin());
   std::rotate(draft.spec.children.begin(), child, child + 1);
@@ -89,7 +89,7 @@ void settle(RouteDraft& draft, Reader& reader) {
   }
 }
 
-/// Whether `word` names commands that can have a route; reports it when not.
+/// Returns whether `node` names commands that can have a route, and reports an error if not.
 bool check_command(const Node& node, bool is_redis, Reader& reader) {
   const std::string_view word = node.text;
   if (is_redis ? route::read_command_word(word).is_known()
@@ -145,7 +145,7 @@ void check_required_of_route(const RouteKindInfo& kind, const Node& kind_node,
   }
 }
 
-/// Whether the clients of the entry can have a route of this kind; reports it when not.
+/// Returns whether a route of this kind suits the entry's protocol, and reports an error if not.
 bool check_clients(const RouteKindInfo& kind, const Node& node, bool is_redis, Reader& reader) {
   const RouteClients unfit = is_redis ? RouteClients::Memcached : RouteClients::Redis;
   if (kind.clients != unfit) {
@@ -384,7 +384,7 @@ void read_entry(const Node& node, Reader& reader, TakenNames& taken,
 
 std::optional<RouteSpec> read_route(const Node& node, const RouteDraft& draft, Reader& reader) {
   if (*draft.nodes_left == 0) {
-    return std::nullopt;  // It was told.
+    return std::nullopt;  // The limit has already been reported.
   }
   if (--*draft.nodes_left == 0) {
     reader.leave_routes_unread();

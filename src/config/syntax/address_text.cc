@@ -28,7 +28,7 @@ constexpr AddressScheme kSchemes[] = {{"redis://", "redis", "6379"},
                                       {"tcp://"},
                                       {"unix://"}};
 
-/// Sets `plain` to `text` in the form without a scheme. Words behind the address stay.
+/// Sets `plain` to `text` without its scheme. Any words after the address are kept.
 AddressError remove_scheme(std::string_view text, std::string& plain) {
   const AddressScheme scheme = scheme_of(text);
   text.remove_prefix(text.starts_with("unix:/") && scheme.prefix.empty() ? text.find('/')
@@ -79,7 +79,7 @@ AddressError parse_port(std::string_view text, bool zero_allowed, std::uint16_t&
   return {};
 }
 
-/// Cuts "[v6]" down to "v6"; false for what cannot be a host.
+/// Sets `out` to the host, without the brackets of "[v6]". Returns false for an invalid host.
 bool take_host(std::string_view text, std::string& out) {
   if (text.starts_with('[')) {
     if (!text.ends_with(']') || text.find(':') == std::string_view::npos) {
@@ -136,7 +136,7 @@ AddressError parse_weight(std::string_view text, std::uint32_t& out) {
   return {};
 }
 
-/// The address of a server cut into its parts; has_weight tells how many there were.
+/// The parts of a server's address, of which the weight is optional.
 struct ServerParts {
   std::string_view host;
   std::string_view port;
@@ -144,7 +144,7 @@ struct ServerParts {
   bool has_weight = false;
 };
 
-/// Cuts "host:port:weight" at its last colons, since an IPv6 address has colons of its own.
+/// Splits "host:port:weight" at its last colons, because an IPv6 address has colons of its own.
 ServerParts cut_tcp_server(std::string_view address) {
   ServerParts parts;
   const std::size_t last = address.rfind(':');
@@ -288,7 +288,7 @@ AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint&
   }
   const std::string_view address = plain;
   const std::size_t colon = address.rfind(':');
-  // TLS needs a certificate, which an address cannot name.
+  // A TLS scheme is refused, because TLS needs a certificate, which an address cannot name.
   if (colon == std::string_view::npos || scheme_of(text).has_tls ||
       !take_host(address.substr(0, colon), out.host)) {
     return endpoint_shape_error(text);

@@ -23,7 +23,7 @@ constexpr std::array<Unit, 4> kTimeUnits = {
 constexpr std::array<Unit, 3> kByteUnits = {
     {{"kb", 1 << 10}, {"mb", 1 << 20}, {"gb", std::int64_t{1} << 30}}};
 
-// It reads these. Each suffix is a list of spellings, and the times are in microseconds.
+// kvferry accepts these units. Each suffix is a list of spellings, and times are in microseconds.
 constexpr Unit kTimeSpellings[] = {{"us \u00b5s", 1},
                                    {"ms msec", 1000},
                                    {"s sec secs second seconds", 1'000'000},
@@ -78,7 +78,7 @@ WholeNumber scale(std::string_view decimal, std::int64_t factor) noexcept {
              : WholeNumber{number.state, (number.value * factor) + fraction};
 }
 
-/// A number and the unit behind it.
+/// A number and the unit that follows it.
 struct Amount {
   std::string_view decimal;
   std::string_view unit;
@@ -128,7 +128,7 @@ WholeNumber parse_micros(std::string_view text) noexcept {
   WholeNumber sum{.state = text.empty() ? WholeNumber::State::NotNumber : WholeNumber::State::Good};
   while (!text.empty()) {
     const Amount amount = take_amount(text);
-    // "5M" is a size, and `max_lag` takes both.
+    // "M" is not read as minutes, because "5M" is a size, and `max_lag` takes both times and sizes.
     const WholeNumber part =
         scale(amount.decimal, amount.unit == "M" ? 0 : factor_of(amount.unit, kTimeSpellings));
     if (part.state != WholeNumber::State::Good) {

@@ -8,7 +8,7 @@
 namespace kvferry::config {
 namespace {
 
-// Keys of every dialect, so that a file of a later version does not print its secrets either.
+// This list covers every dialect, so that a file for a later version does not reveal its secrets.
 constexpr std::array<std::string_view, 8> kSecretKeys = {
     "redis_auth",    "redis_requirepass", "password",           "token",
     "sentinel_auth", "server_auth",       "server_credentials", "users"};
@@ -57,7 +57,7 @@ std::size_t end_of_secret_key(std::string_view line) {
       }
     }
     if (is_first && word == "user" && line.substr(end).starts_with(' ')) {
-      return end;  // This is an entry of `users`, wherever it stands.
+      return end;  // This is an entry of `users`, wherever it appears.
     }
     start = end + 1;
   }
@@ -125,7 +125,7 @@ class SecretScanner {
     return kind != kNowhere && value.find(kClosers[kind], 1) == kNowhere ? kClosers[kind] : '\0';
   }
 
-  std::size_t key_depth_ = kNowhere;  // Of the secret key that deeper lines belong to.
+  std::size_t key_depth_ = kNowhere;  // The depth of the secret key that deeper lines belong to.
   char closer_ = '\0';                // The quote or bracket that would end an open secret.
 };
 
@@ -175,7 +175,8 @@ std::string_view Source::raw_line(std::uint32_t number) const {
 }
 
 std::string Source::line(std::uint32_t number) const {
-  // Each use of a pool keeps its line for a later message, and a generated file may be one line.
+  // Lines are truncated, because each use of a pool keeps a copy of its line for a later message,
+  // and a generated file may be one long line.
   constexpr std::size_t kLineBytesMax = 1024;
   const std::string_view whole = raw_line(number).substr(0, kLineBytesMax);
   if (whole.empty() || secret_starts_[number - 1] == kNowhere) {

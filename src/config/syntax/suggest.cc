@@ -14,7 +14,7 @@ std::size_t edit_distance(std::string_view left, std::string_view right) {
   if (longer - std::min(left.size(), right.size()) >= far) {
     return far;
   }
-  // Three rows of the usual table: a swap looks two rows back.
+  // Only three rows of the edit-distance table are kept. A transposition looks two rows back.
   std::vector<std::size_t> before(right.size() + 1);
   std::vector<std::size_t> previous(right.size() + 1);
   std::vector<std::size_t> current(right.size() + 1);
@@ -44,7 +44,7 @@ std::string_view suggest(std::string_view text, std::span<const std::string_view
   const std::string lower = base::lower_case(text);
   std::string_view best;
   std::size_t best_distance = kSuggestDistanceMax + 1;
-  // Of equally near words the one of the same length: people replace more than they forget.
+  // On a tie, prefer a word of the same length, because people mistype more than they omit.
   const auto is_better = [&](std::string_view word, std::size_t distance) {
     return distance < best_distance ||
            (distance == best_distance && word.size() == text.size() && best.size() != text.size());

@@ -22,7 +22,7 @@ constexpr std::string_view kEscapeHint = "write $${ for the characters ${ themse
 struct VariableReference {
   std::string name;
   std::optional<std::string_view> fallback;
-  std::size_t size = 0;  // Of the whole reference, in bytes.
+  std::size_t size = 0;  // The length of the whole reference, in bytes.
 };
 
 bool is_variable_name(std::string_view name) {
@@ -83,7 +83,8 @@ Expansion check_variable(const VariableReference& reference, std::string_view va
   return {};
 }
 
-/// A '>' begins the password of a user.
+/// Whether the range from `start` to `end` is the whole first word of `text`, or a user's whole
+/// password, which follows a '>'.
 bool is_word_of(std::string_view text, std::size_t start, std::size_t end) {
   return (start == 0 || text[start - 1] == '>') && (end == text.size() || text[end] == ' ');
 }

@@ -20,7 +20,7 @@ std::string_view to_view(const yaml_char_t* text) {
   return text == nullptr ? std::string_view() : reinterpret_cast<const char*>(text);
 }
 
-/// One event, released with the object.
+/// Owns one libyaml event.
 class Event {
  public:
   Event() = default;
@@ -61,7 +61,7 @@ class Scanner {
   bool is_ready_ = false;
 };
 
-/// The value of a secret may be on lines that do not name its key: below it, or at an anchor.
+/// Hides the values of secrets on lines that do not name their key: below it, or at an anchor.
 void hide_secret_values(const Tree& tree, Source& source) {
   for (const Node& node : tree.nodes()) {
     for (const Node::Entry& entry : node.entries) {
@@ -84,7 +84,8 @@ std::string_view without_comment(std::string_view line) {
   return line.starts_with('#') ? std::string_view() : line.substr(0, line.find(" #"));
 }
 
-/// W12. Such a character causes errors that name something else, or silently changes a name.
+/// Adds W12 for invisible or look-alike characters. They cause errors that point at something else,
+/// or silently change a name.
 void warn_of_lookalikes(const Source& source, ProblemList& problems) {
   constexpr std::size_t kWarningsMax = 5;
   const std::uint32_t last_line = source.line_of(source.text().size());
@@ -165,7 +166,7 @@ class TreeBuilder {
   struct Open {
     Node* node = nullptr;
     std::string anchor;
-    const Node* key = nullptr;  // Key of a mapping that waits for its value.
+    const Node* key = nullptr;  // In a mapping, the key whose value comes next.
   };
 
   bool on_event(const Event& event) {
@@ -333,7 +334,7 @@ class TreeBuilder {
     return fail({line, column}, "tab used for indentation; use spaces");
   }
 
-  /// Words libyaml's own error, which has several shapes.
+  /// Reports libyaml's own error, which has several forms.
   void fail_syntax() {
     const yaml_parser_t& state = scanner_.state();
     if (state.error == YAML_READER_ERROR) {

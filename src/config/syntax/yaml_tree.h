@@ -39,7 +39,7 @@ class Node {
   };
 
   Kind kind = Kind::Scalar;
-  bool is_quoted = false;  // Quoted or block scalar: an empty one is a value.
+  bool is_quoted = false;  // A quoted or block scalar, which is a value even if it is empty.
   Mark start;
   Mark end;
   std::string text;                // Of a scalar.
