@@ -18,7 +18,8 @@ std::string text_of_load_error(lua_State* lua) {
   return lua_type(lua, -1) == LUA_TSTRING ? std::string(text_at(lua, -1)) : "(null)";
 }
 
-/// An error that quotes a name with an invisible character looks absurd, so this names it.
+/// Returns an error that also names any invisible character in its first line. Without that, a
+/// message that quotes such a name looks absurd.
 base::Error failure(std::string_view what, std::string_view why) {
   std::string text = std::string(what).append(why);
   const std::size_t line_end = std::min(text.find('\n'), text.size());
@@ -158,7 +159,7 @@ void ConfigState::settle() {
 
 void ConfigState::add_cron(lua_State* lua, std::string_view name, base::Seconds every,
                            bool reruns) {
-  // Outside of a load (from a cron function) it counts at once.
+  // Outside a load, as in a cron function, the entry takes effect at once.
   auto& entries = is_loading_ ? next_cron_ : cron_;
   CronEntry& entry = entries[std::string(name)];
   luaL_unref(lua, LUA_REGISTRYINDEX, entry.function_ref);
@@ -188,7 +189,7 @@ ConfigState::CronRuns ConfigState::run_cron(base::SteadyTime now) {
     }
     CronEntry& entry = found->second;
     lua_rawgeti(lua, LUA_REGISTRYINDEX, entry.function_ref);
-    entry.next = now + entry.every;  // Late runs are not made up for.
+    entry.next = now + entry.every;  // Missed runs are skipped.
     if (!entry.reruns) {
       luaL_unref(lua, LUA_REGISTRYINDEX, entry.function_ref);
       cron_.erase(found);

@@ -9,7 +9,7 @@ namespace {
 
 struct Reader {
   lua_State* lua;
-  std::string path;  // Of the entry that is being read, for errors.
+  std::string path;  // The path of the current entry, for errors.
   std::string error;
 
   bool fail(std::string_view why) {
@@ -21,7 +21,7 @@ struct Reader {
   bool read_object(ConfigValue& out);
 };
 
-/// Part of a path: `.name` or `[7]`.
+/// Returns one part of a path, such as `.name` or `[7]`.
 std::string step_of(const ConfigValue& key) {
   if (const auto* text = std::get_if<std::string>(&key.value)) {
     return "." + *text;
@@ -64,7 +64,7 @@ bool Reader::read_table(ConfigValue& out, int depth) {
     return fail("configuration table holds itself, or is nested deeper than " +
                 std::to_string(kConfigDepthMax) + " levels,");
   }
-  // A table whose keys or values call back cannot be met: metatables are not looked at.
+  // The walk ignores metatables, so it never calls back into the script.
   if (lua_checkstack(lua, 4) == 0) {
     return fail("configuration table is nested too deep");
   }

@@ -19,7 +19,7 @@ using call::Call;
 
 namespace {
 
-/// Of a free slot, before a request needs it.
+/// This much of a free slot is prefetched before a request needs it.
 constexpr std::size_t kSlotBytesFetched = 10 * base::kCacheLineBytes;
 
 Generator* box_at(lua_State* lua, int index) {
@@ -74,7 +74,8 @@ int new_handle(lua_State* lua) {
   return 1;
 }
 
-/// Reads the table of ready(); raises on what is wrong. Leaves f and a in the anchor table.
+/// Reads the options of ready(), and raises an error if they are invalid. Stores `f` and `a` in the
+/// anchor table.
 std::uint32_t read_ready(lua_State* lua, Generator& generator) {
   if (lua_getfield(lua, 2, "f") != LUA_TFUNCTION) {
     raise(lua, "Must specify generator function ('f') to fgen:ready");
@@ -267,7 +268,8 @@ ScriptSlot* Generator::take_slot() {
     slots_.add(std::move(slot));
   }
   ScriptSlot* const slot = &slots_.take();
-  // Those of the next requests: the first has been fetched itself by now.
+  // Prefetch in two stages for the next two requests. The next slot itself was prefetched by the
+  // previous call, so it can now prefetch what it points to.
   if (const std::span<ScriptSlot* const> next = slots_.free(); !next.empty()) {
     next.back()->prefetch();
     base::prefetch(next[next.size() - std::min<std::size_t>(2, next.size())], kSlotBytesFetched);
@@ -343,7 +345,8 @@ void Generator::start(Call& call, const request::RedisAsk& ask, bool is_counted)
   return true;
 }
 
-/// A constant text is run as any function: clients of Redis get it when it is a reply.
+/// Only forwarding bypasses Lua for Redis. A function that returns a constant string runs normally,
+/// because the client may receive that string only if it is a valid reply.
 bool Generator::run_plain(Call& call, const request::RedisAsk& ask) {
   if (slots_.free().empty()) {
     return false;
@@ -379,7 +382,7 @@ bool Generator::is_unwatched(std::uint32_t handle) const {
 
 call::Target* Generator::forwards_to(std::uint32_t handle, const memcache::Request& request) {
   const route::RouteChild& child = handles_[handle].child;
-  // What is counted or logged in a slot needs one.
+  // A request that counts towards a limit, or may be logged, needs a slot.
   return child.serves_memcache() && is_unwatched(handle) && memcache::has_key(request.command)
              ? child.target
              : nullptr;
@@ -395,7 +398,7 @@ Passage Generator::passage(const memcache::Request& request) {
   if (pool == nullptr) {
     return {};
   }
-  // memcached's proxy sends a request for each key wherever a function is.
+  // The default is one request for each key, as memcached's proxy sends for any function.
   return Passage{.pool = pool,
                  .form = pool->options().has_wide_gets.value_or(false) ? fanout::GetForm::Wide
                                                                        : fanout::GetForm::Row,
@@ -449,8 +452,9 @@ void Generator::on_slot_free(ScriptSlot& slot) {
     state_.stats().active.sub(1);
   }
   if (is_closed_ || wants_to_shrink()) {
-    // The slot is still on the call stack, so it is destroyed at the end of the turn. It stays
-    // active until then, because it points into Lua objects that only this generator keeps alive.
+    // The slot is still on the call stack, so it is destroyed at the end of the event-loop
+    // iteration. It stays active until then, because it points into Lua objects that only this
+    // generator keeps alive.
     state_.bury(slots_.remove(slot));
   } else {
     slots_.put_back(slot);
@@ -460,7 +464,7 @@ void Generator::on_slot_free(ScriptSlot& slot) {
 
 Generator& push_generator(lua_State* lua, WorkerState& state) {
   void* memory = lua_newuserdatauv(lua, sizeof(Generator), 1);
-  // What it keeps alive lies in a table that its userdata holds, so that cycles can be collected.
+  // The generator anchors its objects in a table of its own userdata, so cycles can be collected.
   lua_newtable(lua);
   lua_setiuservalue(lua, -2, 1);
   auto* generator = std::construct_at(static_cast<Generator*>(memory), state);

@@ -21,7 +21,7 @@ void SavedGlobals::save() {
 void SavedGlobals::restore() {
   lua_rawgeti(lua_, LUA_REGISTRYINDEX, ref_);
   lua_pushglobaltable(lua_);
-  // What is new goes; giving nil to a field that is there is allowed while it is walked.
+  // Remove the globals that were added. Lua allows setting an existing field to nil during a walk.
   lua_pushnil(lua_);
   while (lua_next(lua_, -2) != 0) {
     lua_pop(lua_, 1);
@@ -30,7 +30,7 @@ void SavedGlobals::restore() {
     lua_rawget(lua_, -5);
     lua_rawset(lua_, -4);
   }
-  // What was removed comes back.
+  // Restore the globals that were removed or changed.
   lua_pushnil(lua_);
   while (lua_next(lua_, -3) != 0) {
     lua_pushvalue(lua_, -2);

@@ -52,7 +52,7 @@ bool has_redis_flush(const request::RedisAsk& ask) {
 
 }  // namespace
 
-/// What listeners of one tag send to.
+/// The target of all listeners with one tag.
 class Hooks::TagTarget final : public route::RoutingTarget {
  public:
   explicit TagTarget(Hooks& hooks) : hooks_(hooks) {}
@@ -172,8 +172,8 @@ call::Target* Hooks::TagTarget::next_target(const redis::Command& command, std::
   return hook.target != nullptr ? hook.target : &hooks_.local_;
 }
 
-/// Where a script wants the messages of the channel that `ask` publishes to; null: it does not
-/// publish, or no script says.
+/// Returns the pool that a script has set for the channel to which `ask` publishes. Returns null if
+/// there is none, or if `ask` does not publish.
 call::Target* Hooks::channel_pool_of(const request::RedisAsk& ask) const {
   if (channels_.is_empty() || ask.is_block()) [[likely]] {
     return nullptr;
@@ -202,7 +202,7 @@ Hooks::~Hooks() {
   clear();
 }
 
-/// A get of several keys. Where a limit refuses some of them, they are looked at one by one.
+/// Sends a multi-key get. If a limit would refuse some of its keys, it is split by key.
 void Hooks::send_wide(Call& call, const memcache::Request& request, Hookable& hook,
                       call::Target& target) {
   const bool is_within_limits =
@@ -216,7 +216,7 @@ void Hooks::send_wide(Call& call, const memcache::Request& request, Hookable& ho
   }
 }
 
-/// A command that pools divide, as one command for each of its keys.
+/// Splits a multi-key command that pools can divide into one command for each key.
 void Hooks::send_each_key(Call& call, const redis::Request& request, Hookable& hook) {
   if (!fanout::RedisParts::start_each_key(calls_, call, request, hook)) {
     hook.serve(call, request::RedisAsk(request));

@@ -26,7 +26,7 @@ MemoryProfile::Kind MemoryProfile::kind_of(int tag) {
 
 void MemoryProfile::note(const void* block, std::size_t old_size, std::size_t new_size) {
   if (block == nullptr && new_size == 0) {
-    return;  // Lua frees nothing now and then.
+    return;  // Lua sometimes frees a null pointer.
   }
   Kind kind = Resized;
   if (block == nullptr) {

@@ -220,7 +220,7 @@ void NativeHook::on_dropped(std::size_t bytes) {
 
 namespace {
 
-// The arguments of route(kind, fields), and what it makes.
+// The stack indexes of the arguments of route(kind, fields), and of its result.
 constexpr int kKindPlace = 1;
 constexpr int kFieldsPlace = 2;
 constexpr int kHookPlace = 3;
@@ -299,7 +299,7 @@ std::uint32_t read_count(lua_State* lua, const char* name) {
              : static_cast<std::uint32_t>(count);
 }
 
-/// A size; the script that made it has checked its bounds.
+/// Returns the size in the field `name`. The route library has already checked its bounds.
 std::uint64_t read_bytes(lua_State* lua, const char* name) {
   lua_getfield(lua, kFieldsPlace, name);
   const lua_Integer bytes = lua_tointeger(lua, -1);
@@ -350,8 +350,8 @@ void read_bucket(lua_State* lua, NativeHook& hook) {
   lua_pop(lua, 1);
 }
 
-/// Whether the field "flags" of the table at `index` wants flags of items kept; raises on others
-/// than the two words.
+/// Whether the field "flags" of the table at `index` asks to keep the flags of items. Raises an
+/// error unless it is "drop", "prefix" or absent.
 bool read_flag_policy(lua_State* lua, int index) {
   bool keeps_flags = false;
   if (lua_getfield(lua, index, "flags") != LUA_TNIL) {
@@ -383,7 +383,7 @@ void read_options(lua_State* lua, NativeHook& hook) {
   spec.keeps_flags = read_flag_policy(lua, kFieldsPlace);
 }
 
-/// native.route(kind, fields).
+/// Implements native.route(kind, fields).
 int new_native_route(lua_State* lua) {
   const std::optional<RouteKind> kind = find_route_kind(check_text(lua, kKindPlace));
   luaL_checktype(lua, kFieldsPlace, LUA_TTABLE);
@@ -402,14 +402,15 @@ int new_native_route(lua_State* lua) {
   if (kind != RouteKind::Null && hook.child_count() == 0) {
     return raise_format(lua, "a route of kind %s needs children", lua_tostring(lua, kKindPlace));
   }
-  hook.options.spec.kind = kind.value_or(RouteKind::Pool);  // No route is built for a pool.
+  // An unknown kind becomes Pool, which build() refuses.
+  hook.options.spec.kind = kind.value_or(RouteKind::Pool);
   if (!hook.build()) {
     return raise_format(lua, "there is no route of kind %s", lua_tostring(lua, kKindPlace));
   }
   return 1;
 }
 
-/// mcp.bridge(pool [, {flags = ...}]).
+/// Implements mcp.bridge(pool [, {flags = ...}]).
 int make_bridge(lua_State* lua) {
   lua_settop(lua, kFieldsPlace);
   if (lua_isnil(lua, kFieldsPlace) != 0) {
@@ -428,7 +429,7 @@ int make_bridge(lua_State* lua) {
   return 1;
 }
 
-/// warning_of(kind, child_count).
+/// Implements the route library's warning_of(kind, child_count).
 int find_route_warning(lua_State* lua) {
   const std::optional<RouteKind> kind = find_route_kind(check_text(lua, 1));
   const auto child_count = static_cast<std::size_t>(luaL_checkinteger(lua, 2));

@@ -13,8 +13,8 @@ using memcache::ReplyCode;
 
 namespace {
 
-// A stripped dump: the header (with the number of upvalues behind it), then of the function: source
-// (none), two line numbers, parameters, vararg, stack size, code, constants.
+// A stripped dump has a header and the number of upvalues, followed by the function's source name
+// (none), two line numbers, parameter count, vararg flag, stack size, code and constants.
 constexpr std::size_t kHeaderBytes = 4 + 1 + 1 + 6 + 1 + 1 + 1 + 8 + 8 + 1;
 constexpr std::size_t kInstructionBytes = 4;
 constexpr unsigned char kShortString = 0x04;
@@ -26,7 +26,7 @@ constexpr const char* kForwardSources[] = {
 };
 constexpr const char* kTextSource = "return function(r) return 'x' end";
 
-/// Reads a dump from the front. Out of bounds it gives zeros, and is_bad.
+/// Reads a dump from the front. Past the end, it returns zeros and sets is_bad.
 struct DumpReader {
   std::string_view rest;
   bool is_bad = false;
@@ -40,7 +40,7 @@ struct DumpReader {
     rest.remove_prefix(1);
     return first;
   }
-  /// Seven bits a byte, the most significant first; the last byte has its top bit set.
+  /// Reads seven bits per byte, most significant first. The last byte has its top bit set.
   std::size_t number() {
     std::size_t value = 0;
     for (int i = 0; i < 10; ++i) {
@@ -62,17 +62,18 @@ struct DumpReader {
   }
 };
 
-/// The parts of a dump that say what the function does; empty when it is no such dump.
+/// The parts of a dump that determine what the function does. They are empty for an invalid dump.
 struct DumpParts {
-  std::string_view code;       // With parameters, vararg and stack size before it.
-  std::string_view constants;  // Texts only; otherwise empty.
+  std::string_view code;       // It begins with the parameter count, vararg flag and stack size.
+  std::string_view constants;  // This is complete only if all constants are strings.
   bool has_text_constants = false;
 };
 
 DumpParts parts_of(std::string_view dump) {
   DumpReader reader{dump};
   reader.skip(kHeaderBytes);
-  reader.skip(reader.number() == 0 ? 0 : dump.size());  // A source: not stripped.
+  // A dump with a source name is not stripped, so the reader is made to fail.
+  reader.skip(reader.number() == 0 ? 0 : dump.size());
   reader.number();
   reader.number();
   const char* begin = reader.rest.data();
@@ -102,14 +103,14 @@ int append(lua_State* /*lua*/, const void* bytes, std::size_t size, void* out) {
   return 0;
 }
 
-/// The stripped dump of the function at the top of the stack.
+/// Returns the stripped dump of the function at the top of the stack.
 std::string dump(lua_State* lua) {
   std::string bytes;
   lua_dump(lua, &append, &bytes, 1);
   return bytes;
 }
 
-/// The dump of the function that `source` returns.
+/// Returns the dump of the function that `source` returns.
 std::string dump_of(lua_State* lua, const char* source) {
   if (luaL_loadstring(lua, source) != LUA_OK || lua_pcall(lua, 0, 1, 0) != LUA_OK) {
     lua_pop(lua, 1);
@@ -188,7 +189,7 @@ Flow PlainForward::on_reply(Call& call, const ReplyPart& part) {
     stats_.buffer_bytes.sub(std::exchange(call.held_bytes, 0));
   }
   if (part.code == ReplyCode::Other) [[unlikely]] {
-    // A word that is no answer; the client is not to see it.
+    // The backend sent a line that is no valid reply, which the client must not see.
     sink.on_reply(call, ReplyPart{.bytes = "SERVER_ERROR backend failure\r\n",
                                   .code = ReplyCode::ServerError,
                                   .is_first = part.is_first,

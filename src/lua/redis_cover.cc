@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::string_view kMark = "redis:";
 
-/// As constants write a byte of a name.
+/// Returns `byte` as it is spelt in the name of an mcp.RESP_... constant.
 char constant_byte(char byte) {
   return byte == '|' || byte == '-' ? '_' : base::to_upper(byte);
 }
@@ -29,7 +29,7 @@ bool is_routed(const redis::Command& command) {
          &command == &request::exec_command();
 }
 
-/// They change what the session is, so it runs them itself.
+/// Whether the session runs `command` itself, because it changes the session's state.
 bool is_of_session(const redis::Command& command) {
   return (command.routing == Routing::Session && &command != &request::exec_command()) ||
          command.has(redis::Trait::ChangesSession);
@@ -56,7 +56,7 @@ unsigned RedisCover::closeness(const redis::Command& asked) const noexcept {
                  ? 4
                  : 0;
     case Kind::Unlisted:
-      return asked.name == name ? 5 : 0;  // A backend has told of it.
+      return asked.name == name ? 5 : 0;  // The command was learned from a backend.
   }
   return 0;
 }
@@ -71,7 +71,7 @@ std::optional<RedisCover> cover_of_number(lua_Integer number) noexcept {
   if (number == kRedisAnyWrite) {
     return RedisCover{.kind = RedisCover::Kind::Write};
   }
-  // The last one is mcp.RESP_OTHER: commands that the table does not have.
+  // The highest number is mcp.RESP_OTHER, which stands for the commands that the table lacks.
   const lua_Integer id = number - kRedisNumbers;
   if (id < 0 || id > static_cast<lua_Integer>(redis::command_count())) {
     return std::nullopt;

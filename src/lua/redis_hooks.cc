@@ -55,7 +55,7 @@ void RedisHooks::build(const RedisAttachments& own, const RedisAttachments& unta
   if (is_any_taken) {
     taken_ = std::make_shared<const std::vector<bool>>(std::move(taken));
   }
-  // The first one that fits is taken.
+  // find_unlisted() takes the first match, so this tag's own hooks come first.
   for (const RedisAttachments* const attached : {own_, untagged_}) {
     for (const RedisAttachments::Entry& entry : attached->entries()) {
       if (entry.cover.kind == RedisCover::Kind::Unlisted) {
@@ -84,7 +84,7 @@ RedisHook RedisHooks::find(const request::RedisAsk& ask) const {
   return hook.target == nullptr && ask.is_block() ? find_by_keys(*ask.block) : hook;
 }
 
-/// The hook of a command that the built-in table does not have, by its name.
+/// Returns the hook for a command that the built-in table lacks, by its name.
 RedisHook RedisHooks::find_unlisted(const request::RedisAsk& ask) const {
   const std::string_view name = name_of(ask.command(), ask.request->args.front());
   const auto found = std::ranges::find_if(

@@ -17,7 +17,7 @@ namespace kvferry::lua {
 std::string_view PrefixRule::find(std::string_view key) const {
   std::string_view rest = key;
   if (is_anchored) {
-    // With longer texts there must be room for a prefix and an end behind the start.
+    // If a delimiter has several bytes, the key needs at least two more bytes after `start`.
     const bool is_long = start.size() > 1 || stop.size() > 1;
     if (!key.starts_with(start) || (is_long && key.size() < start.size() + 2)) {
       return {};
@@ -87,7 +87,7 @@ Router::~Router() {
   }
 }
 
-/// The entry that a key leads to; null: none.
+/// Returns the entry for the prefix of `key`, or null if there is none.
 const Router::CommandMap* Router::find_map(std::string_view key) const {
   if (!rule.is_longest) {
     const std::string_view found = rule.find(key);
@@ -224,7 +224,8 @@ int collect_router(lua_State* lua) {
 
 constexpr luaL_Reg kRouterMetamethods[] = {{"__gc", &collect_router}, {nullptr, nullptr}};
 
-/// The generator or native route at the top of the stack, kept alive by the router at 2.
+/// Returns the generator or native route at the top of the stack, and anchors it in the router at
+/// stack index 2.
 Hookable* take_hook(lua_State* lua) {
   Hookable* hook = generator_at(lua, -1);
   if (hook == nullptr) {
@@ -283,9 +284,9 @@ void read_map(lua_State* lua, Router& router) {
     if (lua_istable(lua, -1)) {
       read_commands(lua, entry, &entry.for_storage);
     } else if (lua_isuserdata(lua, -1) != 0) {
+      // A single hook takes every command that has a key. The others have no prefix.
       entry.for_storage = take_hook(lua);
       entry.redis.put({}, {.target = entry.for_storage});
-      // A generator takes every command, those without a key excepted, which have no prefix.
     } else {
       raise(lua, "unhandled data in router_new map");
     }
@@ -293,7 +294,7 @@ void read_map(lua_State* lua, Router& router) {
   }
 }
 
-/// Reads separator `name` of the table at 1; false when it is absent.
+/// Reads the separator `name` from the table in argument 1. Returns false if it is absent.
 bool read_separator(lua_State* lua, const char* name, std::string& out) {
   const int type = lua_getfield(lua, 1, name);
   if (type == LUA_TNIL) {

@@ -18,7 +18,7 @@ namespace {
 /// A larger file that fails to load is not read again, and keeps Lua's own error.
 constexpr std::size_t kDecodedScriptBytesMax = std::size_t{64} << 20;
 
-/// Text to append to an error. It is no std::string, because Lua may raise while it exists.
+/// Text to append to an error. A std::string would leak, because Lua may raise while it exists.
 using ErrorNote = std::array<char, 512>;
 
 void set_note(ErrorNote& note, std::string_view text) {
@@ -35,7 +35,8 @@ std::string_view line_of_error(std::string_view error, std::string_view source) 
   return source.substr(0, source.find('\n'));
 }
 
-/// Lua shows a stray character by its first byte only, as in "near '<\194>'".
+/// Returns a note that names the stray character in a syntax error. Lua shows only its first byte,
+/// as in "near '<\194>'".
 std::string explain_stray_character(std::string_view error, std::string_view source) {
   constexpr std::string_view kStrayMark = "near '<\\";
   const std::size_t mark = error.rfind(kStrayMark);
@@ -66,7 +67,7 @@ int load_decoded_file(lua_State* lua, const char* path, const char* mode, ErrorN
     return LUA_ERRSYNTAX;
   }
   std::string_view source = *text;
-  if (source.starts_with('#')) {  // The line end stays, so that the line numbers do.
+  if (source.starts_with('#')) {  // The line end is kept, so line numbers stay right.
     source.remove_prefix(std::min(source.find('\n'), source.size()));
   }
   lua_pop(lua, 1);
@@ -88,7 +89,7 @@ int count_file_results(lua_State* lua, int /*status*/, lua_KContext /*context*/)
   return lua_gettop(lua) - 1;
 }
 
-/// dofile([path]).
+/// Implements dofile([path]).
 int run_script_file(lua_State* lua) {
   lua_settop(lua, 1);
   if (load_script_file(lua, luaL_optstring(lua, 1, nullptr), nullptr) != LUA_OK) {
@@ -98,7 +99,7 @@ int run_script_file(lua_State* lua) {
   return count_file_results(lua, LUA_OK, 0);
 }
 
-/// loadfile([path [, mode [, environment]]]).
+/// Implements loadfile([path [, mode [, environment]]]).
 int compile_script_file(lua_State* lua) {
   const bool has_environment = lua_gettop(lua) >= 3;
   const char* const path = luaL_optstring(lua, 1, nullptr);
@@ -155,7 +156,7 @@ int load_script_file(lua_State* lua, const char* path, const char* mode) {
 }
 
 void replace_file_loaders(lua_State* lua) {
-  constexpr lua_Integer kScriptSearcher = 2;  // Its place in package.searchers.
+  constexpr lua_Integer kScriptSearcher = 2;  // Its index in package.searchers.
   lua_register(lua, "dofile", &run_script_file);
   lua_register(lua, "loadfile", &compile_script_file);
   lua_getglobal(lua, LUA_LOADLIBNAME);

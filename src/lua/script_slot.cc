@@ -1,4 +1,4 @@
-// Life of a slot: how its Lua side is made, and what scripts are given of it.
+// Creates and destroys a slot's Lua objects, and exposes the slot to scripts.
 #include "lua/script_slot.h"
 
 #include <utility>
@@ -25,7 +25,7 @@ constexpr int callback_value(std::uint32_t handle) {
   return kFixedValues + 1 + static_cast<int>(handle);
 }
 
-/// Of a coroutine and of its stack, before a reply resumes it.
+/// This much of a coroutine, its stack and its request is prefetched before a reply resumes it.
 constexpr std::size_t kThreadBytesFetched = 4 * base::kCacheLineBytes;
 constexpr std::size_t kStackBytesFetched = 4 * base::kCacheLineBytes;
 constexpr std::size_t kRequestBytesFetched = 3 * base::kCacheLineBytes;
@@ -70,7 +70,7 @@ ScriptSlot::~ScriptSlot() {
   if (thread_ == nullptr) {
     return;
   }
-  // Scripts may keep the context and objects of it longer.
+  // Detach the context and its objects, because a script may keep them longer than the slot lives.
   if (!ticket_.is_foreign()) {
     state_.tickets().withdraw(ticket_);
   }
@@ -117,7 +117,7 @@ int ScriptSlot::build_protected(lua_State* lua) {
   return 0;
 }
 
-/// Pushes the userdata of this slot, kept by the generator's anchors from now on, with a coroutine.
+/// Creates this slot's userdata and its coroutine, anchors it in the generator, and pushes it.
 void ScriptSlot::make_context(lua_State* lua) {
   const int values = kFixedValues + static_cast<int>(context_.handle_count());
   auto* box = static_cast<ScriptSlot**>(lua_newuserdatauv(lua, sizeof(ScriptSlot*), values));
@@ -140,18 +140,20 @@ void ScriptSlot::make_context(lua_State* lua) {
   ticket_ = *ticket;
 }
 
-/// A coroutine for the context at the top of the stack, which keeps it.
+/// Creates a coroutine for the context at the top of the stack, which keeps it alive.
 lua_State* ScriptSlot::make_thread(lua_State* lua) {
   lua_State* thread = lua_newthread(lua);
   stack_ = state_.vm().last_block();
-  lua_sethook(thread, nullptr, 0, 0);  // It would inherit that of a run which counts.
+  // A new coroutine would inherit the counting hook of the current run.
+  lua_sethook(thread, nullptr, 0, 0);
   lua_setiuservalue(lua, -2, kThreadValue);
   lua_pushvalue(lua, -1);
   lua_xmove(lua, thread, 1);
   return thread;
 }
 
-/// Puts what every request needs at the bottom of the coroutine's stack, where the context is.
+/// Puts the function above the context at the bottom of the coroutine's stack, where both stay for
+/// all requests.
 void ScriptSlot::prepare_thread() {
   lua_settop(thread_, kContextPlace);
   lua_getiuservalue(thread_, kContextPlace, kFunctionValue);
@@ -169,7 +171,7 @@ ScriptSlot::Plain ScriptSlot::plain() const {
   if (plain_kind_ != PlainKind::Forward) {
     return Plain{.kind = plain_kind_};
   }
-  // Upvalues in the order of their use: rctx, then the handle.
+  // Lua orders upvalues by their first use: rctx, then the handle.
   lua_getupvalue(thread_, kFunctionPlace, 1);
   lua_getupvalue(thread_, kFunctionPlace, 2);
   Plain found;
@@ -184,7 +186,7 @@ ScriptSlot::Plain ScriptSlot::plain() const {
 }
 
 void ScriptSlot::answer_text(Call& call) {
-  // It returns its only constant; running it costs little and shows which.
+  // The function only returns a constant, so calling it is a cheap way to get that string.
   lua_pushvalue(thread_, kFunctionPlace);
   lua_call(thread_, 0, 1);
   const std::string_view text = text_at(thread_, -1);
@@ -196,7 +198,7 @@ void ScriptSlot::answer_text(Call& call) {
   lua_settop(thread_, kFunctionPlace);
 }
 
-/// Pushes the context when it is not on the coroutine's stack any more.
+/// Pushes the context from the generator's anchors, for when the coroutine's stack has lost it.
 void ScriptSlot::push_anchored_context(lua_State* lua) const {
   generator_.push_anchors(lua);
   lua_rawgetp(lua, -1, this);

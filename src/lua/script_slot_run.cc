@@ -1,4 +1,4 @@
-// One request through a slot: how it runs, waits, is answered and ends.
+// Runs one request in a slot: its start, its waits, its reply and its end.
 #include <algorithm>
 #include <utility>
 
@@ -58,7 +58,7 @@ request::RouteRequest* ScriptSlot::take(Call& call) {
     ++parent_->busy_children_;
   }
   auto* const shared = static_cast<request::RouteRequest*>(call.shared_request);
-  // A native route, which is no parent, may be done with its request before this is.
+  // Only a parent slot's request is borrowed. A native route may free its own too early.
   request_ = parent_ != nullptr && shared != nullptr ? shared : &own_request_;
   return shared;
 }
@@ -68,7 +68,7 @@ void ScriptSlot::start() {
   ticket_.push(thread_);
   resume(1);
   if (is_busy_ && request_ == &own_request_) {
-    own_request_.keep();  // It is not over, and the client's bytes go.
+    own_request_.keep();  // The request is still running, and the client's buffer will be reused.
   }
 }
 
@@ -169,7 +169,7 @@ void ScriptSlot::fail(bool is_used_up) {
     lua_pop(lua, 1);
   } else {
     {
-      // Variables that are to be closed run the script's code.
+      // Resetting the coroutine closes its to-be-closed variables, which runs the script's code.
       const Vm::Run run(state_.vm(), thread_);
       lua_resetthread(thread_);
     }
@@ -189,7 +189,7 @@ void ScriptSlot::fail(bool is_used_up) {
 }
 
 void ScriptSlot::finish() {
-  // What lua_resume() counts as results includes what always lies at the bottom.
+  // The result count of lua_resume() includes the context and the function, so it is not used.
   constexpr int kFirst = kFunctionPlace + 1;
   lua_settop(thread_, std::max(lua_gettop(thread_), kFirst));
   if (request_->is_redis()) {
@@ -206,7 +206,7 @@ void ScriptSlot::finish() {
   end();
 }
 
-/// Answers a client of Redis with what the function has returned at `result`.
+/// Answers a Redis client with the value that the function has returned at `result`.
 void ScriptSlot::finish_redis(int result) {
   const RouteReply* const reply = reply_at(thread_, result);
   const std::string_view answered = redis_answer_at(thread_, result, context_.session().version);

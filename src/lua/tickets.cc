@@ -34,7 +34,7 @@ Ticket TicketBook::renew_worn(Ticket ticket, ScriptSlot& slot) {
     withdraw(ticket);
     return *fresh;
   }
-  // After 2^51 requests.
+  // No new ticket is left, which takes 2^51 requests.
   return {ticket.number(), 0};
 }
 
@@ -53,7 +53,7 @@ ScriptSlot* slot_of(lua_State* lua, Ticket ticket) {
 
 namespace {
 
-/// Of requests the line, as their boxes show it; the rest as Lua shows userdata.
+/// Implements __tostring. A request appears as its line, and anything else as Lua shows userdata.
 int show(lua_State* lua) {
   const Ticket ticket = Ticket::at(lua, 1);
   if (!ticket.is_foreign() && ticket.is_request()) {

@@ -11,9 +11,9 @@
 #include "lua/script_file.h"
 
 #if defined(__SANITIZE_THREAD__)
-/// Debian's Lua is hardened: it leaves by this function, which ThreadSanitizer does not know, so
-/// each error and each yield left frames on the stack that it keeps, and everything became slower
-/// with every request.
+/// Redirects the hardened longjmp of Debian's Lua, which ThreadSanitizer does not intercept.
+/// Otherwise each error and each yield would leave frames on the sanitizer's shadow stack, and
+/// every request would be slower than the one before.
 extern "C" [[noreturn]] void __longjmp_chk(jmp_buf place, int value) {
   longjmp(place, value);
 }
@@ -43,8 +43,8 @@ void on_instructions_used(lua_State* lua, lua_Debug* /*event*/) {
   Vm::on_used_up(lua);
 }
 
-// Coroutines that scripts make do not inherit a hook that is not set yet, and the watchdog knows
-// nothing of them. So they always count.
+// Coroutines that scripts create always count their instructions. They cannot inherit a hook that
+// is set later, and the watchdog does not know them.
 
 void on_coroutine_step(lua_State* lua, lua_Debug* /*event*/) {
   Vm::charge(lua, kCoroutineInstructionsStep);
@@ -57,7 +57,7 @@ void count_in_coroutine(lua_State* coroutine) {
   }
 }
 
-/// coroutine.create; Lua's own is the upvalue.
+/// Implements coroutine.create. The upvalue is Lua's own function.
 int create_coroutine(lua_State* lua) {
   lua_pushvalue(lua, lua_upvalueindex(1));
   lua_insert(lua, 1);
@@ -66,7 +66,7 @@ int create_coroutine(lua_State* lua) {
   return 1;
 }
 
-/// coroutine.wrap.
+/// Implements coroutine.wrap in the same way.
 int wrap_coroutine(lua_State* lua) {
   lua_pushvalue(lua, lua_upvalueindex(1));
   lua_insert(lua, 1);
@@ -158,13 +158,13 @@ void* Vm::allocate(void* self, void* block, std::size_t old_size, std::size_t ne
 }
 
 bool Vm::is_to_fail() noexcept {
-  // Outside of scripts allocations do not fail.
+  // No failure is injected while no script runs.
   if (fault_.countdown == 0 || bytes_max_ == std::numeric_limits<std::size_t>::max()) {
     return false;
   }
   const bool fails_each = fault_.failing == Failing::Each;
   if (fails_each && bounded_run() == nullptr) {
-    return false;  // A load.
+    return false;  // A load is running, and not a request.
   }
   if (fault_.countdown > 1) {
     --fault_.countdown;
@@ -173,7 +173,7 @@ bool Vm::is_to_fail() noexcept {
   if (!std::exchange(fault_.has_failed, true)) {
     return true;
   }
-  // Lua has collected its garbage and tries again, for the last time.
+  // This is Lua's last attempt, after an emergency garbage collection.
   if (fails_each) {
     fault_ = Fault{.countdown = fault_.each, .each = fault_.each, .failing = Failing::Each};
   } else if (fault_.failing == Failing::One) {
@@ -186,7 +186,7 @@ int Vm::on_panic(lua_State* lua) {
   const char* text = lua_tostring(lua, -1);
   static_cast<void>(std::fprintf(stderr, "kvferry: Lua error outside of a script: %s\n",
                                  text == nullptr ? "(no text)" : text));
-  return 0;  // Lua ends the process: this is our own mistake.
+  return 0;  // Lua now aborts the process. Only a bug in kvferry leads here.
 }
 
 Vm::Run::Run(Vm& vm, lua_State* lua, Kind kind) noexcept
@@ -218,7 +218,7 @@ bool Vm::Run::is_counted_outside() const noexcept {
   return false;
 }
 
-/// Lets the coroutine count down from the budget, unless it does so already.
+/// Starts counting the coroutine's instructions against the budget, unless that has begun.
 void Vm::Run::count() noexcept {
   if (is_bounded_ && !is_hooked_ && !is_counted_outside()) {
     is_hooked_ = true;
@@ -251,7 +251,7 @@ void Vm::begin_outermost(bool is_bounded) noexcept {
   }
 }
 
-/// The thread has used a period of processor time since the watchdog was armed.
+/// Runs when the thread has used one period of CPU time since the watchdog was armed.
 void Vm::on_watch_period() noexcept {
   const Run* outermost = run_.load(std::memory_order_relaxed);
   while (outermost != nullptr && outermost->outer_ != nullptr) {
@@ -262,7 +262,7 @@ void Vm::on_watch_period() noexcept {
       is_counting_.load(std::memory_order_relaxed)) {
     is_watched_.store(false, std::memory_order_relaxed);  // The next run arms it again.
   } else if (seen_serial_.exchange(serial, std::memory_order_relaxed) != serial) {
-    watchdog_.arm();  // This run has begun meanwhile.
+    watchdog_.arm();  // This run began during the period, so it gets another one.
   } else {
     is_watched_.store(false, std::memory_order_relaxed);
     is_counting_.store(true, std::memory_order_relaxed);

@@ -21,7 +21,7 @@ bool receives_watchdog_signal() noexcept {
 
 Watchdog::~Watchdog() {
   if (is_open_) {
-    // A signal that is on its way comes before this returns.
+    // A pending signal is delivered before timer_delete() returns.
     static_cast<void>(timer_delete(timer_));
   }
 }
@@ -39,7 +39,7 @@ bool Watchdog::open() noexcept {
 #else
   event._sigev_un._tid = gettid();
 #endif
-  // The handler is that of the process, and always the same one.
+  // The handler is process-wide, and every watchdog installs the same one.
   is_open_ = kCanWatch && receives_watchdog_signal() && sigaction(kSignal, &action, nullptr) == 0 &&
              timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer_) == 0;
   return is_open_;

@@ -172,14 +172,14 @@ void WorkerState::commit() {
   }
   drop_staged();
   globals_.forget();
-  // What was replaced goes now rather than some time.
+  // Collect the replaced objects now, rather than in some later cycle.
   lua_gc(main(), LUA_GCCOLLECT);
   keep_house();
 }
 
 void WorkerState::abort() {
   drop_staged();
-  globals_.restore();  // What goes on running finds the functions that it was written with.
+  globals_.restore();  // The old hooks keep running, and need the globals of their own load.
   lua_gc(main(), LUA_GCCOLLECT);
 }
 
@@ -347,7 +347,7 @@ StartArgument StartArgument::parse(const std::string* given) {
   while (!rest.empty()) {
     const std::string_view part = rest.substr(0, rest.find(':'));
     rest.remove_prefix(std::min(part.size() + 1, rest.size()));
-    // Pieces between underscores that hold nothing do not count.
+    // Split the part at underscores, and skip empty pieces.
     std::vector<std::string_view> pieces;
     for (std::string_view left = part; !left.empty();) {
       const std::string_view piece = left.substr(0, left.find('_'));

@@ -1,4 +1,4 @@
-// mcp.backend and mcp.pool, and what they take for options.
+// The functions mcp.backend and mcp.pool, and their options.
 #include <iterator>
 #include <limits>
 #include <memory>
@@ -114,7 +114,8 @@ void read_limits(lua_State* lua, McpBackendOptions& backend) {
   });
 }
 
-/// Raises when it is none of `protocols`, which end with null.
+/// Returns the index of the field `protocol` in `protocols`, which ends with null. Raises an error
+/// for any other word.
 std::size_t read_protocol(lua_State* lua, int index, const char* const* protocols) {
   const int type = lua_getfield(lua, index, "protocol");
   const std::string_view word =
@@ -195,8 +196,8 @@ int new_ring(lua_State* lua) {
   return raise(lua, "mcp.dist_ring_hash cannot be called; pass it to mcp.pool as the option dist");
 }
 
-/// Distributions that pools of Redis can have beside those two. What is at `new` in their tables is
-/// the number of one.
+/// Redis pools may use these distributions as well as memcached's two. In the Lua table of each,
+/// the field `new` holds its index in kRedisDistributions.
 struct NamedDistribution {
   const char* name;
   placement::DistributionKind kind;
@@ -276,7 +277,7 @@ void read_hash(lua_State* lua, placement::PlacementOptions& placement) {
 }
 
 void read_filter(lua_State* lua, placement::PlacementOptions& placement) {
-  placement.filter = placement::KeyFilter::HashTag;  // Without a tag: the whole key.
+  placement.filter = placement::KeyFilter::HashTag;  // Without a tag, the whole key is hashed.
   if (lua_getfield(lua, 2, "filter") != LUA_TNIL) {
     const std::string_view name = check_text(lua, -1);
     if (name == "stop") {
@@ -324,7 +325,7 @@ void read_pool_options(lua_State* lua, McpPoolOptions& options) {
   read_placement(lua, options.placement);
 }
 
-/// The backend at the top of the stack, with the TLS that it wants.
+/// Returns the backend at the top of the stack, and gives it the TLS context if it uses TLS.
 ScriptBackend& check_backend(lua_State* lua) {
   const auto* backend = static_cast<BackendPointer*>(luaL_testudata(lua, -1, kConfigBackendType));
   if (backend == nullptr) {

@@ -1,4 +1,4 @@
-// What `mcp` has in the configuration state beside backends and pools: tunables, counters, cron.
+// The other `mcp` functions of the configuration state: tunables, counters and cron.
 #include <array>
 #include <cmath>
 #include <limits>
@@ -70,7 +70,7 @@ int set_gc_ratio(lua_State* lua) {
   settings_of(lua).gc_ratio = std::max(luaL_checknumber(lua, 1), kRampMin);
   return 0;
 }
-/// Kibibytes at 1, as bytes.
+/// Returns argument 1, which is in KiB, as bytes.
 std::size_t check_kib(lua_State* lua, const char* error) {
   convert_size(lua, 1, 1024);
   const lua_Integer kib = luaL_checkinteger(lua, 1);
@@ -140,8 +140,8 @@ int add_stat(lua_State* lua) {
   return 0;
 }
 
-/// Puts one statistic into the table at the top: `items:3:number` under [3].number where
-/// `has_groups`.
+/// Adds one statistic to the table at the top of the stack. With `has_groups`, `items:3:number` is
+/// stored as [3].number.
 void put_stat(lua_State* lua, std::string_view name, std::string_view value, bool has_groups) {
   if (has_groups) {
     if (name.starts_with("items:")) {
@@ -175,7 +175,7 @@ void put_stat(lua_State* lua, std::string_view name, std::string_view value, boo
 int server_stats(lua_State* lua) {
   const std::string_view words = lua_isnoneornil(lua, 1) ? std::string_view{} : check_text(lua, 1);
   lua_settop(lua, 1);
-  // Its text lies in a userdata, so that nothing is lost when Lua raises below.
+  // The text is kept in a userdata, so that it does not leak if Lua raises an error below.
   auto& text = push_userdata<std::string>(lua, "mcp.text");
   if (!config_state_of(lua).host().compose_stats(words, text)) {
     return raise(lua, "unknown subcommand passed to server_stats");
@@ -198,7 +198,7 @@ int server_stats(lua_State* lua) {
 
 // Pools and rings of the configuration file.
 
-/// Pushes the pool of the file that argument 1 names.
+/// Pushes the pool from the configuration file that argument 1 names.
 const NamedPool& push_declared_pool(lua_State* lua, const ring::LevelOverride& levels) {
   const std::string_view name = check_text(lua, 1);
   auto& pointer = push_userdata<ConfigValue::Named>(lua, kConfigNamedPoolType);
@@ -304,7 +304,7 @@ void define_config_functions(lua_State* lua) {
   define_type(lua, kConfigLimiterType, kNoFunctions, kCollected<ConfigValue::Limiter>);
   define_type(lua, "mcp.text", kNoFunctions, kCollected<std::string>);
   luaL_setfuncs(lua, kConfigFunctions, 0);
-  // Both kinds of states have it; only workers can use it.
+  // mcp.internal_handler exists in this state too, although only workers can use it.
   lua_newuserdatauv(lua, 0, 0);
   lua_setfield(lua, -2, "internal_handler");
   define_placement_objects(lua);

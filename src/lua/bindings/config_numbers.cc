@@ -12,7 +12,7 @@ bool is_text_with_unit(lua_State* lua, int index) {
   return lua_type(lua, index) == LUA_TSTRING && lua_isnumber(lua, index) == 0;
 }
 
-/// number_of(unit, value).
+/// Implements the route library's number_of(unit, value).
 int convert_to_unit(lua_State* lua) {
   const std::string_view unit = check_text(lua, 1);
   lua_settop(lua, 2);

@@ -19,7 +19,7 @@ struct NamedCommand {
   Command command;
 };
 
-/// In the order of their numbers, which begin at 1; the place at kCommandEndStorage is no command.
+/// The commands in the order of their numbers, from 1. The entry at kCommandEndStorage is unused.
 constexpr std::array kCommands = {
     NamedCommand{"CMD_MG", Command::Mg},
     NamedCommand{"CMD_MS", Command::Ms},
@@ -59,7 +59,7 @@ constexpr std::array kCommands = {
 static_assert(kCommands[kCommandEndStorage - 1].command == Command::Unknown);
 static_assert(kCommands[8].command == Command::Set && kCommands[33].name != nullptr);
 
-/// Number of each command, by its place in memcache::Command.
+/// Returns the number of each command, indexed by memcache::Command.
 constexpr std::array<std::uint8_t, memcache::kCommandCount> make_numbers() {
   std::array<std::uint8_t, memcache::kCommandCount> numbers{};
   for (std::size_t i = 0; i < kCommands.size(); ++i) {

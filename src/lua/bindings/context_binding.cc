@@ -18,9 +18,9 @@ using route::WaitMode;
 
 namespace {
 
-/// Handles that one list may name.
+/// One list may name at most this many handles.
 constexpr std::size_t kListMax = 1024;
-/// Longer waits are as good as this.
+/// A longer wait is shortened to this.
 constexpr double kWaitSecondsMax = 86400.0 * 365;
 
 ScriptSlot& check_slot(lua_State* lua) {
@@ -35,11 +35,11 @@ ScriptSlot& check_slot(lua_State* lua) {
   return *slot;
 }
 
-/// The handle at `index`, or raises `error`.
+/// Returns the handle at `index`, or raises `error` if it is invalid.
 std::uint32_t check_handle(lua_State* lua, const ScriptSlot& slot, int index, const char* error) {
   int is_number = 0;
   const lua_Integer handle = lua_tointegerx(lua, index, &is_number);
-  // The last handle of a context is ours: mcp.internal.
+  // A context's last handle is reserved for mcp.internal.
   if (is_number == 0 || handle < 0 || handle >= slot.local_handle()) {
     raise(lua, error);
   }
@@ -58,15 +58,15 @@ RouteRequest& check_sendable(lua_State* lua, int index) {
   return request;
 }
 
-/// Whether running it at two places is more than twice the same: transactions, and what waits and
-/// then takes something away.
+/// Whether `request` is a transaction or a blocking command. Running those on two backends does
+/// more than repeat a write: each may remove a different element, for example.
 bool runs_once(const RouteRequest* request) {
   const request::RouteCommand* const command = request == nullptr ? nullptr : request->redis();
   return command != nullptr &&
          (command->is_block() || command->command().routing == redis::Routing::Blocked);
 }
 
-/// Such a request goes to one handle; others get it when they are mirrors.
+/// Raises an error if such a request would go to a second handle. Mirrors do not count.
 void check_once(lua_State* lua, ScriptSlot& slot, const RouteRequest& request,
                 std::uint32_t handle) {
   const std::vector<HandleTarget>& handles = slot.generator().handles();
@@ -83,7 +83,7 @@ void check_once(lua_State* lua, ScriptSlot& slot, const RouteRequest& request,
   }
 }
 
-/// The timeout at `index`, which may be absent.
+/// Returns the optional timeout at `index`.
 std::optional<base::Micros> check_timeout(lua_State* lua, int index) {
   if (lua_isnoneornil(lua, index)) {
     return std::nullopt;
@@ -97,8 +97,8 @@ std::optional<base::Micros> check_timeout(lua_State* lua, int index) {
   return base::Micros(static_cast<std::int64_t>(bounded * 1e6));
 }
 
-/// Waits belong to the request's own coroutine: a coroutine that the script made would get our
-/// yield.
+/// Raises an error unless the caller may wait. Only the request's own coroutine may, because in one
+/// that the script created, the yield would return to the script.
 void check_can_wait(lua_State* lua, ScriptSlot& slot, const char* error) {
   if (slot.context().is_waiting()) {
     raise(lua, error);
@@ -148,7 +148,7 @@ int enqueue(lua_State* lua) {
   return 0;
 }
 
-/// Context::wait_for(), which may run sub-functions and callbacks.
+/// Calls Context::wait_for(), which may run sub-functions and callbacks.
 bool wait_for(ScriptSlot& slot, std::uint32_t handle, std::optional<base::Micros> timeout) {
   const Vm::Pause pause(slot.state().vm());
   return slot.context().wait_for(handle, timeout);
@@ -160,7 +160,8 @@ bool wait_until(ScriptSlot& slot, std::uint32_t count, WaitMode mode,
   return slot.context().wait_until(count, mode, timeout);
 }
 
-/// Sends what is queued; the values of the call come at once, or when the coroutine is resumed.
+/// Sends the queued requests, and waits for `handle`. The script receives the result at once, or
+/// when its coroutine is resumed.
 int wait_on_handle(lua_State* lua, ScriptSlot& slot, std::uint32_t handle,
                    std::optional<base::Micros> timeout) {
   slot.set_waiting(ScriptSlot::Waiting::Handle, handle);
@@ -283,7 +284,7 @@ int result(lua_State* lua) {
   return push_with_class(lua, slot, check_handle(lua, slot, 2, kBadResultHandle));
 }
 
-/// Reads the list of handles at 2; raises on anything else.
+/// Reads the list of handles in argument 2, and raises an error for any other value.
 std::span<const std::uint32_t> check_list(lua_State* lua, const ScriptSlot& slot,
                                           std::array<std::uint32_t, kListMax>& handles,
                                           const char* not_a_table, const char* bad_handle) {
@@ -360,7 +361,7 @@ int tls_peer_cn(lua_State* lua) {
   return 1;
 }
 
-// Of the client of Redis; those of memcached have no such things.
+// These methods describe a Redis client. memcached clients have no such state.
 
 int database(lua_State* lua) {
   lua_pushinteger(lua, check_slot(lua).context().session().database);

@@ -20,8 +20,8 @@ InspectValue text_value(std::string_view text) {
   return {.kind = ValueKind::Text, .text = text};
 }
 
-/// Piece number `position` of `key`. Separators at its beginning are skipped; behind the first
-/// piece, two in a row have an empty piece between them.
+/// Returns piece number `position` of `key`. Leading separators are skipped. After the first piece,
+/// two separators in a row enclose an empty piece.
 std::string_view find_piece(std::string_view key, char separator, std::int64_t position) {
   if (position < 1) {
     return {};
@@ -73,13 +73,13 @@ std::size_t word_count(const request::RouteRequest& request) {
   return command != nullptr ? command->words().size() : request.token_count();
 }
 
-/// Token `number`, which there is.
+/// Returns token `number`, which must exist.
 std::string_view line_word_at(const request::RouteRequest& request, std::size_t number) {
   const request::RouteCommand* const command = request.redis();
   return command != nullptr ? command->words()[number - 1] : request.token(number);
 }
 
-/// Of Redis "client list", as scripts call commands, is "client|list".
+/// Whether `text` names the request's command. Scripts write "client list" for "client|list".
 bool is_command(const request::RouteRequest& request, std::string_view text) {
   const request::RouteCommand* const command = request.redis();
   if (command == nullptr) {

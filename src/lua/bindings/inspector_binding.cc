@@ -15,11 +15,10 @@ namespace {
 constexpr const char* kInspectorWord = "inspector";
 constexpr BoxType kInspector{.name = "mcp.inspector", .registry_name = "mcp.inspector"};
 
-/// The maps of KeyPiece steps lie in a table, by the numbers of their steps; the table is the
-/// userdata's only user value.
+/// The userdata's only user value is a table with the maps of the KeyPiece steps, by step number.
 struct Inspector {
   bool reads_replies = false;
-  bool is_over = false;  // Destroyed by a script that called its finalizer.
+  bool is_over = false;  // A script has called the finalizer.
   int results = 0;
   std::vector<InspectStep> steps{};
 };
@@ -60,7 +59,7 @@ InspectKind read_inspect_kind(const StepReader& reader, bool reads_replies) {
   return found->kind;
 }
 
-/// Reads what a KeyPiece step says. `maps` is the place of the table of maps.
+/// Reads the options of a KeyPiece step. `maps` is the stack index of the table of maps.
 void read_piece(const StepReader& reader, InspectStep& step, int maps) {
   lua_State* const lua = reader.lua();
   if (reader.push("sep")) {
@@ -87,7 +86,7 @@ void read_piece(const StepReader& reader, InspectStep& step, int maps) {
   }
 }
 
-/// Which token a step looks at: 1 is the command.
+/// Returns the number of the token that a step inspects. Token 1 is the command.
 std::int64_t read_word_number(const StepReader& reader) {
   if (!reader.push("idx") || lua_isinteger(reader.lua(), -1) == 0 ||
       lua_tointeger(reader.lua(), -1) < 1) {
@@ -183,8 +182,8 @@ void push_inspected(lua_State* lua, const InspectValue& value) {
   }
 }
 
-/// Replaces the piece of a key at the top of the stack by what the map of step `number` has for it.
-/// Without metamethods, which could end what is inspected.
+/// Replaces the piece of a key at the top of the stack by its value in the map of step `number`.
+/// Metamethods are bypassed, because they could destroy the object that is being inspected.
 void look_up(lua_State* lua, int number) {
   lua_getiuservalue(lua, 1, 1);
   lua_rawgeti(lua, -1, number);

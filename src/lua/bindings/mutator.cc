@@ -14,10 +14,10 @@ namespace {
 using memcache::Command;
 using ArgumentKind = MutateArgument::Kind;
 
-/// Bytes of the code of a meta answer.
+/// The length of a meta reply's code.
 constexpr std::size_t kMetaCodeBytes = 2;
 
-/// The word of null_answer(); empty for commands that ask for no item.
+/// Returns the line of null_answer() without its end. It is empty if the command reads no item.
 std::string_view nothing_there(Command command) {
   std::string_view line = request::null_answer(command).line;
   line.remove_suffix(std::min<std::size_t>(line.size(), 2));
@@ -171,7 +171,7 @@ bool Mutator::append(std::string_view word, std::string_view rest) {
     return true;
   }
   if (size > request::kEditedLineBytesMax || line_.size() > request::kEditedLineBytesMax) {
-    is_too_long_ = true;  // What does not fit is not copied either.
+    is_too_long_ = true;  // The text that does not fit is not copied.
     return true;
   }
   if (!line_.empty()) {

@@ -18,14 +18,14 @@ constexpr const char* kMutatorWord = "mutator";
 constexpr std::size_t kCommandBytesMax = 20;
 constexpr BoxType kMutator{.name = "mcp.mutator", .registry_name = "mcp.mutator"};
 
-/// Index of the object that is written, and of the argument that steps call 1.
+/// The stack indexes of the object to write, and of the argument that steps refer to as 1.
 constexpr int kMutatorTarget = 2;
 constexpr int kFirstMutatorArgument = 3;
 
 struct MutatorBox {
   bool writes_replies = false;
-  bool is_for_redis = false;  // Whatever it copies.
-  bool is_over = false;       // Emptied by a script that called its finalizer.
+  bool is_for_redis = false;  // It writes for Redis, whatever it copies from.
+  bool is_over = false;       // A script has called the finalizer.
   Mutator mutator{};
 };
 static_assert(alignof(MutatorBox) <= alignof(lua_Integer), "what Lua aligns userdata to");
@@ -97,7 +97,7 @@ std::string_view read_flag_value(const StepReader& reader) {
   return text_at(reader.lua(), -1);
 }
 
-/// Of an error of Redis, such as WRONGTYPE.
+/// Whether `code` has the form of a Redis error code, such as WRONGTYPE.
 bool is_redis_code(std::string_view code) {
   return code.size() > 1 && std::ranges::all_of(code, [](char byte) {
            return (byte >= 'A' && byte <= 'Z') || (byte >= '0' && byte <= '9') || byte == '_';
@@ -133,7 +133,7 @@ void read_error(const StepReader& reader, MutatorBox& box, MutateStep& step) {
   }
 }
 
-/// Of steps with a fixed word or the number of an argument.
+/// Reads the word of a step, which is a fixed text or the number of an argument.
 void read_step_word(const StepReader& reader, MutateStep& step) {
   if (const auto word = reader.text("val")) {
     step.text = *word;
@@ -199,7 +199,7 @@ void read_mutate_step(const StepReader& reader, MutatorBox& box) {
       return;
     case MutateKind::NothingThere:
       if (!reader.push("idx")) {
-        box.is_for_redis = true;  // There every null is the same.
+        box.is_for_redis = true;  // Redis has one null reply for all commands.
         return;
       }
       break;
@@ -242,7 +242,7 @@ int make_reply_mutator(lua_State* lua) {
   return make_mutator(lua, true);
 }
 
-/// The argument at `index`, where numbers have been made texts.
+/// Returns the argument at `index`. Numbers must have been converted to strings before.
 MutateArgument argument_at(lua_State* lua, int index) {
   using Kind = MutateArgument::Kind;
   switch (lua_type(lua, index)) {
@@ -269,7 +269,7 @@ void read_arguments(lua_State* lua, Mutator& mutator) {
   const int last = std::min(lua_gettop(lua), kFirstMutatorArgument + kStepsMax);
   for (int i = kFirstMutatorArgument; i <= last; ++i) {
     if (lua_type(lua, i) == LUA_TNUMBER) {
-      lua_tolstring(lua, i, nullptr);  // Turns it into a text in its place.
+      lua_tolstring(lua, i, nullptr);  // This converts the number to a string in place.
     }
   }
   int index = kFirstMutatorArgument;
@@ -279,8 +279,8 @@ void read_arguments(lua_State* lua, Mutator& mutator) {
   }
 }
 
-/// Whether what `box` writes is for Redis: its steps say so, or what it copies is of Redis.
-/// `version` becomes that of the client, where that is known.
+/// Whether `box` writes for Redis, because of its steps or because it copies from a Redis request
+/// or reply. Sets `version` to the client's protocol version, if that is known.
 bool writes_redis(MutatorBox& box, resp::Version& version) {
   bool is_for_redis = box.is_for_redis;
   for (const MutateArgument& argument : box.mutator.arguments()) {

@@ -11,7 +11,7 @@ using Kind = MutateArgument::Kind;
 
 namespace {
 
-/// The value of a request of either protocol; null data: it has none.
+/// Returns the value of a request of either protocol. The view's data is null if there is no value.
 std::string_view value_of(const request::RouteRequest& request) {
   if (const request::RouteCommand* const command = request.redis()) {
     return command->value();
@@ -122,7 +122,8 @@ MutateResult Mutator::write_command(request::RouteRequest& request) {
   if (size_bytes > request::kCommandBytesMax) {
     return MutateResult::TooLong;
   }
-  // It may be one of the arguments, whose words must live until they are copied.
+  // An existing command is not reset, because `request` may also be an argument, whose words must
+  // stay valid until they are copied.
   request::RouteCommand& command =
       request.redis() != nullptr ? *request.redis() : request.begin_command();
   command.assign(words_, {});
@@ -164,7 +165,7 @@ MutateResult Mutator::write_redis(request::RouteReply& reply, resp::Version vers
     default:
       return MutateResult::Unusable;
   }
-  // Nothing that it answers makes an empty array a miss.
+  // The reply belongs to no known command, so that an empty array does not count as a miss.
   reply.take(call::ReplyPart{.bytes = line_,
                              .code = call::redis_reply_code(line_[0], line_[1]),
                              .is_first = true,

@@ -1,7 +1,6 @@
 // Replies that scripts make for Redis clients: mcp.resp_ok() and similar functions.
 //
-// An answer is composed once, in both versions of the protocol, so that a function that returns it
-// makes nothing.
+// A reply is composed once, in both RESP2 and RESP3, so returning it allocates nothing.
 #include <cmath>
 #include <memory>
 
@@ -24,7 +23,7 @@ namespace {
 constexpr BoxType kAnswerType{.name = "mcp.resp_answer", .registry_name = "mcp.resp_answer"};
 constexpr std::size_t kFormatNameBytes = 3;
 
-/// Its texts follow it in the same block.
+/// The two texts follow this struct in the same memory block.
 struct Answer {
   std::size_t two_bytes;
   std::size_t three_bytes;
@@ -47,7 +46,7 @@ RedisScratch& begin(lua_State* lua) {
   return scratch;
 }
 
-/// Pushes what the scratch holds.
+/// Pushes an Answer with the texts in the scratch buffers.
 int push_answer(lua_State* lua) {
   const RedisScratch& scratch = scratch_of(lua);
   void* const memory =
@@ -61,7 +60,7 @@ int push_answer(lua_State* lua) {
   return 1;
 }
 
-/// `write` composes the answer with a writer of each version. It raises nothing.
+/// Calls `write` once with a RESP2 writer and once with a RESP3 writer. It must not raise an error.
 template <typename Write>
 void write_both(lua_State* lua, const Write& write) {
   RedisScratch& scratch = scratch_of(lua);
@@ -163,7 +162,7 @@ void append_element(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
-/// The table at 1 as an aggregate that `write` begins for so many elements.
+/// Turns the table in argument 1 into an aggregate reply, whose header `write` composes.
 template <typename Write>
 int aggregate(lua_State* lua, lua_Integer elements_each, const Write& write) {
   luaL_checktype(lua, 1, LUA_TTABLE);
@@ -198,7 +197,7 @@ int map(lua_State* lua) {
   return aggregate(lua, 2, [](ReplyWriter& reply, std::uint64_t count) { reply.map(count); });
 }
 
-/// mcp.route_local: what the session would have answered to the request of the function that runs.
+/// Implements mcp.route_local, which returns the session's own reply to the current request.
 int answer_as_session(lua_State* lua) {
   const request::RouteRequest& request = check_request(lua, 1);
   const WorkerState& state = Vm::owner_of<WorkerState>(lua);

@@ -11,7 +11,7 @@ using request::RouteRequest;
 
 namespace {
 
-// Their addresses are mcp.ARG and mcp.ARG_REST.
+// The addresses of these two constants are mcp.ARG and mcp.ARG_REST.
 constexpr char kArgumentMark = 0;
 constexpr char kRestMark = 0;
 
@@ -19,7 +19,7 @@ bool is_mark(lua_State* lua, int index, const char& mark) {
   return lua_islightuserdata(lua, index) && lua_touserdata(lua, index) == &mark;
 }
 
-/// The word at `index`: a text, a number, the first key of a request, the value of a reply.
+/// Returns the word at `index`: a string, a number, a request's first key or a reply's value.
 std::string_view check_word(lua_State* lua, int index) {
   if (lua_isstring(lua, index) != 0) {
     return check_text(lua, index);
@@ -33,7 +33,7 @@ std::string_view check_word(lua_State* lua, int index) {
   raise_format(lua, "a word of a command cannot be a %s", luaL_typename(lua, index));
 }
 
-/// Appends the words of the table at `index`, and leaves them on the stack, so that they stay.
+/// Appends the words of the table at `index`. They stay on the stack, which keeps the views valid.
 void append_table(lua_State* lua, int index, std::vector<std::string_view>& words) {
   const auto count = static_cast<lua_Integer>(lua_rawlen(lua, index));
   if (count > kRedisWordsMax) {
@@ -46,7 +46,7 @@ void append_table(lua_State* lua, int index, std::vector<std::string_view>& word
   }
 }
 
-/// The arguments from `index` to `last`, or the table that is the only one of them.
+/// Appends the arguments from `index` to `last`. If that is a single table, appends its elements.
 void append_rest(lua_State* lua, int index, int last, std::vector<std::string_view>& words) {
   if (index == last && lua_istable(lua, index)) {
     append_table(lua, index, words);
@@ -64,7 +64,7 @@ std::vector<std::string_view>& begin_words(lua_State* lua) {
 }
 
 void fill(RouteRequest& request, const std::vector<std::string_view>& words) {
-  // Whose request it is, it is told when it is sent.
+  // The command is given its client's context later, when it is sent.
   request.begin_command().assign(words, {});
 }
 
@@ -78,7 +78,7 @@ int build_redis_request(lua_State* lua) {
   return 1;
 }
 
-// Factories: closures with a table of their words.
+// A factory is a closure over the table of its words.
 
 constexpr int kTarget = 1;
 constexpr int kFirstArgument = 2;
@@ -104,7 +104,7 @@ int run_factory(lua_State* lua) {
       }
       words.push_back(check_word(lua, next++));
     } else {
-      words.push_back(text_at(lua, -1));  // The closure keeps it.
+      words.push_back(text_at(lua, -1));  // The closure keeps the string alive.
     }
     lua_pop(lua, 1);
   }
@@ -127,7 +127,7 @@ int make_factory(lua_State* lua) {
       return raise(lua, "mcp.resp_factory: mcp.ARG_REST must be the last word");
     }
     if (!is_rest && !is_mark(lua, i, kArgumentMark)) {
-      check_text(lua, i);  // Numbers become texts.
+      check_text(lua, i);  // This converts a number to a string.
     }
     lua_pushvalue(lua, i);
     lua_rawseti(lua, -2, i);

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view kCommandPrefix = "RESP_";
 
-/// Its address is mcp.null.
+/// The address of this constant is mcp.null.
 constexpr char kNullMark = 0;
 
 constexpr NamedNumber named_type(const char* name, RedisType type) {
@@ -38,8 +38,8 @@ constexpr NamedNumber kRedisConstants[] = {
     named_type("T_SET", RedisType::Set),
 };
 
-/// The __index of mcp: finds mcp.RESP_..., and keeps it there. There are hundreds of them, of which
-/// a script names a few.
+/// Implements the __index of `mcp`, which creates each mcp.RESP_... constant at its first use.
+/// There are hundreds of them, and a script uses only a few.
 int find_constant(lua_State* lua) {
   if (lua_type(lua, 2) != LUA_TSTRING) {
     return 0;

@@ -23,7 +23,7 @@ constexpr std::uint32_t kWeightMax = 65535;
 constexpr std::uint32_t kDatabasesMax = 65536;
 
 constexpr const char* kOptionTreeType = "mcp.pool.options";
-/// Tables nest this deep in an option, which also ends the walk through a cyclic table.
+/// Tables in an option may nest this deep. The limit also ends the walk through a cyclic table.
 constexpr int kOptionDepthMax = 2;
 
 void read_text(lua_State* lua, const char* name, std::string& out) {
@@ -142,7 +142,7 @@ void take_times(const ScriptBackend& backend, PoolOptions& pool) {
   pool.retry_timeout = std::chrono::ceil<Millis>(backend.retry_waittime);
   pool.failure_limit = std::max(backend.failure_limit, 1U);
   pool.server_connections = backend.connections;
-  pool.restart_wait = Millis(0);  // The script knows where else to ask.
+  pool.restart_wait = Millis(0);  // The script can fail over to another pool instead.
   pool.tcpkeepalive = backend.tcp_keepalive;
   pool.redis.user = backend.user;
   pool.redis.password = backend::Password(backend.password);
@@ -153,7 +153,7 @@ void take_times(const ScriptBackend& backend, PoolOptions& pool) {
   }
 }
 
-/// Calls no Lua. False: the port is none.
+/// Returns false if the port is invalid. This calls no Lua.
 bool add_server(const ScriptBackend& backend, PoolOptions& pool) {
   placement::ServerOptions server;
   server.host = backend.host;
@@ -167,7 +167,7 @@ bool add_server(const ScriptBackend& backend, PoolOptions& pool) {
   return true;
 }
 
-/// Calls no Lua.
+/// Whether the pool-wide settings of `backend` equal those of `pool`. This calls no Lua.
 bool goes_with(const ScriptBackend& backend, const PoolOptions& pool) {
   PoolOptions wanted = pool;
   take_times(backend, wanted);

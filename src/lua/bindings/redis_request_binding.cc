@@ -1,5 +1,5 @@
-// Functions on requests that came with Redis. Those that memcached's proxy has too go on here when
-// their request is one of Redis.
+// The request methods that were added for Redis. The methods that memcached's proxy also has
+// continue here if their request is a Redis command.
 #include <algorithm>
 #include <string>
 #include <string_view>
@@ -51,14 +51,13 @@ std::string_view class_word(Routing routing) {
   return "refused";
 }
 
-/// Scripts count words from 1, which is the name of the command. 0: argument `index` is no such
-/// number.
+/// Returns the word number in argument `index`, or 0 if it is below 1. Word 1 is the command.
 std::size_t check_place(lua_State* lua, int index) {
   const lua_Integer place = luaL_checkinteger(lua, index);
   return place < 1 ? 0 : static_cast<std::size_t>(place);
 }
 
-/// The word at `place`; null data: there is none, or it is too large for scripts.
+/// Returns the word at `place`. The view's data is null if it is absent or too large for scripts.
 std::string_view word_at(const RouteCommand& command, std::size_t place) {
   const RouteCommand::Words words = command.words();
   return place == 0 || place > words.size() || words[place - 1].size() > kRedisWordBytesMax
@@ -90,7 +89,7 @@ void splice(lua_State* lua, RouteCommand& command, std::size_t place, std::size_
   }
 }
 
-// Both protocols.
+// Methods for both protocols.
 
 int protocol(lua_State* lua) {
   lua_pushinteger(lua, check_request(lua, 1).is_redis() ? 2 : 1);
@@ -104,7 +103,7 @@ int command_name(lua_State* lua) {
     push_text(lua, memcache::command_name(request.command()));
     return 1;
   }
-  // "client list"; of a command that the table does not have as the client wrote it.
+  // A subcommand appears as "client list". An unknown command keeps the client's spelling.
   const std::string_view name = command->name();
   luaL_Buffer text;
   luaL_buffinit(lua, &text);
@@ -197,7 +196,7 @@ int copy_to(lua_State* lua) {
   return 0;
 }
 
-// Redis alone.
+// Methods for Redis only.
 
 int class_of(lua_State* lua) {
   if (const RouteCommand* const command = check_request(lua, 1).redis()) {
@@ -287,7 +286,7 @@ int block(lua_State* lua) {
     lua_pushnil(lua);
     return 1;
   }
-  // A copy: the transaction itself cannot be edited.
+  // The script gets a copy, because the transaction itself cannot be edited.
   RouteCommand& copy = push_owned_request(lua).begin_command();
   command->show_queued(static_cast<std::size_t>(number) - 1, copy);
   copy.keep();

@@ -1,7 +1,7 @@
-// Replies of Redis as values of Lua.
+// Converts Redis replies to Lua values.
 //
-// Bytes of replies were looked at when they came (resp::ReplyScanner), so that lines end and sizes
-// fit; what does not is taken for an end.
+// resp::ReplyScanner validated each reply when it arrived, so its lines are complete and its
+// lengths fit. Anything malformed is treated as the end of the reply.
 #include <algorithm>
 
 #include "core/base/line_end.h"
@@ -14,13 +14,13 @@ namespace kvferry::lua {
 
 namespace {
 
-constexpr std::size_t kFormatBytes = 4;  // "txt:" of a verbatim string.
+constexpr std::size_t kFormatBytes = 4;  // The "txt:" of a verbatim string.
 
 /// The first line of a reply.
 struct Head {
   char type = 0;
-  std::string_view text;    // Behind the type.
-  std::int64_t number = 0;  // Of types that have one.
+  std::string_view text;    // The rest of the line, after the type.
+  std::int64_t number = 0;  // Set for the types that have a number.
 };
 
 Head take_head(std::string_view& rest) noexcept {
@@ -57,7 +57,7 @@ std::string_view take_text(const Head& head, std::string_view& rest) {
 
 void push_value(lua_State* lua, std::string_view& rest, int depth);
 
-/// Aggregates and errors are tables; nulls in them are mcp.null, so that places stay.
+/// Pushes one element of an aggregate. A null becomes mcp.null, so that the table has no holes.
 void push_element(lua_State* lua, std::string_view& rest, int depth) {
   std::string_view look = rest;
   const Head head = take_head(look);
@@ -140,7 +140,7 @@ void push_value(lua_State* lua, std::string_view& rest, int depth) {
   }
 }
 
-/// Passes over one whole reply.
+/// Removes one whole reply from the front of `rest`.
 void skip(std::string_view& rest) {
   if (!rest.empty()) {
     resp::ReplyScanner scanner;

@@ -32,7 +32,7 @@ ReplyBox* reply_box_at(lua_State* lua, int index) {
 
 int destroy_reply(lua_State* lua) {
   auto* const owned = static_cast<OwnedReply*>(box_at(lua, 1, kOwnedReply));
-  // Scripts can call this too, and go on using the object.
+  // A script can call the finalizer itself, and then go on using the object.
   if (owned != nullptr && owned->box.reply != nullptr) {
     owned->box.reply = nullptr;
     owned->reply.~RouteReply();
@@ -65,7 +65,7 @@ int line(lua_State* lua) {
   return push_text_or_nil(lua, reply.is_redis() ? text_of_reply(reply.bytes()) : reply.meta_line());
 }
 
-// Of Redis. On replies of memcached they say that there is nothing of the kind.
+// These methods inspect Redis replies. They treat a memcached reply as an empty one.
 
 std::string_view redis_bytes(lua_State* lua) {
   const RouteReply& reply = check_reply(lua, 1);
@@ -105,7 +105,7 @@ int length(lua_State* lua) {
   return 1;
 }
 
-/// The word that names the kind of an error, and what follows it.
+/// Returns the code of an error, such as WRONGTYPE, and the message that follows it.
 int error(lua_State* lua) {
   const std::string_view bytes = redis_bytes(lua);
   if (type_of(bytes) != RedisType::Error) {
@@ -139,7 +139,8 @@ int elapsed(lua_State* lua) {
   return 1;
 }
 
-/// Also when the request is over: a variable may be closed late, and then there is nothing to free.
+/// Frees a reply. A to-be-closed variable may be closed after its request has ended, and then this
+/// does nothing.
 int close(lua_State* lua) {
   if (lua_islightuserdata(lua, 1)) {
     if (RouteReply* const reply = reply_at(lua, 1)) {

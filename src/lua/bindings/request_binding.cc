@@ -26,8 +26,8 @@ using request::RouteRequest;
 constexpr BoxType kShownRequest{.name = kRequestType, .registry_name = kRequestType};
 constexpr BoxType kOwnedRequest{.name = kRequestType, .registry_name = "mcp.request (owned)"};
 
-/// What mcp.request() makes. The bytes of its line and value follow it in the same block, so that
-/// the collector knows how much memory it takes.
+/// The userdata that mcp.request() creates. Its line and value follow it in the same memory block,
+/// so that the garbage collector knows its full size.
 struct OwnedRequest {
   RequestBox box;
   RouteRequest request;
@@ -41,7 +41,7 @@ RequestBox* request_box_at(lua_State* lua, int index) {
   return static_cast<RequestBox*>(box_at(lua, index, kShownRequest, kOwnedRequest));
 }
 
-/// The optional value of mcp.request(): a text, or what a request or a reply holds.
+/// Returns the optional value of mcp.request(): a string, or the value of a request or a reply.
 std::string_view check_value(lua_State* lua, int index) {
   if (lua_isnoneornil(lua, index)) {
     return {};
@@ -84,7 +84,7 @@ int make_request(lua_State* lua) {
 
 int destroy_request(lua_State* lua) {
   auto* const owned = static_cast<OwnedRequest*>(box_at(lua, 1, kOwnedRequest));
-  // Scripts can call this too, and go on using the object.
+  // A script can call the finalizer itself, and then go on using the object.
   if (owned != nullptr && owned->box.request != nullptr) {
     owned->box.request = nullptr;
     owned->request.~RouteRequest();
@@ -157,7 +157,7 @@ int count_tokens(lua_State* lua) {
   return 1;
 }
 
-/// The number of a token at `index`; 0, which no token has, when it is absent or negative.
+/// Returns the token number at `index`. If it is absent or negative, returns 0, which is no token.
 std::size_t check_token_number(lua_State* lua, int index) {
   const lua_Integer number = luaL_optinteger(lua, index, 0);
   return number < 0 ? 0 : static_cast<std::size_t>(number);
@@ -254,7 +254,7 @@ int flag_token_integer(lua_State* lua) {
   return 2;
 }
 
-/// The request at 1, whose flags are to be changed.
+/// Returns the request in argument 1, and raises an error if it cannot have meta flags.
 RouteRequest& check_flagged(lua_State* lua) {
   RouteRequest& request = check_request(lua, 1);
   if (request.is_redis()) {
@@ -263,7 +263,7 @@ RouteRequest& check_flagged(lua_State* lua) {
   return request;
 }
 
-/// The text of a flag, which may be absent or a number.
+/// Returns the token of a flag, which may be absent or a number.
 std::string_view check_flag_text(lua_State* lua, int index) {
   if (lua_isnoneornil(lua, index)) {
     return {};
@@ -274,8 +274,8 @@ std::string_view check_flag_text(lua_State* lua, int index) {
   return text_at(lua, index);
 }
 
-/// Replaces flag `old_letter` by `letter`; appends that when `old_letter` is absent. A flag is not
-/// made to stand there twice, which servers refuse.
+/// Replaces the flag `old_letter` by `letter`. If `old_letter` is absent, this replaces or appends
+/// `letter`, because servers refuse a flag that appears twice.
 EditError put_flag(RouteRequest& request, char old_letter, char letter, std::string_view text) {
   EditError error = request.replace_flag(old_letter, letter, text);
   if (error == EditError::NoSuchToken && old_letter != letter) {
@@ -313,7 +313,8 @@ int flag_delete(lua_State* lua) {
   return push_found(lua, request.replace_flag_token(letter, "") == EditError::None);
 }
 
-/// Why a reply does not match a request; null when it does, or when nothing could be compared.
+/// `reason` says why a reply does not match its request. It is null after a match, and if there was
+/// nothing to compare.
 struct Match {
   bool is_match = false;
   const char* reason = nullptr;

@@ -1,4 +1,4 @@
-// mcp.init_tls: how backends with `tls = true` are spoken to.
+// Implements mcp.init_tls, which configures the connections to backends with `tls = true`.
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -18,11 +18,11 @@ using net::TlsContextPtr;
 using net::TlsOptions;
 using net::TlsVerify;
 
-/// Errors of files are cut after so much.
+/// An error about a file is truncated to this size.
 constexpr std::size_t kProblemBytesMax = 512;
 using ProblemText = std::array<char, kProblemBytesMax>;
 
-/// The table of init_tls, as views into it.
+/// The options of init_tls, as views into the strings of its table.
 struct TlsWishes {
   std::string_view ca;
   std::string_view cert;
@@ -58,7 +58,7 @@ TlsWishes read_wishes(lua_State* lua) {
     if (wish == std::end(kWishes) || lua_type(lua, -1) != LUA_TSTRING) {
       raise(lua, "init_tls takes a table of strings: ca, cert, key, sni, verify");
     }
-    wishes.*wish->second = text_at(lua, -1);  // Stays valid: the table has it.
+    wishes.*wish->second = text_at(lua, -1);  // The table keeps the string alive.
     lua_pop(lua, 1);
   }
   if (find_verify(wishes.verify) == nullptr) {
@@ -67,10 +67,10 @@ TlsWishes read_wishes(lua_State* lua) {
   return wishes;
 }
 
-/// Calls no Lua. False: `problem` says why.
+/// Returns false after writing the reason to `problem`. This calls no Lua.
 bool open_context(ConfigState& state, const TlsWishes* wishes, ProblemText& problem) {
   TlsContextPtr& tls = state.settings().tls;
-  // Without wishes as memcached does it.
+  // Without options, the settings are those of memcached's proxy.
   TlsOptions options{.role = net::TlsRole::Client,
                      .verify = TlsVerify::None,
                      .min_version = net::TlsVersion::V13,
@@ -86,7 +86,7 @@ bool open_context(ConfigState& state, const TlsWishes* wishes, ProblemText& prob
   }
   const bool has_files = !(options.ca.empty() && options.cert.empty());
   if (tls != nullptr && tls->options() == options && !has_files) {
-    return true;  // Backends keep their connections.
+    return true;  // The context is unchanged, so the backends keep their connections.
   }
   auto opened = TlsContext::open(options, "backends of scripts", state.tls_monitor());
   if (const auto* const why = std::get_if<net::TlsProblem>(&opened)) {

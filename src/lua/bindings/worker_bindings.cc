@@ -1,4 +1,4 @@
-// What `mcp` has in workers beside generators, routers, requests and responses.
+// The `mcp` functions of workers, other than generators, routers, requests and responses.
 #include <chrono>
 #include <cmath>
 #include <limits>
@@ -27,18 +27,18 @@ WorkerState& state_of(lua_State* lua) {
   return Vm::owner_of<WorkerState>(lua);
 }
 
-/// A pool as scripts hold it, or the local cache, which is not theirs.
+/// A script's handle of a pool, or of the embedded cache, which the script does not own.
 struct PoolBox {
   route::RouteChild child;
   std::unique_ptr<call::Target> owned;
   ConfigValue::RedisPool redis;  // This reference keeps the pool alive.
-  ConfigValue::Named ring;       // Null: it is none.
+  ConfigValue::Named ring;       // Null unless the pool is a ring.
   bool has_depth_limits = false;
 };
 
 // mcp.attach
 
-/// A generator around the plain function at `index`; pushes it.
+/// Wraps the plain function at `index` in a generator, and pushes that.
 Generator& wrap_function(lua_State* lua, int index, WorkerState& state) {
   Generator& generator = push_generator(lua, state);
   generator.push_anchors(lua);
@@ -93,8 +93,8 @@ void stage_all(lua_State* lua, WorkerState& state, lua_Integer number, Hookable*
   }
 }
 
-/// Stages the hook at the top of the stack for clients of Redis. Has nothing to destroy when it
-/// raises.
+/// Stages the hook at the top of the stack for Redis clients. No object with a destructor is alive
+/// when this raises an error.
 void stage_redis(lua_State* lua, WorkerState& state, Hookable* target, std::string_view tag) {
   bool is_split = false;
   if (lua_istable(lua, 4)) {
@@ -152,7 +152,7 @@ int attach(lua_State* lua) {
   return 0;
 }
 
-/// mcp.channel_pool(beginning or nil, pool).
+/// Implements mcp.channel_pool(prefix or nil, pool).
 int set_channel_pool(lua_State* lua) {
   const std::string_view beginning =
       lua_isnil(lua, 1) != 0 ? std::string_view() : check_text(lua, 1);
@@ -190,7 +190,7 @@ int log_message(lua_State* lua) {
   return 0;
 }
 
-/// The response at `index`: nil and texts count as none.
+/// Returns the response at `index`, or null if the value is nil or a string.
 const request::RouteReply* check_logged_reply(lua_State* lua, int index) {
   if (lua_isnoneornil(lua, index) || lua_type(lua, index) == LUA_TSTRING) {
     return nullptr;
@@ -288,7 +288,7 @@ constexpr luaL_Reg kFunctions[] = {{"attach", &attach},
                                    {"time_real_millis", &real_millis},
                                    {nullptr, nullptr}};
 
-/// Field `name` of the table at `index`; 0 when absent.
+/// Returns the field `name` of the table at `index`, or 0 if it is absent.
 std::uint32_t read_bucket_field(lua_State* lua, int index, const char* name) {
   const int type = lua_getfield(lua, index, name);
   lua_Number value = 0;
@@ -326,7 +326,8 @@ const route::RouteChild* WorkerState::child_at(lua_State* lua, int index) {
   if (box == nullptr) {
     return nullptr;
   }
-  // A script may have kept this pool in a global variable since an earlier load.
+  // The traits are recorded at each use, because a script may have kept this pool in a global
+  // variable since an earlier load.
   staged_traits_.add(
       {.has_pools = box->child.target != &local_, .has_depth_limits = box->has_depth_limits});
   return &box->child;

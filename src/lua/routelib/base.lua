@@ -9,28 +9,28 @@
 
 local native, warning_of, number_of, has_tls = ...
 
--- What the parts of the library share. One load, one table.
+-- The state that the parts of the library share. Each load has its own.
 local lib = {
-    zone = nil,         -- Of this process.
+    zone = nil,         -- The zone of this process.
     levels = { verbose = false, debug = false, trace = false },
-    pools = {},         -- By name: what pools{} was given, with the place.
+    pools = {},         -- By name: the arguments of pools{}, with their file and line.
     sets = {},          -- By name: zone or member -> name of the pool.
     made_pools = {},    -- By name: the objects of mcp.pool.
-    routers = {},       -- What routes{} was given, in order.
+    routers = {},       -- The arguments of each routes{} call, in order.
     settings = {},
     handlers = {},      -- By name.
     counters = {},      -- Names of user counters that routes have asked for -> index.
-    spaces = {},        -- What near caches stand before, as text -> number of their copies.
+    spaces = {},        -- A near cache's child and memory, as text -> the number of its key space.
 }
 
 do
-    -- Where in the user's file the function was called that called us, `up` levels above.
+    -- Returns "file:line" of the call in the user's file, `up` levels above our caller.
     function lib.place(up)
         local info = debug.getinfo(up + 2, "Sl")
         if info == nil or info.currentline < 0 then
             return "routelib"
         end
-        -- Not short_src, which cuts long paths.
+        -- This avoids short_src, which truncates long paths.
         return info.source:gsub("^[@=]", "") .. ":" .. info.currentline
     end
 
@@ -44,7 +44,7 @@ do
         end
     end
 
-    -- Keys of `map` in order, so that every load and every worker sees the same.
+    -- Returns the sorted keys of `map`, so that every load and every worker sees the same order.
     function lib.sorted_keys(map)
         local keys = {}
         for key in pairs(map) do
@@ -59,7 +59,7 @@ do
         return keys
     end
 
-    -- A new table with the fields of all that are tables; later ones win.
+    -- Returns a new table with the fields of all arguments that are not nil. Later ones win.
     function lib.merge(...)
         local merged = {}
         for i = 1, select("#", ...) do
@@ -70,7 +70,7 @@ do
         return merged
     end
 
-    -- The names in `map` as a text for messages.
+    -- Returns the keys of `map` as a list for messages.
     function lib.list(map)
         local names = {}
         for _, key in ipairs(lib.sorted_keys(map)) do
@@ -182,7 +182,7 @@ do
         set_zone(where, text:match("^%s*([^\r\n]*)"):match("^(.-)%s*$"), "file " .. path)
     end
 
-    -- Settings that are functions of the API of the same name.
+    -- Each of these settings calls the `mcp` function that it maps to.
     local tunables = {
         backend_connect_timeout = "backend_connect_timeout",
         backend_depth_limit = "backend_depth_limit",

@@ -1,10 +1,10 @@
 
--- What each kind of route takes. A handler has:
---   arguments   the type of each argument that it takes; children are resolved before
+-- Defines the arguments of each kind of route. A handler has these fields:
+--   arguments   the type of each argument that it takes; children are resolved first
 --   conf        (route, args, ctx) -> fields for native.route; nil: the arguments as they are
 --   not_boolean what a boolean argument means if it has another type; by default, true
---   is_for_memcached   clients of Redis cannot have it
---   is_bridge   its children are of the other protocol
+--   is_for_memcached   the route cannot serve Redis clients
+--   is_bridge   its children speak the other protocol than its clients
 do
     local function zone_of(route, args)
         if args.local_zone == nil or args.local_zone == true then
@@ -134,7 +134,7 @@ do
             local bucket = {
                 limit = args.limit, fillrate = args.fillrate, tickrate = args.tickrate or 1000,
             }
-            -- Made here also when each worker has one of its own: that finds what is wrong.
+            -- This validates the arguments, so it runs even if each worker gets its own limiter.
             local done, made = pcall(mcp.ratelim_global_tbf, bucket)
             if not done then
                 lib.fail(route.where, "%s: limit, fillrate, tickrate: %s", route.title, made)
@@ -147,7 +147,7 @@ do
         end,
     }
 
-    -- Longest time to live of copies, the largest value that one may be told to keep, and the memory of all.
+    -- The limits of a near cache: its TTL, the size of one value, and its total memory.
     local NEAR_SECONDS_MAX = 3600
     local NEAR_VALUE_MAX = 1024 * 1024 * 1024
     local NEAR_MEMORY_MIN, NEAR_MEMORY_MAX = 1024 * 1024, 1024 * 1024 * 1024 * 1024
@@ -192,7 +192,7 @@ do
         end,
     }
 
-    -- Its child speaks the protocol that clients do not.
+    -- The child of a bridge speaks the other protocol than the clients.
     builtin.bridge = {
         arguments = { child = "child", flags = "string" },
         is_bridge = true,
@@ -269,7 +269,7 @@ do
         end
     end
 
-    -- The node of a built-in route.
+    -- Returns the node of a built-in route.
     function lib.configure_builtin(route, handler, args, ctx)
         check(route, handler, args)
         for name, kind in pairs(handler.arguments) do

@@ -63,7 +63,7 @@ do
         return address .. (address:find(":%d+$") and "" or ":" .. default_ports[protocol]) .. rest
     end
 
-    -- "host:port", "host:port label", each with _down_ at the end or not.
+    -- Parses "host:port" or "host:port label". Either may end in _down_.
     local function parse_backend(where, name, text, protocol)
         local rest, is_down = lib.plain_text(text):gsub("_down_%s*$", "")
         rest = without_scheme(where, name, rest, protocol)

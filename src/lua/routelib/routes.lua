@@ -74,10 +74,10 @@ do
         return lib.merge(lib.sets[children])
     end
 
-    -- User counters: a name keeps its index as long as each load asks for it. One that is not asked for
-    -- any more is hidden, and its index is given to another name one load later: until then requests
-    -- of the load before may count in it. The table is a global, so that it goes back with a load that
-    -- fails; it is replaced, never changed.
+    -- A user counter keeps its index as long as every load asks for it. Otherwise it is hidden, and
+    -- its index is reused one load later, because requests of the previous load may still count in
+    -- it. The table is a global that is replaced and never changed, so that a failed load restores
+    -- the previous one.
     local function counters_before()
         return kvferry_routelib_counters or { load = 0, entries = {} }
     end
@@ -134,13 +134,13 @@ do
         kvferry_routelib_counters = after
     end
 
-    -- Copies of near caches: those that stand before equal children, with the same memory, share them and find
-    -- them again after a reload; a number is never given to others. The table is a global for the reason above.
+    -- Near caches with equal children and memory share a numbered key space, also across reloads. A
+    -- number is never reused. The table is a global for the same reason as the counters' table.
     local function spaces_before()
         return kvferry_routelib_spaces or { last = 0, known = {} }
     end
 
-    -- The same text for equal children; nil for what cannot be compared.
+    -- Returns a text that is equal for equal values, or nil if `value` cannot be compared.
     local function describe(value)
         if type(value) == "table" then
             local parts = {}
@@ -213,7 +213,7 @@ do
         return { leaf = "pool", name = name }
     end
 
-    -- Clients of Redis need pools that speak it, and others need others.
+    -- Fails unless the pool speaks the same protocol as the clients of these routes.
     local function check_protocol(route, argument, name, ctx)
         local is_redis = lib.pools[name].spec.protocol == "redis"
         if is_redis ~= (ctx.is_redis == true) then
@@ -244,7 +244,7 @@ do
 
     local resolve
 
-    -- One route for each of the children that child_wrap names.
+    -- Returns one route for each of the children that child_wrap names.
     local function unwrap(inner, ctx)
         local args = lib.merge(inner.args)
         local children = resolve(inner, "child_wrap", args.child_wrap, ctx)
@@ -261,8 +261,8 @@ do
         return routes
     end
 
-    -- A leaf, or a table of leaves. A handler of the user's may keep data of its own in an argument
-    -- whose name begins with child: numbers, for example, or texts in tables within the table.
+    -- Returns a leaf, or a table of leaves. A user's handler may keep its own data in an argument
+    -- whose name begins with "child", such as numbers, or strings in nested tables.
     function resolve(route, argument, value, ctx, depth)
         depth = depth or 0
         local is_own_text = type(value) == "string" and depth > 1 and not is_pool_or_set(value)
@@ -296,7 +296,7 @@ do
         return child
     end
 
-    -- The children as a list, with their `keys` beside it. Sets in lists are unfolded.
+    -- Returns the children as a list, with their `keys` beside it. Sets in lists are expanded.
     function lib.ordered_children(route, argument, children)
         local ordered = { list = {}, keys = {}, has_names = false }
         local function add(key, child)
@@ -388,7 +388,7 @@ do
 
     -- Routers.
 
-    -- Of Redis "get", "client list", "@read", and texts that begin with "redis:" as they are.
+    -- For Redis, this accepts "get", "client list" and "@read", and returns "redis:..." unchanged.
     local function command_number(where, what, name, is_redis)
         if math.type(name) == "integer" then
             return name
