@@ -42,7 +42,7 @@ base::Result<void> Claims::replace(std::span<const etcd::Entry> entries, base::S
 base::Result<void> Claims::apply(std::span<const etcd::Entry> entries, base::SteadyTime now) {
   for (const etcd::Entry& entry : entries) {
     if (keys_.size() >= kClaimKeysMax && !keys_.contains(entry.key)) {
-      keys_.clear();  // Or vanished claims would leave no room for the next list either.
+      keys_.clear();  // Otherwise deleted claims would leave no room for the next list.
       return base::Error(
           base::ErrorCode::Exhausted,
           fmt::format("there are more than {} keys below {}", kClaimKeysMax, prefix_));
@@ -148,8 +148,8 @@ bool Claims::is_self(const Seed& node) const {
   return node.host == self_.host && node.port == self_.port;
 }
 
-/// Whether another node's claim of one of our tokens is in its grace period: that node has the
-/// data.
+/// Whether another node's claim on one of our tokens is in its grace period. This node then waits,
+/// because the other one has the data.
 bool Claims::awaits_owner() const {
   return std::ranges::any_of(self_.tokens, [this](Token token) {
     const auto found = keys_.find(token_key(self_, token));
@@ -174,7 +174,8 @@ etcd::Transaction Claims::claim(std::int64_t lease) const {
   return transaction;
 }
 
-/// Gives up one token that this address had with an earlier file.
+/// Returns a transaction that gives up one token which this address claimed under an earlier
+/// configuration, if there is such a token.
 std::optional<etcd::Transaction> Claims::release() const {
   for (const auto& [name, key] : keys_) {
     if (key.revision == 0 || !key.owner || !is_self(*key.owner)) {

@@ -21,7 +21,7 @@ std::string encode(std::string_view plain) {
   return encoded;
 }
 
-/// Empty for what is no base64.
+/// Returns an empty string if `encoded` is not valid base64.
 std::string decode(std::string_view encoded) {
   std::string plain(encoded.size(), '\0');
   plain.resize(memcache::decode_base64_key(encoded, plain).value_or("").size());
@@ -42,8 +42,8 @@ std::string compose_write(const Entry& entry) {
                      encode(entry.key), encode(entry.value), entry.lease);
 }
 
-// The accessors of the library throw when a type is another than expected. These take such a value,
-// like a missing one, for zero.
+// The JSON library's accessors throw on an unexpected type. These functions treat such a value, or
+// a missing one, as zero or empty.
 
 const Json& member(const Json& object, const char* name) {
   static const Json kMissing;
@@ -139,7 +139,7 @@ base::Result<Reply> parse_reply(std::string_view text) {
                        fmt::format("etcd returned an error: {}",
                                    text_at(error.is_object() ? error : whole, "message")));
   }
-  const Json& wrapped = member(whole, "result");  // Messages of streams are.
+  const Json& wrapped = member(whole, "result");  // Streams wrap each message in "result".
   const Json& message = wrapped.is_null() ? whole : wrapped;
   if (flag_at(message, "canceled")) {
     const bool is_compacted = number_at(message, "compact_revision") > 0;

@@ -6,13 +6,13 @@
 namespace kvferry::ring {
 namespace {
 
-/// Room for kClaimKeysMax keys.
+/// This leaves room for kClaimKeysMax keys.
 constexpr std::size_t kEtcdReplyBytesMax = std::size_t{16} << 20;
 constexpr std::size_t kPasswordFileBytesMax = std::size_t{64} << 10;
-/// Changes within this time make one new ring.
+/// Changes within this time are combined into one new ring.
 constexpr base::Millis kGatherTime{50};
 
-/// Two renewals of a lease may fail.
+/// Returns a third of the lease's TTL, so that two renewals may fail.
 base::Millis renewal_interval(const SeedOptions& options) {
   return base::Millis(options.lease_ttl) / 3;
 }
@@ -33,7 +33,7 @@ EtcdProvider::EtcdProvider(const ProviderContext& context, const NodeConfig& con
       reconcile_timer_(net::Timer::Callback::to<&EtcdProvider::reconcile>(this)) {}
 
 std::string EtcdProvider::compose(const etcd::Request& request) const {
-  // Without Hasleader a member that is cut off from the others keeps a watch open, and silent.
+  // Without the Hasleader header, a partitioned etcd member keeps a watch open but sends nothing.
   std::string fields = "Content-Type: application/json\r\nGrpc-Metadata-Hasleader: true\r\n";
   if (!token_.empty()) {
     fields += fmt::format("Authorization: {}\r\n", token_);
@@ -121,7 +121,7 @@ void EtcdProvider::on_listed(const etcd::Reply& reply) {
       });
 }
 
-/// The first line has no events, and says that the watch stands.
+/// Handles one line of the watch. The first has no events, and confirms that the watch is set up.
 base::Result<void> EtcdProvider::on_watched(std::string_view line) {
   const auto reply = etcd::parse_reply(line);
   if (!reply) {
@@ -151,7 +151,8 @@ void EtcdProvider::reconcile() {
   if (const auto transaction = claims_.next_transaction(lease_, is_lease_new_)) {
     ask(key_client_, etcd::compose_transaction(*transaction), &EtcdProvider::on_committed);
   } else {
-    note_success();  // No sooner, or a node that may read but not write would never back off.
+    // The backoff is reset only here, so that a node that may read but not write still backs off.
+    note_success();
   }
 }
 
@@ -171,7 +172,8 @@ void EtcdProvider::report_problems() {
   }
 }
 
-/// Either way some key has changed, so the watch leads to the next step.
+/// Whether the transaction succeeded or lost a race, a key has changed. The watch therefore
+/// triggers the next step.
 void EtcdProvider::on_committed(const etcd::Reply& reply) {
   if (reply.has_succeeded) {
     is_lease_new_ = false;

@@ -51,7 +51,8 @@ void HttpClient::cancel() {
 
 void HttpClient::look_up() {
   transport_.loop.timers().arm(deadline_, transport_.loop.now() + transport_.timeout);
-  const SeedEndpoint endpoint = exchange_->endpoint;  // The exchange may end in resolve().
+  // This is a copy, because the exchange may end inside resolve().
+  const SeedEndpoint endpoint = exchange_->endpoint;
   transport_.resolver->resolve(endpoint.host, endpoint.port,
                                [this, asker = std::weak_ptr<Exchange>(exchange_)](
                                    const base::Result<net::Resolution>& found) {

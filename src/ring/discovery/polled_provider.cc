@@ -13,7 +13,7 @@ base::Result<std::vector<Seed>> read_seed_file(const std::string& path) {
     return text.error();
   }
   auto seeds = parse_seed_file(*text);
-  // A file is empty for a moment when it is written in place.
+  // An empty list is refused, because a file is briefly empty while it is rewritten in place.
   if (!seeds || seeds->empty()) {
     return base::Error(
         base::ErrorCode::InvalidInput,
@@ -42,7 +42,7 @@ void PolledProvider::poll() {
 }
 
 void PolledProvider::ask_dns() {
-  // The resolver is this provider's own, and ends without calling back.
+  // Capturing `this` is safe: the provider owns the resolver, whose destructor runs no callback.
   transport().resolver->resolve_txt(
       options().dns_name, [this](const base::Result<net::TxtRecords>& records) {
         on_polled(records ? add_to_known(join_txt_records(*records)) : records.error());
@@ -59,7 +59,8 @@ void PolledProvider::ask_florida() {
 
 PolledProvider::Listing PolledProvider::add_to_known(std::string_view text) const {
   Listing seeds = parse_seed_list(text);
-  // A service that is starting may answer with nothing. A new node would then be a ring of one.
+  // An empty list is refused. A service may send one while it starts, and a new node would then
+  // form a ring of its own.
   if (seeds && seeds->empty()) {
     return base::Error(base::ErrorCode::InvalidInput,
                        "the response lists no nodes; it must list at least this node");

@@ -8,10 +8,10 @@
 namespace kvferry::ring {
 namespace {
 
-/// So many hear the last words of a node.
+/// A node that shuts down sends its last records to about this many nodes.
 constexpr std::size_t kFarewells = 3;
 
-/// A number below `end`, from half a random word.
+/// Maps `random` to a number below `end`.
 std::size_t pick(std::uint32_t random, std::size_t end) noexcept {
   return static_cast<std::size_t>((std::uint64_t{random} * end) >> 32U);
 }
@@ -49,9 +49,9 @@ std::size_t Gossip::on_payload(std::string_view payload, const Moment& now) {
   return news.faults;
 }
 
-/// A sender's first record describes itself. A joining sender knows no other nodes. If its token is
-/// known as another node's, one of the two is about to leave every table, and would receive no
-/// further gossip to report that.
+/// Schedules gossip for the nodes that would otherwise miss it. `sender` is a message's first
+/// record, which describes the sending node. A joining node knows no other nodes yet. If two nodes
+/// claim one token, the loser is about to leave every table, and would never learn of that.
 void Gossip::greet(const dnode::GossipRecord& sender) {
   const Seat* const seat = members_.seat_of(sender);
   const auto answer = [&](std::string_view host) {
@@ -99,13 +99,14 @@ GossipRound Gossip::on_round(const Moment& now, std::uint64_t random) {
     records = members_.all_records(now);
   }
   if (!round.targets.empty()) {
-    // Names were checked when they came in.
+    // This cannot fail, because the names were validated when they arrived.
     static_cast<void>(dnode::compose_gossip(records, payload_bytes_max_, round.payloads));
   }
   return round;
 }
 
-/// One that is alive; another one, by a chance that grows with their share, that seems down.
+/// Adds one random live node to `round`. It may also add a node that seems down, with a probability
+/// that grows with the share of such nodes.
 void Gossip::choose_one(const MembershipSnapshot& known, std::uint64_t random, GossipRound& round) {
   std::vector<const Member*> alive;
   std::vector<const Member*> down;
@@ -123,7 +124,7 @@ void Gossip::choose_one(const MembershipSnapshot& known, std::uint64_t random, G
     add(std::move(newcomers_.front()));
     newcomers_.erase(newcomers_.begin());
   } else if (!members_.rival().empty()) {
-    // Others pass on only the later of two claims, so the rival might never hear of this one.
+    // Contact the rival directly, because other nodes pass on only the later of two claims.
     add({.host = std::string(members_.rival()), .port = members_.self().port});
   }
   if (!alive.empty()) {

@@ -58,8 +58,9 @@ void Membership::take_seat(OwnSeat& own) {
   is_changed_ = true;
 }
 
-/// Claims only once. Peers send nothing to a node without a token, so the winner always seems
-/// silent to it, and nodes of the C implementation follow each claim, however old.
+/// Reclaims each lost token whose winner has gone silent, but only once. Peers send nothing to a
+/// node without a token, so the winner always seems silent to it, and nodes of the C implementation
+/// follow each claim, however old.
 void Membership::claim_deserted_seats(const Moment& now) {
   const bool holds_none =
       std::ranges::none_of(own_, [](const OwnSeat& own) { return own.seat->second.is_own; });
@@ -98,7 +99,7 @@ void Membership::on_round(const Moment& now, bool has_contacts) {
   settle_joining(has_contacts);
   date_own_seats(now);
   for (auto& [name, seat] : seats_) {
-    // After a time of rare heartbeats phi alone would wait for minutes.
+    // Silence is checked too, because after rare heartbeats phi alone would wait for minutes.
     if (options_.is_gossiping && !seat.is_own && seat.is_alive &&
         (seat.pulse.is_down(now.steady) || is_silent(seat, now))) {
       seat.is_alive = false;
@@ -108,8 +109,8 @@ void Membership::on_round(const Moment& now, bool has_contacts) {
   is_changed_ = is_changed_ || has_left_tokens_;
 }
 
-/// A rival that is ahead and not heard any more was only a record that went round: its date has to
-/// be passed, or others believe it.
+/// Forgets the rivals that have gone silent, which were only old records in circulation. The clock
+/// is moved past their timestamps, because other nodes would otherwise believe those records.
 void Membership::settle_rivals(const Moment& now) {
   constexpr int kRivalRounds = 10;
   for (OwnSeat& own : own_) {
@@ -177,7 +178,7 @@ std::shared_ptr<const MembershipSnapshot> Membership::snapshot() {
   return snapshot_;
 }
 
-/// Seats of one node, the latest of which says what the node does, become one member.
+/// Combines the seats of each node into one member. The latest seat determines the node's state.
 std::vector<Member> Membership::list_members() {
   std::vector<const SeatMap::value_type*> seats;
   seats.reserve(seats_.size());
@@ -188,7 +189,7 @@ std::vector<Member> Membership::list_members() {
     return std::tie(entry->first.datacenter, entry->first.rack, entry->second.host,
                     entry->second.port);
   };
-  std::ranges::stable_sort(seats, {}, node_of);  // Tokens stay ascending.
+  std::ranges::stable_sort(seats, {}, node_of);  // The stable sort keeps the tokens ascending.
 
   std::vector<Member> members;
   has_left_tokens_ = false;

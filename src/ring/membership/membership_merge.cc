@@ -1,4 +1,4 @@
-// What others say comes into a Membership here.
+// The part of Membership that merges gossip records, seed lists and direct contacts.
 #include <algorithm>
 
 #include "core/base/check.h"
@@ -7,11 +7,11 @@
 namespace kvferry::ring {
 namespace {
 
-/// First guess of how many intervals lie between two heartbeats: they come through others.
+/// The first estimate of the intervals between two heartbeats, which are relayed by other nodes.
 constexpr int kFirstPulseRounds = 2;
-/// Earlier times are none: they say that a node is known from a list alone.
+/// An earlier timestamp is no real time. It marks a node that is known only from a seed list.
 constexpr std::chrono::sys_seconds kHeardMin = dnode::kNeverHeardOf + std::chrono::hours(24 * 365);
-/// Later answers of a provider count as one.
+/// All further answers of a provider get the same timestamp.
 constexpr std::uint32_t kSeedAnswersMax = 1'000'000;
 
 }  // namespace
@@ -27,7 +27,8 @@ void Membership::merge(std::span<const dnode::GossipRecord> records, const Momen
     has_heard_ = true;
     const auto seat = find_seat({record.dc, record.rack, record.token}, last);
     if (record.host == self_.host && (seat == seats_.end() || !seat->second.is_own)) {
-      clock_.pass(record.as_of);  // A token that this node has left: its own ones must look newer.
+      // This node has given the token up, so its current records must look newer.
+      clock_.pass(record.as_of);
     }
     if (seat == seats_.end()) {
       if (options_.accepts_datacenters || knows_datacenter(record.dc)) {
@@ -44,7 +45,7 @@ void Membership::merge(std::span<const dnode::GossipRecord> records, const Momen
   }
 }
 
-/// Tables come in our own order, so the seat behind the last one is mostly the right one.
+/// Tries the seat after `last` before searching, because peers send their tables in our own order.
 SeatMap::iterator Membership::find_seat(const SeatView& name, SeatMap::iterator last) {
   if (last != seats_.end()) {
     ++last;
@@ -91,7 +92,7 @@ void Membership::renew_seat(Seat& seat, const dnode::GossipRecord& record, const
   } else if (is_later && record.state != NodeState::Down) {
     seat.pulse.on_heartbeat(now.steady);
   }
-  // Who repeats an old time has not heard the node itself.
+  // Only a later timestamp revives a node. A peer that repeats an old one has not heard from it.
   seat.is_alive = record.state != NodeState::Down && (is_later || was_alive);
   is_changed_ = is_changed_ || seat.is_alive != was_alive || seat.state != record.state ||
                 record.as_of - seat.as_of > silence_max();
@@ -106,7 +107,7 @@ void Membership::hear_of_own_seat(SeatMap::iterator seat, const dnode::GossipRec
     KVF_CHECK(own != own_.end());
     hear_rival(*own, record, now);
   } else if (rank_of(record) > rank_of(seat->second)) {
-    clock_.pass(record.as_of);  // This node said so before it was started again.
+    clock_.pass(record.as_of);  // This node sent the record before it restarted.
   }
 }
 
@@ -121,7 +122,7 @@ void Membership::hear_rival(OwnSeat& own, const dnode::GossipRecord& record, con
     return;
   }
   if (record.as_of + silence_max() / 2 <= mine) {
-    return;  // It will give up, or did so long ago.
+    return;  // The other node will give the token up, or did so long ago.
   }
   const bool is_known = own.rival == record.host;
   if (is_known && record.as_of <= own.rival_as_of) {
@@ -131,15 +132,15 @@ void Membership::hear_rival(OwnSeat& own, const dnode::GossipRecord& record, con
   own.rival_as_of = record.as_of;
   own.rival_heard = now.steady;
   if (!is_known || record.state == NodeState::Down) {
-    return;  // Records outlive their nodes: only one that goes on is a rival.
+    return;  // Records outlive their nodes, so a rival counts only once its timestamp advances.
   }
   if (record.as_of >= mine + silence_max() / 2) {
     lose_seat(own, record, now);
   } else if (self_.host > record.host) {
-    // Both ran apart from each other: one of them has to go ahead.
+    // Neither node is clearly ahead, so the one with the greater host advances its clock and wins.
     clock_.pass(record.as_of + silence_max());
   } else if (record.as_of > mine) {
-    // Others only tell the later claim, so the rival may never hear of this one.
+    // Give the token up. Peers pass on only the later claim, so the rival may never learn of ours.
     lose_seat(own, record, now);
   }
 }
@@ -148,13 +149,14 @@ void Membership::lose_seat(OwnSeat& own, const dnode::GossipRecord& record, cons
   Seat& seat = own.seat->second;
   seat.is_own = false;
   ++counts_.seats_lost;
-  clock_.ignore_calendar();  // A leap of it must not let the second claim beat a living winner.
+  // A jump of the wall clock must not let this node's second claim beat a live winner.
+  clock_.ignore_calendar();
   own.rival.clear();
   renew_seat(seat, record, now);
 }
 
 void Membership::merge_seeds(std::span<const Seed> seeds, const Moment& now) {
-  // A later answer of a provider holds against an earlier one, and against nothing else.
+  // A provider's later answer overrides its earlier ones, but never a record from gossip.
   const auto as_of = dnode::kNeverHeardOf + std::chrono::seconds(seed_answers_);
   seed_answers_ = std::min(seed_answers_ + 1, kSeedAnswersMax);
   for (const Seed& seed : seeds) {
@@ -177,7 +179,7 @@ void Membership::merge_seeds(std::span<const Seed> seeds, const Moment& now) {
       }
       renew_seat(seat, record, now);
       if (seat.host == seed.host && seat.port != seed.port) {
-        seat.port = seed.port;  // Records have no ports.
+        seat.port = seed.port;  // Gossip records carry no port.
         is_changed_ = true;
       }
     }

@@ -64,7 +64,7 @@ struct NodeConfig {
   NodeAddress admin_listen{};
   NodeAddress sentinel_listen{};  // For clients that speak Sentinel's protocol; optional.
   std::string sentinel_name{};    // If it is empty, those clients ask for `name`.
-  // What those clients are told in place of `listen` and `sentinel_listen`; optional.
+  // The addresses that those clients receive in place of `listen` and `sentinel_listen`; optional.
   NodeAddress client_advertised{};
   NodeAddress sentinel_advertised{};
   NodeAddress store{};       // Unset if store_pool names the store.

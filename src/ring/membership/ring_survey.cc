@@ -8,7 +8,7 @@
 namespace kvferry::ring {
 namespace {
 
-/// A node with more than so many times its even part is told of.
+/// The survey warns of a node that has more than this many times an even share of the keys.
 constexpr double kUnevenMax = 1.2;
 
 std::string place_text(const RingNode& node) {

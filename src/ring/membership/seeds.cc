@@ -25,7 +25,7 @@ Error seed_error(std::string_view seed, std::string_view problem) {
           fmt::format("seed '{}': {}", seed.substr(0, kShownBytesMax), problem)};
 }
 
-/// Fills `tokens`; false when one of them is none.
+/// Appends the comma-separated tokens of `text` to `tokens`. Returns false if one is invalid.
 bool parse_tokens(std::string_view text, std::vector<Token>& tokens) {
   while (true) {
     const std::size_t comma = text.find(',');
@@ -41,7 +41,7 @@ bool parse_tokens(std::string_view text, std::vector<Token>& tokens) {
   }
 }
 
-/// What others would refuse to hear of.
+/// Returns why peers would reject the names of `seed` in gossip, or an empty text.
 std::string_view find_name_problem(const Seed& seed) {
   const auto fault =
       dnode::find_fault({.dc = seed.datacenter, .rack = seed.rack, .host = seed.host});
@@ -68,7 +68,8 @@ Result<void> check_tokens(const std::vector<Seed>& seeds) {
                            token.magnitude, rack, datacenter));
 }
 
-/// A node that stood in two racks would get each write twice, and have two votes.
+/// Refuses duplicate tokens, and a node that is listed in two racks. Such a node would receive each
+/// write twice, and have two votes.
 Result<void> check_list(const std::vector<Seed>& seeds) {
   std::map<std::pair<std::string_view, std::uint16_t>, const Seed*> known;
   for (const Seed& seed : seeds) {
@@ -81,7 +82,7 @@ Result<void> check_list(const std::vector<Seed>& seeds) {
   return check_tokens(seeds);
 }
 
-/// Appends the seeds of `text`, without a look at the others in `seeds`.
+/// Appends the seeds of `text`, without checking them against those already in `seeds`.
 Result<void> append_seeds(std::string_view text, std::vector<Seed>& seeds) {
   while (!text.empty()) {
     const std::string_view item = base::trim(base::take_until(text, "|"));
@@ -171,7 +172,7 @@ Result<std::vector<Seed>> parse_seed_file(std::string_view text) {
   for (std::size_t number = 1; !text.empty(); ++number) {
     std::string_view line = base::take_until(text, "\n");
     line = line.substr(0, line.find('#'));
-    // Such a character would silently make another host or rack.
+    // An invisible or look-alike character would silently name another host or rack.
     if (const std::optional<base::Lookalike> lookalike = base::find_lookalike(line)) {
       return Error(ErrorCode::InvalidInput,
                    fmt::format("line {}: the line has {}; type it again", number, lookalike->name));

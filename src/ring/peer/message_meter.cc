@@ -31,7 +31,7 @@ Measure RedisReplyMeter::measure(std::string_view bytes) {
   if (scan.state == resp::ReplyScanner::State::More) {
     return {};
   }
-  // A push answers nothing.
+  // A RESP3 push is not a reply to any request.
   const bool is_reply = scan.state == resp::ReplyScanner::State::End && bytes.front() != '>';
   const Measure measure{.state = is_reply ? State::Complete : State::Bad,
                         .size_bytes = seen_bytes_};
@@ -61,7 +61,8 @@ resp::ParserLimits RedisRequestMeter::limits() noexcept {
 }
 
 Measure RedisRequestMeter::measure(std::string_view bytes) {
-  // Without a message the next frame lies here, which would pass for a line of words.
+  // If the frame has no message, these bytes begin the next frame, which would otherwise be parsed
+  // as an inline command.
   if (!bytes.empty() && bytes.front() != '*' && !is_letter(bytes.front())) {
     return {.state = State::Bad};
   }

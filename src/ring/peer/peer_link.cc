@@ -14,7 +14,7 @@ namespace kvferry::ring {
 
 namespace {
 
-/// A connection that stood for so long is replaced at once.
+/// A connection that has lasted this long is replaced without a backoff when it is lost.
 constexpr base::Millis kProvenTime{1'000};
 
 /// A peer is late while its oldest unanswered request is older than this.
@@ -23,10 +23,11 @@ constexpr base::Millis kLateReplyAge{100};
 constexpr std::size_t kUnansweredRequestBytes = 1024;
 /// A backlog of this size is always allowed.
 constexpr std::size_t kBacklogBytesMin = std::size_t{1} << 20;
-/// A late peer's backlog may take one of this many parts of `memory_limit`.
+/// A late peer's backlog may use `memory_limit` divided by this number.
 constexpr std::size_t kBacklogShares = 8;
 
-/// Nodes ask each other in that version, and its clients can read no other.
+/// Whether `type` begins a RESP2 reply. Nodes query each other in RESP2, and a client that speaks
+/// it cannot read RESP3.
 constexpr bool is_version_two(char type) noexcept {
   return type == '$' || type == '+' || type == ':' || type == '*' || type == '-';
 }
@@ -134,7 +135,7 @@ void PeerLink::close_stream() {
   }
 }
 
-/// Gives the connection up, or the attempt, and sees to the next one.
+/// Closes the connection or abandons the attempt, fails its requests, and schedules a reconnect.
 void PeerLink::lose(std::string_view reason, bool is_unreachable) {
   const bool was_proven = phase_ == Phase::Up && loop_.now() - connected_at_ >= kProvenTime;
   close_stream();
@@ -153,7 +154,7 @@ void PeerLink::lose(std::string_view reason, bool is_unreachable) {
 }
 
 void PeerLink::fail_waiting() {
-  // Sinks may send anew from within, which is refused while there is no connection.
+  // A sink may send a new request from its callback. The link refuses that while it is down.
   while (!waiting_.empty()) {
     call::Call* const call = waiting_.front().call;
     waiting_.pop_front();
@@ -194,7 +195,8 @@ std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
   if (call.origin.trace != 0) [[unlikely]] {
     const std::string_view traceparent =
         call::trace_call(call, call::Callee::Peer, options_.address.to_string());
-    // The receiver of an encrypted frame would take the data field for a new session key.
+    // The trace context is sent only without encryption, because the receiver of an encrypted frame
+    // would read the data field as a new session key.
     if (!traceparent.empty() && options_.ring_key == nullptr) {
       header.data = traceparent;
     }
@@ -264,7 +266,7 @@ void PeerLink::on_data(std::string_view bytes) {
   }
 }
 
-/// Returns how many bytes it took from the front.
+/// Delivers the complete replies at the front of `bytes`, and returns the number of bytes consumed.
 std::size_t PeerLink::deliver(std::string_view bytes) {
   std::size_t taken = 0;
   while (taken < bytes.size()) {
@@ -292,7 +294,8 @@ std::size_t PeerLink::deliver(std::string_view bytes) {
   return taken;
 }
 
-/// Replies come in the order of their ids. Each step needs what the one before has fetched.
+/// Prefetches for the replies that follow `id`, which arrive in the order of their ids. It works in
+/// three stages, each of which reads the memory that the previous one has fetched.
 void PeerLink::prefetch_behind(std::uint64_t id) {
   const auto call_at = [&](std::uint64_t ahead) {
     const Waiting* const waiting = waiting_.find(id + ahead);
@@ -322,7 +325,8 @@ void PeerLink::answer(std::uint64_t id, std::string_view reply) {
   drop_answered();
   stats_.replies.add(1);
   stats_.reply_bytes.add(reply.size());
-  // Any peer answers the greeting, including one whose messages are then rejected.
+  // On a link for messages, a reply does not reset the backoff. Every peer answers the greeting,
+  // even one that then rejects the messages.
   if (!options_.has_messages) {
     backoff_.on_success();
   }
@@ -395,7 +399,7 @@ base::SteadyTime PeerLink::extended(base::SteadyTime deadline) const noexcept {
   return std::clamp(progress_at_ + kProgressGapMax, deadline, deadline + kReplyExtensionMax);
 }
 
-/// Fails requests whose time is over, and finds out when to look again.
+/// Fails the requests that have timed out, and arms the timer for the next deadline.
 void PeerLink::check_deadlines() {
   const base::SteadyTime now = loop_.now();
   base::SteadyTime next = base::SteadyTime::max();
@@ -430,7 +434,7 @@ void PeerLink::check_deadlines() {
     }
     next = std::min(next, patience_ends);
   }
-  // Sinks may have sent anew meanwhile, and armed the timer for that.
+  // A sink may have sent a new request meanwhile, and armed the timer for an earlier deadline.
   if (next != base::SteadyTime::max() && (!timer_.is_armed() || next < wakes_at_)) {
     wake_at(next);
   }

@@ -23,7 +23,7 @@ void answer_error(call::Call& call, std::string_view text) {
   call::answer(call, std::string("-").append(text).append("\r\n"), ReplyCode::ServerError);
 }
 
-/// Commands that concern nothing but the connection.
+/// Answers the commands that concern only the connection, such as QUIT and PING.
 void answer_here(call::Call& call, const Command& command, const PeerRequest& request) {
   if (command.id == redis::Id::Quit) {
     call::answer(call, "+OK\r\n", ReplyCode::Ok);
@@ -43,7 +43,7 @@ void answer_here(call::Call& call, const Command& command, const PeerRequest& re
                "ERR kvferry: peers may not send the command '" + std::string(command.name) + "'");
 }
 
-/// The first ones of Routing are.
+/// Whether a store runs commands with this routing. Those come first in the enum.
 constexpr bool is_for_stores(Routing routing) noexcept {
   return routing <= Routing::Broadcast;
 }

@@ -41,7 +41,7 @@ PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool&
       closing_timer_(net::Timer::Callback::to<&PeerSession::on_closing_late>(this)) {
   stream_->set_handler(*this);
   stream_->set_drain_notice(kPeerOutputBytesMax);
-  // A node that gives up while the network is cut cannot say so.
+  // Keepalive detects a peer that closed the connection during a network partition.
   net::set_keepalive(stream_->fd());
   stats_.sessions.add(1);
 }
@@ -93,7 +93,7 @@ bool PeerSession::must_wait() const {
          stream_->output_bytes() >= kPeerOutputBytesMax;
 }
 
-/// Returns how many bytes it took from the front.
+/// Handles the complete frames at the front of `bytes`, and returns the number of bytes consumed.
 std::size_t PeerSession::consume(std::string_view bytes) {
   std::size_t taken = 0;
   while (taken < bytes.size()) {
@@ -177,7 +177,7 @@ call::Flow PeerSession::MessageSink::on_reply(call::Call& call, const call::Repl
   return call::Flow::Continue;
 }
 
-/// Of the frame that was read last.
+/// Queues an answer for the frame that was read last.
 PeerSession::Answer& PeerSession::add_answer() {
   Answer& answer = answers_.emplace_back();
   answer.id = wire_.header().id;
@@ -214,7 +214,8 @@ void PeerSession::dispatch(std::string_view message) {
   host_.on_peer_request(call, request);
 }
 
-/// What came cannot be read. When the frame was well, its sender gets a word.
+/// Ends the session after unreadable input. If only the message inside a valid frame was malformed,
+/// the peer first receives an error reply.
 void PeerSession::refuse_message() {
   const std::string_view problem = wire_.problem();
   if (wire_.is_bad_message()) {
@@ -226,7 +227,7 @@ void PeerSession::refuse_message() {
   end(problem);
 }
 
-/// Takes no more requests.
+/// Stops reading requests. The session closes once the open ones are answered.
 void PeerSession::end(std::string_view reason) {
   reason_ = reason;
   phase_ = Phase::Ending;
@@ -240,7 +241,7 @@ void PeerSession::end(std::string_view reason) {
 
 call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) {
   const std::uint64_t first = answers_.front_number();
-  // The call has the low half of the number.
+  // The call holds only the low 32 bits of the answer's number.
   const std::uint64_t number =
       first + static_cast<std::uint32_t>(call.owner_index - static_cast<std::uint32_t>(first));
   Answer* const answer = answers_.find(number);
@@ -250,7 +251,7 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
   }
   const bool is_kept = phase_ != Phase::Dead && !answer->is_hidden;
   if (part.is_broken) {
-    // None of it has left, so all of it can be taken back.
+    // No part of the reply has been sent yet, so an error can replace all of it.
     answer->reply.clear();
     const std::string line = is_redis_ ? redis_error(text_of(Failure::NoStore))
                                        : memcache_error(text_of(Failure::NoStore));
@@ -260,7 +261,7 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
         {.id = answer->id, .type = dnode::FrameType::Reply, .is_same_dc = answer->is_same_dc},
         part.bytes, loop_.blocks(), stream_->output());
     stream_->mark_dirty();
-    answer->is_hidden = true;  // Nothing of it is left to write.
+    answer->is_hidden = true;  // The whole reply has been written already.
   } else if (is_kept) {
     answer->reply.append(loop_.blocks(), part.bytes);
   }
@@ -282,14 +283,14 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
   return call::Flow::Continue;
 }
 
-/// Others must not wait for a slow peer.
+/// Buffers the paused replies after all, so that other calls do not wait for a slow peer.
 void PeerSession::on_blocked(call::Call& /*call*/) {
   is_spilling_ = true;
   resume_paused();
 }
 
 void PeerSession::resume_paused() {
-  // Each may be answered, or paused again, before resume() returns.
+  // Each call may be answered, or paused again, before resume() returns.
   for (std::size_t left = paused_.size(); left > 0 && !paused_.empty(); --left) {
     call::Call& call = *paused_.front();
     paused_.erase(paused_.begin());
@@ -297,7 +298,7 @@ void PeerSession::resume_paused() {
   }
 }
 
-/// Replies whose turn has come.
+/// Writes the finished replies at the front of the queue, which keeps them in request order.
 void PeerSession::write_ready() {
   const bool is_dead = phase_ == Phase::Dead;
   while (!answers_.empty() && answers_.front().is_done) {
@@ -323,7 +324,7 @@ void PeerSession::on_drained() {
   }
 }
 
-/// After a wait: first what had come already.
+/// Continues after a pause. It handles the buffered input first, and then resumes reading.
 void PeerSession::go_on() {
   if (phase_ != Phase::Open) {
     return;
@@ -345,7 +346,7 @@ void PeerSession::on_closed(int error) {
   shut(error == 0 ? std::string() : base::Error::from_errno("lost", error).text());
 }
 
-/// Sees whether it is time to go.
+/// Writes the finished replies, and moves an ending session on once no request is open.
 void PeerSession::settle() {
   write_ready();
   if (!answers_.empty() || !message_ids_.empty()) {

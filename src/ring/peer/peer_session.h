@@ -8,7 +8,8 @@
 // buffered until it is complete.
 //
 // The host may claim a connection for another worker by its first request, whose sender must wait
-// for the reply. The session is then Moving until the socket is at rest. TLS connections stay.
+// for the reply. The session is then Moving until the socket has no I/O in progress. TLS
+// connections are never moved.
 //
 // A malformed request gets an error and ends the connection. If the peer encrypts its requests, the
 // replies are encrypted too.
@@ -172,7 +173,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   base::CarryBuffer carry_;
   SlotQueue<Answer> answers_{0};
   MessageSink message_sink_{*this};
-  base::Slots<std::uint64_t> message_ids_;  // Of the messages that have no reply yet.
+  base::Slots<std::uint64_t> message_ids_;  // The ids of the messages without a reply yet.
   std::vector<call::Call*> paused_;         // Calls paused at the store until the peer reads.
   std::string rewritten_;                   // An inline command, rewritten as RESP.
   std::string first_input_;                 // Only in phase Moving.

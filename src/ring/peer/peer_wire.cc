@@ -12,10 +12,10 @@ using dnode::FrameHeader;
 using dnode::FrameParser;
 using dnode::FrameType;
 
-/// Kept for the next message; more is given back.
+/// The buffer keeps up to this capacity for the next message. A larger one is freed.
 constexpr std::size_t kGatheredBytesKept = std::size_t{64} * 1024;
 
-/// Whether the payload is in the store's protocol, which tells where it ends.
+/// Whether the payload is in the store's protocol, so that parsing it finds its end.
 bool is_for_meter(FrameType type) noexcept {
   return type != FrameType::GossipSyn && type < FrameType::FirstMessage;
 }
@@ -47,7 +47,7 @@ base::Result<void> PeerWire::start_encrypting() {
 
 bool PeerWire::is_wanted(FrameType type) const noexcept {
   if (terms_.role == Role::Dials) {
-    // Nodes of the C implementation take a frame without a type for a reply as well.
+    // Like the C implementation, this also accepts a frame without a type as a reply.
     return type == FrameType::Reply || type == FrameType::Unknown ||
            (terms_.has_messages && type == FrameType::MessageReply);
   }
@@ -108,7 +108,7 @@ bool PeerWire::end_input(base::SteadyTime now, bool reports) {
   return is_slow;
 }
 
-/// Decides what becomes of the payload. False: problem_ says what is wrong.
+/// Decides how the frame's payload is read. Returns false after setting problem_.
 bool PeerWire::on_header() {
   const FrameHeader& header = frames_.header();
   if (header.has_key() && terms_.role == Role::Accepts && !take_key()) {
@@ -125,7 +125,8 @@ bool PeerWire::on_header() {
     return false;
   }
   if (!header.is_encrypted && is_for_meter(header.type)) {
-    // The length is not to be trusted; without one the message follows all the same.
+    // The meter finds the end, because the header's length is unreliable. A message follows even if
+    // that length is 0.
     payload_ = Payload::Measured;
     return true;
   }
@@ -164,12 +165,13 @@ bool PeerWire::take_key() {
   return true;
 }
 
-/// Takes a piece of a payload whose length counts.
+/// Appends one piece of a payload whose end is given by the header's length.
 bool PeerWire::gather(const FrameParser::Step& step) {
   if (payload_ != Payload::Gathered) {
     return true;
   }
-  // Doubling would copy a large message again and again. Its size is believed once a part has come.
+  // Reserve the whole size, because repeated doubling would copy a large message many times. The
+  // declared size is trusted only once a large part has arrived.
   if (gathered_.size() >= base::kLargeMessageBytes) {
     gathered_.reserve(frames_.header().payload_bytes);
   }

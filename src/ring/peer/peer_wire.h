@@ -61,9 +61,9 @@ class PeerWire {
   };
   /// Parses `bytes`, which must start at the first byte that was not consumed.
   Step next(std::string_view bytes);
-  /// Follows the last next() for some input, and frees its message. Returns whether another one has
-  /// been arriving for a while. It tells base::note_arrival() of that if `reports` is set, and in
-  /// any case of a large one.
+  /// Call this after the last next() for a piece of input. It frees the last message, and returns
+  /// whether an incomplete one has been arriving for a while. It reports such a message to
+  /// base::note_arrival() if `reports` is set, and a large one in any case.
   bool end_input(base::SteadyTime now, bool reports);
   const dnode::FrameHeader& header() const noexcept { return frames_.header(); }
   std::string_view problem() const noexcept { return problem_; }

@@ -12,7 +12,7 @@ MessageRate::MessageRate(std::uint32_t per_second) noexcept
 bool MessageRate::try_take(base::SteadyTime now) noexcept {
   const auto ticks = now.time_since_epoch().count();
   const auto limit = (now + kRateBurst).time_since_epoch().count();
-  // Relaxed: nothing else is published through this word.
+  // Relaxed ordering is enough, because this variable publishes no other data.
   auto due = due_.load(std::memory_order_relaxed);
   while (due < limit) {
     if (due_.compare_exchange_weak(due, std::max(due, ticks) + interval_.count(),

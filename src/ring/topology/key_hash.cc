@@ -16,8 +16,8 @@ constexpr std::size_t kBlockBytes = 16;
 constexpr std::uint64_t kFirstFactor = 0x87c37b91114253d5U;
 constexpr std::uint64_t kSecondFactor = 0x4cf5ad432745937fU;
 
-/// The `index`-th little-endian number of 8 of the last `size` bytes of a key; bytes past the end
-/// are 0.
+/// Returns little-endian word number `index` of the `size` bytes at `bytes`. Bytes past the end
+/// count as 0.
 std::uint64_t word_at(const char* bytes, std::size_t size, std::size_t index) noexcept {
   std::uint64_t word = 0;
   for (std::size_t at = 8; at > 0; --at) {

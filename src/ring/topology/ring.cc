@@ -16,7 +16,7 @@ namespace {
 constexpr std::uint64_t kLastToken = std::numeric_limits<std::uint32_t>::max();
 constexpr std::uint64_t kLastSlice = std::numeric_limits<std::uint64_t>::max();
 
-/// A node's word that it has what ends in `token`.
+/// A node's claim on the range that ends at `token`.
 struct Claim {
   Token token{};
   std::string_view name{};
@@ -25,8 +25,9 @@ struct Claim {
 
 using Arcs = std::vector<Ring::Arc>;
 
-/// `claims` are sorted. Keys hash to Plus tokens, so of the others only their place in the order
-/// counts: the first Minus one has what is behind all Plus ones, else the first one of all.
+/// Returns one arc for each token. `claims` must be sorted. Keys hash only to Plus tokens, so other
+/// tokens matter only for the range after the last Plus token. That range belongs to the first
+/// Minus token, or else to the first token of all.
 Arcs arcs_between_tokens(const std::vector<Claim>& claims) {
   Arcs arcs;
   const Claim* behind = &claims.front();
@@ -46,7 +47,7 @@ Arcs arcs_between_tokens(const std::vector<Claim>& claims) {
   return arcs;
 }
 
-/// One slice for each node that `claims` name, in the order of their first tokens.
+/// Returns an equal slice for each node that `claims` name, in the order of their first tokens.
 Arcs equal_slices(const std::vector<Claim>& claims) {
   std::vector<std::uint32_t> order;
   std::set<std::uint32_t> seen;
@@ -124,7 +125,7 @@ void Ring::find_racks() {
   }
 }
 
-/// Arcs whose groups are nodes.
+/// Returns the arcs of one rack. The `group` of each is the index of its node.
 std::vector<Ring::Arc> Ring::arcs_of_rack(std::uint32_t rack) const {
   std::vector<Claim> claims;
   for (std::uint32_t node = 0; node < nodes_.size(); ++node) {
@@ -141,7 +142,7 @@ std::vector<Ring::Arc> Ring::arcs_of_rack(std::uint32_t rack) const {
                                                       : equal_slices(claims);
 }
 
-/// Lays the arcs of all racks over each other. False: the table would be too large.
+/// Overlays the arcs of all racks into one table. Returns false if that would be too large.
 bool Ring::lay_racks() {
   std::vector<Arcs> layers;
   layers.reserve(racks_.size());

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::uint32_t kNoRack = ~std::uint32_t{0};
 
-/// A rack of either ring, and where it is in each.
+/// A rack of either ring, with its index in each.
 struct RackPair {
   std::string_view datacenter{};
   std::string_view name{};

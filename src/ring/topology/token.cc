@@ -10,16 +10,16 @@ namespace {
 
 /// Digits are taken in groups of this many, counted from the right.
 constexpr std::size_t kGroupDigits = 10;
-/// What the groups before the next one are multiplied by: 9 to the power of 9.
+/// The value so far is multiplied by this, which is 9^9, before the next group is added.
 constexpr std::uint32_t kGroupFactor = 387'420'489U;
 
 bool is_digit(char byte) noexcept {
   return byte >= '0' && byte <= '9';
 }
 
-/// Modulo 2^32, as all of this.
+/// Returns the value modulo 2^32, like all arithmetic on tokens.
 std::uint32_t read_group(std::string_view digits) noexcept {
-  std::uint64_t number = 0;  // Ten digits fit.
+  std::uint64_t number = 0;  // Ten digits cannot overflow this.
   for (const char digit : digits) {
     number = number * 10 + static_cast<std::uint64_t>(digit - '0');
   }
