@@ -33,7 +33,7 @@ struct ProbedBackend {
   std::string mode{};  // "standalone", "cluster" or "sentinel".
   bool is_replica = false;
   bool needs_login = false;
-  std::vector<std::string> masters{};  // Of a Sentinel.
+  std::vector<std::string> masters{};  // The masters that a Sentinel monitors.
 };
 
 base::Error backend_error(const std::string& text) {
@@ -60,7 +60,7 @@ base::Error backend_error(const std::string& backend, std::string_view text) {
           fmt::format("--backend {}: {}", config::printable(shown, shown.size()), text)};
 }
 
-/// A configuration would read such a password as the place of a secret.
+/// Whether a configuration would read `password` as the name of a file or variable.
 bool names_secret(const std::string& password) {
   return config::parse_secret(password).kind != config::Secret::Kind::Text;
 }
@@ -83,7 +83,7 @@ std::vector<std::string> list_masters(RedisConnection& sentinel) {
   return names;
 }
 
-/// A Sentinel often lacks its servers' password, so the login is sent only on demand.
+/// Logs in only if the server refuses INFO, because a Sentinel often lacks its servers' password.
 base::Result<ProbedBackend> probe_backend(const RedisUrl& url) {
   RedisConnection server({.host = url.host, .port = url.port}, kBackendProbeTimeout);
   std::string reply = server.call({"INFO"});
@@ -189,7 +189,8 @@ void add_pool_key(config::YamlEntries& pool, const std::string& key, std::string
   }
 }
 
-/// The default hash of a pool sends keys that differ only at their end to the same server.
+/// Adds `servers` with the hash xxh3, because a pool's default hash sends keys that differ only at
+/// their end to the same server.
 void add_sharded_servers(config::YamlEntries& pool, const std::vector<std::string>& servers) {
   add_pool_key(pool, "hash", "xxh3");
   pool.emplace_back("servers", config::yaml_flow_list(servers));

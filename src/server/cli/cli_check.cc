@@ -54,7 +54,7 @@ config::LoadedServer server_for_scripts(const CheckOptions& options) {
 /// Decides whether the files are Lua scripts. Returns what is wrong with `options`, if anything.
 std::string settle_check_options(CheckOptions& options) {
   const auto is_script = [](const std::string& path) { return path.ends_with(".lua"); };
-  // A valid configuration is one whatever its files are called.
+  // Files that load as a configuration are not scripts, even if their names end in .lua.
   options.is_lua = options.lua_argument || (std::ranges::any_of(options.paths, is_script) &&
                                             !config::load_server(options.paths).loaded.model);
   if (options.is_lua && !std::ranges::all_of(options.paths, is_script)) {
@@ -80,7 +80,7 @@ config::Loaded load_and_check(const CheckOptions& options) {
                     std::back_inserter(loaded.problems));
   for (config::Problem& problem : loaded.problems) {
     if (problem.code == "W34") {
-      problem.severity = absence;  // No such host can exist.
+      problem.severity = absence;  // A host with such a prefix can never resolve.
     }
     if (problem.severity == config::Severity::Error) {
       loaded.model.reset();

@@ -100,7 +100,8 @@ constexpr auto kOptions = std::to_array<option>({
     {"admin", required_argument, nullptr, kAdmin},
     {"data-dir", required_argument, nullptr, kDataDir},
     {"password-file", required_argument, nullptr, kPasswordFile},
-    // These two abbreviations would be ambiguous, and service files may use them.
+    // These two abbreviations are listed because service files may use them, and they would
+    // otherwise be ambiguous.
     {"da", no_argument, nullptr, 'd'},
     {"p", required_argument, nullptr, 'p'},
     {"memory", required_argument, nullptr, kMemory},
@@ -157,7 +158,8 @@ CommandLine refuse_option(const char* what, const char* value, const char* allow
   return exit_with(2);
 }
 
-/// nutcracker prints these to standard error, below a line that scripts search for its version.
+/// Prints `text`. Like nutcracker itself, that mode writes to standard error, below a line that
+/// scripts search for the version.
 CommandLine print_and_exit(Program program, const std::string& text) {
   if (program == Program::Nutcracker) {
     const std::string head = "This is nutcracker-" + std::string(admin::kNutcrackerVersion) + "\n";
@@ -168,7 +170,7 @@ CommandLine print_and_exit(Program program, const std::string& text) {
   return exit_with(0);
 }
 
-/// Only nutcracker refuses a wrong port. Under other names the pools are served without it.
+/// Reads -s. An invalid port is an error for nutcracker, and otherwise turns the stats port off.
 std::optional<CommandLine> take_stats_port(CommandLine& line) {
   if (const auto port = base::to_number<std::uint16_t>(optarg); port.value_or(0) != 0) {
     line.server.stats_port = port;
@@ -181,7 +183,7 @@ std::optional<CommandLine> take_stats_port(CommandLine& line) {
   return std::nullopt;
 }
 
-/// As take(), for the options that print something and for those of other programs.
+/// Like take(), but for the options that print something, and for those of other programs.
 std::optional<CommandLine> take_other(CommandLine& line, int option) {
   switch (option) {
     case 's':
@@ -196,7 +198,7 @@ std::optional<CommandLine> take_other(CommandLine& line, int option) {
     case 'V':
       return print_and_exit(line.program, "kvferry " + std::string(stats::kVersion) + "\n");
     default: {
-      // A flag of twemproxy or Dynomite that means nothing here; the log says so.
+      // This flag of twemproxy or Dynomite has no effect here, which the log will report.
       std::string& flags = line.server.idle_flags;
       flags += flags.empty() ? "-" : " -";
       flags += static_cast<char>(option);
@@ -214,13 +216,14 @@ std::optional<CommandLine> take_endpoint(const char* flag, config::Endpoint& end
   return std::nullopt;
 }
 
-/// An unset shell variable must not start a store without its disk or its password.
+/// Refuses an empty path, so that an unset shell variable cannot start a store without its disk or
+/// its password.
 std::optional<CommandLine> take_path(const char* flag, std::string& path) {
   path = optarg;
   return path.empty() ? std::optional(refuse_option(flag, optarg, "a path")) : std::nullopt;
 }
 
-/// Takes one option over; a value is what to do instead of going on.
+/// Applies one option. If it returns a value, parsing ends with that result.
 std::optional<CommandLine> take(CommandLine& line, int option) {
   switch (option) {
     case 'c':
@@ -358,7 +361,7 @@ CommandLine parse_command_line(int argc, char** argv) {
     if (option == -1) {
       break;
     }
-    // Only for an unknown long option is optopt 0, and the word before optind that option.
+    // optopt is 0 only for an unknown long option, which is then the word before optind.
     const std::string_view unknown = option == '?' && optopt == 0 ? argv[optind - 1] : "";
     if (auto other = option == '?' ? refuse_word(unknown) : take(line, option)) {
       // nutcracker and Dynomite have no separate status for a wrong command line.

@@ -49,7 +49,8 @@ void FlagConfig::restate(config::Problem& problem) const {
   for (const auto& [key, origin] : flags) {
     replace_in_problem(problem, fmt::format("'{}'", key), origin.name);
   }
-  // All servers stand on one line, so a reference to another one has this position too.
+  // Drop the reference to the first occurrence. All servers are on one line, so it would only
+  // repeat this position.
   replace_in_problem(problem, "; first at " + problem.where.to_string(), "");
   problem.where = {flag.value.empty() ? flag.name : flag.name + " " + flag.value};
   problem.source_line.clear();

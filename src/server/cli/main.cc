@@ -25,7 +25,7 @@
 
 namespace {
 
-/// The commands of `kvferry <word> ...`; a value is the exit status.
+/// Runs `kvferry WORD ...`, and returns its exit status, or nothing if `word` is no subcommand.
 std::optional<int> run_word(std::string_view word, const std::vector<std::string>& arguments) {
   if (word == "check") {
     return kvferry::cli::run_check(arguments);

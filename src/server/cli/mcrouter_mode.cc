@@ -33,7 +33,8 @@ std::string_view host_for_all_interfaces() {
   return "::";
 }
 
-/// mcrouter also starts without its default directory, so only one that the user names must work.
+/// Uses mcrouter's default spool directory if it is writable. mcrouter also starts without it, so
+/// only a directory that the user names must work.
 void choose_mcrouter_spool(mcrouter::CommandLine& line) {
   if (line.is_delete_log_off || !line.settings.delete_log.empty()) {
     return;
@@ -48,7 +49,7 @@ void choose_mcrouter_spool(mcrouter::CommandLine& line) {
   }
 }
 
-/// The sum covers the file's bytes as they are, as `md5sum` does.
+/// Returns the MD5 digest of the file's unmodified bytes, as `md5sum` prints it.
 std::string digest_of_configuration(const mcrouter::CommandLine& line) {
   std::string text = line.config_text;
   if (text.empty()) {

@@ -11,7 +11,7 @@
 namespace kvferry::cli {
 namespace {
 
-/// In the order of Program.
+/// The names are in the order of Program.
 constexpr std::array<std::string_view, 5> kProgramNames = {"kvferry", "memcached", "nutcracker",
                                                            "dynomite", "mcrouter"};
 
@@ -50,7 +50,7 @@ void apply_defaults_of(Program program, ServerFlags& flags) {
   if (flags.config_paths.empty()) {
     flags.config_paths = {default_config_path(std::string(name_of(program)))};
   }
-  // They read one file, so a later -c replaces an earlier one.
+  // These programs read only one file, so a later -c replaces an earlier one.
   flags.replaced_config_paths.assign(flags.config_paths.begin(), flags.config_paths.end() - 1);
   flags.config_paths.erase(flags.config_paths.begin(), flags.config_paths.end() - 1);
   if (program == Program::Nutcracker) {

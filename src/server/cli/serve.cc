@@ -98,7 +98,8 @@ class ServerProcess {
     runtime::ServerOptions& server = options_.server;
     server.clients_max = descriptors_for_clients(raise_descriptor_limit());
     server.diagnostics = [this](std::string_view text) { return errors_.write(text); };
-    // Service managers repeat SIGTERM, which must not cost the snapshot of a stop.
+    // During a stop only SIGINT interrupts. Service managers repeat SIGTERM, which must not abort
+    // the snapshot.
     server.is_interrupted = [this] {
       return is_stopping_ ? Signals::is_sigint_pending() : Signals::is_termination_pending();
     };
@@ -166,7 +167,7 @@ class ServerProcess {
       }
     } else if (const base::LogOptions& log = server->config().process.log;
                !log.file.empty() || log.format != base::LogFormat::Text) {
-      // A log that is text on standard error would only repeat the message.
+      // A text log on standard error is skipped, because it would only repeat the message.
       log_failed_start(server->log(), error);
       server->log().flush();
     }

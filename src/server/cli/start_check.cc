@@ -196,7 +196,7 @@ class StartCheck {
   std::vector<config::Problem> take() { return problems_.take(); }
 
  private:
-  /// Reports the error of something that the server's own machine may have, such as a secret.
+  /// Reports an error that may not occur on the server's own machine, such as a missing secret.
   template <typename Value>
   void expect_here(const base::Result<Value>& result, const KeyPlace& place) {
     if (!result) {
@@ -249,7 +249,7 @@ class StartCheck {
     }
   }
 
-  /// A node starts without a usable file, so only a strict check fails.
+  /// A node starts even without a usable seed file, so only a strict check fails.
   void check_seed_file(const ring::NodeConfig& node, const KeyPlace& place) {
     const std::string& path = node.seed_options.file;
     if (const auto seeds = ring::read_seed_file(path); !seeds) {

@@ -29,7 +29,7 @@ FlagConfig describe_store(const ServerFlags& flags) {
     }
   }
   if (!flags.password_file.empty()) {
-    // memcached clients cannot log in with this password, so they must not get past it.
+    // Serve only Redis, because memcached clients cannot log in and would bypass the password.
     listener.emplace_back("protocol", yaml_scalar("redis"));
     pool.emplace_back("redis_auth", yaml_scalar("file:" + absolute_path_of(flags.password_file)));
   }

@@ -11,7 +11,7 @@ namespace kvferry::cli {
 namespace {
 
 constexpr int kExitNotRunning = 3;
-/// The running process limits each step itself. This limit ends the wait for one that is stopped.
+/// The running process limits each step itself. This limit applies if that process is suspended.
 constexpr std::chrono::minutes kUpgradeWaitMax{10};
 
 constexpr std::string_view kUpgradeUsage =

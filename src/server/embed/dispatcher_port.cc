@@ -44,8 +44,8 @@ class BuiltinCommands {
     return error_reply(Protocol::Redis, "a dispatcher does not support " + std::string(what));
   }
 
-  /// Requests may be pipelined behind a refused MULTI or SELECT, and must not run as if it had
-  /// never been sent.
+  /// Refuses transactions and other databases. Requests may be pipelined behind the MULTI or
+  /// SELECT, so those are refused too, and do not run as if it had never been sent.
   std::string answer_redis(const Request& request) {
     const auto is = [&](std::string_view command) { return has_word(request, 0, command); };
     if (is("MULTI") || is_in_transaction_) {
@@ -195,8 +195,9 @@ void PortConnection::write_replies() {
   }
 }
 
-/// The pool times requests out by itself, but then still waits for their replies. A request with
-/// nothing behind it stays open, because it may be a blocking command.
+/// Answers `slot` with an error once it has timed out. The pool times requests out by itself, but
+/// still waits for their replies. The only open request never times out, because it may be a
+/// blocking command.
 bool PortConnection::give_up_on(Slot& slot) {
   const base::Millis timeout = context_.timeout->load();
   if (timeout.count() == 0 || slots_.size() == 1) {

@@ -5,7 +5,7 @@
 namespace kvferry::embed {
 namespace {
 
-/// Peers come and go. Forgetting them all only repeats an event for each.
+/// Beyond this many peers, all are forgotten. That only repeats one event for each.
 constexpr std::size_t kWatchedPeersMax = 16384;
 
 }  // namespace

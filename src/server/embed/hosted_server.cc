@@ -48,7 +48,7 @@ base::Result<void> check_options(const Options& options) {
   return {};
 }
 
-/// Refuses what would affect the embedding program, or would have no effect.
+/// Refuses the settings that would affect the embedding program, or would have no effect.
 base::Result<void> check_embeddable(const Options& options, const runtime::Configuration& loaded) {
   const config::ProcessOptions& process = loaded.model.process;
   const char* problem = nullptr;
@@ -124,7 +124,7 @@ class HostedServer final : public Server {
   State state_ = State::New;
   bool is_stop_requested_ = false;
   Status outcome_ = kOk;                   // Set when the server stops.
-  std::shared_ptr<net::Mailbox> mailbox_;  // That of the control thread; null before Running.
+  std::shared_ptr<net::Mailbox> mailbox_;  // The control thread's mailbox; null before Running.
   std::thread thread_;                     // Only start() uses one.
 };
 
@@ -143,7 +143,7 @@ HostedServer::HostedServer(Options options) : options_(std::move(options)) {
 
 HostedServer::~HostedServer() {
   static_cast<void>(stop());
-  // stop() does not wait on the callback thread of another server.
+  // Wait here, because stop() does not wait when it runs on the callback thread of another server.
   std::unique_lock lock(mutex_);
   state_changed_.wait(lock, [this] { return state_ == State::Stopped; });
   if (thread_.joinable()) {

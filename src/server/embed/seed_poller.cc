@@ -27,7 +27,7 @@ class SeedPoller::NodeSide final : public ring::Provider {
   void start() override { poll(); }
 
  private:
-  /// The control loop runs no message once the node is gone.
+  /// Capturing `this` is safe, because the control loop runs no message once the node is gone.
   void poll() {
     poller_.request([this, mailbox = mailbox_](Listing listing) {
       mailbox->post([this, listing = std::move(listing)] { on_polled(listing); });

@@ -276,7 +276,8 @@ std::unique_ptr<ScriptControl> Server::make_scripts() {
       .tls_monitor = control_.tls.get()});
 }
 
-/// memcached prints these reports as bare text, which a log file would miss and JSON cannot hold.
+/// Returns the sink for script reports. memcached prints them as bare text, so kvferry does too,
+/// unless a log file would miss them or the log is JSON.
 base::TextSink Server::script_report_sink() const {
   const base::LogOptions& options = config().process.log;
   if (options.file.empty() && options.format == base::LogFormat::Text) {
@@ -327,7 +328,8 @@ base::Result<void> Server::start_parts() {
       return loaded;
     }
   }
-  // Several processes on one machine may share a command line, and serving matters more.
+  // A taken stats port does not fail the start, because several processes on one machine may share
+  // a command line.
   if (const auto opened = open_nutcracker_stats(); !opened) {
     log().write(base::LogLevel::Error, "admin",
                 "serving without the stats port; choose another with -s",

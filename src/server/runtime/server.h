@@ -59,8 +59,8 @@ struct ServerOptions {
   /// The number of client connections for which the process has descriptors. The default suits the
   /// usual limit of 1024.
   std::size_t clients_max = 768;
-  /// Receives the log unless that has a file, and beside a log in text form the reports about
-  /// scripts. It must not block.
+  /// Receives the log, unless that goes to a file. If the log is text, this also receives the
+  /// reports about scripts. It must not block.
   base::TextSink diagnostics = base::discard_text;
   /// Polled while the store's snapshot is read or written, when the control thread handles no
   /// requests. Returning true abandons the snapshot.

@@ -27,7 +27,7 @@ std::map<std::string, BackendEntries> by_destination(StatsRegistry& registry,
                                                      const config::Model& settings) {
   std::map<std::string, BackendEntries> servers;
   for (StatsRegistry::BackendEntry& entry : registry.backends()) {
-    // A pool that a reload has added is named after the first one's options.
+    // A pool that a reload has added is not in `settings`, so the first pool's options are used.
     const config::PoolConfig* pool = settings.find_pool(entry.pool);
     pool = pool == nullptr && !settings.pools.empty() ? &settings.pools.front() : pool;
     const std::string name =

@@ -243,7 +243,7 @@ struct BackendView {
   Ejections ejections{};
   std::uint64_t hits = 0;
   std::uint64_t misses = 0;
-  std::uint64_t bad_links = 0;  // Only of a backend of the scripts.
+  std::uint64_t bad_links = 0;  // This is set only for a backend of the scripts.
 };
 
 void count_lookups(const BackendStats& stats, BackendView& view) {

@@ -8,7 +8,7 @@
 namespace kvferry::stats {
 namespace {
 
-/// Says that the keys of `command` add to `count`, if they had `outcome` or none is given.
+/// The keys of `command` that had `outcome` add to `count`. Without an outcome, all of them do.
 struct PoolCountRule {
   local::StoreCount count;
   memcache::Command command;

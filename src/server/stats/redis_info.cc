@@ -34,7 +34,7 @@ void figure_line(std::string& out, std::string_view name, const Value& value) {
   info_line(out, name, fmt::format("{}", value));
 }
 
-/// "1.50M"
+/// Formats a size as Redis does, such as "1.50M".
 std::string human(std::uint64_t bytes) {
   constexpr std::string_view kUnits = "BKMGTP";
   std::size_t unit = 0;
@@ -226,7 +226,7 @@ void keyspace(const Sources& sources, std::string& out) {
   }
 }
 
-/// A server, or all of a pool, summed over the workers.
+/// The figures of one server or a whole pool, summed over the workers.
 struct Sum {
   std::string address;
   std::string state;
@@ -237,7 +237,7 @@ struct Sum {
   BackendFigures figures;
 };
 
-/// By pool and label.
+/// Returns the sums by pool and label.
 std::map<std::pair<std::string, std::string>, Sum> sum_backends(const Sources& sources) {
   std::map<std::pair<std::string, std::string>, Sum> sums;
   for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
@@ -261,7 +261,7 @@ std::uint64_t count_errors(const BackendFigures& figures) {
   return count;
 }
 
-/// What servers and pools have in common, and the kinds of errors that there were.
+/// Returns the fields that servers and pools share, and the counts of the errors that occurred.
 std::string figures_text(const Sum& sum) {
   const BackendFigures& figures = sum.figures;
   std::string text = fmt::format(
@@ -279,7 +279,7 @@ std::string figures_text(const Sum& sum) {
   return text;
 }
 
-/// The monitor that is always there.
+/// Returns the monitor "all", which exists without any configuration.
 const LatencyMonitor& usual_monitor() {
   static const LatencyMonitor kAll{.name = "all",
                                    .commands = {"all"},
@@ -288,7 +288,7 @@ const LatencyMonitor& usual_monitor() {
   return kAll;
 }
 
-/// Whether `monitor` counts `command`. Those that wait at their server are counted by name only.
+/// Whether `monitor` counts `command`. "all" does not add blocking commands, which must be named.
 bool counts(const LatencyMonitor& monitor, const redis::Command& command) {
   bool is_in = false;
   for (const std::string_view word : monitor.commands) {
@@ -301,8 +301,8 @@ bool counts(const LatencyMonitor& monitor, const redis::Command& command) {
   return is_in;
 }
 
-/// A line for each step: up to how many microseconds, their sum, how many requests, and how many
-/// in a hundred up to there; then the total. Sums of steps are about right, that of all is exact.
+/// Writes a line for each bucket, with its upper bound and total time in microseconds, its requests
+/// and the cumulative percentage. A line of totals follows. Only that line's time is exact.
 void write_steps(const base::HistogramSum& latency, const LatencyMonitor& monitor,
                  std::string& out) {
   struct Step {
@@ -331,7 +331,7 @@ void write_steps(const base::HistogramSum& latency, const LatencyMonitor& monito
   out += fmt::format("{:<15} {:>16} {:>14}\r\n", "total", latency.sum_us(), latency.total());
 }
 
-/// The monitors that `name` names; all for none.
+/// Returns the monitors called `name`, or all of them if `name` is empty.
 std::vector<LatencyMonitor> find_monitors(const Sources& sources, std::string_view name) {
   std::vector<LatencyMonitor> found;
   if (std::ranges::find(sources.monitors, "all", &LatencyMonitor::name) == sources.monitors.end()) {
@@ -444,7 +444,7 @@ bool compose_latency_monitors(const Sources& sources, std::span<const std::strin
 }
 
 struct Section {
-  std::string_view name;  // In small letters.
+  std::string_view name;  // In lower case.
   std::string_view title;
   void (*compose)(const Sources&, std::string&);
   bool is_usual;
@@ -469,7 +469,8 @@ constexpr Section kSections[] = {
     {"slowlog", "Slowlog", info_slow_log, false},
 };
 
-/// A listener with routes or scripts may reach any pool, so all of them must agree.
+/// Returns the INFO values on which the client's pools agree. A listener with routes or scripts may
+/// reach any pool, so all of them count.
 std::optional<pool::InfoValues> agreed_values(const Sources& sources) {
   std::optional<pool::InfoValues> agreed;
   for (const auto& entry : sources.registry.pubsubs()) {

@@ -17,16 +17,16 @@ namespace {
 using config::WholeNumber;
 using Place = SettingsPlace;
 
-/// Reads a value and, when `applies`, takes it over. Gives what is wrong with it.
+/// Validates `value`, and applies it if `applies` is set. Returns the error, or an empty text.
 using Change = std::string (*)(const Place& place, std::string_view value, bool applies);
 
 struct Setting {
   std::string_view name;
   std::string (*value)(const Place& place);
-  Change change = nullptr;  // Null: it is fixed while the program runs.
+  Change change = nullptr;  // Null if the setting cannot change at run time.
 };
 
-/// The words of a server for our levels of the log, most talkative first.
+/// Maps Redis's log levels to ours, with the most verbose first.
 struct LevelWord {
   std::string_view word;
   base::LogLevel level;
@@ -43,7 +43,7 @@ std::string text(std::uint64_t value) {
   return std::to_string(value);
 }
 
-/// Reads a whole number from `least` to `most`, or says why `value` is none.
+/// Reads a whole number from `least` to `most`. Returns the error, or an empty text.
 std::string read_number(std::string_view value, std::int64_t least, std::int64_t most,
                         std::int64_t& number) {
   const WholeNumber read = config::parse_whole(value);
@@ -56,7 +56,7 @@ std::string read_number(std::string_view value, std::int64_t least, std::int64_t
              : fmt::format("argument must be between {} and {} inclusive", least, most);
 }
 
-/// A change of a number from `Least` to `Most`, which `Take(place, number)` carries out.
+/// Implements a Change of a number from `Least` to `Most`, which `Take(place, number)` applies.
 template <std::int64_t Least, std::int64_t Most, void (*Take)(const Place&, std::int64_t)>
 std::string change_number(const Place& place, std::string_view value, bool applies) {
   std::int64_t number = 0;
@@ -136,7 +136,7 @@ void take_slow_length(const Place& place, std::int64_t length) {
   place.console.slow_log.set_length_max(static_cast<std::size_t>(length));
 }
 
-/// In the order of their names.
+/// The settings are sorted by name.
 constexpr Setting kSettings[] = {
     {"appendonly", [](const Place& place) { return text(place.asker.is_durable ? "yes" : "no"); }},
     {"cluster-enabled",
@@ -171,7 +171,7 @@ constexpr Setting kSettings[] = {
      [](const Place& place) { return std::to_string(place.asker.idle_timeout.count()); }},
 };
 
-/// What is wrong with one change; empty when nothing is. A fixed setting may be set to what it is.
+/// Returns why a change is refused, or an empty text. A fixed setting accepts its current value.
 std::string try_change(const Place& place, const Setting& setting, std::string_view value,
                        bool applies) {
   const front::RespOptions& asker = place.asker;

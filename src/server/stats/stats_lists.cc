@@ -26,21 +26,21 @@
 namespace kvferry::stats {
 namespace {
 
-/// In the order in which memcached looks for a shortened name.
+/// The lists are in the order in which memcached matches an abbreviated name.
 constexpr std::array<std::string_view, 12> kLists = {
     "reset", "detail",     "settings", "cachedump", "conns", "extstore",
     "proxy", "proxyfuncs", "proxybe",  "items",     "slabs", "sizes"};
 
-/// As much of a dump as memcached gives.
+/// memcached limits `stats cachedump` to the same size.
 constexpr std::size_t kCachedumpBytesMax = std::size_t{2} << 20;
-/// Classes that a memcached may have.
+/// The highest slab class that memcached can have.
 constexpr std::uint32_t kClassMax = 63;
 
 void flag(std::string& out, std::string_view name, bool value) {
   stat_line(out, name, std::string_view(value ? "yes" : "no"));
 }
 
-/// "tcp:127.0.0.1:5", "tcp6:[::1]:5", "unix:/path".
+/// Returns an address in the form "tcp:127.0.0.1:5", "tcp6:[::1]:5" or "unix:/path".
 std::string name_of(const sockaddr_storage& storage, socklen_t size) {
   const net::Address address(reinterpret_cast<const sockaddr*>(&storage), size);
   const char* const kind = address.is_unix()              ? "unix:"
@@ -49,7 +49,7 @@ std::string name_of(const sockaddr_storage& storage, socklen_t size) {
   return kind + (address.is_unix() && size <= sizeof(sa_family_t) ? "" : address.to_string());
 }
 
-/// Descriptors of this process. Reading the list touches no disk.
+/// Returns the open descriptors of this process. Reading the list touches no disk.
 std::vector<int> open_descriptors() {
   std::vector<int> found;
   const std::unique_ptr<DIR, int (*)(DIR*)> folder(opendir("/proc/self/fd"), closedir);
@@ -83,7 +83,7 @@ struct ItemList {
   }
 };
 
-/// As memcached names what -B says.
+/// Returns memcached's name for the value of -B.
 std::string_view protocol_name(config::ClientProtocol protocol) {
   switch (protocol) {
     case config::ClientProtocol::Ascii:
@@ -259,7 +259,8 @@ void append_items(const StatsSources& sources, std::string& out) {
        {"direct_reclaims", "hits_to_hot", "hits_to_warm", "hits_to_cold", "hits_to_temp"}) {
     add(name, 0);
   }
-  // memcached's clients wait for values to reach flash until the classes above 2 are empty.
+  // Items that may still move to flash are reported as class 3, because memcached's clients wait
+  // for that move until the classes above 2 are empty.
   if (stats.movable_items != 0) {
     stat_line(out, "items:3:number", stats.movable_items);
   }

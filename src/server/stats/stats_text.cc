@@ -22,7 +22,7 @@ using memcache::Command;
 
 namespace {
 
-/// When this process began; what uptime counts from.
+/// The start of this process, from which the uptime counts.
 const std::chrono::steady_clock::time_point kStarted = std::chrono::steady_clock::now();
 
 std::string seconds_of(const timeval& time) {
@@ -89,7 +89,7 @@ void proxy(const StatsSources& sources, std::string& out) {
   }
 }
 
-/// Names that monitoring reads and that have no counterpart here.
+/// Appends the stats that monitoring tools read, but that have no counterpart here.
 void idle(std::string& out) {
   constexpr std::array kNames = {"connection_structures",
                                  "response_obj_oom",

@@ -25,7 +25,7 @@ struct TransferRequest {
   bool is_restore = false;
   config::Endpoint address{};
   std::vector<std::string> token_files{};  // The last one counts.
-  RestoreOptions options{};                // A backup has only the path.
+  RestoreOptions options{};                // A backup uses only the path.
 };
 
 /// Returns the mistake in the operands, or an empty text.
@@ -108,7 +108,8 @@ bool is_backup_command(const std::vector<std::string>& arguments) {
   if (stat(arguments.front().c_str(), &file) != 0 || S_ISDIR(file.st_mode)) {
     return true;
   }
-  // A node's file may have the name of the command, but no address follows such a file.
+  // A node's file may be named "backup" or "restore". The word is then the command only if an
+  // address follows it.
   TransferRequest request;
   std::vector<std::string> operands;
   const Subcommand::Reading reading =

@@ -64,7 +64,7 @@ bool is_sound_backup_frame(BackupFrame kind, std::string_view payload) {
   return false;
 }
 
-/// A short write need not set errno.
+/// Returns errno, or EIO after a short write that has not set it.
 int write_errno() {
   return errno == 0 ? EIO : errno;
 }

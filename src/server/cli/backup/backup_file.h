@@ -17,14 +17,14 @@
 
 namespace kvferry::cli {
 
-inline constexpr std::uint32_t kBackupFormat =
-    2;  // It has added pieces, and hashes with expiring fields.
+/// Version 2 added pieces, and hashes with expiring fields.
+inline constexpr std::uint32_t kBackupFormat = 2;
 
 enum class BackupFrame : std::uint8_t {
   Header = 1,   // The Unix milliseconds at which the backup began.
   Library = 2,  // The code of a function library.
   Keys = 3,     // A chunk, as in ring/model/backup.h.
-  Range = 4,    // A BackedUpRange, behind its keys.
+  Range = 4,    // A BackedUpRange, which follows its keys.
   End = 5,      // Empty.
 };
 

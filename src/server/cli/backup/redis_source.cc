@@ -16,7 +16,7 @@
 namespace kvferry::cli {
 namespace {
 
-/// The server may buffer the values of one page.
+/// This limits a SCAN page, because the server may buffer all the values of one page.
 constexpr std::string_view kRedisSourcePageKeys = "100";
 /// A key whose type keeps changing fails the copy after this many reads.
 constexpr unsigned kRedisSourceRoundsMax = 8;
@@ -37,7 +37,7 @@ class RedisCopy {
           "warning: this node of a Redis Cluster has only its own slots; restore from each "
           "primary, with --replace");
     }
-    // Without arguments, a command that exists gives another error.
+    // These probes have no arguments. A command that exists then fails with a different error.
     has_expiry_times_ = !is_unknown(server_.call({"PEXPIRETIME"}));
     has_field_expiry_ = !is_unknown(server_.call({"HPTTL"}));
     copy_libraries();

@@ -120,7 +120,7 @@ std::string RestoreCheck::find_misfit(const convergence::BackupKey& key) const {
 }
 
 void RestoreCheck::consider_for_trial(const convergence::BackupKey& key) {
-  // Only the servers' version matters, so any such field will do.
+  // The trial only tests whether the servers' version has expiring fields, so a sample is enough.
   if (has_encoding(key, convergence::Encoding::ExpiringHash) && has_expiring_field(key.value)) {
     std::string sample;
     convergence::append_command(sample, {"field", "value", "70000000000000"});

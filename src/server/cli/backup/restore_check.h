@@ -17,7 +17,7 @@ namespace kvferry::cli {
 
 class RestoreCheck {
  public:
-  /// A value that only a store can judge, under a key that no client uses.
+  /// A value that only a store can validate, so it is written under a key that no client uses.
   struct Trial {
     std::string subject{};  // The key that it stands for, as text for the operator.
     std::size_t bytes = 0;
@@ -33,7 +33,7 @@ class RestoreCheck {
   std::string add_key(const convergence::BackupKey& key);
   /// Refuses if the added keys exceed a rack's capacity even without any overhead.
   std::string check_capacity() const;
-  /// Has the largest string, the smallest DUMP of each type and version, and an expiring field.
+  /// Returns the largest string, the smallest DUMP of each type and version, and an expiring field.
   const std::map<std::string, Trial>& trials() const noexcept { return trials_; }
 
  private:

@@ -94,7 +94,8 @@ class RingBackup {
     return {};
   }
 
-  /// Returns why the replica has failed, or an empty text. No other replica can help with an error.
+  /// Copies the current range from `replica`. Returns why that replica failed, or an empty text on
+  /// success. An error result is a failure that another replica would not avoid.
   base::Result<std::string> copy_from(convergence::NodeId replica) {
     constexpr std::uint64_t kWholeRange = 1'000;
     convergence::BackupKey key;
@@ -133,7 +134,7 @@ class RingBackup {
   convergence::RingProfile ring_;
   BackupWriter& writer_;
   ProgressLine& line_;
-  std::size_t index_ = 0;  // Of the present range.
+  std::size_t index_ = 0;  // The index of the current range.
   std::uint64_t keys_ = 0;
 };
 

@@ -166,7 +166,8 @@ class RingRestore {
     return unless_refused(refusal);
   }
 
-  /// A store can judge a DUMP only as a whole, and so can a ring that takes no pieces any value.
+  /// Checks one piece of a large value. The pieces are joined first if the value is a DUMP, which a
+  /// store can validate only as a whole, or if the ring does not accept pieces.
   std::string check_piece(convergence::BackupKey piece) {
     const auto encoding =
         static_cast<std::uint8_t>(piece.encoding & ~unsigned{convergence::kPieceMarks});
@@ -240,7 +241,8 @@ class RingRestore {
     return unless_refused(expired ? "" : expired.error().text());
   }
 
-  /// An evicting store accepts every write, so only its counter shows that the keys did not fit.
+  /// Fails if a store has evicted keys. Such a store accepts every write, so only its counter shows
+  /// that the keys did not fit.
   base::Result<void> check_evictions() {
     using Member = convergence::MemberProfile;
     if (std::ranges::none_of(ring_.members, &Member::evicts)) {
@@ -287,7 +289,7 @@ class RingRestore {
 base::Result<void> restore_ring(RingClient& client, const RestoreOptions& options,
                                 ProgressLine& line) {
   auto ring = client.profile();
-  // A ring that has just been emptied may still report its keys.
+  // Wait for new figures, because a ring that has just been emptied may still report its keys.
   if (ring && !options.may_replace && !options.only_checks &&
       std::ranges::any_of(ring->members, &convergence::MemberProfile::has_keys)) {
     std::this_thread::sleep_for(kStoreFiguresAgeMax);

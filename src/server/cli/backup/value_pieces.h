@@ -1,4 +1,4 @@
-// Divides the large values of a backup into pieces, and follows the pieces of each value in a file.
+// Divides the large values of a backup into pieces, and tracks the pieces of each value in a file.
 //
 // Threads: one.
 #pragma once
@@ -37,7 +37,7 @@ class OpenValues {
     std::vector<std::string> pieces{};
   };
 
-  /// Takes a piece in, and keeps its content if `keeps` is set. Returns null if its value has not
+  /// Adds a piece, and keeps its content if `keeps` is set. Returns null if its value has not
   /// begun. The result is valid until the next call.
   const Value* add(const convergence::BackupKey& piece, bool keeps);
   /// Returns the whole key after its last piece, as an encoded BackupKey. All must have been kept.

@@ -56,8 +56,8 @@ std::optional<std::string> from_hex(std::string_view digits) {
   return out;
 }
 
-/// Hands keys on as `options` ask for it; they come one by one, so a long list
-/// is never held.
+/// Passes keys to the explainer in the form that `options` select. It takes them one at a time, so
+/// a long list is never held in memory.
 class KeyFeed {
  public:
   KeyFeed(const ExplainOptions& options, KeyExplainer& explainer, std::FILE* out, std::FILE* err)
@@ -79,7 +79,7 @@ class KeyFeed {
     return (line.empty() && is_counted) || on_key(line);
   }
 
-  /// False after a key that cannot be read.
+  /// Returns false if the key cannot be decoded.
   bool on_key(std::string_view text) {
     std::string decoded;
     if (options_.hex) {
@@ -128,8 +128,7 @@ bool take_lines(std::string& rest, KeyFeed& feed) {
   return true;
 }
 
-/// Hands every line of `in` to `feed`; false after a bad key or when reading
-/// failed.
+/// Passes every line of `in` to `feed`. Returns false after a bad key or a read error.
 bool read_keys(std::FILE* in, KeyFeed& feed) {
   std::string rest;
   std::string block(kReadBytes, '\0');
@@ -157,7 +156,7 @@ bool explain_spread_file(const std::string& path, KeyFeed& feed, std::FILE* err)
   return read_keys(file.get(), feed);
 }
 
-/// Returns true if there is more to the file of a ring node than the ring.
+/// Whether the pools and routes in a ring node's file must be explained as well as the ring.
 bool needs_pools(const ExplainOptions& options, const config::Model& model) {
   const config::PoolConfig* const chosen = model.find_pool(options.pool);
   if (!options.pool.empty()) {

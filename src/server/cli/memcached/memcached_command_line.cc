@@ -126,7 +126,7 @@ with hash, lru_, slab_, hot_ or warm_, and ext_io_depth, maxconns_fast, track_si
 similar names, each also with the prefix no_.
 )";
 
-/// Reads option by option; what depends on others is put together at the end.
+/// Reads the options in order. Those that depend on each other are combined at the end.
 class Reader {
  public:
   MemcachedCommandLine read(std::span<const std::string> arguments) {
@@ -154,7 +154,7 @@ class Reader {
  private:
   bool read_long(std::span<const std::string> arguments, std::size_t& at);
   bool read_short(std::span<const std::string> arguments, std::size_t& at);
-  /// False: reading ends, line_ says why.
+  /// These return false if reading must end, and line_ then holds the outcome.
   bool take(const MemcachedOption& option, std::string_view value);
   bool take_listening(char letter, std::string_view value);
   bool take_switch(char letter);
@@ -209,7 +209,7 @@ bool Reader::read_long(std::span<const std::string> arguments, std::size_t& at) 
   const std::string_view word = std::string_view(arguments[at]).substr(2);
   const std::size_t equals = word.find('=');
   const std::string_view name = word.substr(0, equals);
-  // As getopt_long does it: a beginning is enough where it fits one option only.
+  // As in getopt_long(), a prefix is enough if it matches only one option.
   const MemcachedOption* found = nullptr;
   for (const MemcachedOption& option : memcached_options()) {
     if (option.name == name) {

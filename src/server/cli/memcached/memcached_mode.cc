@@ -87,14 +87,14 @@ std::vector<std::string> hosts_of(const config::Endpoint& endpoint) {
     return addresses_of(endpoint.host);
   }
   std::vector<std::string> hosts{"0.0.0.0"};
-  // With any free port each family would get another one, so only one is listened on.
+  // With port 0, IPv4 and IPv6 would get different ports, so only IPv4 is used.
   if (endpoint.port != 0 && can_bind("::")) {
     hosts.emplace_back("::");
   }
   return hosts;
 }
 
-/// Appends `listener` unless its address is already there. Each request for any free port is new.
+/// Appends `listener` unless its address is already there. A listener on port 0 is always appended.
 base::Result<void> add_once(config::ListenerOptions listener,
                             std::vector<config::ListenerOptions>& listeners) {
   const auto same =

@@ -13,11 +13,12 @@ namespace {
 using net::TlsKeyFormat;
 using net::TlsVersion;
 
-/// OpenSSL's numbers of the forms of keys, which memcached takes, and the words of its help.
+/// The key formats in the order of OpenSSL's numbers. memcached takes the numbers, and its help
+/// shows these words.
 constexpr std::array<std::string_view, 2> kKeyFormats = {"PEM", "DER"};
 constexpr std::uint32_t kBufferKilobytesMax = 1024 * 1024;
 
-/// The place of `text` in `words`, or its number less `first`.
+/// Returns the index of `text` in `words`. `text` may also be a number, where `first` is index 0.
 template <std::size_t Size>
 std::optional<std::size_t> find(const std::array<std::string_view, Size>& words,
                                 std::string_view text, std::uint32_t first) {

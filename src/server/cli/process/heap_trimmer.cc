@@ -17,9 +17,9 @@ constexpr base::Seconds kBusyTrimInterval{30};
 constexpr int kTrimIntervalPerCost = 100;
 
 #if defined(__GLIBC__)
-/// malloc_trim(3) skips the end of a worker's heap, which free(3) shortens only beyond a threshold.
-/// glibc raises that to as much as 64 MiB unless it is set, and setting it also fixes the size from
-/// which a block gets its own mapping.
+/// Makes free(3) shrink a worker's heap, whose end malloc_trim(3) skips. free(3) does so only
+/// beyond a threshold, which glibc raises to as much as 64 MiB unless it is set. Setting it also
+/// fixes the size from which a block gets its own mapping.
 void limit_heap_ends() {
   constexpr int kFreeEndBytesMax = 4 * 1024 * 1024;
   constexpr int kHeapBlockBytesMax = 4 * 1024 * 1024;

@@ -26,7 +26,7 @@ void reserve_pid_file(const std::string& path, uid_t owner) {
   if (path.empty() || folder.get() < 0 || fstat(folder.get(), &status) != 0 || status.st_uid != 0) {
     return;
   }
-  // A link must not make root give away another file.
+  // Links are refused, so that root cannot be tricked into changing the owner of another file.
   const net::Fd file(openat(folder.get(), whole.filename().c_str(),
                             O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC,
                             kPidFileMode));
@@ -49,7 +49,7 @@ PidFile::~PidFile() {
 }
 
 void PidFile::hand_over(pid_t successor) {
-  // A process in another PID namespace has the id 0 here, which `kill` takes for its own group.
+  // A process in another PID namespace has the id 0 here, and `kill 0` signals the caller's group.
   if (successor > 0) {
     write_id(successor);
   }

@@ -8,8 +8,8 @@
 
 namespace kvferry::cli {
 
-/// Creates the file for the user `owner` if its folder is root's, where that user could not. The
-/// content stays. A failure shows when PidFile writes the file.
+/// Creates the file for the user `owner` if its folder belongs to root, because that user could
+/// not. An existing file keeps its content. A failure is reported when PidFile writes the file.
 void reserve_pid_file(const std::string& path, uid_t owner);
 
 class PidFile {

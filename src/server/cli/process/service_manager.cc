@@ -20,7 +20,8 @@
 namespace kvferry::cli {
 namespace {
 
-/// The manager's queue may be full for a moment, and READY=1 is sent only once.
+/// A send waits this long, because the manager's queue may be briefly full, and READY=1 is sent
+/// only once.
 constexpr timeval kNotifyTimeout{.tv_sec = 1, .tv_usec = 0};
 /// A longer timeout counts as this one, which keeps the arithmetic of timers in range.
 constexpr base::Micros kWatchdogTimeoutMax = base::Seconds(3600);

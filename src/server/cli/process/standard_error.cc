@@ -55,7 +55,7 @@ struct StandardError::Queue {
   std::mutex mutex;
   std::condition_variable changed;
   std::string text;
-  std::size_t pending_bytes = 0;  // Those of `text`, and those that are being written.
+  std::size_t pending_bytes = 0;  // The bytes in `text`, plus those that are being written.
   bool has_failed = false;
   bool is_ending = false;
 };

@@ -14,7 +14,7 @@
 namespace kvferry::cli {
 namespace {
 
-/// Gives the node the peers that it would have once it runs.
+/// Adds the peers from the node's seed file, which it would read once it runs.
 base::Result<void> merge_seed_file(ring::NamedNode& node) {
   ring::NodeConfig& config = node.config;
   const std::filesystem::path configured = config.seed_options.file;

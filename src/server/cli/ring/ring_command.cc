@@ -28,7 +28,7 @@ using ring::Ring;
 using ring::RingNode;
 
 constexpr std::size_t kBarColumns = 64;
-// What stands for the nodes of a rack in its bar; further ones share the last sign.
+// The letters that represent a rack's nodes in its bar. Any further nodes share the last one.
 constexpr std::string_view kSigns =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789*";
 constexpr std::size_t kTokensShown = 4;
@@ -89,7 +89,7 @@ class RingPicture {
         nodes.push_back(node);
       }
     }
-    // By their first tokens, so that the letters of plain rings stand in the order of the alphabet.
+    // Sort by first token, so that the letters of a simple ring appear in alphabetical order.
     std::ranges::sort(nodes, {}, [&](std::uint32_t node) {
       return std::pair(ring_.nodes()[node].tokens.front(), node);
     });
@@ -101,7 +101,8 @@ class RingPicture {
     }
   }
 
-  /// The places from 0 to the last one, each column with the sign of who has its middle.
+  /// Returns a bar that spans the whole ring. Each column shows the letter of the node that owns
+  /// the middle of that column.
   std::string bar_of(std::uint32_t rack, const std::vector<std::uint32_t>& nodes) const {
     std::string bar;
     const double step = (static_cast<double>(ring_.last_place()) + 1) / kBarColumns;
@@ -158,7 +159,7 @@ bool is_init_command(const std::vector<std::string>& arguments) {
          });
 }
 
-/// A message in the words of this program, with status 1.
+/// Prints `text` as an error of `kvferry ring`, and returns the exit status 1.
 int fail(std::FILE* err, std::string_view text) {
   fmt::print(err, "kvferry ring: {}\n", text);
   return 1;

@@ -27,7 +27,7 @@ namespace {
 
 using convergence::OperatorCommand;
 
-constexpr int kExitUnhealthy = 1;  // Also for a command that was refused or has failed.
+constexpr int kExitUnhealthy = 1;  // A refused or failed command has this status too.
 constexpr int kExitNoReport = 3;
 
 constexpr std::string_view kDefaultConsoleAddress = "127.0.0.1:22222";

@@ -55,7 +55,7 @@ std::string behind_cell(const convergence::MemberReport& member,
 }
 
 TableRow row_of(const convergence::MemberReport& member, const convergence::Report& report) {
-  // The records and the clock of a member come from its own reports.
+  // A member's record count and clock are known only while it sends reports.
   const bool reports = member.is_self || member.condition <= Condition::Left;
   return {base::terminal_safe(member.name) + (member.is_self ? " *" : ""),
           member.address.empty() ? "-" : base::terminal_safe(member.address),
@@ -196,7 +196,8 @@ std::string ordering_text(const convergence::OrderingReport& ordering) {
   return base::terminal_safe(text) + "\n";
 }
 
-/// Says nothing if the node's own reports name a cause, which may call for another remedy.
+/// Returns advice about members that are down. It is empty if the node's own reports name a cause,
+/// which may call for another remedy.
 std::string down_members_text(const convergence::Report& report) {
   const auto down =
       std::ranges::count(report.members, Condition::Down, &convergence::MemberReport::condition);

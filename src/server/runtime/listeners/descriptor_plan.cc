@@ -12,8 +12,7 @@ namespace {
 constexpr std::size_t kClientShareDivisor = 4;
 
 /// The plan is made before any topology is known, so it assumes these sizes.
-constexpr std::size_t kDiscoveredServersAssumed =
-    16;  // Of a cluster, or behind the names of a pool.
+constexpr std::size_t kDiscoveredServersAssumed = 16;  // In a cluster, or behind DNS names.
 constexpr std::size_t kServersPerMasterAssumed = 3;
 
 std::size_t expected_servers(const backend::PoolOptions& pool) {
@@ -36,7 +35,7 @@ std::size_t needed_descriptors(const Configuration& configuration, std::size_t w
   for (const config::PoolConfig& pool : configuration.model.pools) {
     files += pool.durable.is_on() ? durable::kOpenFilesMax : 0;
     const std::size_t servers = expected_servers(pool.options);
-    files += pool.options.delete_log.is_on() ? 2 * servers : 0;  // A log and its replay.
+    files += pool.options.delete_log.is_on() ? 2 * servers : 0;  // One log and its replay.
     per_worker += pool.listeners.size() + servers * pool.options.server_connections;
     const bool has_replicas =
         pool.has_topology() && pool.options.topology.kind != backend::TopologyKind::Dns;

@@ -34,18 +34,18 @@ net::Address bound_address(int socket) {
   return {reinterpret_cast<const sockaddr*>(&storage), size};
 }
 
-/// What metrics and messages call the listeners of `lua`.
+/// The name of the listeners of `lua` in metrics and messages.
 constexpr std::string_view kScriptsName = "lua";
 
-/// A request of Redis to the embedded store is kept whole: so many of the largest values ...
+/// The embedded store buffers a whole Redis request, with up to this many of the largest values.
 constexpr std::uint64_t kStoreRequestItems = 16;
-/// ... and so much beside them.
+/// The request may have this many further bytes.
 constexpr std::uint64_t kStoreRequestBytesMin = std::uint64_t{1} << 20;
 
 front::TransactionOptions transaction_options(const config::PoolConfig& pool) {
   using config::Transactions;
   const config::TransactionConfig& config = pool.transactions;
-  // The embedded store queues nothing: errors of its commands come with EXEC in any case.
+  // The embedded store has no server-side queue, so errors of its commands always come with EXEC.
   const bool is_store = pool.protocol == config::PoolProtocol::Store;
   front::TransactionOptions options{.commands_max = config.commands_max,
                                     .bytes_max = config.bytes_max};
@@ -61,7 +61,7 @@ front::TransactionOptions transaction_options(const config::PoolConfig& pool) {
   return options;
 }
 
-/// Which protocols `listener` serves, and how large requests of clients of Redis may be.
+/// Sets the protocols that `listener` serves, and the size limits for Redis requests.
 void set_protocol(const config::Model& model, const config::PoolConfig& pool,
                   const config::ListenerOptions& listener, front::ServiceOptions& options) {
   using config::ListenerProtocol;
@@ -100,7 +100,7 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
     options.resp.passes_unknown = false;
     options.resp.streams_values = false;
     options.resp.databases = 1;
-    // Several values of the largest kind, and what stands around them.
+    // The limit allows several values of the largest size, plus the rest of the request.
     options.resp.gather_bytes_max =
         kStoreRequestItems * model.process.store.item_limit_of(pool) + kStoreRequestBytesMin;
     options.resp.gather_setting = "16 times item_size_max of 'store', and 1 MiB";
@@ -202,7 +202,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   return options;
 }
 
-/// Clients may select what each pool behind the routes has.
+/// Returns how many databases clients may select: only those that every pool behind the routes has.
 std::uint32_t fewest_databases(const config::Model& model, const route::RouteSpec& spec) {
   std::uint32_t databases = front::RespOptions().databases;
   route::for_each_route(spec, [&](const route::RouteSpec& each) {
@@ -232,7 +232,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   if (routes.is_redis) {
     options.serves_text = options.serves_binary = false;
     options.resp.is_served = options.resp.is_only = true;
-    options.resp.streams_values = false;  // The same.
+    options.resp.streams_values = false;  // As above, a route needs the whole value.
     options.resp.databases = fewest_databases(model, routes.spec);
     options.resp.pool = routes.name;
     options.resp.limits = limits_of(config::PoolConfig(), listener);
@@ -241,13 +241,13 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   return options;
 }
 
-/// Of a listener whose requests scripts decide on, as far as no script has a say in it
-/// (ScriptWorker::describe_hooks).
+/// Returns the options of a listener that scripts serve. ScriptWorker::describe_hooks adds those
+/// that depend on the scripts.
 front::ServiceOptions service_options(const config::Model& model,
                                       const config::ListenerOptions& listener) {
   front::ServiceOptions options;
   options.words = memcache::ErrorWords::Proxy;
-  options.serves_binary = false;  // Hooks see lines.
+  options.serves_binary = false;  // Hooks handle only the text protocol.
   options.allows_admin = listener.is_admin.value_or(false);
   options.allows_watch = options.allows_admin;
   options.parser.value_bytes_max =
@@ -259,8 +259,8 @@ front::ServiceOptions service_options(const config::Model& model,
   return options;
 }
 
-/// Clients need the password `secret`: that of a Redis pool is the one that its servers want, as
-/// with twemproxy.
+/// Requires the password `secret` from clients. As in twemproxy, a Redis pool uses the same
+/// password for its clients and its servers.
 base::Result<void> ask_for_password(const config::Secret& secret, const config::SecretFiles& files,
                                     const std::string& owner, front::ServiceOptions& service) {
   if (!secret.is_set()) {
@@ -274,7 +274,7 @@ base::Result<void> ask_for_password(const config::Secret& secret, const config::
   return {};
 }
 
-/// Sets the TLS of `service`, where `listener` speaks it.
+/// Sets the TLS context of `service`, if `listener` uses TLS.
 base::Result<void> secure(const config::ListenerOptions& listener, const ListenerSources& sources,
                           front::ServiceOptions& service) {
   if (!listener.tls) {
@@ -434,7 +434,8 @@ base::Result<void> ListenSet::take_or_open(const config::ListenerOptions& listen
   } else {
     opened = open_one(listener, plan, workers, entry);
   }
-  entries_.push_back(std::move(entry));  // After an error too: closes what was opened of it.
+  // The entry is kept after an error too, so that its open sockets get closed.
+  entries_.push_back(std::move(entry));
   return opened;
 }
 
@@ -451,8 +452,8 @@ base::Result<void> ListenSet::open_one(const config::ListenerOptions& options, L
     plan.listen.unix_mode = *options.endpoint.mode;
   }
   if (!options.reuse_port && !plan.address.is_unix() && plan.address.port() != 0) {
-    // Workers share the port among themselves, which would also let a stranger in unnoticed: look
-    // first.
+    // Check first that the port is unused. The workers share it with SO_REUSEPORT, so binding would
+    // succeed even if another process listened there.
     if (auto unused = net::check_unused(plan.address); !unused) {
       return unused;
     }

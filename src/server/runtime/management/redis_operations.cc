@@ -21,7 +21,7 @@ namespace {
 
 using resp::ReplyWriter;
 
-/// Pairs of a map, values as text.
+/// The entries of a map reply, with their values as text.
 using Fields = std::vector<std::pair<std::string_view, std::string>>;
 
 void write_fields(const Fields& fields, ReplyWriter& reply) {
@@ -36,7 +36,7 @@ void write_no_pool(std::string_view name, ReplyWriter& reply) {
   reply.error(fmt::format("ERR kvferry: there is no pool '{}'; KVFERRY POOLS lists them", name));
 }
 
-/// A lane of some worker.
+/// Describes one lane of one worker.
 struct LaneRow {
   std::size_t worker;
   std::string pool;
@@ -46,7 +46,7 @@ struct LaneRow {
   backend::Backend::Load load;
 };
 
-/// What the workers tell, in the order of the workers.
+/// Collects the lanes that the workers report, in the order of the workers.
 class LaneList {
  public:
   void add(std::size_t worker, const std::string& pool_name,
@@ -138,7 +138,7 @@ void RedisOperations::pools(const Words& /*words*/, ReplyWriter& reply) const {
         keeper == setup_.keepers.end() ? nullptr : keeper->second->snapshot().get();
     const backend::PoolOptions& options = live == nullptr ? pool.options : live->options;
     const bool is_cluster = options.topology.kind == backend::TopologyKind::Cluster;
-    // Each worker has an entry for each of its backends; the state is that of all.
+    // Each worker has an entry for each of its backends. A server is up unless one of them is down.
     const auto is_up = [&](const placement::ServerOptions& server) {
       return std::ranges::none_of(backends, [&](const stats::StatsRegistry::BackendEntry& entry) {
         return entry.pool == pool.name && entry.label == server.label &&
@@ -207,7 +207,7 @@ void RedisOperations::backends(const Words& words, ReplyWriter& reply) const {
   }
 }
 
-/// The servers of a pool as keys are placed now: the primaries, and then all others.
+/// Lists the servers of a pool in the current placement: first the primaries, then all others.
 void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
   const auto found = setup_.keepers.find(words[1]);
   if (found == setup_.keepers.end()) {
@@ -225,7 +225,7 @@ void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
     Fields fields = {
         {"server", member.server->label},
         {"address", address.is_set() ? address.to_string() : std::string("unresolved")},
-        // Scripts rely on the word that a fixed list of servers has always had.
+        // A fixed list of servers reports "master", because scripts rely on that word.
         {"role", status == nullptr ? "master" : std::string(member.role)},
         {"weight", std::to_string(member.server->weight)},
         {"keys", fmt::format("{:.2f}%", i < shares.size() ? shares[i].actual * 100 : 0.0)},
@@ -245,7 +245,7 @@ void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
   }
 }
 
-/// Calls `act` on the keeper of the one server that `name` names, its label or "pool/label".
+/// Calls `act` on the keeper of the one server whose label or "pool/label" is `name`.
 template <typename Act>
 void RedisOperations::act_on_server(const std::string& name, ReplyWriter& reply, Act act) const {
   std::vector<std::pair<PoolKeeper*, std::string>> found;
@@ -313,7 +313,7 @@ void RedisOperations::reload(const Words& /*words*/, ReplyWriter& reply) const {
 void RedisOperations::list_lanes(const RedisOperation& operation) const {
   const std::string pool = operation.words.size() > 1 ? operation.words[1] : std::string();
   const auto lanes = std::make_shared<LaneList>();
-  // The last worker that lets go of it answers.
+  // The reply is sent when the last worker releases this pointer.
   const std::shared_ptr<void> end(nullptr, [lanes, operation](void*) {
     operation.reply->answer(lanes->compose(operation.version));
   });

@@ -140,7 +140,7 @@ bool StatsCommand::run(std::string_view words, std::string& out) const {
   if (mcrouter_.compose(words, out)) {
     return true;
   }
-  // memcached has no list of this name.
+  // `stats routes` is not served in memcached mode, because memcached has no such list.
   if (words == "routes" && !setup_.settings.process.memcached) {
     append_routes(out);
     return true;

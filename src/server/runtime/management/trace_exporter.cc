@@ -107,8 +107,8 @@ void TraceExporter::send_batch() {
                [this](const base::Result<std::string>& outcome) { on_response(outcome); });
 }
 
-/// The offset changes only when the wall clock is set. Keeping it otherwise means that the spans of
-/// one trace fit together exactly, even if they travel in different batches.
+/// Updates the offset between the two clocks, but only if the wall clock was set. A constant offset
+/// makes the spans of one trace fit together exactly, even if they travel in different batches.
 void TraceExporter::follow_wall_clock() {
   const base::Nanos before = base::SteadyTime::clock::now().time_since_epoch();
   const base::Nanos wall = base::WallTime::clock::now().time_since_epoch();

@@ -23,7 +23,7 @@ class DeleteKeeper;
 
 class DeleteLogs {
  public:
-  /// `loop` must not run after this object's end, and must outlive the workers.
+  /// `loop` must outlive the workers, and must not run once this object is destroyed.
   explicit DeleteLogs(net::Loop& loop) : loop_(loop) {}
 
   /// Returns the same object for as long as a pool uses the log at `path`.

@@ -88,7 +88,7 @@ void LayoutKeeper::on_layout(topology::Layout layout) {
       std::exchange(layout_, std::make_shared<const topology::Layout>(std::move(layout)));
   checked_at_ = std::make_shared<std::atomic<base::SteadyTime>>(checked_at_->load());
   ++status_.changes;
-  // The workers come first, because they may still be writing to a former primary.
+  // Notify the workers before logging, because they may still be writing to a former primary.
   setup_.on_change(before == nullptr || !place_alike(*before, *layout_));
   setup_.context.log.write(base::LogLevel::Notice, "pool",
                            before == nullptr ? "topology found" : "topology changed",

@@ -32,7 +32,7 @@ std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout,
       server.name = member.shard;  // The name tells two unknown primaries apart.
     }
   }
-  // TLS asks for a server's host and verifies it, so a `dns+` server has its entry's name there.
+  // With TLS, a `dns+` server gets its entry's name as its host, which is sent as SNI and verified.
   for (std::size_t i = 0; options.tls && i < layout.shards.size(); ++i) {
     if (std::string name = topology::address_name_of(layout.shards[i].origin); !name.empty()) {
       servers[i].host = std::move(name);
@@ -156,7 +156,7 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
                                                            const PoolKeeper* sibling) {
   std::unique_ptr<PoolKeeper> keeper(new PoolKeeper(context, options));
   if (options.protocol == backend::Protocol::Redis) {
-    // Sessions go on listening over a reload.
+    // The counts are carried over, because sessions stay subscribed across a reload.
     keeper->subscriptions_ = before != nullptr && before->subscriptions_ != nullptr
                                  ? before->subscriptions_
                                  : std::make_shared<pubsub::SharedSubscriptionCounts>();
@@ -188,7 +188,7 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
   return keeper;
 }
 
-/// Reads the files anew for each configuration, so that a reload is what brings new certificates.
+/// Reads the files again for each configuration, so that a reload picks up new certificates.
 base::Result<void> PoolKeeper::open_tls() {
   for (backend::ServerCredentials& entry : options_.credentials) {
     const std::string label = "pool " + options_.name + ", server " + entry.match;
@@ -224,7 +224,8 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const Pool
       servers_.back()->take_address(*twin);
     }
   }
-  // A source reports these later, when a socket path that is too long could no longer be refused.
+  // Check the length of socket paths now. A topology source reports these servers only later, when
+  // the configuration can no longer be refused.
   std::vector<placement::ServerOptions> listed = options_.servers;
   for (const backend::ServerGroup& group : options_.topology.groups) {
     listed.insert(listed.end(), group.servers.begin(), group.servers.end());
@@ -315,7 +316,7 @@ base::Result<void> PoolKeeper::make_snapshot() const {
   snapshot->subscriptions = subscriptions_;
   for (const auto& server : servers_) {
     snapshot->options.servers.push_back(server->server());
-    // Without an address nothing is sent there, and where keys are stays as it is.
+    // A server that is taken out gets no address, so it receives no requests but keeps its keys.
     snapshot->addresses.push_back(server->is_taken_out() ? net::Address() : server->address());
     snapshot->health.push_back(server->health());
   }
@@ -326,7 +327,7 @@ base::Result<void> PoolKeeper::make_snapshot() const {
     snapshot->spares = spare_indexes(*snapshot->layout);
   }
   std::vector<bool> is_live = find_live_shards(snapshot->shard_count());
-  // Workers treat a new placement as a sign that keys have moved.
+  // Reuse the placement if possible, because workers take a new one to mean that keys have moved.
   if (snapshot_ != nullptr && is_live == is_live_ && has_same_primaries(*snapshot, *snapshot_)) {
     snapshot->placement = snapshot_->placement;
   } else {

@@ -14,9 +14,9 @@ namespace kvferry::runtime {
 namespace {
 
 constexpr base::Millis kAnswerTimeMax{5000};
-/// A server that was lost is asked after this: it may need a moment.
+/// A server that has failed is queried after this delay, which gives it time to come back.
 constexpr base::Millis kLostWait{200};
-/// So many are asked at once; control has few descriptors to spare.
+/// At most this many servers are queried at once, because the control thread has few descriptors.
 constexpr std::size_t kAskedMax = 8;
 constexpr base::Millis kLineWait{100};
 constexpr std::size_t kServerReplyBytesMax = std::size_t{64} << 20;
@@ -221,7 +221,7 @@ void RedisServerInfo::rest(Server& server) {
 
 void RedisServerInfo::on_info(Server& server, std::string_view reply) {
   if (reply.empty()) {
-    server.has_joined = true;  // It comes later than others.
+    server.has_joined = true;  // It comes up later than the others, so it may lack functions.
     server.backoff.on_failure(backend::next_random(random_state_));
     rest(server);
     return;
@@ -238,7 +238,7 @@ void RedisServerInfo::on_info(Server& server, std::string_view reply) {
   server.run_id = run_id;
   server.has_functions = is_new ? !server.has_joined : server.has_functions && !is_restarted;
   if (!version) {
-    rest(server);  // It may not be asked; it is no worse a server for that.
+    rest(server);  // The server may refuse INFO, which does not make it unhealthy.
     return;
   }
   server.info.emplace();
@@ -270,7 +270,7 @@ void RedisServerInfo::learn_commands(Server& server, std::string_view reply) {
       context_.on_news();
     }
   } else {
-    learned_.erase(server.version);  // Another server may tell.
+    learned_.erase(server.version);  // Another server of this version may answer.
   }
   copy_functions(server);
 }
@@ -281,7 +281,7 @@ bool RedisServerInfo::needs_functions(const Server& server) const {
   return syncs_functions() && !server.has_functions && is_primary;
 }
 
-/// Ends the questions to `to`, once it has the functions that it lacks.
+/// Copies the functions that `to` lacks from another server, and then ends the queries to it.
 void RedisServerInfo::copy_functions(Server& to) {
   if (!needs_functions(to)) {
     rest(to);
@@ -304,7 +304,7 @@ void RedisServerInfo::ask_next_source(Server& to) {
     std::string label = std::move(to.sources.front());
     to.sources.pop_front();
     if (const Server* const from = find(label)) {
-      // Only an answer on the same connection shows that the source has not restarted.
+      // INFO on the same connection shows that the source has not restarted before its dump.
       ask(to, *from, {{"INFO", "server"}, {"FUNCTION", "DUMP"}},
           [this, &to, source = std::move(label)](std::string_view replies) {
             on_dump(to, source, replies);
@@ -312,7 +312,8 @@ void RedisServerInfo::ask_next_source(Server& to) {
       return;
     }
   }
-  to.has_functions = !to.has_missed_source;  // No server has any. Otherwise the next round tries.
+  // If all sources answered, no server has functions. Otherwise the next round tries again.
+  to.has_functions = !to.has_missed_source;
   rest(to);
 }
 
@@ -348,10 +349,10 @@ void RedisServerInfo::restore_functions(Server& to, std::string_view dump) {
   });
 }
 
-/// Makes the list of commands anew.
+/// Rebuilds the list of commands.
 void RedisServerInfo::refresh() {
   std::vector<redis::CommandDefinition> all = clients_.commands;
-  // Of several versions the latest knows best.
+  // Later versions come first, because their definitions take precedence.
   for (const auto& [version, commands] : std::views::reverse(learned_)) {
     all.insert(all.end(), commands.begin(), commands.end());
   }

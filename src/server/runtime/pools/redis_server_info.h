@@ -103,7 +103,7 @@ class RedisServerInfo {
     backend::Backoff backoff{kRetryMin, kRetryMax};
     net::Timer timer;  // Until the next query.
     std::unique_ptr<backend::CommandConnection> inquiry;
-    Outcome outcome;  // Of `inquiry`. It replaces or resets that.
+    Outcome outcome;  // Receives the result of `inquiry`, and replaces or resets it.
   };
 
   void ask_soon(Server& server, base::Millis wait);

@@ -266,8 +266,8 @@ void ServerKeeper::search_addresses() {
 }
 
 void ServerKeeper::on_moved() {
-  // Workers go on failing at the old address until they have the new snapshot. Those failures count
-  // in the old object.
+  // The new address gets a new health object. Workers go on failing at the old address until they
+  // have the new snapshot, and those failures must count in the old object.
   const backend::BackendHealth::Order order = health_->order();
   health_ = std::make_shared<backend::BackendHealth>(options_.failure_limit);
   health_->set_order(order);
@@ -380,7 +380,7 @@ void ServerKeeper::probe() {
     return;
   }
   if (prober_ != nullptr && prober_->is_asking()) {
-    return;  // Its verdict goes on from here.
+    return;  // The callback of the check in progress continues from here.
   }
   if (prober_ == nullptr) {
     prober_ = std::make_unique<backend::Probe>(
@@ -452,7 +452,8 @@ void ServerKeeper::note_contact(bool is_well) {
   }
 }
 
-/// The server's items are older than what its clients have written elsewhere, or could not write.
+/// Flushes a returning server. Its items are stale, because clients have meanwhile written
+/// elsewhere or failed to write.
 void ServerKeeper::flush() {
   if (flusher_ == nullptr) {
     flusher_ = std::make_unique<backend::Probe>(
@@ -492,7 +493,8 @@ std::shared_ptr<backend::DeleteLog> ServerKeeper::delete_log() const {
   return deletes_ == nullptr ? nullptr : deletes_->log();
 }
 
-/// The workers would refuse the server's requests during the replay, so its keys stay elsewhere.
+/// Brings the server back only after its missed deletes are replayed. Until then its keys stay
+/// elsewhere, because the workers would refuse its requests.
 void ServerKeeper::replay_deletes() {
   awaits_replay_ = deletes_ != nullptr && deletes_->start_over();
   if (!awaits_replay_) {
@@ -517,7 +519,8 @@ void ServerKeeper::on_replayed(const base::Result<void>& outcome) {
     bring_back();
   } else if (outcome && !has_fallen()) {
     backend::returns_by_itself(options_) ? health_->on_probed() : health_->on_reply();
-    context_.publish_soon();  // It ends the back-off of the workers, whose deletes would fail.
+    // This ends the workers' backoff, during which their deletes would fail.
+    context_.publish_soon();
   } else if (!outcome) {
     outage_.reason = "its missed deletes cannot be replayed: " + outcome.error().text();
     if (dns_ != nullptr) {

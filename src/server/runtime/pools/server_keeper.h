@@ -107,7 +107,7 @@ class ServerKeeper {
   /// Returns nothing while the server is up.
   std::optional<Outage> outage() const;
 
-  /// The server gets no new requests, and those that it has may end for `grace`.
+  /// The server gets no new requests, and those in flight have `grace` to finish.
   void take_out(base::Millis grace);
   void let_in();
   /// A worker saw the failure that took the server down.
@@ -152,8 +152,8 @@ class ServerKeeper {
   std::shared_ptr<backend::BackendHealth> health_;
   backend::ServerWatch watch_;
   net::Timer timer_;        // Until the next check.
-  net::Timer grace_timer_;  // Until the requests that it still has are given up.
-  CheckTicket ticket_{context_.check_slots, context_.loop, timer_};  // Unless is_watched().
+  net::Timer grace_timer_;  // Until the requests still in flight are abandoned.
+  CheckTicket ticket_{context_.check_slots, context_.loop, timer_};  // Used unless is_watched().
   std::unique_ptr<net::DnsTracker> dns_;  // Null unless the host is a name.
   std::unique_ptr<backend::AddressSearch> search_;
   std::unique_ptr<backend::Probe> prober_;

@@ -36,7 +36,7 @@ struct ConfigSource {
   /// If set, this edits every loaded model. Command-line flags take precedence over files this way.
   std::function<void(config::Model&)> apply_overrides{};
   std::optional<std::string> text{};  // If set, this YAML text takes the place of the files.
-  /// If set, flags have produced `text`, and this makes each of its problems speak of them.
+  /// If set, flags have produced `text`, and this rewrites its problems to name those flags.
   std::function<void(config::Problem&)> restate{};
   /// If set, this runs last. It may edit the configuration, or refuse it with an error.
   std::function<base::Result<void>(Configuration&)> adapt{};

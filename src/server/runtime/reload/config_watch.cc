@@ -17,7 +17,7 @@ namespace fs = std::filesystem;
 
 constexpr base::Millis kSettleTime{200};
 constexpr std::uint32_t kEvents = IN_CLOSE_WRITE | IN_MOVED_TO | IN_CREATE | IN_DELETE;
-/// Links on the way to one file; the kernel gives up at as many.
+/// The limit on symbolic links in one path, which is the same as the kernel's.
 constexpr int kLinksMax = 40;
 
 bool is_folder(const fs::path& path) {
@@ -25,7 +25,7 @@ bool is_folder(const fs::path& path) {
   return fs::is_directory(path, ignored);
 }
 
-/// The folder that `path` names, or lies in.
+/// Returns `path` if it is a folder, and otherwise the folder that contains it.
 fs::path folder_of(const fs::path& path) {
   if (is_folder(path)) {
     return path;
@@ -89,8 +89,8 @@ void ConfigWatch::look() {
   }
 }
 
-/// Walks to `path` as the kernel would, and watches each link on the way, and the file at its end.
-/// Where something is missing its appearance is watched for.
+/// Resolves `path` as the kernel would, and watches each link on the way and the file at its end.
+/// If a part is missing, this watches for its creation.
 void ConfigWatch::follow(const fs::path& path) {
   std::deque<fs::path> left(path.begin(), path.end());
   fs::path at = path.is_absolute() ? "/" : ".";
@@ -118,7 +118,7 @@ void ConfigWatch::follow(const fs::path& path) {
   }
 }
 
-/// Every entry of a folder matters, and what those of them that are links lead to.
+/// Watches every entry of `folder`, and the targets of the *.yml entries that are links.
 void ConfigWatch::add_files_of(const fs::path& folder) {
   if (Folder* watched = watch(folder)) {
     watched->is_whole = true;
@@ -174,7 +174,7 @@ void ConfigWatch::on_readable(unsigned /*events*/) {
       const auto* event = reinterpret_cast<const inotify_event*>(buffer.data() + at);
       const std::string_view name =
           event->len == 0 ? std::string_view{} : std::string_view(event->name);
-      // Events may have been lost; a watch that we gave up says so and means nothing.
+      // An overflow has lost events, so it counts as a change. IN_IGNORED reports a removed watch.
       const bool is_overflow = (event->mask & IN_Q_OVERFLOW) != 0;
       const bool is_farewell = (event->mask & IN_IGNORED) != 0;
       has_changed = has_changed || is_overflow || (!is_farewell && matters(event->wd, name));
@@ -182,7 +182,7 @@ void ConfigWatch::on_readable(unsigned /*events*/) {
     }
   }
   if (has_changed) {
-    look();  // A link may lead elsewhere now.
+    look();  // A link may have a new target now.
     loop_.timers().arm(settle_timer_, loop_.now() + kSettleTime);
   }
 }

@@ -44,7 +44,7 @@ void limit_requests(const ring::ConvergenceOptions& ring, std::uint64_t memory_l
     options.gather_setting = kSetting;
   }
   options.transactions.commands_max = std::numeric_limits<std::uint32_t>::max();
-  // The store's pool may have the key too.
+  // The ring's default must not override a limit that the store's pool sets.
   if (ring.transaction_bytes_max != ring::ConvergenceOptions().transaction_bytes_max) {
     options.transactions.bytes_max = ring.transaction_bytes_max;
   }

@@ -6,7 +6,7 @@
 namespace kvferry::runtime {
 namespace {
 
-/// Adds what routes count that `known` does not have yet.
+/// Returns the counters of the routes in `spec`, and adds to `known` those that it lacks.
 stats::RouteCounters counters_of(const route::RouteSpec& spec, stats::RouteCounters& known,
                                  std::size_t workers) {
   stats::RouteCounters counters;

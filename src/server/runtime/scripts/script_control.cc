@@ -16,11 +16,11 @@ namespace {
 
 constexpr base::Seconds kCronTick{1};
 
-/// In test runs slots are made and given up as in memcached's debug build, so tests can see both.
+/// With test hooks, slots are created and freed as in memcached's debug build, so tests see both.
 constexpr lua::SlotShrink kTestShrink{
     .pressure_max = 100, .pressure_drop = 10, .wait = base::Seconds(0), .delays_reuse = true};
 
-/// A limit of the process, shared out.
+/// Returns one worker's share of a process-wide limit. A very small limit is not divided.
 std::uint32_t share_of(std::uint32_t limit, std::size_t workers) {
   const auto count = static_cast<std::uint32_t>(workers);
   return limit > 2 * count ? limit / count : limit;
@@ -32,7 +32,7 @@ lua::StartArgument start_argument_of(const config::LuaOptions& options) {
 
 }  // namespace
 
-/// One load on its way through the workers.
+/// The state of one load while the workers run it.
 struct ScriptControl::Load {
   lua::LoadedScripts scripts;
   lua::ScriptLoad for_workers;
@@ -240,7 +240,7 @@ std::vector<std::pair<std::string, std::uint64_t>> ScriptControl::user_counters(
   std::vector<std::pair<std::string, std::uint64_t>> rows;
   for (const auto& [index, name] : in_force_.user_counter_names) {
     if (name.empty()) {
-      continue;  // Hidden.
+      continue;  // The counter is hidden.
     }
     std::uint64_t sum = 0;
     for (const auto& counters : user_counters_) {

@@ -10,7 +10,7 @@ constexpr std::size_t kNameBytesMax = 60;
 
 }  // namespace
 
-/// By its servers: "lua:a+b", and a number behind it when there is another such pool.
+/// Names a pool after its servers, as in "lua:a+b". A number is appended if that name is taken.
 std::string ScriptPools::make_name(const backend::PoolOptions& options) const {
   std::string name = "lua:";
   for (const placement::ServerOptions& server : options.servers) {
@@ -61,7 +61,7 @@ base::Result<void> ScriptPools::open(const Wishes& wishes) {
       entry = std::prev(entries_.end());
     }
     wish->name = entry->keeper->options().name;
-    // A script may hand out the same one again.
+    // A script may return the same pool object again.
     if (std::ranges::none_of(entry->holders,
                              [&](const auto& holder) { return holder.lock() == wish; })) {
       entry->holders.emplace_back(wish);

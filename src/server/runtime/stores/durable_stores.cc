@@ -158,7 +158,7 @@ void DurableStores::release() {
 }
 
 void DurableStores::maintain() {
-  prepared_.clear();  // These remain of a reload that has failed.
+  prepared_.clear();  // Any entries here are left from a failed reload.
   std::erase_if(known_, [](const auto& entry) { return entry.second.database.use_count() == 1; });
   if (!std::exchange(is_released_, false)) {
     return;

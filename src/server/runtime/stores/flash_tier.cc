@@ -18,7 +18,7 @@ namespace {
 static_assert(config::kFlashCompactedPagesMin == flash::kCompactedPagesMin);
 
 constexpr std::string_view kFlashFileName = "kvferry.flash";
-/// A warm restart waits so long for the previous process, and longer while that writes a snapshot.
+/// A warm restart waits this long for the previous process, or longer while that writes a snapshot.
 constexpr base::Millis kFlashLockWait{2000};
 constexpr base::Millis kFlashLockPoll{10};
 

@@ -89,7 +89,7 @@ std::string merge_server_stats(std::string_view words, std::string_view own,
   if (!words.empty()) {
     return std::string(missing == 0 ? replies.front() : own);
   }
-  // The node cannot count what its engine sends to the servers, so theirs replace its counts.
+  // The servers' counts replace the node's, because the node cannot count what its engine sends.
   const std::vector<local::StatLine> of_servers = local::store_stat_lines({}, {});
   std::string merged;
   for (std::string_view rest = own; rest.starts_with(kStatWord);) {

@@ -11,7 +11,7 @@
 namespace kvferry::runtime {
 namespace {
 
-/// A start waits so long for a process that holds the snapshot's lock and does not write yet.
+/// A start waits this long for a process that holds the snapshot's lock but is not writing yet.
 constexpr base::Millis kSnapshotLockWait{2000};
 constexpr base::Millis kSnapshotLockPoll{10};
 
@@ -88,7 +88,7 @@ void SharedStore::configure(const config::StoreOptions& options,
   if (flash_ != nullptr) {
     flash_->set_tuning(flash_tuning_of(options.flash));
     if (!std::exchange(has_started_flash_, true)) {
-      maintain();  // The log's thread takes the time from this.
+      maintain();  // This sets the time that the flash log's thread uses.
       flash_->resume();
     }
   }

@@ -18,7 +18,7 @@ namespace kvferry::runtime {
 
 class WorkerDurable {
  public:
-  /// Takes `plans` over. The targets of other databases retire. The other arguments must outlive
+  /// Adopts `plans`, and retires the targets of other databases. The other arguments must outlive
   /// this object.
   void apply(const DurablePlans& plans, net::Loop& loop, base::MemoryBudget& budget,
              local::StoreHub* hub);

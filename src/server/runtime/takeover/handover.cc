@@ -129,7 +129,8 @@ void Handover::start_successor() {
 bool Handover::diverts(int fd) {
   takeover::Channel caller(net::Fd(fd), context_.process().takeover_timeout);
   const auto served = serve_caller(caller);
-  // A starting process connects without a message to see whether the socket's file is stale.
+  // NotFound is not logged: a starting process connects without a message to see whether the
+  // socket's file is stale.
   if (!served && served.error().code() != base::ErrorCode::NotFound) {
     log().write(base::LogLevel::Error, "takeover", "refused an upgrade",
                 {{"error", served.error().text()}});
@@ -311,7 +312,8 @@ base::Result<void> Handover::send_clients(const LeavingClients& clients, base::I
                          requester_.fd());
 }
 
-/// Exactly one process serves afterwards: the successor's send of Commit fails unless it arrives.
+/// Waits for the successor's Commit. After a failure, this refuses further messages and reads once
+/// more. The successor's send fails unless the Commit arrives, so exactly one process serves.
 base::Result<void> Handover::await_commit() {
   auto commit = successor_.expect<takeover::Commit>();
   if (commit) {

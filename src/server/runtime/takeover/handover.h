@@ -1,9 +1,10 @@
 // Handover: the old process's side of an upgrade in place. It listens on `takeover_socket`, starts
 // a successor on request, and passes the listeners, the store and the clients to it.
 //
-//   Idle --SIGUSR2, Upgrade--> Starting --Hello--> Offered --Prepared--> Paused --Commit-->
-//   Replaced
-//     \-------------------Hello-------------------/
+//   Idle --SIGUSR2, Upgrade--> Starting --Hello--> Offered --Prepared--> Paused
+//     \-------------------Hello-------------------/                        | Commit
+//                                                                          v
+//                                                                       Replaced
 //
 // Any failure before Commit leads back to Idle with nothing lost. Clients are served in every state
 // but Paused, which blocks the control thread.

@@ -92,9 +92,10 @@ bool is_inherited(const Endpoint& endpoint) {
   return address && net::ListenerRegistry::of_process().inherited_count(*address) != 0;
 }
 
-/// The admin server and the console do not count, because unrelated instances have the same
-/// defaults for them. A ring node also needs the peer port, because the client port of one ring may
-/// be the peer port of another. If its two ports are another node's ports for clients, then its own
+/// Whether this process has inherited a listener for clients, and so replaces the predecessor. The
+/// admin server and the console do not count, because unrelated instances have the same defaults
+/// for them. A ring node also needs the peer port, because the client port of one ring may be the
+/// peer port of another. If its two ports are another node's ports for clients, then its own
 /// Sentinel port tells the two apart.
 bool inherits_service(const Configuration& own) {
   const auto is_new = [](const auto& address) {
@@ -181,7 +182,8 @@ base::Result<void> Succession::receive_listeners() {
   return {};
 }
 
-/// The new process decides, so that the rule also protects a process of an earlier release.
+/// Refuses to take over from an unrelated process. The new process decides, so that the rule also
+/// protects a predecessor of an earlier release.
 base::Result<void> Succession::check_predecessor() const {
   const pid_t pid = predecessor_.peer_pid();
   if (context_.options.is_predecessor(pid) || inherits_service(context_.running)) {
@@ -286,7 +288,8 @@ base::Result<void> Succession::receive_state() {
   }
 }
 
-/// A store that evicts may also do so here. Any other loss refuses the upgrade.
+/// Refuses the upgrade if items were lost in the transfer. Only an evicting store may drop those
+/// for which it has no memory.
 base::Result<void> Succession::check_items(const store::SnapshotCounts& counts) const {
   const std::uint64_t lost =
       counts.too_large + (context_.process().store.is_evicting ? 0 : counts.no_memory);

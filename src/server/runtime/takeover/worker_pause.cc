@@ -115,7 +115,7 @@ void end_remaining(const Worker::Parts& parts, Remaining remaining) {
     slot.service->drain();
   });
   parts.store.refuse_queued_writes();
-  // Otherwise peers are heard until the worker's own drain, which follows.
+  // With Remaining::Drain, the node serves its peers until the worker's own drain, which follows.
   if (remaining != Remaining::Drain) {
     parts.node.drain();
   }
@@ -128,7 +128,8 @@ void end_remaining(const Worker::Parts& parts, Remaining remaining) {
 
 base::Result<bool> ask_workers(const WorkerSet& workers, base::Millis timeout,
                                const WorkerQuestion& question) {
-  // The promises outlive the message to a worker that has ended, which then counts as stuck.
+  // The promises are shared, so they survive if a worker has ended and drops its message. That
+  // worker then counts as stuck.
   const auto answers = std::make_shared<std::vector<std::promise<bool>>>(workers.all().size());
   std::vector<std::future<bool>> futures;
   futures.reserve(answers->size());
@@ -153,7 +154,8 @@ WorkerPause::~WorkerPause() {
     return;
   }
   is_handed_over_.set_value(false);
-  // A message of its own runs in a new event-loop iteration, whose clock includes the pause.
+  // Workers resume in a separate message, which runs in a new event-loop iteration. The loop's
+  // clock then includes the pause.
   for (const auto& worker : workers_.all()) {
     worker->visit(resume_worker);
   }
@@ -170,7 +172,8 @@ base::Result<bool> WorkerPause::settle() {
 
 base::Result<LeavingClients> WorkerPause::suspend(const std::vector<std::string>& listeners,
                                                   Remaining remaining) {
-  // A suspended leader would stall the clients of other nodes until they elect another one.
+  // Hand over the ranges first, because a suspended leader would stall the clients of other nodes
+  // until they elect a new one.
   if (auto handed = repeat_on_workers(workers_, timeout_, hand_over_ranges); !handed) {
     return std::move(handed).error();
   }

@@ -116,7 +116,8 @@ std::optional<int> parse_init_request(std::span<const std::string> arguments,
   if (const std::optional<int> status = command.parse(arguments, request.added)) {
     return status;
   }
-  // A forgotten value would otherwise create a directory with the name of the next option.
+  // Refuse a value that looks like an option. A forgotten value would otherwise create a directory
+  // with the name of the next option.
   for (const auto& [name, given] : values) {
     if (given.empty()) {
       continue;
@@ -134,8 +135,8 @@ std::string host_file_name(const ring::RingNode& node, std::string_view name) {
   return fmt::format("{}/{}", peer_address_of(node).host, name);
 }
 
-/// The loader would read the user's password file, which only the node's host will have. Its path
-/// therefore counts as the password here.
+/// Loads `file` with the path of the user's password file as the password itself. The loader would
+/// otherwise read that file, which only the node's host will have.
 config::Loaded load_away_from_host(NewFile file) {
   constexpr std::string_view kFileRule = " >file:";
   if (const std::size_t at = file.content.find(kFileRule); at != std::string::npos) {

@@ -45,7 +45,8 @@ class NodeFileText {
   }
 
  private:
-  /// A host often resolves its own name to a loopback address, so a name is never bound.
+  /// Binds all interfaces if the host is a name, because a host often resolves its own name to a
+  /// loopback address.
   std::string public_listener(std::uint16_t port) const {
     return ring::NodeAddress{.host = is_ip_address(peer_.host) ? peer_.host : "0.0.0.0",
                              .port = port}
@@ -67,8 +68,8 @@ class NodeFileText {
                         "for kvferry ring status; it has no password");
   }
 
-  /// Unlike `dyn_seeds`, a file changes without a restart, which a ring that has already lost a
-  /// node cannot afford.
+  /// The seeds go in a file, which unlike `dyn_seeds` can change without a restart. A ring that has
+  /// already lost a node cannot afford a restart.
   std::string seeds() const {
     return (is_ip_address(peer_.host) ? "" : setting_line("advertise", peer_.host)) +
            setting_line("dyn_seed_provider", "file_provider") +
@@ -138,7 +139,8 @@ class NodeFileText {
     return lines;
   }
 
-  /// Load balancers need the admin server for health checks, but only a token makes it safe there.
+  /// Load balancers need the admin server for health checks, but it stays on loopback unless a
+  /// token protects it.
   std::string access() const {
     if (!setup_.has_passwords) {
       return "  admin:\n  " + setting_line("listen", local_address(kSetupAdminPort));
