@@ -73,7 +73,8 @@ std::optional<etcd::Transaction> Claims::next_transaction(std::int64_t lease,
   if (!rival().empty() || awaits_owner()) {
     return std::nullopt;
   }
-  if (is_lease_new || !is_granted() || revision_of(alive_key(self_)) == 0) {
+  const bool is_registered = !is_lease_new && is_granted() && revision_of(alive_key(self_)) != 0;
+  if (!is_registered) {
     return claim(lease);
   }
   return release();
@@ -124,7 +125,12 @@ std::string Claims::alive_key(const Seed& node) const {
 
 std::optional<Seed> Claims::parse_claim(const etcd::Entry& entry) const {
   auto seed = parse_seed(entry.value);
-  if (!seed || seed->tokens.size() != 1 || token_key(*seed, seed->tokens.front()) != entry.key) {
+  if (!seed) {
+    return std::nullopt;
+  }
+  const bool matches_key =
+      seed->tokens.size() == 1 && token_key(*seed, seed->tokens.front()) == entry.key;
+  if (!matches_key) {
     return std::nullopt;
   }
   return std::move(seed).value();

@@ -111,8 +111,13 @@ void Gossip::choose_one(const MembershipSnapshot& known, std::uint64_t random, G
   std::vector<const Member*> alive;
   std::vector<const Member*> down;
   for (const Member& member : known.members) {
-    if (!member.is_self) {
-      (is_reachable(member) ? alive : down).push_back(&member);
+    if (member.is_self) {
+      continue;
+    }
+    if (is_reachable(member)) {
+      alive.push_back(&member);
+    } else {
+      down.push_back(&member);
     }
   }
   const auto add = [&](GossipAddress address) {

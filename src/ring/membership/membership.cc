@@ -99,9 +99,9 @@ void Membership::on_round(const Moment& now, bool has_contacts) {
   settle_joining(has_contacts);
   date_own_seats(now);
   for (auto& [name, seat] : seats_) {
+    const bool expects_heartbeats = options_.is_gossiping && !seat.is_own && seat.is_alive;
     // Silence is checked too, because after rare heartbeats phi alone would wait for minutes.
-    if (options_.is_gossiping && !seat.is_own && seat.is_alive &&
-        (seat.pulse.is_down(now.steady) || is_silent(seat, now))) {
+    if (expects_heartbeats && (seat.pulse.is_down(now.steady) || is_silent(seat, now))) {
       seat.is_alive = false;
       is_changed_ = true;
     }

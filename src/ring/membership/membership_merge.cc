@@ -26,7 +26,9 @@ void Membership::merge(std::span<const dnode::GossipRecord> records, const Momen
     }
     has_heard_ = true;
     const auto seat = find_seat({record.dc, record.rack, record.token}, last);
-    if (record.host == self_.host && (seat == seats_.end() || !seat->second.is_own)) {
+    const bool is_former_token =
+        record.host == self_.host && (seat == seats_.end() || !seat->second.is_own);
+    if (is_former_token) {
       // This node has given the token up, so its current records must look newer.
       clock_.pass(record.as_of);
     }
@@ -94,8 +96,9 @@ void Membership::renew_seat(Seat& seat, const dnode::GossipRecord& record, const
   }
   // Only a later timestamp revives a node. A peer that repeats an old one has not heard from it.
   seat.is_alive = record.state != NodeState::Down && (is_later || was_alive);
-  is_changed_ = is_changed_ || seat.is_alive != was_alive || seat.state != record.state ||
-                record.as_of - seat.as_of > silence_max();
+  const bool has_new_state = seat.is_alive != was_alive || seat.state != record.state;
+  // After a long gap, list_members() may have to add or drop tokens of the seat's node.
+  is_changed_ = is_changed_ || has_new_state || record.as_of - seat.as_of > silence_max();
   seat.state = record.state;
   seat.as_of = record.as_of;
 }

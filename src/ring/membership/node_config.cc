@@ -79,8 +79,11 @@ bool has_same_key_rules(const NodeConfig& left, const NodeConfig& right) {
 }
 
 bool changes_convergence(const NodeConfig& running, const NodeConfig& wanted) {
-  return (running.convergence.is_on || wanted.convergence.is_on) &&
-         (running.convergence != wanted.convergence || !has_same_key_rules(running, wanted));
+  const bool stays_off = !running.convergence.is_on && !wanted.convergence.is_on;
+  if (stays_off) {
+    return false;
+  }
+  return running.convergence != wanted.convergence || !has_same_key_rules(running, wanted);
 }
 
 bool is_reloadable(const NodeConfig& running, NodeConfig wanted) {

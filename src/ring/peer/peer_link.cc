@@ -178,8 +178,11 @@ bool PeerLink::is_full() {
       loop_.now() - (waiting_.empty() ? caught_up_at_ : waiting_.front().sent_at) > kLateReplyAge;
   const base::MemoryBudget& budget = loop_.blocks().budget();
   const std::size_t limit = budget.limit_bytes();
-  return is_late && limit != 0 &&
-         (backlog_bytes >= limit / kBacklogShares || budget.used_bytes() >= limit - (limit / 4));
+  if (!is_late || limit == 0) {
+    return false;
+  }
+  const bool exceeds_share = backlog_bytes >= limit / kBacklogShares;
+  return exceeds_share || budget.used_bytes() >= limit - (limit / 4);
 }
 
 std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
@@ -228,8 +231,11 @@ bool PeerLink::admits_post(std::size_t bytes) {
 }
 
 bool PeerLink::post(std::string_view payload) {
-  if (phase_ != Phase::Up || payload.empty() || payload.size() > kConvergenceMessageBytesMax ||
-      !admits_post(payload.size())) {
+  if (phase_ != Phase::Up) {
+    return false;
+  }
+  const bool has_valid_size = !payload.empty() && payload.size() <= kConvergenceMessageBytesMax;
+  if (!has_valid_size || !admits_post(payload.size())) {
     return false;
   }
   wire_->write({.type = dnode::FrameType::Post, .is_same_dc = options_.is_same_dc}, payload,
@@ -320,7 +326,11 @@ void PeerLink::answer(std::uint64_t id, std::string_view reply) {
   }
   --unanswered_count_;
   const base::Nanos latency = loop_.now() - waiting->sent_at;
-  (options_.is_same_dc ? stats_.local_latency : stats_.remote_latency).record(latency);
+  if (options_.is_same_dc) {
+    stats_.local_latency.record(latency);
+  } else {
+    stats_.remote_latency.record(latency);
+  }
   gauge_.note_reply(latency);
   drop_answered();
   stats_.replies.add(1);

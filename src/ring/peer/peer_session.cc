@@ -257,6 +257,7 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
                                        : memcache_error(text_of(Failure::NoStore));
     answer->reply.append(loop_.blocks(), part.bytes.empty() ? std::string_view(line) : part.bytes);
   } else if (is_kept && number == first && part.is_first && part.is_last) [[likely]] {
+    // The reply is whole and next in order, so it needs no buffering.
     wire_.write(
         {.id = answer->id, .type = dnode::FrameType::Reply, .is_same_dc = answer->is_same_dc},
         part.bytes, loop_.blocks(), stream_->output());
@@ -274,8 +275,10 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
     } else if (number == first) {
       write_ready();
     }
-  } else if (is_kept && !is_spilling_ && call.source != nullptr && !call.is_half_done &&
-             stream_->output_bytes() > kPeerOutputBytesMax) {
+    return call::Flow::Continue;
+  }
+  const bool may_pause = is_kept && !is_spilling_ && call.source != nullptr && !call.is_half_done;
+  if (may_pause && stream_->output_bytes() > kPeerOutputBytesMax) {
     std::erase(paused_, &call);
     paused_.push_back(&call);
     return call::Flow::Pause;

@@ -74,8 +74,10 @@ PeerWire::Step PeerWire::next(std::string_view bytes) {
     if (step.found == FrameParser::Found::More) {
       break;
     }
-    if (step.found == FrameParser::Found::Payload && payload_ == Payload::Gathered &&
-        !header().is_encrypted && step.payload.size() == header().payload_bytes) {
+    const bool is_plain_piece = step.found == FrameParser::Found::Payload &&
+                                payload_ == Payload::Gathered && !header().is_encrypted;
+    if (is_plain_piece && step.payload.size() == header().payload_bytes) {
+      // The piece is the whole payload, so it needs no copy.
       payload_ = Payload::None;
       return {.found = Found::Message, .taken_bytes = taken, .message = step.payload};
     }
@@ -232,7 +234,8 @@ void PeerWire::write_header(FrameHeader header, std::uint64_t message_bytes,
 
 void PeerWire::write(const FrameHeader& header, std::string_view message, base::BlockPool& blocks,
                      base::ByteChain& output) {
-  if (!cipher_ && header.type <= FrameType::Reply && header.data.size() == 1) [[likely]] {
+  const bool is_plain = !cipher_ && header.type <= FrameType::Reply && header.data.size() == 1;
+  if (is_plain) [[likely]] {
     output.commit(dnode::write_plain_header(header, message.size(),
                                             output.prepare(blocks, dnode::kPlainHeaderBytesMax)));
   } else {
