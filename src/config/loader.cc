@@ -270,7 +270,7 @@ class Loading {
   bool is_below_tracked_cache(std::string_view pool) const {
     bool is_below = false;
     const auto find_pool = [&](const route::RouteSpec& spec) {
-      is_below = is_below || (spec.kind == route::RouteKind::Pool && spec.text == pool);
+      is_below = is_below || (spec.kind == route::RouteKind::Pool && spec.pool_name == pool);
     };
     for (const RouteConfig& entry : model_.process.routes) {
       route::for_each_route(entry.spec, [&](const route::RouteSpec& spec) {
@@ -289,8 +289,8 @@ class Loading {
     for (const RouteConfig& entry : model_.process.routes) {
       route::for_each_route(entry.spec, [&](const route::RouteSpec& spec) {
         if (spec.fill.moves && spec.children.size() == 2) {
-          is_cold = is_cold || spec.children[0].text == pool.name;
-          is_warm = is_warm || spec.children[1].text == pool.name;
+          is_cold = is_cold || spec.children[0].pool_name == pool.name;
+          is_warm = is_warm || spec.children[1].pool_name == pool.name;
         }
       });
     }

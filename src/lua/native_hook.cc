@@ -312,7 +312,7 @@ void read_texts(lua_State* lua, NativeHook& hook) {
     hook.set_name(text_at(lua, -1).substr(0, kGeneratorNameBytesMax));
   }
   if (lua_getfield(lua, kFieldsPlace, "ttl") != LUA_TNIL) {
-    hook.options.spec.text.assign(check_text(lua, -1));
+    hook.options.spec.ttl_text.assign(check_text(lua, -1));
   }
   if (lua_getfield(lua, kFieldsPlace, "wait") != LUA_TNIL) {
     constexpr lua_Number kWaitMax = 86400.0 * 365;

@@ -25,7 +25,7 @@ class RequestPaths {
       add_listeners(entry.name, entry.listeners);
       route::for_each_route(entry.spec, [&](const route::RouteSpec& spec) {
         if (spec.kind == route::RouteKind::Pool) {
-          senders_[spec.text].insert(entry.name);
+          senders_[spec.pool_name].insert(entry.name);
         }
       });
     }

@@ -19,13 +19,12 @@ constexpr Key<RouteDraft> kRenameKeys[] = {
       .type = ValueType::Text,
       .most = static_cast<std::int64_t>(kRoutePrefixBytesMax),
       .doc = "New prefix, which may be `\"\"`. Required."},
-     {read_field<RouteDraft, &RouteSpec::text>, write_spec_text}},
+     kRequiredText<&RouteSpec::rename, &route::RenameSpec::new_prefix>},
     {{.name = "from",
       .type = ValueType::Text,
       .most = static_cast<std::int64_t>(kRoutePrefixBytesMax),
       .doc = "Old prefix; by default that of the `map` entry."},
-     {[](RouteDraft& draft, const Value& value, Reader&) { draft.spec.prefixes = {value.text}; },
-      [](const RouteSpec& spec, const Writer&) { return yaml_scalar(spec.prefixes.front()); }}},
+     kRequiredText<&RouteSpec::rename, &route::RenameSpec::old_prefix>},
     {{.name = "otherwise",
       .type = ValueType::Enum,
       .default_text = "keep",
@@ -51,11 +50,11 @@ constexpr Key<RouteDraft> kRenameKeys[] = {
 // read_nested_map() reads the routes of `map` and `default`, in the same way as for an entry.
 constexpr Key<RouteDraft> kPrefixesKeys[] = {
     {{.name = "map", .type = ValueType::Mapping, .doc = "Routes by key prefix. Required."},
-     {kNotStored, write_children_by_prefix}},
+     {kNotStored, write_children_by_key_prefix}},
     {{.name = "default", .type = ValueType::Route, .doc = "Route for other keys."},
      {kNotStored,
       [](const RouteSpec& spec, const Writer& writer) {
-        const bool has_default = spec.children.size() > spec.prefixes.size();
+        const bool has_default = spec.children.size() > spec.key_prefixes.size();
         return has_default ? write_route(spec.children.back(), writer) : YamlValue();
       }}},
     {{.name = "skip_routing_prefix",
@@ -69,17 +68,17 @@ constexpr Key<RouteDraft> kRegionsKeys[] = {
     {{.name = "children",
       .type = ValueType::Mapping,
       .doc = "Routes by routing prefix; spaces separate aliases. Required."},
-     {set_regions, write_children_by_prefix}},
+     {set_regions, write_regions}},
     {{.name = "local",
       .type = ValueType::Text,
       .doc = "Routing prefix of keys that have none. Required."},
-     kRareField<&RouteSpec::text>},
+     kRareField<&RouteSpec::regions, &route::RegionsSpec::local_prefix>},
     {{.name = "unknown",
       .type = ValueType::Enum,
       .default_text = "error",
       .doc = "What a routing prefix gets that matches no child.",
       .choices = kUnknownRegionWords},
-     kRareField<&RouteSpec::is_unknown_local>},
+     kRareField<&RouteSpec::regions, &route::RegionsSpec::is_unknown_local>},
 };
 constexpr Key<RouteDraft> kHashRouteKeys[] = {
     kChildren,

@@ -59,7 +59,7 @@ constexpr Key<Entry> kEntryKeys[] = {
      {[](Entry& entry, const Value& value, Reader&) { entry.fallback = value.node; },
       [](const RouteConfig& entry, const Writer& writer) {
         const RouteSpec& spec = entry.spec;
-        const bool has_default = spec.children.size() > spec.prefixes.size();
+        const bool has_default = spec.children.size() > spec.key_prefixes.size();
         return has_default ? write_route(spec.children.back(), writer) : YamlValue();
       }}},
     {{.name = "backlog",
@@ -172,7 +172,7 @@ constexpr Key<Draft> kFailoverKeys[] = {
     {{.name = "salt",
       .type = ValueType::Text,
       .doc = "Changes the order that `sticky: host` derives from the host name."},
-     kRareField<&RouteSpec::text>},
+     kRareField<&RouteSpec::failover, &route::FailoverSpec::salt>},
     kWeights,
     {{.name = "miss_deletes",
       .type = ValueType::Bool,
@@ -253,8 +253,8 @@ constexpr Key<Draft> kTtlKeys[] = {
       .least = -1,
       .most = kInt32Max,
       .doc = "Seconds or a Unix time, as in memcached. Required."},
-     {[](Draft& draft, const Value& value, Reader&) { draft.spec.text = value.text; },
-      [](const RouteSpec& spec, const Writer&) { return yaml_plain(spec.text); }}},
+     {[](Draft& draft, const Value& value, Reader&) { draft.spec.ttl_text = value.text; },
+      [](const RouteSpec& spec, const Writer&) { return yaml_plain(spec.ttl_text); }}},
     {{.name = "mode",
       .type = ValueType::Enum,
       .default_text = "strict",
@@ -376,7 +376,7 @@ constexpr Key<Draft> kErrorKeys[] = {
     {{.name = "text",
       .type = ValueType::Text,
       .doc = "Message after `SERVER_ERROR` or `-ERR`. Required."},
-     {read_field<Draft, &RouteSpec::text>, write_spec_text}},
+     kRequiredText<&RouteSpec::error_message>},
 };
 
 constexpr std::string_view kNeedsZone[] = {"children", "local_zone"};

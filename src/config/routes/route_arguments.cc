@@ -27,6 +27,15 @@ void for_each_element(const Value& value, std::span<const std::string_view> choi
   }
 }
 
+YamlValue write_children_by_prefix(std::span<const std::string> prefixes,
+                                   const route::RouteSpec& spec, const Writer& writer) {
+  YamlEntries entries;
+  for (std::size_t i = 0; i < prefixes.size(); ++i) {
+    entries.emplace_back(prefixes[i], write_route(spec.children[i], writer));
+  }
+  return yaml_flow_mapping(entries);
+}
+
 }  // namespace
 
 std::vector<double> read_fraction_list(const Value& value, Reader& reader) {
@@ -89,7 +98,7 @@ void set_regions(RouteDraft& draft, const Value& value, Reader& reader) {
       }
     }
     if (auto child = read_route(*entry.value, draft, reader)) {
-      draft.spec.prefixes.push_back(entry.key->text);
+      draft.spec.regions.routing_prefixes.push_back(entry.key->text);
       draft.spec.children.push_back(*std::move(child));
     }
   }
@@ -125,16 +134,12 @@ void set_sample_keys(RouteDraft& draft, const Value& value, Reader& reader) {
   }
 }
 
-YamlValue write_spec_text(const route::RouteSpec& spec, const Writer& /*writer*/) {
-  return yaml_scalar(spec.text);
+YamlValue write_regions(const route::RouteSpec& spec, const Writer& writer) {
+  return write_children_by_prefix(spec.regions.routing_prefixes, spec, writer);
 }
 
-YamlValue write_children_by_prefix(const route::RouteSpec& spec, const Writer& writer) {
-  YamlEntries entries;
-  for (std::size_t i = 0; i < spec.prefixes.size(); ++i) {
-    entries.emplace_back(spec.prefixes[i], write_route(spec.children[i], writer));
-  }
-  return yaml_flow_mapping(entries);
+YamlValue write_children_by_key_prefix(const route::RouteSpec& spec, const Writer& writer) {
+  return write_children_by_prefix(spec.key_prefixes, spec, writer);
 }
 
 YamlValue write_error_classes(const route::RouteSpec& spec, const Writer& /*writer*/) {

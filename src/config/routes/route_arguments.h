@@ -27,9 +27,8 @@ void set_error_classes(RouteDraft& draft, const Value& value, Reader& reader);
 void set_key_range(RouteDraft& draft, const Value& value, Reader& reader);
 void set_sample_keys(RouteDraft& draft, const Value& value, Reader& reader);
 
-/// The keys that use this are required, so an empty text is written too.
-YamlValue write_spec_text(const route::RouteSpec& spec, const Writer& writer);
-YamlValue write_children_by_prefix(const route::RouteSpec& spec, const Writer& writer);
+YamlValue write_regions(const route::RouteSpec& spec, const Writer& writer);
+YamlValue write_children_by_key_prefix(const route::RouteSpec& spec, const Writer& writer);
 YamlValue write_error_classes(const route::RouteSpec& spec, const Writer& writer);
 /// An empty list leaves its key out.
 YamlValue write_fractions(std::span<const double> fractions);
@@ -52,6 +51,12 @@ inline constexpr Binding<RouteDraft> kRareField{
       return (spec.*....*Path) == (kPlain.*....*Path) ? YamlValue()
                                                       : writer.value((spec.*....*Path));
     }};
+
+/// As kField, for a text that is written even if it is empty.
+template <auto... Path>
+inline constexpr Binding<RouteDraft> kRequiredText{
+    read_field<RouteDraft, Path...>,
+    [](const route::RouteSpec& spec, const Writer&) { return yaml_scalar((spec.*....*Path)); }};
 
 inline constexpr Key<RouteDraft> kWeights = {
     {.name = "weights", .type = ValueType::List, .doc = "A fraction from 0 to 1 for each child."},

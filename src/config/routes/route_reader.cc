@@ -182,7 +182,7 @@ void settle_rename(RouteDraft& draft, const Node& node, Reader& reader) {
     reader.fail(node, "E-missing", "from", "'from' is missing in 'rename'",
                 "the old prefix has a default only below an entry of 'map'");
   }
-  draft.spec.prefixes = {std::string(draft.prefix)};
+  draft.spec.rename.old_prefix = draft.prefix;
 }
 
 void check_near_mode(const RouteDraft& draft, const Node& node, Reader& reader) {
@@ -217,7 +217,7 @@ void read_nested_map(RouteDraft& draft, Reader& reader) {
   }
   const std::string label = *draft.label;
   if (auto spec = read_map(entry, draft, reader)) {
-    draft.spec.prefixes = std::move(spec->prefixes);
+    draft.spec.key_prefixes = std::move(spec->key_prefixes);
     draft.spec.children = std::move(spec->children);
   }
   *draft.label = label;
@@ -309,7 +309,7 @@ std::optional<RouteSpec> read_map(const RouteEntryDraft& entry, RouteDraft& draf
       *draft.label = fmt::format("{}/{}", name, prefix);
       draft.prefix = prefix;
       if (auto child = read_route(*each.value, draft, reader)) {
-        spec.prefixes.push_back(prefix);
+        spec.key_prefixes.push_back(prefix);
         spec.children.push_back(*std::move(child));
       }
     }
@@ -396,7 +396,7 @@ std::optional<RouteSpec> read_route(const Node& node, const RouteDraft& draft, R
   if (node.is_scalar() && !node.text.empty()) {
     reader.refer_to_pool(node, draft.is_redis);
     RouteSpec spec;
-    spec.text = node.text;
+    spec.pool_name = node.text;
     return spec;
   }
   if (!node.is_mapping() || node.entries.size() != 1) {

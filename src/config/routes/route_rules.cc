@@ -48,8 +48,8 @@ class RouteRules {
   void check_ttl() {
     const bool is_limit = spec_.ttl_mode == route::TtlMode::Max;
     std::int64_t ttl = 0;
-    require(spec_.ttl_mode == route::TtlMode::Strict || base::read_number(spec_.text, ttl), "ttl",
-            "must be a plain decimal number");
+    require(spec_.ttl_mode == route::TtlMode::Strict || base::read_number(spec_.ttl_text, ttl),
+            "ttl", "must be a plain decimal number");
     require(is_limit || !draft_.is_redis, "ttl",
             "needs 'mode: max' in entries with protocol: redis");
     require(!is_limit || ttl > 0 || (ttl < 0 && !draft_.is_redis), "ttl",
@@ -64,16 +64,16 @@ class RouteRules {
     require(
         prefix.empty() || prefix == route::kKeepRoutingPrefix || route::is_routing_prefix(prefix),
         "routing_prefix", R"(must be "", keep, or of the form /region/cluster/)");
-    require_key_text(spec_.text, "to");
+    require_key_text(spec_.rename.new_prefix, "to");
     require_key_text(spec_.rename.suffix, "suffix");
     require_key_text(prefix, "routing_prefix");
   }
 
   void check_regions() {
     const auto has_local = [this](const std::string& names) {
-      return std::ranges::count(route::split_aliases(names), spec_.text) != 0;
+      return std::ranges::count(route::split_aliases(names), spec_.regions.local_prefix) != 0;
     };
-    require(std::ranges::any_of(spec_.prefixes, has_local), "local",
+    require(std::ranges::any_of(spec_.regions.routing_prefixes, has_local), "local",
             "must be one of the routing prefixes in 'children'");
   }
 

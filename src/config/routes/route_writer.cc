@@ -47,7 +47,7 @@ YamlValue write_routes(const std::vector<RouteConfig>& routes, const Writer& wri
 
 YamlValue write_route(const route::RouteSpec& spec, const Writer& writer) {
   if (spec.kind == route::RouteKind::Pool) {
-    return yaml_scalar(spec.text);
+    return yaml_scalar(spec.pool_name);
   }
   const std::span<const RouteKindInfo> kinds = route_kinds();
   const auto kind = std::ranges::find(kinds, spec.kind, &RouteKindInfo::kind);
@@ -64,8 +64,8 @@ YamlValue write_route(const route::RouteSpec& spec, const Writer& writer) {
 
 YamlValue write_map(const RouteConfig& entry, const Writer& writer) {
   YamlEntries entries;
-  for (std::size_t i = 0; i < entry.spec.prefixes.size(); ++i) {
-    entries.emplace_back(entry.spec.prefixes[i], write_route(entry.spec.children[i], writer));
+  for (std::size_t i = 0; i < entry.spec.key_prefixes.size(); ++i) {
+    entries.emplace_back(entry.spec.key_prefixes[i], write_route(entry.spec.children[i], writer));
   }
   return yaml_block_mapping(entries);
 }

@@ -58,7 +58,8 @@ std::vector<RouteChild> in_sticky_order(const std::vector<RouteChild>& children,
   // wins.
   std::vector<std::pair<double, std::size_t>> times;
   for (std::size_t i = 0; i < children.size(); ++i) {
-    const std::uint64_t hash = placement::hash_xxh3(std::to_string(i) + " " + spec.text, seed);
+    const std::uint64_t hash =
+        placement::hash_xxh3(std::to_string(i) + " " + spec.failover.salt, seed);
     const double uniform = std::ldexp(static_cast<double>(hash | 1U), -64);
     const double weight = i < spec.weights.size() ? spec.weights[i] : 1;
     times.emplace_back(
@@ -82,16 +83,16 @@ std::unique_ptr<NativeRoute> make_failover(const RouteSpec& spec, RouteSetup set
 std::unique_ptr<NativeRoute> make_ttl(const RouteSpec& spec, const RouteSetup& setup,
                                       bool is_redis) {
   if (std::int64_t ttl = 0;
-      is_redis && spec.ttl_mode == TtlMode::Max && base::read_number(spec.text, ttl)) {
+      is_redis && spec.ttl_mode == TtlMode::Max && base::read_number(spec.ttl_text, ttl)) {
     return std::make_unique<RedisTtlRoute>(setup, ttl);
   }
-  return std::make_unique<TtlRoute>(setup, spec.text, spec.ttl_mode);
+  return std::make_unique<TtlRoute>(setup, spec.ttl_text, spec.ttl_mode);
 }
 
 std::unique_ptr<NativeRoute> make_rename(const RouteSpec& spec, const RouteSetup& setup,
                                          bool is_redis) {
   if (is_redis) {
-    return std::make_unique<RenameRoute>(setup, spec.prefixes.front(), spec.text);
+    return std::make_unique<RenameRoute>(setup, spec.rename.old_prefix, spec.rename.new_prefix);
   }
   return std::make_unique<MemcacheRenameRoute>(setup, spec);
 }
@@ -167,11 +168,11 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup&
     case RouteKind::Null:
       return std::make_unique<NullRoute>(setup);
     case RouteKind::Error:
-      return std::make_unique<ErrorRoute>(setup, base::printable(spec.text));
+      return std::make_unique<ErrorRoute>(setup, base::printable(spec.error_message));
     case RouteKind::Commands:
       return make_commands(spec, setup, resources.is_redis);
     case RouteKind::Prefixes:
-      return std::make_unique<PrefixRoute>(setup, spec.prefixes, spec.knows_routing_prefix);
+      return std::make_unique<PrefixRoute>(setup, spec.key_prefixes, spec.knows_routing_prefix);
     case RouteKind::Regions:
       return std::make_unique<RegionsRoute>(setup, spec);
     case RouteKind::Hash:

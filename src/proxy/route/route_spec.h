@@ -19,7 +19,7 @@
 namespace kvferry::route {
 
 enum class RouteKind : std::uint8_t {
-  Pool,  // A leaf: the pool that `text` names.
+  Pool,  // A leaf: the pool that `pool_name` names.
   Direct,
   Failover,
   ZoneFailover,
@@ -96,6 +96,7 @@ struct FailoverSpec {
   std::uint32_t fixed_children = 0;  // The leading children that are not shuffled.
   std::uint32_t tries_max = 0;       // 0 means all children.
   Sticky sticky = Sticky::Off;
+  std::string salt{};  // Changes the order that Sticky::Host derives from the host name.
   bool deletes_until_found = false;  // A delete that finds nothing goes on.
   std::uint8_t error_classes = kAllErrorClasses;
   double budget = 1;  // The share of requests that may fail over.
@@ -131,11 +132,21 @@ struct NearSpec {
 };
 
 struct RenameSpec {
+  std::string old_prefix{};
+  std::string new_prefix{};
   OtherKeys other_keys = OtherKeys::Keep;
   std::string suffix{};
   std::string routing_prefix{};  // A routing prefix, "" to remove it, or "keep".
 
   friend bool operator==(const RenameSpec&, const RenameSpec&) = default;
+};
+
+struct RegionsSpec {
+  std::vector<std::string> routing_prefixes{};  // For each child; spaces separate its aliases.
+  std::string local_prefix{};                   // The routing prefix of keys that have none.
+  bool is_unknown_local = false;                // An unknown routing prefix is no error.
+
+  friend bool operator==(const RegionsSpec&, const RegionsSpec&) = default;
 };
 
 struct MigrateSpec {
@@ -147,15 +158,11 @@ struct MigrateSpec {
 
 struct RouteSpec {
   RouteKind kind = RouteKind::Pool;
-  /// Pool: its name. Ttl: the TTL as a client would send it. Error: the message, without a line
-  /// end. Rename: the new prefix. Regions: the local routing prefix. Failover: the salt.
-  std::string text;
   std::vector<RouteSpec> children;
   std::vector<std::string> zones;  // The names of the children, if they have any.
 
-  /// Prefixes: the key prefix of each child. An optional extra child gets all other keys. Rename:
-  /// one element, the old prefix. Regions: the routing prefixes of each child, separated by spaces.
-  std::vector<std::string> prefixes;
+  /// Prefixes: the key prefix of each child. An optional extra child gets all other keys.
+  std::vector<std::string> key_prefixes;
   /// Commands: the command of each child. An optional extra child gets all other commands.
   std::vector<memcache::Command> commands;
   /// Like `commands`, for Redis clients. These are words for CommandChoice.
@@ -177,12 +184,15 @@ struct RouteSpec {
   RateLimitSpec rate_limit;
   NearSpec near;
   RenameSpec rename;
+  RegionsSpec regions;
   MigrateSpec migrate;
+  std::string pool_name;                         // Pool.
+  std::string error_message;                     // Error. It has no line end.
   placement::PlacementOptions placement;         // Hash.
   bool keeps_flags = false;                      // Bridge.
   bool returns_worst = false;                    // AllSync.
   TtlMode ttl_mode = TtlMode::Strict;            // Ttl.
-  bool is_unknown_local = false;                 // Regions: an unknown routing prefix is no error.
+  std::string ttl_text;                          // Ttl: the TTL as a client would send it.
   std::size_t chunk_bytes = kChunkBytesDefault;  // Chunks.
 
   friend bool operator==(const RouteSpec&, const RouteSpec&) = default;

@@ -66,7 +66,7 @@ class RouteTree::Builder {
   /// `is_redis` is the protocol of the requests that reach `spec`. Each bridge above it flips that.
   RouteChild build(const RouteSpec& spec, bool is_redis) {
     if (spec.kind == RouteKind::Pool) {
-      return {.target = &setup_.pool(spec.text), .protocols = only(is_redis)};
+      return {.target = &setup_.pool(spec.pool_name), .protocols = only(is_redis)};
     }
     const RouteResources resources = take_resources(spec, is_redis);
     std::vector<RouteChild> children;
@@ -75,7 +75,7 @@ class RouteTree::Builder {
       children.push_back(spec.kind == RouteKind::Bridge ? build_bridged(child, !is_redis)
                                                         : build(child, is_redis));
     }
-    const bool has_only_default = spec.kind == RouteKind::Prefixes && spec.prefixes.empty() &&
+    const bool has_only_default = spec.kind == RouteKind::Prefixes && spec.key_prefixes.empty() &&
                                   children.size() == 1 && !is_redis;
     if (spec.kind == RouteKind::Direct || has_only_default) {
       return children.front();
@@ -109,8 +109,8 @@ class RouteTree::Builder {
                         .calls = setup_.calls,
                         .log = *setup_.move_log,
                         .route = route,
-                        .cold = setup_.pool(spec.children[TierRoute::kFront].text),
-                        .warm = setup_.pool(spec.children[TierRoute::kBack].text),
+                        .cold = setup_.pool(spec.children[TierRoute::kFront].pool_name),
+                        .warm = setup_.pool(spec.children[TierRoute::kBack].pool_name),
                         .moved = counters[static_cast<std::size_t>(RouteEvent::Moved)],
                         .is_done = counters[static_cast<std::size_t>(RouteEvent::MoveDone)]}));
   }
@@ -165,7 +165,7 @@ std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::Stead
 RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
     : calls_(setup.calls), divider_(setup.calls, *this), budget_(setup.budget) {
   if (spec.kind == RouteKind::Prefixes) {
-    prefixes_ = spec.prefixes;
+    prefixes_ = spec.key_prefixes;
   }
   prefixes_.emplace_back();
   root_ = Builder(setup, *this).build(spec, setup.is_redis);

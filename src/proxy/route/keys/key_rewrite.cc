@@ -5,8 +5,8 @@
 namespace kvferry::route {
 
 KeyRewrite::KeyRewrite(const RouteSpec& spec)
-    : from_(spec.prefixes.empty() ? std::string() : spec.prefixes.front()),
-      to_(spec.text),
+    : from_(spec.rename.old_prefix),
+      to_(spec.rename.new_prefix),
       suffix_(spec.rename.suffix),
       routing_prefix_(spec.rename.routing_prefix),
       other_keys_(spec.rename.other_keys),

@@ -55,21 +55,21 @@ bool have_one_destination(const RouteSpec* a, const RouteSpec* b, std::string_vi
 std::optional<std::size_t> child_by_prefix(const RouteSpec& spec, std::string_view key) {
   key.remove_prefix(spec.knows_routing_prefix ? placement::routing_prefix_of(key).size() : 0);
   std::optional<std::size_t> best;
-  for (std::size_t at = 0; at < spec.prefixes.size(); ++at) {
-    if (key.starts_with(spec.prefixes[at]) &&
-        (!best || spec.prefixes[at].size() > spec.prefixes[*best].size())) {
+  for (std::size_t at = 0; at < spec.key_prefixes.size(); ++at) {
+    if (key.starts_with(spec.key_prefixes[at]) &&
+        (!best || spec.key_prefixes[at].size() > spec.key_prefixes[*best].size())) {
       best = at;
     }
   }
-  return !best && spec.children.size() > spec.prefixes.size() ? spec.prefixes.size() : best;
+  return !best && spec.children.size() > spec.key_prefixes.size() ? spec.key_prefixes.size() : best;
 }
 
 RegionTable::RegionTable(const RouteSpec& spec)
-    : children_(spec.children), is_unknown_local_(spec.is_unknown_local) {
+    : children_(spec.children), is_unknown_local_(spec.regions.is_unknown_local) {
   std::ranges::for_each(children_, drop_counter_names);
-  for (std::uint32_t child = 0; child < spec.prefixes.size(); ++child) {
-    for (const std::string_view name : split_aliases(spec.prefixes[child])) {
-      names_.insert(name == spec.text ? names_.begin() : names_.end(),
+  for (std::uint32_t child = 0; child < spec.regions.routing_prefixes.size(); ++child) {
+    for (const std::string_view name : split_aliases(spec.regions.routing_prefixes[child])) {
+      names_.insert(name == spec.regions.local_prefix ? names_.begin() : names_.end(),
                     Name{.prefix = std::string(name), .child = child});
     }
   }

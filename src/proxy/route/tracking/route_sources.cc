@@ -18,9 +18,9 @@ constexpr std::string_view kVaryingRouteError =
 
 /// Adds the step by which a route of kind Prefixes, where the longest prefix wins, selects `child`.
 void add_prefix_step(const RouteSpec& spec, std::size_t child, call::KeyPath& path) {
-  std::string prefix = child < spec.prefixes.size() ? spec.prefixes[child] : std::string();
+  std::string prefix = child < spec.key_prefixes.size() ? spec.key_prefixes[child] : std::string();
   std::vector<std::string> longer;
-  for (const std::string& other : spec.prefixes) {
+  for (const std::string& other : spec.key_prefixes) {
     if (other.size() > prefix.size() && other.starts_with(prefix)) {
       longer.push_back(other);
     }
@@ -38,7 +38,7 @@ RouteSources::RouteSources(const RouteSpec& spec, const FindPool& find_pool)
 void RouteSources::add(const RouteSpec& spec, const call::KeyPath& path,
                        const FindPool& find_pool) {
   if (spec.kind == RouteKind::Pool) {
-    add_leaf(dynamic_cast<call::Trackable*>(&find_pool(spec.text)), path);
+    add_leaf(dynamic_cast<call::Trackable*>(&find_pool(spec.pool_name)), path);
     return;
   }
   if (spec.kind == RouteKind::Bridge) {
@@ -50,7 +50,7 @@ void RouteSources::add(const RouteSpec& spec, const call::KeyPath& path,
     if (spec.kind == RouteKind::Prefixes) {
       add_prefix_step(spec, i, child_path);
     } else if (spec.kind == RouteKind::Rename) {
-      child_path.add_renaming(spec.prefixes.front(), spec.text);
+      child_path.add_renaming(spec.rename.old_prefix, spec.rename.new_prefix);
     }
     add(spec.children[i], child_path, find_pool);
   }

@@ -209,7 +209,7 @@ std::uint32_t fewest_databases(const config::Model& model, const route::RouteSpe
     if (each.kind != route::RouteKind::Pool) {
       return;
     }
-    const config::PoolConfig* const pool = model.find_pool(each.text);
+    const config::PoolConfig* const pool = model.find_pool(each.pool_name);
     const bool is_redis = pool != nullptr && pool->is_redis();
     databases = std::min(databases, is_redis ? pool->options.redis.databases : 1U);
   });

@@ -30,9 +30,9 @@ RoutePath with_step(RoutePath path, std::string_view step) {
 
 void follow_prefix(const RouteSpec& spec, const RoutePath& path, std::vector<RoutePath>& paths) {
   const std::optional<std::size_t> best = route::child_by_prefix(spec, path.key);
-  if (best && *best < spec.prefixes.size()) {
+  if (best && *best < spec.key_prefixes.size()) {
     std::string step = "map ";
-    base::append_json_string(step, spec.prefixes[*best]);
+    base::append_json_string(step, spec.key_prefixes[*best]);
     follow_route(spec.children[*best], with_step(path, step), paths);
   } else if (best) {
     follow_route(spec.children.back(), with_step(path, "default"), paths);
@@ -83,7 +83,7 @@ std::vector<std::uint32_t> children_reached(const RouteSpec& spec, std::string_v
 
 void follow_route(const RouteSpec& spec, RoutePath path, std::vector<RoutePath>& paths) {
   if (spec.kind == RouteKind::Pool) {
-    path.pool = spec.text;
+    path.pool = spec.pool_name;
     paths.push_back(std::move(path));
     return;
   }

@@ -69,8 +69,8 @@ McrouterFront::McrouterFront(const route::RouteTree::Setup& setup,
       spec_(config.spec),
       dry_setup_(setup) {
   route::for_each_route(spec_, [&](const route::RouteSpec& each) {
-    if (each.kind == route::RouteKind::Pool && !pools_.contains(each.text)) {
-      pools_[each.text] = std::make_unique<Recorder>(setup.pool(each.text), reached_);
+    if (each.kind == route::RouteKind::Pool && !pools_.contains(each.pool_name)) {
+      pools_[each.pool_name] = std::make_unique<Recorder>(setup.pool(each.pool_name), reached_);
     }
   });
   dry_setup_.pool = [this](std::string_view name) -> call::Target& {

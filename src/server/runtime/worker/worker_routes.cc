@@ -15,7 +15,7 @@ void WorkerRoutes::apply(const RoutePlans& plans, const FindPool& find_pool,
     std::vector<const call::Target*> found;
     route::for_each_route(plan->config.spec, [&](const route::RouteSpec& spec) {
       if (spec.kind == route::RouteKind::Pool) {
-        found.push_back(&find_pool(spec.text));
+        found.push_back(&find_pool(spec.pool_name));
       }
     });
     const std::string& name = plan->config.name;

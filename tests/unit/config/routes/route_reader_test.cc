@@ -41,19 +41,19 @@ TEST(RouteReader, ReadsAnEntry) {
   EXPECT_EQ(entry.listeners.at(1).max_clients, 7U);
   EXPECT_EQ(entry.client_idle_timeout, base::Millis(90000));
   EXPECT_EQ(entry.spec.kind, RouteKind::Prefixes);
-  EXPECT_EQ(entry.spec.prefixes, (std::vector<std::string>{"user:", "sess:"}));
+  EXPECT_EQ(entry.spec.key_prefixes, (std::vector<std::string>{"user:", "sess:"}));
   ASSERT_EQ(entry.spec.children.size(), 3U);
-  EXPECT_EQ(entry.spec.children[0].text, "a");
+  EXPECT_EQ(entry.spec.children[0].pool_name, "a");
   EXPECT_EQ(entry.spec.children[1].kind, RouteKind::Failover);
   EXPECT_EQ(entry.spec.children[1].counter, "front/sess:");
-  EXPECT_EQ(entry.spec.children[2].text, "c");
+  EXPECT_EQ(entry.spec.children[2].pool_name, "c");
 }
 
 TEST(RouteReader, ReadsTheArgumentsOfEachKind) {
   const RouteSpec failover = default_of(
       "{failover: {children: {east: a, west: b}, miss: true, failover_count: 2, shuffle: true,"
       " wait: 1500ms, local_zone: west, stats_name: x}}");
-  EXPECT_EQ(failover.children[0].text, "b");
+  EXPECT_EQ(failover.children[0].pool_name, "b");
   EXPECT_EQ(failover.zones, (std::vector<std::string>{"west", "east"}));
   EXPECT_TRUE(failover.goes_on_after_miss && failover.failover.shuffles);
   EXPECT_EQ(failover.failover.tries_max, 2U);
@@ -72,10 +72,10 @@ TEST(RouteReader, ReadsTheArgumentsOfEachKind) {
   const RouteSpec commands = default_of("{commands: {get: a, all: b, mg: c}}");
   EXPECT_EQ(commands.commands,
             (std::vector<memcache::Command>{memcache::Command::Get, memcache::Command::Mg}));
-  EXPECT_EQ(commands.children.at(2).text, "b");
+  EXPECT_EQ(commands.children.at(2).pool_name, "b");
 
-  EXPECT_EQ(default_of("{ttl: {child: a, ttl: -1}}").text, "-1");
-  EXPECT_EQ(default_of("{error: {text: no way}}").text, "no way");
+  EXPECT_EQ(default_of("{ttl: {child: a, ttl: -1}}").ttl_text, "-1");
+  EXPECT_EQ(default_of("{error: {text: no way}}").error_message, "no way");
   EXPECT_EQ(default_of("{null: {}}").kind, RouteKind::Null);
   const RouteSpec near = default_of(
       "{nearcache: {child: {coalesce: {child: a}}, ttl: 1500ms, max_value: 2kb, memory: 3mb}}");
@@ -87,7 +87,7 @@ TEST(RouteReader, ReadsTheArgumentsOfEachKind) {
   EXPECT_EQ(near.children.at(0).counter, "routes/default");
   EXPECT_EQ(default_of("{nearcache: {child: a, ttl: 1s}}").near.value_bytes_max, 65536U);
   EXPECT_EQ(default_of("{nearcache: {child: a, ttl: 1s}}").near.memory_bytes, 64U << 20U);
-  EXPECT_EQ(default_of("{split: {child_b: b, child_a: a}}").children[0].text, "a");
+  EXPECT_EQ(default_of("{split: {child_b: b, child_a: a}}").children[0].pool_name, "a");
   EXPECT_TRUE(
       default_of("{zfailover: {children: {e: a, w: b}, local_zone: w}}").goes_on_after_miss);
   EXPECT_EQ(default_of("{ratelim: {child: a, limit: 9}}").rate_limit.bucket.tick,
@@ -127,16 +127,16 @@ TEST(RouteReader, ReadsAnEntryForClientsOfRedis) {
   EXPECT_TRUE(entry.is_redis && entry.redis_auth.is_set());
   const RouteSpec& rename = entry.spec.children.at(0);
   EXPECT_EQ(rename.kind, RouteKind::Rename);
-  EXPECT_EQ(rename.prefixes, (std::vector<std::string>{"old:"}));
-  EXPECT_EQ(rename.text, "");
+  EXPECT_EQ(rename.rename.old_prefix, "old:");
+  EXPECT_EQ(rename.rename.new_prefix, "");
   EXPECT_EQ(entry.spec.children.at(1).split.percent, 5U);
   EXPECT_TRUE(entry.spec.children.at(1).split.writes_only);
-  EXPECT_EQ(entry.spec.children.at(2).prefixes, (std::vector<std::string>{"b"}));
+  EXPECT_EQ(entry.spec.children.at(2).rename.old_prefix, "b");
   const RouteSpec& commands = entry.spec.children.at(3);
   EXPECT_EQ(commands.redis_commands, (std::vector<std::string>{"@write", "get", "object"}));
   ASSERT_EQ(commands.children.size(), 4U);
   EXPECT_EQ(commands.children.at(3).kind, RouteKind::ReadWrite);
-  EXPECT_EQ(commands.children.at(3).children.at(0).text, "c");
+  EXPECT_EQ(commands.children.at(3).children.at(0).pool_name, "c");
 }
 
 TEST(RouteReader, TellsWhatDoesNotFitTheProtocol) {

@@ -138,7 +138,7 @@ class RedisTreeTest : public RedisRouteTest {
  protected:
   static RouteSpec pool(std::string name) {
     RouteSpec spec;
-    spec.text = std::move(name);
+    spec.pool_name = std::move(name);
     return spec;
   }
   static RouteSpec route(RouteKind kind, std::vector<RouteSpec> children) {
@@ -149,7 +149,7 @@ class RedisTreeTest : public RedisRouteTest {
   }
   static RouteSpec prefixes(std::vector<std::string> texts, std::vector<RouteSpec> children) {
     RouteSpec spec = route(RouteKind::Prefixes, std::move(children));
-    spec.prefixes = std::move(texts);
+    spec.key_prefixes = std::move(texts);
     return spec;
   }
   std::unique_ptr<RouteTree> make(const RouteSpec& spec) {
@@ -299,8 +299,8 @@ TEST_F(RedisTreeTest, CommandsAndCategoriesHaveRoutesOfTheirOwn) {
 
 TEST_F(RedisTreeTest, KeysAreRenamedForTheChild) {
   RouteSpec rename = route(RouteKind::Rename, {pool("x")});
-  rename.prefixes = {"old:"};
-  rename.text = "new:";
+  rename.rename.old_prefix = "old:";
+  rename.rename.new_prefix = "new:";
   const auto tree = make(prefixes({"old:"}, {rename, pool("y")}));
   test::Outcome& outcome = ask(*tree, "mget old:1 k old:2");
   EXPECT_EQ(x_.take(), Texts{"mget new:1 new:2"});

@@ -11,7 +11,8 @@ namespace {
 RouteSpec spec_of(RouteKind kind) {
   RouteSpec spec;
   spec.kind = kind;
-  spec.prefixes = {"p:"};
+  spec.key_prefixes = {"p:"};
+  spec.rename.old_prefix = "p:";
   return spec;
 }
 

@@ -10,7 +10,7 @@ namespace {
 
 RouteSpec pool(std::string name) {
   RouteSpec spec;
-  spec.text = std::move(name);
+  spec.pool_name = std::move(name);
   return spec;
 }
 
@@ -23,7 +23,7 @@ RouteSpec route(RouteKind kind, std::vector<RouteSpec> children) {
 
 RouteSpec prefixes(std::vector<std::string> texts, std::vector<RouteSpec> children) {
   RouteSpec spec = route(RouteKind::Prefixes, std::move(children));
-  spec.prefixes = std::move(texts);
+  spec.key_prefixes = std::move(texts);
   return spec;
 }
 
@@ -196,7 +196,7 @@ TEST_F(RouteTreeTest, EveryKindCanBeMade) {
     if (spec.kind == RouteKind::Pool) {
       spec = pool("a");
     } else if (spec.kind == RouteKind::Ttl) {
-      spec.text = "10";
+      spec.ttl_text = "10";
     }
     const auto tree = make(spec);
     for (FakeTarget* target : {&a_, &b_}) {

@@ -28,7 +28,7 @@ config::RouteConfig near_entry(const std::string& name, const std::string& pool)
   config.spec.kind = route::RouteKind::NearCache;
   config.spec.counter = name;
   config.spec.children.resize(1);
-  config.spec.children[0].text = pool;
+  config.spec.children[0].pool_name = pool;
   return config;
 }
 
