@@ -103,10 +103,7 @@ void Service::configure(const ServiceOptions& options, call::Target& target) {
   };
   if (&target != target_ || (options.resp.limits != options_.resp.limits &&
                              value(options.resp.limits) != value(options_.resp.limits))) {
-    for (Session* session = sessions_.front(); session != nullptr;
-         session = sessions_.next(*session)) {
-      session->check_again();
-    }
+    for_each_session(&Session::check_again);
   }
   if (options.max_age != options_.max_age) {
     ages_from_ = context_.loop.now();
@@ -153,24 +150,30 @@ void Service::report_admin_command(const Session& session, std::string_view via,
   }
 }
 
-void Service::drain() {
-  if (!std::exchange(is_draining_, true)) {
-    reads_until_ = context_.loop.now() + options_.body_timeout;
-  }
+void Service::for_each_session(const std::function<void(Session&)>& visit) {
   for (Session* session = sessions_.front(); session != nullptr;) {
-    Session* next = sessions_.next(*session);
-    session->drain();
+    Session* const next = sessions_.next(*session);
+    visit(*session);
     session = next;
   }
 }
 
+Session* Service::adopt(int fd) {
+  const std::size_t before = live_;
+  context_.loop.adopt(fd, *this);
+  return live_ > before ? sessions_.back() : nullptr;
+}
+
+void Service::drain() {
+  if (!std::exchange(is_draining_, true)) {
+    reads_until_ = context_.loop.now() + options_.body_timeout;
+  }
+  for_each_session(&Session::drain);
+}
+
 void Service::close_all() {
   is_draining_ = true;
-  for (Session* session = sessions_.front(); session != nullptr;) {
-    Session* next = sessions_.next(*session);
-    session->abort("shutdown");
-    session = next;
-  }
+  for_each_session([](Session& session) { session.abort("shutdown"); });
 }
 
 BinaryDesk& Service::binary_desk() {
@@ -196,14 +199,12 @@ void Service::keep_house() {
     return;
   }
   const base::SteadyTime oldest = context_.loop.now() - options_.idle_timeout;
-  for (Session* session = sessions_.front(); session != nullptr;) {
-    Session* next = sessions_.next(*session);
-    if (session->is_idle_since(oldest)) {
+  for_each_session([this, oldest](Session& session) {
+    if (session.is_idle_since(oldest)) {
       stats_->idle_kicks.add(1);
-      session->abort("idle_timeout");
+      session.abort("idle_timeout");
     }
-    session = next;
-  }
+  });
 }
 
 }  // namespace kvferry::front

@@ -26,7 +26,6 @@
 #include "core/net/loop.h"
 #include "core/protocol/memcache/request_parser.h"
 #include "core/protocol/redis_commands/key_places.h"
-#include "core/takeover/client_state.h"
 #include "core/watch/hub.h"
 #include "proxy/acl/user_registry.h"
 #include "proxy/front/binary_reply.h"
@@ -34,6 +33,7 @@
 #include "proxy/front/redis/key_lookahead.h"
 #include "proxy/front/resp_options.h"
 #include "proxy/front/service_stats.h"
+#include "proxy/front/takeover.h"
 #include "proxy/observe/key_tracker.h"
 #include "proxy/observe/sampler.h"
 
@@ -203,6 +203,7 @@ class Service final : public net::AcceptHandler {
   /// Applies `options` and `target` to all later requests.
   void configure(const ServiceOptions& options, call::Target& target);
   const ServiceOptions& options() const { return options_; }
+  const ServiceContext& context() const { return context_; }
   /// Sets the function that deletes a key's old item when its new value is refused as too large.
   /// Pools have none.
   void set_forget(base::Delegate<void(std::string_view)> forget) { forget_ = forget; }
@@ -230,13 +231,15 @@ class Service final : public net::AcceptHandler {
   void keep_house();
   /// `visit` may end the session that it is given, but no other.
   void for_each_session(const std::function<void(Session&)>& visit);
-  /// Takes over `fd`, a connection that another process has served until now. Returns false if the
-  /// client had to be closed.
-  bool adopt_client(int fd, const takeover::ClientState& state);
+  std::size_t session_count() const { return live_; }
+  /// Serves the connection `fd` as if it had just been accepted. Returns its session, or null.
+  Session* adopt(int fd);
+  Takeover& takeover() { return takeover_; }
 
   const std::shared_ptr<ServiceStats>& shared_stats() const { return stats_; }
 
  private:
+  friend class BinaryClient;
   friend class RespClient;
   friend class RespConnection;
   friend class Session;
@@ -272,6 +275,7 @@ class Service final : public net::AcceptHandler {
   std::string resp_scratch_;
   redis::KeyPlaces resp_keys_;
   base::List<Session, SessionTag> sessions_;
+  Takeover takeover_{*this};
   std::string pool_name_;
   std::string refusal_;
   std::uint64_t pool_id_ = 1;  // Never 0, which Redis requests have in the slow log.

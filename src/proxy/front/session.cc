@@ -8,6 +8,7 @@
 namespace kvferry::front {
 
 using call::Call;
+using takeover::ClientProtocol;
 
 namespace {
 
@@ -18,7 +19,7 @@ constexpr memcache::ParserLimits kLoginLimits{.value_bytes_max = kAuthentication
 }  // namespace
 
 Session::Session(Service& service, net::StreamPtr stream, call::ClientId client_id, bool is_counted)
-    : service_(service),
+    : SessionPort(service),
       stream_(std::move(stream)),
       parser_(service.options_.credentials != nullptr ? kLoginLimits : service.options_.parser),
       task_(net::Task::Callback::to<&Session::continue_parsing>(this)),
@@ -309,6 +310,64 @@ void Session::release_if_done() {
     return;
   }
   service_.release(*this);
+}
+
+/// Returns true while the client has begun something that cannot continue on another connection.
+bool Session::is_mid_exchange() const {
+  return is_in_body() || parser_.is_skipping_line() ||
+         (resp_ != nullptr && resp_->is_mid_exchange());
+}
+
+Session::Activity Session::activity() const {
+  if (phase_ == Phase::Dead) {
+    return {};
+  }
+  const bool awaits_events = is_listening() || is_waiting() || (holds_ & kHub) != 0 ||
+                             (resp_ != nullptr && resp_->is_tracking());
+  return {.is_open = phase_ == Phase::Open,
+          .awaits_replies = !queue_.empty() && !(inflight_ == 1 && is_waiting()),
+          .is_in_body = is_in_body(),
+          .is_mid_exchange = is_mid_exchange(),
+          .is_tied_to_process = awaits_events || is_draining_ || stream_->is_tls(),
+          .is_stream_at_rest = stream_->is_at_rest()};
+}
+
+void Session::pause_input() {
+  if (phase_ == Phase::Open) {
+    hold(kTakeover);
+    update_reading();
+  }
+}
+
+takeover::ClientState Session::export_state() const {
+  takeover::ClientState state{.is_authenticated = !is_locked_, .input = std::string(carry_.view())};
+  stream_->copy_held_input(state.input);
+  if (resp_ != nullptr) {
+    resp_->export_state(state);
+  } else if (wire_ != Wire::Unknown) {
+    state.protocol =
+        wire_ == Wire::Text ? ClientProtocol::MemcacheText : ClientProtocol::MemcacheBinary;
+  }
+  return state;
+}
+
+bool Session::import_state(const takeover::ClientState& state) {
+  if (state.protocol == ClientProtocol::Resp2 || state.protocol == ClientProtocol::Resp3) {
+    wire_ = Wire::Resp;
+    resp_ = std::make_unique<RespClient>(*this);
+    if (!resp_->import_state(state)) {
+      return false;
+    }
+  } else if (state.protocol != ClientProtocol::Unknown) {
+    wire_ = state.protocol == ClientProtocol::MemcacheText ? Wire::Text : Wire::Binary;
+    if (is_locked_ && state.is_authenticated) {
+      is_locked_ = false;
+      parser_ = memcache::RequestParser(service_.options_.parser);
+    }
+  }
+  carry_.append(service_.context_.loop.blocks(), state.input);
+  service_.context_.loop.defer(task_);
+  return true;
 }
 
 }  // namespace kvferry::front

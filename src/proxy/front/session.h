@@ -22,12 +22,13 @@
 #include "core/net/stream.h"
 #include "core/net/timer.h"
 #include "core/protocol/memcache/request_parser.h"
-#include "core/protocol/memcache_binary/request.h"
 #include "core/takeover/client_state.h"
+#include "proxy/front/binary_client.h"
 #include "proxy/front/connection_list.h"
 #include "proxy/front/output_room.h"
 #include "proxy/front/peer.h"
 #include "proxy/front/service.h"
+#include "proxy/front/session_port.h"
 #include "proxy/front/watcher.h"
 
 namespace kvferry::front {
@@ -40,13 +41,24 @@ inline constexpr std::size_t kOutputWindowBytes = std::size_t{256} * 1024;
 inline constexpr std::size_t kWaitingBytesMax = std::size_t{1} << 20;
 /// This much of a streamed value must arrive to restart ServiceOptions::body_timeout, because a
 /// client that trickles bytes holds a backend connection as long as one that sends nothing.
-inline constexpr std::size_t kBodyProgressBytes = std::size_t{16} * 1024;
+inline constexpr std::uint32_t kBodyProgressBytes = 16 * 1024;
 
 class Session final : public net::StreamHandler,
-                      public call::ReplySink,
+                      public SessionPort,
                       public call::BodySource,
                       public base::ListHook<SessionTag> {
  public:
+  /// What a session is doing. All fields are false once its connection has closed.
+  struct Activity {
+    bool is_open = false;          // It may start further requests.
+    bool awaits_replies = false;   // A call is outstanding, other than one blocking command.
+    bool is_in_body = false;       // A part of a long request has yet to arrive.
+    bool is_mid_exchange = false;  // It is in a body, a skipped line or a transaction.
+    /// It uses TLS, is draining, or waits for messages, invalidations or a blocking command.
+    bool is_tied_to_process = false;
+    bool is_stream_at_rest = false;  // See net::Stream::is_at_rest().
+  };
+
   Session(Service& service, net::StreamPtr stream, call::ClientId client_id, bool is_counted);
   ~Session();
 
@@ -55,6 +67,8 @@ class Session final : public net::StreamHandler,
   /// Closes the connection at the first pause in the client's requests, once all are answered.
   /// Requests that wait in the socket, and the rest of a partial request, are still served.
   void drain();
+  /// Starts no further request, and closes the connection after the outstanding replies.
+  void end();
   /// Closes the connection at once. `reason` appears in `watch connevents`.
   void abort(std::string_view reason = "error");
   /// Ends the session, and returns true, if it has reached the maximum age and has no request,
@@ -72,19 +86,15 @@ class Session final : public net::StreamHandler,
            !is_listening();
   }
 
-  // An upgrade in place: session_takeover.cc.
-
-  /// Starts no request after the current one, or after the open transaction. Returns true once the
-  /// session has settled; until then, call it again in a later event-loop iteration.
-  bool pause_for_takeover();
-  void resume_after_takeover();
-  /// Fills in `state` and returns the socket, or -1 if the connection cannot move. The session is
-  /// unchanged and keeps the socket.
-  int export_state(takeover::ClientState& state) const;
-  /// Continues a connection of another process. Returns false if the session ends instead.
+  int fd() const { return stream_->fd(); }
+  Activity activity() const;
+  /// Starts no request after the current one, or after the open transaction, until resume_input().
+  void pause_input();
+  void resume_input() { unhold(kTakeover); }
+  /// Returns what another process needs to continue the connection. The session must be open.
+  takeover::ClientState export_state() const;
+  /// Continues a connection of another process. Returns false if its database or user is missing.
   bool import_state(const takeover::ClientState& state);
-  /// Ends the session so that no write that has not run yet is ever acknowledged.
-  void end_without_further_requests();
 
   // net::StreamHandler
   void on_data(std::string_view bytes) override;
@@ -121,13 +131,47 @@ class Session final : public net::StreamHandler,
     kTakeover = 128,  // An upgrade in place. It takes effect only outside is_mid_exchange().
   };
 
+  // SessionPort
+  bool is_locked() const override { return is_locked_; }
+  void set_locked(bool is_locked) override { is_locked_ = is_locked; }
+  bool may_flush() const override;
+  void report_admin_command(std::string_view command) const override {
+    service_.report_admin_command(*this, "memcached", command);
+  }
+  bool hold_if_outstanding() override;
+  void hold_if_full() override;
+  void on_request_consumed() override;
+  void skip_input(std::uint64_t bytes) override { skip_left_ = bytes; }
+  void stop_input(Framing framing) override;
+  call::Call& make_call(const memcache::Request& request) override;
+  void send(call::Call& call, const memcache::Request& request) override {
+    if (observe::Sampler* const sampler = service_.sampler_.get()) [[unlikely]] {
+      if (sampler->exposes_keys()) {
+        call.brief.keep(request.line);  // For the slow log.
+      }
+      sampler->observe(call, request);
+    }
+    if (request.value_bytes + request.key.size() > service_.options_.item_room_bytes) [[unlikely]] {
+      service_.report_large_value(request.value_bytes);
+    }
+    service_.target_->send(call, request);
+  }
+  void send_streamed(call::Call& call, const memcache::Request& request,
+                     std::uint64_t body_bytes) override;
+  call::Call* begin_stats(std::string_view words) override;
+  void answer_with(std::string_view bytes, memcache::ReplyCode code) override;
+  bool accepts_output() const override {
+    return phase_ == Phase::Open && stream_->output_bytes() <= kOutputWindowBytes;
+  }
+  void write(std::string_view bytes) override;
+
   std::size_t consume(std::string_view bytes);
   std::size_t consume_one(std::string_view bytes);
   std::size_t consume_line(std::string_view bytes);
   bool begin_wire(char first);
   std::size_t pass_body(std::string_view bytes);
+  void pass_binary_body(call::Call& call, std::string_view bytes);
   void on_body_taken(call::Flow flow, std::size_t part_bytes);
-  void send_streamed(call::Call& call, const memcache::Request& request, std::uint64_t body_bytes);
   void on_body_begun();
   void await_body();
   void await_body_after(std::size_t part_bytes);
@@ -143,48 +187,15 @@ class Session final : public net::StreamHandler,
   /// Returns false if the request must wait. Nothing of it is consumed then.
   bool dispatch(const memcache::Request& request);
   bool dispatch_streamed(const memcache::Request& request);
-  call::Call& make_call(const memcache::Request& request);
   call::Call& begin_call();
-  /// Passes a request with keys to the target. `call.sink` must be final.
-  void send(call::Call& call, const memcache::Request& request) {
-    if (observe::Sampler* const sampler = service_.sampler_.get()) [[unlikely]] {
-      if (sampler->exposes_keys()) {
-        call.brief.keep(request.line);  // For the slow log.
-      }
-      sampler->observe(call, request);
-    }
-    if (request.value_bytes + request.key.size() > service_.options_.item_room_bytes) [[unlikely]] {
-      service_.report_large_value(request.value_bytes);
-    }
-    service_.target_->send(call, request);
-  }
   void answer_locally(const memcache::Request& request);
   void answer_stats(std::string_view words);
   void set_verbosity(const memcache::Request& request);
   bool administer(const memcache::Request& request);
-  bool may_flush() const;
-  void start_watching(std::string_view streams);
-  void pass_watched();
-  void answer_with(std::string_view line, memcache::ReplyCode code);
   bool is_sound(const memcache::Request& request);
   void authenticate(const memcache::Request& request);
   void refuse_before_login(const memcache::ParseFailure& failure);
   void refuse_memory(const memcache::Request& request);
-
-  // The binary protocol: session_binary.cc.
-  std::size_t consume_packet(std::string_view bytes);
-  std::size_t on_packet_failure(const memcache_binary::ParseFailure& failure);
-  bool dispatch_packet(const memcache_binary::Request& packet);
-  void send_packet(const memcache_binary::Request& packet);
-  void pass_value_of_packet(call::Call& call, std::string_view bytes);
-  void tell_of_late_packet();
-  void answer_packet(const memcache_binary::Request& packet);
-  void answer_packet_with(const memcache_binary::Request& packet, memcache_binary::Status status,
-                          std::string_view text, memcache::ReplyCode code);
-  void refuse_packet(const memcache_binary::Request& packet, memcache_binary::Status status);
-  void answer_packet_stats(const memcache_binary::Request& packet);
-  static bool may_pass_locked(const memcache_binary::Request& packet);
-  void authenticate_packet(const memcache_binary::Request& packet);
 
   call::Flow take_reply(call::Call& call, const call::ReplyPart& part);
   call::Flow on_front_reply(call::Call& call, const call::ReplyPart& part);
@@ -207,7 +218,6 @@ class Session final : public net::StreamHandler,
   void hold(Hold reason) { holds_ |= reason; }
   bool is_held() const { return holds_ != 0 && (holds_ != kTakeover || !is_mid_exchange()); }
   void unhold(Hold reason);
-  void hold_if_full();
   void continue_parsing();
   void after_input();
   ConnectionState state_after_input() const;
@@ -227,24 +237,18 @@ class Session final : public net::StreamHandler,
   void drop_rest_of_body();
   std::string_view cut_line() const;
   bool end_if_ready();
-  void end();
   /// Selects what happens to output that has not been sent yet.
   enum class Farewell : std::uint8_t { DropOutput, SendOutput };
   void die(std::string_view reason, Farewell farewell = Farewell::DropOutput);
   void release_if_done();
   void on_stalled();
-  void write(std::string_view bytes);
   std::size_t push(std::string_view bytes);
   base::ByteChain& place_of_message(std::size_t bytes);
   std::size_t unread_bytes() const;
   bool is_listening() const;
   bool is_mid_exchange() const;
-  bool is_answered() const;
   bool is_past_max_age() const;
-  bool is_movable() const;
-  bool import_protocol(const takeover::ClientState& state);
 
-  Service& service_;
   net::StreamPtr stream_;
   base::Fifo<call::Call, &call::Call::next_at_owner> queue_;
   memcache::RequestParser parser_;
@@ -258,17 +262,16 @@ class Session final : public net::StreamHandler,
   call::Call* body_call_ = nullptr;          // The call whose value is being streamed.
   std::uint64_t body_left_ = 0;              // Its missing bytes, including the line end.
   std::uint64_t skip_left_ = 0;              // Input bytes to discard.
-  std::size_t body_progress_bytes_ = 0;      // Bytes received since body_timer_ was armed.
   std::size_t early_bytes_ = 0;              // Bytes of complete replies behind earlier ones.
-  std::uint32_t body_opaque_ = 0;            // The opaque of the streamed binary request.
-  memcache_binary::Opcode body_opcode_{};    // Its opcode.
   std::unique_ptr<RespClient> resp_;         // Set for a Redis client.
   std::unique_ptr<Watcher> watcher_;         // Set after `watch` or MONITOR.
+  BinaryClient binary_{*this};
   PeerAddress peer_;
   call::ClientId client_id_;
   ConnectionEntry listed_;
   base::SteadyTime opened_at_;
   OutputRoom room_{kOutputWindowBytes};
+  std::uint32_t body_due_bytes_ = 0;  // The bytes that must arrive to restart body_timer_.
   std::uint32_t inflight_ = 0;
   std::uint32_t turn_requests_ = 0;
   Phase phase_ = Phase::Open;

@@ -56,7 +56,7 @@ void Session::answer_locally(const memcache::Request& request) {
       if (!arguments_of(request).empty() && !service_.options_.quits_with_words) {
         break;  // Not even noreply is known to it.
       }
-      phase_ = Phase::Ending;
+      stop_input(Framing::Intact);
       return;
     case memcache::Command::Stats:
       answer_stats(arguments_of(request));
@@ -77,13 +77,14 @@ void Session::answer_locally(const memcache::Request& request) {
       break;
     case memcache::Command::FlushAll:
       if (may_flush()) {
-        service_.report_admin_command(*this, "memcached", request.line_text());
+        report_admin_command(request.line_text());
         service_.target_->send(make_call(request), request);
         return;
       }
       break;
     case memcache::Command::Watch:
-      start_watching(arguments_of(request));
+      watcher_ = Watcher::start_watch(*this, arguments_of(request),
+                                      /*is_pipelined=*/turn_requests_ > 1 || !queue_.empty());
       return;
     default:
       if (service_.options_.allows_admin && administer(request)) {
@@ -114,7 +115,7 @@ bool Session::administer(const memcache::Request& request) {
     return false;
   }
   if (reply.empty() || memcache::find_reply_code(reply) == ReplyCode::Ok) {
-    service_.report_admin_command(*this, "memcached", request.line_text());
+    report_admin_command(request.line_text());
   }
   if (!request.noreply && !reply.empty()) {
     answer_with(reply, memcache::find_reply_code(reply) == ReplyCode::Ok ? ReplyCode::Ok
@@ -127,7 +128,7 @@ bool Session::administer(const memcache::Request& request) {
 /// requests get an error, and the connection stays open.
 void Session::authenticate(const memcache::Request& request) {
   if (request.command == memcache::Command::Quit) {
-    phase_ = Phase::Ending;
+    stop_input(Framing::Intact);
     return;
   }
   if (request.command != memcache::Command::Set) {
@@ -163,20 +164,27 @@ void Session::refuse_before_login(const memcache::ParseFailure& failure) {
   answer_with(line, ReplyCode::ClientError);
 }
 
-void Session::answer_stats(std::string_view words) {
+call::Call* Session::begin_stats(std::string_view words) {
   listed_.set_state(ConnectionState::RunningStats);
-  if (LocalCommands& commands = service_.context_.commands; commands.needs_store_stats(words)) {
-    call::Call& call = begin_call();
-    call.command = memcache::Command::Stats;
-    commands.ask_store_for_stats(words, call.origin, [&call](std::string_view reply) {
-      call::answer(call, reply, ReplyCode::Other);
-    });
+  if (!service_.context_.commands.needs_store_stats(words)) {
+    return nullptr;
+  }
+  call::Call& call = begin_call();
+  call.command = memcache::Command::Stats;
+  return &call;
+}
+
+void Session::answer_stats(std::string_view words) {
+  if (call::Call* const call = begin_stats(words)) {
+    service_.context_.commands.ask_store_for_stats(
+        words, call->origin,
+        [call](std::string_view reply) { call::answer(*call, reply, ReplyCode::Other); });
     return;
   }
   std::string reply;
   if (service_.compose_stats(words, reply)) {
     if (is_stats_change(reply)) {
-      service_.report_admin_command(*this, "memcached", "stats " + std::string(words));
+      report_admin_command("stats " + std::string(words));
     }
     answer_with(reply, ReplyCode::Other);
   } else {
@@ -194,7 +202,7 @@ void Session::set_verbosity(const memcache::Request& request) {
     }
     return;
   }
-  service_.report_admin_command(*this, "memcached", request.line_text());
+  report_admin_command(request.line_text());
   service_.context_.commands.set_verbosity(level);
   if (!request.noreply) {
     answer_with("OK\r\n", ReplyCode::Ok);

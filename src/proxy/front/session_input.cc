@@ -113,7 +113,7 @@ std::size_t Session::consume_one(std::string_view bytes) {
   }
   switch (wire_) {
     case Wire::Binary:
-      return consume_packet(bytes);
+      return binary_.consume(bytes);
     case Wire::Resp:
       return resp_->consume(bytes);
     default:
@@ -141,7 +141,7 @@ bool Session::begin_wire(char first) {
   }
   wire_ = Wire::Text;
   if (!service_.options_.serves_text && !is_binary) {
-    phase_ = Phase::Ending;
+    stop_input(Framing::Intact);
     return false;
   }
   return true;
@@ -165,7 +165,7 @@ std::size_t Session::pass_body(std::string_view bytes) {
   body_left_ -= part;
   Call& call = *body_call_;
   if (wire_ == Wire::Binary) {
-    pass_value_of_packet(call, bytes.substr(0, part));
+    pass_binary_body(call, bytes.substr(0, part));
     return part;
   }
   if (body_left_ == 0) {
@@ -176,6 +176,18 @@ std::size_t Session::pass_body(std::string_view bytes) {
   const Flow flow = call.body_sink->on_body(call, bytes.substr(0, part), body_left_ == 0);
   on_body_taken(flow, part);
   return part;
+}
+
+/// The target expects a line end behind a value, which a binary client does not send.
+void Session::pass_binary_body(Call& call, std::string_view bytes) {
+  const Flow flow = call.body_sink->on_body(call, bytes, false);
+  if (body_call_ == nullptr || body_left_ != 0) {
+    on_body_taken(flow, bytes.size());
+    return;
+  }
+  forget_body();
+  hold(kBarrier);
+  call.body_sink->on_body(call, "\r\n", true);
 }
 
 /// A piece of a body, which is not the last one, has been handed over.
@@ -197,15 +209,16 @@ void Session::await_body() {
     body_timer_ =
         std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::on_body_late>(this));
   }
-  body_progress_bytes_ = 0;
+  body_due_bytes_ = kBodyProgressBytes;
   net::Loop& loop = service_.context_.loop;
   loop.timers().arm(*body_timer_, loop.now() + service_.options_.body_timeout);
 }
 
 void Session::await_body_after(std::size_t part_bytes) {
-  body_progress_bytes_ += part_bytes;
-  if (body_progress_bytes_ >= kBodyProgressBytes) {
+  if (part_bytes >= body_due_bytes_) {
     await_body();
+  } else {
+    body_due_bytes_ -= static_cast<std::uint32_t>(part_bytes);
   }
 }
 
@@ -242,7 +255,7 @@ void Session::on_body_late() {
   }
   Call& call = *body_call_;
   if (wire_ == Wire::Binary && !call.is_passed) {
-    tell_of_late_packet();
+    binary_.report_late_value();
   } else if (call.quiet != call::Quiet::All && !call.is_passed) {
     write(wire_ == Wire::Resp ? RespClient::kLateBodyLine : kLateBodyLine);
   }
@@ -282,8 +295,8 @@ void Session::give_up_unfinished(std::string_view line) {
 std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
                                       std::string_view bytes) {
   using memcache::RequestError;
-  if (failure.error == RequestError::TooLarge && service_.forget_ && !queue_.empty()) {
-    hold(kBarrier);  // The removal of the item must not overtake requests that wait for flash.
+  // The removal of the item must not overtake requests that wait for flash.
+  if (failure.error == RequestError::TooLarge && service_.forget_ && hold_if_outstanding()) {
     return 0;
   }
   skip_left_ = failure.skip_bytes;
@@ -314,8 +327,7 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
                                                               : ReplyCode::ClientError);
   }
   if (memcache::closes_connection(failure.error)) {
-    has_lost_framing_ = true;
-    phase_ = Phase::Ending;
+    stop_input(Framing::Lost);
   }
   hold_if_full();
   return failure.size_bytes;
@@ -378,9 +390,26 @@ void Session::hold_if_full() {
   }
 }
 
+bool Session::hold_if_outstanding() {
+  if (queue_.empty()) {
+    return false;
+  }
+  hold(kBarrier);
+  return true;
+}
+
+void Session::on_request_consumed() {
+  ++turn_requests_;
+  hold_if_full();
+}
+
+void Session::stop_input(Framing framing) {
+  has_lost_framing_ = has_lost_framing_ || framing == Framing::Lost;
+  phase_ = Phase::Ending;
+}
+
 bool Session::dispatch_streamed(const memcache::Request& request) {
-  if (!queue_.empty()) {
-    hold(kBarrier);
+  if (hold_if_outstanding()) {
     return false;
   }
   service_.stats_->requests[static_cast<std::size_t>(request.command)].add(1);
@@ -397,7 +426,6 @@ bool Session::dispatch_streamed(const memcache::Request& request) {
   return true;
 }
 
-/// Sends the head of `request`, whose body is the next `body_bytes` of the client.
 void Session::send_streamed(Call& call, const memcache::Request& request,
                             std::uint64_t body_bytes) {
   call.body_source = this;
@@ -448,14 +476,14 @@ void Session::refuse_memory(const memcache::Request& request) {
   }
 }
 
-void Session::answer_with(std::string_view line, ReplyCode code) {
+void Session::answer_with(std::string_view bytes, ReplyCode code) {
   service_.stats_->replies[static_cast<std::size_t>(code)].add(1);
   if (queue_.empty()) {
-    write(line);
+    write(bytes);
     return;
   }
   Call& call = service_.context_.calls.acquire();
-  call.stash.append(service_.context_.loop.blocks(), line);
+  call.stash.append(service_.context_.loop.blocks(), bytes);
   call.is_done = true;
   queue_.push_back(call);
   ++inflight_;

@@ -265,7 +265,9 @@ void Session::on_answered() {
   }
   if ((holds_ & kBarrier) != 0) {
     unhold(kBarrier);
-    pass_watched();
+    if (watcher_ != nullptr) {
+      watcher_->deliver();
+    }
   }
   if (service_.options_.max_age.count() != 0 && phase_ == Phase::Open && is_past_max_age())
       [[unlikely]] {
@@ -416,7 +418,9 @@ void Session::on_drained() {
   room_.reset();
   is_spilling_ = false;
   unhold(kOutput);
-  pass_watched();
+  if (watcher_ != nullptr) {
+    watcher_->deliver();
+  }
   resume_front();
   release_if_done();  // A client that is to go has its time for the rest limited, too.
 }

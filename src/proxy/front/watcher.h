@@ -1,48 +1,46 @@
-// Watcher delivers the lines of log streams to the event loop of a client that has sent `watch` or
-// MONITOR.
+// Watcher writes the lines of log streams to a client that has sent `watch` or MONITOR. While the
+// client does not read, the lines wait in a bounded feed.
 //
-// Lifetime: The hub and the loop must outlive it. `on_lines` never runs after its destruction.
+// Lifetime: Its Session owns it. The hub and the loop must outlive it.
 // Threads:  It is used on one worker. The hub may notify it from any thread.
 #pragma once
 
-#include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 
-#include "core/base/delegate.h"
-#include "core/net/loop.h"
 #include "core/watch/hub.h"
+#include "proxy/front/session_port.h"
 
 namespace kvferry::front {
 
 class Watcher {
  public:
-  /// Returns null if the hub has reached its limit of watchers. `on_lines` runs on `loop` whenever
-  /// the first line after a take() has arrived.
-  static std::unique_ptr<Watcher> start(watch::Hub& hub, watch::StreamMask mask, net::Loop& loop,
-                                        base::Delegate<void()> on_lines);
+  /// Runs and answers memcached's `watch <streams>`. Returns null if the command is refused.
+  static std::unique_ptr<Watcher> start_watch(SessionPort& session, std::string_view streams,
+                                              bool is_pipelined);
+  /// Starts MONITOR, which the caller answers. Returns null if no further watcher is possible.
+  static std::unique_ptr<Watcher> start_monitor(SessionPort& session);
   ~Watcher();
   Watcher(const Watcher&) = delete;
   Watcher& operator=(const Watcher&) = delete;
 
-  /// Removes and returns the buffered lines, preceded by "skipped=<n>" if any were lost.
-  std::string take() { return feed_->take(); }
-  /// Acts like take(), but reports the number of lost lines in `skipped`.
-  std::string take(std::uint64_t& skipped) { return feed_->take(skipped); }
+  /// Writes the lines that have arrived. If the session cannot take them now, it must call this
+  /// again when its output has drained or its calls are answered.
+  void deliver();
 
  private:
-  /// Notifications share this, as they may arrive after the watcher is destroyed. Only the loop's
-  /// thread uses it.
-  struct Place {
-    base::Delegate<void()> on_lines;
-    bool is_left = false;
-  };
+  enum class Kind : std::uint8_t { Watch, Monitor };
 
-  explicit Watcher(watch::Hub& hub) noexcept : hub_(hub) {}
+  static std::unique_ptr<Watcher> start(SessionPort& session, Kind kind, watch::StreamMask mask);
+  Watcher(SessionPort& session, Kind kind) : session_(session), kind_(kind) {}
+  std::string take_monitor_lines();
 
-  watch::Hub& hub_;
-  std::shared_ptr<Place> place_;
+  SessionPort& session_;
+  Kind kind_;
   std::shared_ptr<watch::Feed> feed_;
+  /// Notifications share this, as they may arrive after the watcher is destroyed. It is null then.
+  std::shared_ptr<Watcher*> self_ = std::make_shared<Watcher*>(this);
 };
 
 }  // namespace kvferry::front

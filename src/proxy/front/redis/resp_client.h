@@ -77,8 +77,6 @@ class RespClient final : public RespConnection {
   void end_pause() { session_.unhold(Session::kPaused); }
   /// Copies the sizes of the input and output buffers to the client's card.
   void note_buffers();
-  /// Returns the MONITOR lines that have arrived since the last call.
-  std::string take_monitored();
   bool is_subscribed() const;
   /// Ends all subscriptions without notifying the client.
   void leave_hub();

@@ -1,14 +1,11 @@
 // The connection's side of CLIENT PAUSE and MONITOR.
 #include <algorithm>
-#include <chrono>
-#include <string>
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "proxy/front/redis/resp_client.h"
 #include "proxy/front/redis/resp_lookup.h"
-#include "proxy/front/redis/shown_request.h"
 
 namespace kvferry::front {
 
@@ -62,11 +59,8 @@ bool RespClient::waits_for_pause(const resp::RequestRun& run) {
 }
 
 void RespClient::monitor(resp::ReplyWriter& reply) {
-  watch::Hub* const hub = worker().watch;
-  if (hub != nullptr && session_.watcher_ == nullptr) {
-    session_.watcher_ =
-        Watcher::start(*hub, mask_of(watch::Stream::RedisCommands), loop(),
-                       base::Delegate<void()>::to<&Session::pass_watched>(&session_));
+  if (session_.watcher_ == nullptr) {
+    session_.watcher_ = Watcher::start_monitor(session_);
   }
   if (session_.watcher_ == nullptr) {
     reply.error("ERR kvferry: too many clients are running MONITOR or watch");
@@ -74,20 +68,6 @@ void RespClient::monitor(resp::ReplyWriter& reply) {
   }
   card_->note_monitor(true);
   reply.simple("OK");
-}
-
-/// Lines that did not fit are told of in the form of a line, which every reader of MONITOR takes.
-std::string RespClient::take_monitored() {
-  std::uint64_t lost = 0;
-  std::string lines = session_.watcher_->take(lost);
-  if (lost != 0) {
-    worker().console->monitor_lines_lost.fetch_add(lost, std::memory_order_relaxed);
-    const std::string count = std::to_string(lost);
-    const std::string_view words[] = {"lines", "dropped", count};
-    lines.insert(
-        0, monitor_line(std::chrono::system_clock::now(), 0, "kvferry:0", ShownRequest(words)));
-  }
-  return lines;
 }
 
 }  // namespace kvferry::front

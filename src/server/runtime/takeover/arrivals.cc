@@ -45,7 +45,7 @@ Worker::ServiceSlot* slot_at(const Worker::Parts& parts, const std::string& addr
 
 bool resume_client(const Worker::Parts& parts, ArrivingClient& client) {
   const Worker::ServiceSlot* const slot = slot_at(parts, client.state.listener);
-  if (slot == nullptr || !slot->service->adopt_client(client.socket.release(), client.state)) {
+  if (slot == nullptr || !slot->service->takeover().adopt(client.socket.release(), client.state)) {
     return false;
   }
   parts.node.set_consistency(client.state.id, client.state.consistency);

@@ -8,7 +8,7 @@
 #include <thread>
 #include <utility>
 
-#include "proxy/front/session.h"
+#include "proxy/front/service.h"
 #include "server/runtime/worker/worker_node.h"
 #include "server/runtime/worker/worker_store.h"
 
@@ -66,39 +66,33 @@ bool stop_accepting(const Worker::Parts& parts) {
 bool settle_sessions(const Worker::Parts& parts) {
   bool is_done = true;
   for_each_slot(parts, [&](const Worker::ServiceSlot& slot) {
-    slot.service->for_each_session(
-        [&](front::Session& session) { is_done = session.pause_for_takeover() && is_done; });
+    is_done = slot.service->takeover().pause() && is_done;
   });
   return is_done;
 }
 
 void resume_worker(const Worker::Parts& parts) {
-  for_each_slot(parts, [](const Worker::ServiceSlot& slot) {
-    slot.service->for_each_session(&front::Session::resume_after_takeover);
-  });
+  for_each_slot(parts, [](const Worker::ServiceSlot& slot) { slot.service->takeover().resume(); });
   for_each_listener(parts, &net::Listener::resume);
   if (convergence::WorkerService* const ring = parts.node.convergence_service()) {
     ring->resume();
   }
 }
 
-/// Appends the sessions of the returned clients to `moved`.
-LeavingClients export_clients(const Worker::Parts& parts, const std::vector<std::string>& listeners,
-                              std::vector<front::Session*>& moved) {
+LeavingClients export_clients(const Worker::Parts& parts,
+                              const std::vector<std::string>& listeners) {
   LeavingClients clients;
   for_each_slot(parts, [&](const Worker::ServiceSlot& slot) {
+    clients.remaining += slot.service->session_count();
     const std::string address = slot.address.to_string();
-    const bool is_wanted = std::ranges::find(listeners, address) != listeners.end();
-    slot.service->for_each_session([&](front::Session& session) {
-      LeavingClient client{.state = {.listener = address}};
-      client.fd = is_wanted ? session.export_state(client.state) : -1;
-      if (client.fd < 0) {
-        ++clients.remaining;
-        return;
-      }
-      client.state.consistency = parts.node.consistency_of(client.state.id);
-      clients.movable.push_back(std::move(client));
-      moved.push_back(&session);
+    if (std::ranges::find(listeners, address) == listeners.end()) {
+      return;
+    }
+    slot.service->takeover().export_clients([&](int fd, takeover::ClientState state) {
+      state.listener = address;
+      state.consistency = parts.node.consistency_of(state.id);
+      clients.movable.push_back({.fd = fd, .state = std::move(state)});
+      --clients.remaining;
     });
   });
   return clients;
@@ -109,9 +103,11 @@ void end_remaining(const Worker::Parts& parts, Remaining remaining) {
   for_each_slot(parts, [remaining](const Worker::ServiceSlot& slot) {
     // The store's listener may have been removed by a reload, and still have clients.
     const bool is_store = slot.pool.empty() && slot.routes.empty();
-    slot.service->for_each_session(remaining != Remaining::Drain || is_store
-                                       ? &front::Session::end_without_further_requests
-                                       : &front::Session::resume_after_takeover);
+    if (remaining != Remaining::Drain || is_store) {
+      slot.service->takeover().end_sessions();
+    } else {
+      slot.service->takeover().resume();
+    }
     slot.service->drain();
   });
   parts.store.refuse_queued_writes();
@@ -188,15 +184,13 @@ base::Result<LeavingClients> WorkerPause::suspend(const std::vector<std::string>
     const auto exported = std::make_shared<std::promise<LeavingClients>>();
     exports.push_back(exported->get_future());
     worker->visit([exported, verdict, listeners, remaining](const Worker::Parts& parts) {
-      std::vector<front::Session*> moved;
-      exported->set_value(export_clients(parts, listeners, moved));
+      exported->set_value(export_clients(parts, listeners));
       if (!verdict.get()) {
         return;
       }
-      // Closing one of a socket's descriptors does not affect the connection.
-      for (front::Session* const session : moved) {
-        session->abort("normal");
-      }
+      for_each_slot(parts, [](const Worker::ServiceSlot& slot) {
+        slot.service->takeover().close_exported();
+      });
       end_remaining(parts, remaining);
     });
   }

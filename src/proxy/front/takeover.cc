@@ -1,0 +1,107 @@
+#include "proxy/front/takeover.h"
+
+#include <utility>
+
+#include "proxy/front/session.h"
+
+namespace kvferry::front {
+
+using takeover::ClientProtocol;
+using takeover::ClientState;
+
+namespace {
+
+enum class Mobility : std::uint8_t { Unsettled, Stays, Movable };
+
+Mobility mobility_of(const Session::Activity& activity) {
+  if (activity.awaits_replies) {
+    return Mobility::Unsettled;
+  }
+  if (!activity.is_open) {
+    return Mobility::Stays;
+  }
+  if (activity.is_mid_exchange) {
+    return Mobility::Unsettled;
+  }
+  if (activity.is_tied_to_process) {
+    return Mobility::Stays;
+  }
+  return activity.is_stream_at_rest ? Mobility::Movable : Mobility::Unsettled;
+}
+
+/// The next process may have another configuration than the one that accepted the client.
+bool is_protocol_served(const ServiceOptions& options, ClientProtocol protocol) {
+  switch (protocol) {
+    case ClientProtocol::Unknown:
+      return true;
+    case ClientProtocol::MemcacheText:
+      return options.serves_text;
+    case ClientProtocol::MemcacheBinary:
+      return options.serves_binary;
+    case ClientProtocol::Resp2:
+    case ClientProtocol::Resp3:
+      // Redis clients cannot log in with memcached's credentials.
+      return options.resp.is_served && options.credentials == nullptr;
+  }
+  return false;
+}
+
+}  // namespace
+
+bool Takeover::pause() {
+  bool is_settled = true;
+  service_.for_each_session([&](Session& session) {
+    session.pause_input();
+    is_settled = is_settled && mobility_of(session.activity()) != Mobility::Unsettled;
+  });
+  return is_settled;
+}
+
+void Takeover::resume() {
+  exported_.clear();
+  service_.for_each_session(&Session::resume_input);
+}
+
+void Takeover::export_clients(const std::function<void(int fd, ClientState state)>& take) {
+  service_.for_each_session([&](Session& session) {
+    if (mobility_of(session.activity()) != Mobility::Movable) {
+      return;
+    }
+    ClientState state = session.export_state();
+    if (state.input.size() <= takeover::kClientInputBytesMax) {
+      take(session.fd(), std::move(state));
+      exported_.push_back(&session);
+    }
+  });
+}
+
+void Takeover::close_exported() {
+  for (Session* const session : std::exchange(exported_, {})) {
+    session->abort("normal");
+  }
+}
+
+void Takeover::end_sessions() {
+  service_.for_each_session([](Session& session) {
+    const Session::Activity activity = session.activity();
+    if (activity.awaits_replies || activity.is_in_body) {
+      session.abort("shutdown");
+    } else {
+      session.end();
+    }
+  });
+}
+
+bool Takeover::adopt(int fd, const ClientState& state) {
+  Session* const session = service_.adopt(fd);
+  if (session == nullptr || !session->activity().is_open) {
+    return false;  // A limit on connections has rejected it.
+  }
+  if (!is_protocol_served(service_.options(), state.protocol) || !session->import_state(state)) {
+    session->abort();
+    return false;
+  }
+  return true;
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,47 @@
+// Takeover moves the clients of one Service to the next process in an upgrade in place. It decides
+// which sessions can move, and when.
+//
+//   old process:  pause() until true --> export_clients() --> close_exported(), end_sessions()
+//                                                         \--> resume(), if the upgrade fails
+//   new process:  adopt() for each client
+//
+// Lifetime:  It is a member of its Service.
+// Threads:   It is used on one worker.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <vector>
+
+#include "core/takeover/client_state.h"
+
+namespace kvferry::front {
+
+class Service;
+class Session;
+
+class Takeover {
+ public:
+  explicit Takeover(Service& service) : service_(service) {}
+
+  /// Makes each session stop after its current request, or after its open transaction. Returns true
+  /// once all have settled; until then, call it again in a later event-loop iteration.
+  bool pause();
+  void resume();
+  /// Passes the socket and state of each client that can move to `take`. The sessions keep their
+  /// sockets. The loop must not run again before the upgrade has succeeded or failed.
+  void export_clients(const std::function<void(int fd, takeover::ClientState state)>& take);
+  /// Ends the exported sessions. Their connections stay open, as the next process has them too.
+  void close_exported();
+  /// Ends all sessions, so that no write that has not run yet is ever acknowledged.
+  void end_sessions();
+  /// Takes over `fd`, a connection that another process has served until now. Returns false if the
+  /// client had to be closed.
+  bool adopt(int fd, const takeover::ClientState& state);
+
+ private:
+  Service& service_;
+  std::vector<Session*> exported_;
+};
+
+}  // namespace kvferry::front
