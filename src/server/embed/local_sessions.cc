@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/embed/errors.h"
+#include "server/runtime/worker/worker_listeners.h"
 
 namespace kvferry::embed {
 namespace {
@@ -65,10 +66,9 @@ void LocalSessions::hand_over(const runtime::Server& server) {
   const auto& workers = server.workers().all();
   for (const Waiting& session : std::exchange(waiting_, {})) {
     workers[next_worker_++ % workers.size()]->visit([session](const runtime::Worker::Parts& parts) {
-      const auto slot = std::ranges::find(parts.services, session.listener,
-                                          &runtime::Worker::ServiceSlot::address);
-      if (slot != parts.services.end() &&
-          serves_in_clear(slot->service->options(), session.protocol)) {
+      const auto slots = parts.listeners.open();
+      const auto slot = std::ranges::find(slots, session.listener, &runtime::ServiceSlot::address);
+      if (slot != slots.end() && serves_in_clear(slot->service->options(), session.protocol)) {
         parts.loop.adopt(session.socket->release(), *slot->service);
       }
     });

@@ -7,6 +7,7 @@
 
 #include "core/net/listen_address.h"
 #include "proxy/front/session.h"
+#include "server/runtime/worker/worker_listeners.h"
 
 namespace kvferry::runtime {
 
@@ -87,7 +88,7 @@ void SentinelService::apply(const ring::ClientGuide::Admission& admission, std::
   refusal_ = std::move(refusal);
   const auto update = [closes, line = refusal_,
                        name = setup_.ring.config()->name](const Worker::Parts& parts) {
-    for (const Worker::ServiceSlot& slot : parts.services) {
+    for (const ServiceSlot& slot : parts.listeners.open()) {
       if (slot.pool != name) {
         continue;
       }

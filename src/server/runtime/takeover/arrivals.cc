@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/runtime/worker/client_spreader.h"
+#include "server/runtime/worker/worker_listeners.h"
 #include "server/runtime/worker/worker_node.h"
 
 namespace kvferry::runtime {
@@ -36,15 +37,15 @@ class ListenerPair final : public net::Listener {
   std::unique_ptr<net::Listener> second_;
 };
 
-Worker::ServiceSlot* slot_at(const Worker::Parts& parts, const std::string& address) {
-  const auto found = std::ranges::find_if(parts.services, [&](const Worker::ServiceSlot& slot) {
-    return slot.address.to_string() == address;
-  });
-  return found == parts.services.end() ? nullptr : &*found;
+ServiceSlot* slot_at(const Worker::Parts& parts, const std::string& address) {
+  const std::span<ServiceSlot> slots = parts.listeners.open();
+  const auto found = std::ranges::find_if(
+      slots, [&](const ServiceSlot& slot) { return slot.address.to_string() == address; });
+  return found == slots.end() ? nullptr : &*found;
 }
 
 bool resume_client(const Worker::Parts& parts, ArrivingClient& client) {
-  const Worker::ServiceSlot* const slot = slot_at(parts, client.state.listener);
+  const ServiceSlot* const slot = slot_at(parts, client.state.listener);
   if (slot == nullptr || !slot->service->takeover().adopt(client.socket.release(), client.state)) {
     return false;
   }
@@ -54,7 +55,7 @@ bool resume_client(const Worker::Parts& parts, ArrivingClient& client) {
 
 /// A surplus socket of the peer port has no slot and is closed. Peers connect again by themselves.
 void add_listening_socket(const Worker::Parts& parts, net::Fd socket) {
-  Worker::ServiceSlot* const slot = slot_at(parts, net::local_address(socket.get()).to_string());
+  ServiceSlot* const slot = slot_at(parts, net::local_address(socket.get()).to_string());
   if (slot == nullptr) {
     return;
   }
@@ -71,7 +72,7 @@ void add_listening_socket(const Worker::Parts& parts, net::Fd socket) {
 void visit_listeners(const WorkerSet& workers, void (net::Listener::*action)() noexcept) {
   for (const auto& worker : workers.all()) {
     worker->visit([action](const Worker::Parts& parts) {
-      for (const Worker::ServiceSlot& slot : parts.services) {
+      for (const ServiceSlot& slot : parts.listeners.open()) {
         (slot.listener.get()->*action)();
       }
     });

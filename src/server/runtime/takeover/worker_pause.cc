@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "proxy/front/service.h"
+#include "server/runtime/worker/worker_listeners.h"
 #include "server/runtime/worker/worker_node.h"
 #include "server/runtime/worker/worker_store.h"
 
@@ -21,16 +22,9 @@ base::Error worker_is_stuck() {
   return {base::ErrorCode::TimedOut, "a worker did not respond within takeover_timeout"};
 }
 
-void for_each_slot(const Worker::Parts& parts,
-                   const std::function<void(Worker::ServiceSlot&)>& visit) {
-  for (auto* const slots : {&parts.services, &parts.lingering_services, &parts.retired_services}) {
-    std::ranges::for_each(*slots, visit);
-  }
-}
-
 void for_each_listener(const Worker::Parts& parts,
                        const std::function<void(net::Listener&)>& visit) {
-  for (const Worker::ServiceSlot& slot : parts.services) {
+  for (const ServiceSlot& slot : parts.listeners.open()) {
     visit(*slot.listener);
   }
   if (net::Listener* const peer_port = parts.node.listener()) {
@@ -65,14 +59,13 @@ bool stop_accepting(const Worker::Parts& parts) {
 
 bool settle_sessions(const Worker::Parts& parts) {
   bool is_done = true;
-  for_each_slot(parts, [&](const Worker::ServiceSlot& slot) {
-    is_done = slot.service->takeover().pause() && is_done;
-  });
+  parts.listeners.for_each(
+      [&](const ServiceSlot& slot) { is_done = slot.service->takeover().pause() && is_done; });
   return is_done;
 }
 
 void resume_worker(const Worker::Parts& parts) {
-  for_each_slot(parts, [](const Worker::ServiceSlot& slot) { slot.service->takeover().resume(); });
+  parts.listeners.for_each([](const ServiceSlot& slot) { slot.service->takeover().resume(); });
   for_each_listener(parts, &net::Listener::resume);
   if (convergence::WorkerService* const ring = parts.node.convergence_service()) {
     ring->resume();
@@ -82,7 +75,7 @@ void resume_worker(const Worker::Parts& parts) {
 LeavingClients export_clients(const Worker::Parts& parts,
                               const std::vector<std::string>& listeners) {
   LeavingClients clients;
-  for_each_slot(parts, [&](const Worker::ServiceSlot& slot) {
+  parts.listeners.for_each([&](const ServiceSlot& slot) {
     clients.remaining += slot.service->session_count();
     const std::string address = slot.address.to_string();
     if (std::ranges::find(listeners, address) == listeners.end()) {
@@ -100,7 +93,7 @@ LeavingClients export_clients(const Worker::Parts& parts,
 
 /// This runs before the worker handles any further event.
 void end_remaining(const Worker::Parts& parts, Remaining remaining) {
-  for_each_slot(parts, [remaining](const Worker::ServiceSlot& slot) {
+  parts.listeners.for_each([remaining](const ServiceSlot& slot) {
     // The store's listener may have been removed by a reload, and still have clients.
     const bool is_store = slot.pool.empty() && slot.routes.empty();
     if (remaining != Remaining::Drain || is_store) {
@@ -188,9 +181,8 @@ base::Result<LeavingClients> WorkerPause::suspend(const std::vector<std::string>
       if (!verdict.get()) {
         return;
       }
-      for_each_slot(parts, [](const Worker::ServiceSlot& slot) {
-        slot.service->takeover().close_exported();
-      });
+      parts.listeners.for_each(
+          [](const ServiceSlot& slot) { slot.service->takeover().close_exported(); });
       end_remaining(parts, remaining);
     });
   }

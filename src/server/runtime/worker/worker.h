@@ -7,10 +7,12 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "core/base/log.h"
@@ -20,6 +22,7 @@
 #include "core/call/call.h"
 #include "core/call/target.h"
 #include "core/net/loop.h"
+#include "core/net/wait_trial.h"
 #include "core/watch/hub.h"
 #include "proxy/acl/user_registry.h"
 #include "proxy/front/redis/client_registry.h"
@@ -38,10 +41,6 @@ namespace kvferry::store {
 class Store;
 }
 
-namespace kvferry::local {
-class WriteBarrier;
-}
-
 namespace kvferry::pool {
 class RedisPool;
 }
@@ -54,9 +53,8 @@ struct PeerPlace;
 
 namespace kvferry::runtime {
 
-class ClientSpreader;
-class ListenerCommands;
 class RedisManagement;
+class WorkerListeners;
 class WorkerNode;
 class WorkerStore;
 template <typename PoolType>
@@ -120,25 +118,10 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     bool tries_page_cache = true;  // If false, every read from flash is asynchronous.
   };
 
-  struct ServiceSlot {
-    net::Address address;
-    std::string pool;          // Empty for the embedded store, and for routes.
-    std::string routes;        // Its entry of `routes`, or empty.
-    bool has_scripts = false;  // Lua scripts route its requests.
-    std::string tag;           // Selects the scripts' hooks.
-    std::shared_ptr<ListenerCommands> commands;
-    std::shared_ptr<local::WriteBarrier> barrier;  // See WorkerStore::guard().
-    std::unique_ptr<front::Service> service;
-    std::shared_ptr<ClientSpreader> spreader;  // Null unless the workers share one socket.
-    std::unique_ptr<net::Listener> listener;   // Null while draining.
-  };
-
   /// What an upgrade in place works on.
   struct Parts {
     net::Loop& loop;
-    std::vector<ServiceSlot>& services;
-    std::vector<ServiceSlot>& lingering_services;
-    std::vector<ServiceSlot>& retired_services;
+    WorkerListeners& listeners;
     WorkerNode& node;
     WorkerStore& store;
   };
@@ -210,35 +193,26 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   const call::Answerer* answerer_of(const placement::ServerOptions& server) override;
 
   void run(const std::function<void(base::Result<void>)>& on_started);
-  void take_over(const Plan& plan, const std::vector<int>& sockets);
-  void take_over_pools(const Plan& plan);
-  void join_pools();
-  void take_over_listener(const ListenerPlan& listener, int socket);
-  void sort_lingering();
-  void retire_rest();
-  call::Target& target_of(const ServiceSlot& slot);
-  void introduce(ServiceSlot& slot);
-  void set_target(ServiceSlot& slot, const front::ServiceOptions& options);
-  front::ServiceOptions service_options(const ListenerPlan& listener);
-  template <typename Backends>
-  void announce_backends(const backend::PoolOptions& options, const Backends& backends) const;
-  base::Micros pace();
+  void adopt(const Plan& plan, const std::vector<int>& sockets);
+  void sweep();
   void keep_house();
-  void begin_drain(base::SteadyTime deadline);
-  void check_drained();
-  void shut_pools();
-  bool has_busy_scripts() const;
+  base::Micros pace();
+  void step_trial(net::WaitTrial& trial);
 
   Setup setup_;
   std::thread thread_;
   std::string engine_name_;
   std::string fallback_reason_;
 
-  // The worker's thread creates and destroys these.
+  // Only the worker's thread uses these.
   call::Answerers answerers_;
-  struct Room;
-  std::unique_ptr<Room> room_;
+  struct State;
+  std::unique_ptr<State> state_;  // The thread also creates and destroys it.
   net::Loop* loop_ = nullptr;
+  std::optional<net::WaitTrial> trial_;  // Only with `batching: auto`.
+  std::unordered_map<std::string, base::LogThrottle> backend_throttles_;  // By pool and backend.
+  std::unordered_set<std::string> binary_hosts_;  // The hosts that the log has named.
+  base::LogThrottle large_value_throttle_;
 
   std::shared_ptr<net::Mailbox> mailbox_;  // The control thread posts here. It outlives the loop.
 };

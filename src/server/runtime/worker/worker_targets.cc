@@ -1,0 +1,211 @@
+#include "server/runtime/worker/worker_targets.h"
+
+#include <algorithm>
+
+namespace kvferry::runtime {
+namespace {
+
+/// At shutdown, the requests of a script that keeps sending new ones are failed this many times.
+constexpr int kScriptTriesMax = 1000;
+
+convergence::EmbeddedFigures measure_for_ring(store::Store& items) {
+  const store::StoreStats stats = items.snapshot();
+  return {.figures = {.items = stats.curr_items - stats.hidden_items,
+                      .bytes = stats.bytes + stats.index_bytes,
+                      .limit_bytes = stats.limit_maxbytes,
+                      .evictions = stats.evictions,
+                      .item_bytes_max = items.config().item_bytes_max},
+          .flush_mark = stats.generations};
+}
+
+template <typename PoolType>
+void announce_backends(const PoolType& pool, stats::StatsRegistry& registry) {
+  for (const auto& backend : pool.backends()) {
+    registry.add(stats::StatsRegistry::BackendEntry{
+        .pool = pool.options().name,
+        .label = backend->server().label,
+        .address = backend->address().is_set() ? backend->address().to_string()
+                                               : std::string("unresolved"),
+        .is_ejecting = pool.options().on_down != backend::OnDown::Keep,
+        .health = backend->shared_health(),
+        .stats = backend->shared_stats(),
+        .delete_log = backend->setup().delete_log});
+  }
+}
+
+}  // namespace
+
+WorkerTargets::WorkerTargets(const Worker::Setup& setup, net::Loop& loop, call::CallPool& calls)
+    : setup_(setup),
+      loop_(loop),
+      calls_(calls),
+      store_({.index = setup.index,
+              .loop = loop,
+              .budget = *setup.budget,
+              .registry = *setup.registry,
+              .items = *setup.store,
+              .exchange = *setup.exchange,
+              .clock = *setup.clock,
+              .options = setup.store_options}),
+      routes_({.loop = loop,
+               .calls = calls,
+               .budget = *setup.budget,
+               .writes = *setup.writes,
+               .near_stores = *setup.near_stores,
+               .log = *setup.log,
+               .worker = setup.index}),
+      redis_host_(*setup.redis, redis_pools_, durable_),
+      node_(loop, *setup.log, *setup.host, *setup.clients, setup.index == 0) {}
+
+base::Result<void> WorkerTargets::open() {
+  auto opened = store_.open_flash(setup_.tries_page_cache);
+  if (opened && setup_.scripts != nullptr) {
+    scripts_ =
+        std::make_unique<ScriptWorker>(ScriptWorker::Setup{.index = setup_.index,
+                                                           .loop = loop_,
+                                                           .calls = calls_,
+                                                           .local = store_.target(),
+                                                           .clock = store_.memcache_server(),
+                                                           .pools = pool_handles_,
+                                                           .node = node_,
+                                                           .clients = *setup_.clients,
+                                                           .redis_host = redis_host_,
+                                                           .writes = *setup_.writes,
+                                                           .near_stores = *setup_.near_stores,
+                                                           .shared = *setup_.scripts,
+                                                           .watch = *setup_.watch,
+                                                           .log = *setup_.log});
+  }
+  return opened;
+}
+
+call::Target* WorkerTargets::find_pool(const std::string& name) const {
+  if (call::Target* const database = durable_.find(name)) {
+    return database;
+  }
+  call::Target* const pool = pools_.find(name);
+  return pool != nullptr ? pool : redis_pools_.find(name);
+}
+
+/// A name that belongs to no pool of servers stands for the embedded store.
+call::Target& WorkerTargets::pool_or_store(const std::string& name) {
+  call::Target* const pool = find_pool(name);
+  return pool != nullptr ? *pool : store_.target();
+}
+
+call::Target& WorkerTargets::target(const std::string& name) {
+  call::Target* const ring = node_.find(name);
+  return ring != nullptr ? *ring : pool_or_store(name);
+}
+
+void WorkerTargets::apply(const Plan& plan, backend::PoolEvents& events) {
+  const pool::PoolContext context{
+      .loop = loop_, .calls = calls_, .budget = *setup_.budget, .events = events};
+  apply_pools(plan, context);
+  apply_ring_store(plan, context);
+  const auto find_leaf = [this](std::string_view name) -> call::Target& {
+    if (pool::Pool* const pool = pools_.find(std::string(name))) {
+      pool->check_meta_commands();
+    }
+    return target(std::string(name));
+  };
+  routes_.apply(plan.routes, find_leaf, store_.memcache_server());
+}
+
+void WorkerTargets::apply_pools(const Plan& plan, const pool::PoolContext& context) {
+  pools_.apply(context, plan.pools, backend::Protocol::Memcached);
+  redis_pools_.apply(context, plan.pools, backend::Protocol::Redis);
+  durable_.apply(plan.databases, loop_, *setup_.budget, &store_.hub());
+  pool_handles_.rebind();
+  for (const pool::Pool* const pool : pools_.changed()) {
+    announce_backends(*pool, *setup_.registry);
+  }
+  for (pool::RedisPool* const pool : redis_pools_.changed()) {
+    announce_backends(*pool, *setup_.registry);
+    setup_.registry->add(stats::StatsRegistry::PubsubEntry{.pool = pool->options().name,
+                                                           .stats = pool->hub()->shared_stats(),
+                                                           .counts = pool->hub()->shared_counts(),
+                                                           .redis = pool->shared()});
+  }
+  // A gutter is another pool, so it can be set only once all pools exist.
+  flush_delay_ = base::Micros(0);
+  const auto connect = [this](auto& pool) {
+    flush_delay_ = std::max(flush_delay_, pool.options().flush_delay);
+    const std::string& gutter = pool.options().gutter.pool;
+    pool.set_gutter(gutter.empty() ? nullptr : &pool_or_store(gutter));
+  };
+  pools_.for_each(connect);
+  redis_pools_.for_each(connect);
+}
+
+void WorkerTargets::apply_ring_store(const Plan& plan, const pool::PoolContext& context) {
+  const ring::NodeConfig* const node = node_.config();
+  if (node == nullptr) {
+    return;
+  }
+  call::Target& store = pool_or_store(node->store_name());
+  const auto pool = std::ranges::find_if(
+      plan.pools, [&](const auto& one) { return one->options.name == node->store_name(); });
+  convergence::StorePlace place;
+  if (const durable::DurableTarget* const disk = durable_.find(node->store_name())) {
+    place = {.durable = disk->database()};
+  } else if (pool != plan.pools.end()) {
+    place = {.pool = *pool};
+  } else {
+    place = {.embedded = &store,
+             .measure_embedded = [items = setup_.store] { return measure_for_ring(*items); },
+             .direct = store_.direct()};
+  }
+  node_.apply(context, {.target = store, .protocol = node->protocol, .embedded = store_.target()},
+              place);
+}
+
+void WorkerTargets::sweep() {
+  routes_.sweep();
+  // A retired route may still send requests to a retired pool.
+  if (!routes_.has_retired()) {
+    pools_.sweep();
+    redis_pools_.sweep();
+    durable_.sweep();
+  }
+}
+
+void WorkerTargets::keep_house() {
+  pools_.for_each([](const pool::Pool& pool) {
+    for (const auto& backend : pool.backends()) {
+      backend->keep_house();
+    }
+  });
+  blocked_requests_ = 0;
+  redis_pools_.for_each([this](pool::RedisPool& pool) {
+    for (const auto& backend : pool.backends()) {
+      backend->keep_house();
+      blocked_requests_ += backend->shared_stats()->waiting.get();
+    }
+    pool.keep_house();
+  });
+  node_.keep_house();
+  if (scripts_ != nullptr) {
+    scripts_->keep_house();
+  }
+  durable_.trim();
+  store_.memcache_server().trim();
+}
+
+/// A route may send a failed request to its next child, so this repeats until all routes are idle.
+/// A script may retry for ever, so its passes are limited.
+void WorkerTargets::shut() {
+  int passes = 0;
+  node_.shut();
+  do {
+    store_.shut();
+    pools_.shut();
+    redis_pools_.shut();
+    durable_.shut();
+    if (scripts_ != nullptr) {
+      scripts_->shut();
+    }
+  } while (!routes_.is_idle() || (has_busy_scripts() && ++passes < kScriptTriesMax));
+}
+
+}  // namespace kvferry::runtime
