@@ -57,13 +57,9 @@ void Session::await_first_login() {
 /// From the begin of the connection, or from RESET on.
 void Session::await_login() {
   const base::Millis timeout = service_.options_.resp.handshake_timeout;
-  if (login_timer_ != nullptr || timeout.count() == 0) {
-    return;
+  if (login_timer_ == nullptr && timeout.count() != 0) {
+    arm<&Session::on_login_late>(login_timer_, timeout);
   }
-  login_timer_ =
-      std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::on_login_late>(this));
-  net::Loop& loop = service_.context_.loop;
-  loop.timers().arm(*login_timer_, loop.now() + timeout);
 }
 
 void Session::on_login_late() {
@@ -95,6 +91,24 @@ void Session::unhold(Hold reason) {
   if (!is_held() && phase_ == Phase::Open) {
     service_.context_.loop.defer(task_);
   }
+}
+
+bool Session::hold_if_outstanding() {
+  if (queue_.empty()) {
+    return false;
+  }
+  hold(kBarrier);
+  return true;
+}
+
+void Session::on_request_consumed() {
+  ++turn_requests_;
+  hold_if_full();
+}
+
+void Session::stop_input(Framing framing) {
+  has_lost_framing_ = has_lost_framing_ || framing == Framing::Lost;
+  phase_ = Phase::Ending;
 }
 
 void Session::continue_parsing() {

@@ -215,6 +215,15 @@ class Session final : public net::StreamHandler,
   void pause(call::Call& call);
   void mark_paused(call::Call& call);
 
+  /// Timers are created on first use, to keep an idle session small.
+  template <auto Method>
+  void arm(std::unique_ptr<net::Timer>& timer, base::Millis delay) {
+    if (timer == nullptr) {
+      timer = std::make_unique<net::Timer>(net::Timer::Callback::to<Method>(this));
+    }
+    net::Loop& loop = service_.context_.loop;
+    loop.timers().arm(*timer, loop.now() + delay);
+  }
   void hold(Hold reason) { holds_ |= reason; }
   bool is_held() const { return holds_ != 0 && (holds_ != kTakeover || !is_mid_exchange()); }
   void unhold(Hold reason);

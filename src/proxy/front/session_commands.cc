@@ -99,9 +99,7 @@ void Session::answer_locally(const memcache::Request& request) {
 
 /// memcached-tool skips every line until END, so only a close ends its wait.
 void Session::limit_wait_for_dump() {
-  net::Loop& loop = service_.context_.loop;
-  dump_timer_ = std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::end>(this));
-  loop.timers().arm(*dump_timer_, loop.now() + kRefusedDumpWait);
+  arm<&Session::end>(dump_timer_, kRefusedDumpWait);
 }
 
 bool Session::may_flush() const {

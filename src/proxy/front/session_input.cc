@@ -205,13 +205,8 @@ void Session::on_body_taken(Flow flow, std::size_t part_bytes) {
 
 /// Gives the client its whole time for the next bytes of the body.
 void Session::await_body() {
-  if (body_timer_ == nullptr) {
-    body_timer_ =
-        std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::on_body_late>(this));
-  }
   body_due_bytes_ = kBodyProgressBytes;
-  net::Loop& loop = service_.context_.loop;
-  loop.timers().arm(*body_timer_, loop.now() + service_.options_.body_timeout);
+  arm<&Session::on_body_late>(body_timer_, service_.options_.body_timeout);
 }
 
 void Session::await_body_after(std::size_t part_bytes) {
@@ -388,24 +383,6 @@ void Session::hold_if_full() {
   if (inflight_ >= service_.options_.inflight_max) {
     hold(kInflight);
   }
-}
-
-bool Session::hold_if_outstanding() {
-  if (queue_.empty()) {
-    return false;
-  }
-  hold(kBarrier);
-  return true;
-}
-
-void Session::on_request_consumed() {
-  ++turn_requests_;
-  hold_if_full();
-}
-
-void Session::stop_input(Framing framing) {
-  has_lost_framing_ = has_lost_framing_ || framing == Framing::Lost;
-  phase_ = Phase::Ending;
 }
 
 bool Session::dispatch_streamed(const memcache::Request& request) {

@@ -291,12 +291,7 @@ void Session::mark_paused(Call& call) {
 }
 
 void Session::arm_stall_timer() {
-  if (stall_timer_ == nullptr) {
-    stall_timer_ =
-        std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::on_stalled>(this));
-  }
-  net::Loop& loop = service_.context_.loop;
-  loop.timers().arm(*stall_timer_, loop.now() + service_.options_.stall_timeout);
+  arm<&Session::on_stalled>(stall_timer_, service_.options_.stall_timeout);
 }
 
 void Session::on_stalled() {
@@ -361,12 +356,7 @@ void Session::watch_output() {
   if (wire_ != Wire::Resp || (look_timer_ != nullptr && look_timer_->is_armed())) {
     return;
   }
-  if (look_timer_ == nullptr) {
-    look_timer_ =
-        std::make_unique<net::Timer>(net::Timer::Callback::to<&Session::on_output_look>(this));
-  }
-  net::Loop& loop = service_.context_.loop;
-  loop.timers().arm(*look_timer_, loop.now() + kRoomLookInterval);
+  arm<&Session::on_output_look>(look_timer_, kRoomLookInterval);
 }
 
 void Session::on_output_look() {
