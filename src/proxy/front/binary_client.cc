@@ -24,7 +24,7 @@ constexpr std::string_view kStat = "STAT ";
 /// The name that memcached gives to the table of `stats detail dump`.
 constexpr std::string_view kDetailed = "detailed";
 
-/// The code that answers of ours are counted under.
+/// Returns the code under which the statistics count a local answer.
 ReplyCode code_of(Status status) {
   switch (status) {
     case Status::Ok:
@@ -40,7 +40,7 @@ ReplyCode code_of(Status status) {
   }
 }
 
-/// The command that a packet without a call is counted as.
+/// Returns the command under which the statistics count a locally answered packet.
 memcache::Command command_of(Opcode plain) {
   switch (plain) {
     case Opcode::Noop:
@@ -74,9 +74,9 @@ call::Quiet quiet_of(const memcache::Request& request) {
   }
 }
 
-/// "user password", as Credentials wants it, of what a client sends for PLAIN (RFC 4616: an
-/// identity that does not matter here, a name, a password, with NUL bytes between). Empty when it
-/// is no such thing.
+/// Converts a SASL PLAIN message (RFC 4616) to the "user password" that Credentials expects. The
+/// message has an identity, which is ignored, a name and a password, separated by NUL bytes.
+/// Returns an empty text if it is malformed.
 std::string credentials_of(std::string_view value) {
   const std::size_t name_at = value.find('\0') + 1;
   if (name_at == 0) {
@@ -98,7 +98,7 @@ void add_stat(std::string& out, Opcode opcode, std::uint32_t opaque, std::string
   out.append(key).append(value);
 }
 
-/// Makes a packet of each line of a reply to `stats`, and the empty one that ends them.
+/// Converts each line of a reply to `stats` into a packet, and appends the empty final packet.
 std::string compose_stats(Opcode opcode, std::uint32_t opaque, std::string_view reply) {
   std::string out;
   for (std::string_view rest = reply; rest.starts_with(kStat);) {
@@ -168,7 +168,7 @@ std::size_t BinaryClient::on_failure(const memcache_binary::ParseFailure& failur
   return failure.size_bytes;
 }
 
-/// False when the packet must wait: nothing of it was taken.
+/// Returns false if the packet must wait. None of it is consumed then.
 bool BinaryClient::dispatch(const Packet& packet) {
   if (session_.is_locked() && !is_allowed_before_login(packet.order)) [[unlikely]] {
     refuse(packet, Status::AuthError);
@@ -238,8 +238,6 @@ void BinaryClient::report_late_value() {
   session_.write(text);
 }
 
-// What needs no call.
-
 void BinaryClient::answer_locally(const Packet& packet) {
   service().stats_->requests[static_cast<std::size_t>(command_of(packet.order.plain))].add(1);
   switch (packet.order.plain) {
@@ -302,10 +300,10 @@ void BinaryClient::answer_stats(const Packet& packet) {
   session_.answer_with(compose_stats(packet.opcode, packet.opaque, reply), ReplyCode::Other);
 }
 
-/// SASL against the credentials of text clients. Without any it is unknown here, as it is to a
-/// memcached that was started without SASL.
+/// Checks a SASL login against the credentials of text clients. Without credentials, SASL is an
+/// unknown command, as in a memcached that was started without it.
 void BinaryClient::authenticate(const Packet& packet) {
-  // A listener may have lost its credentials since the client came; then everybody may.
+  // A reload may have removed the listener's credentials, and then no client has to log in.
   const auto& credentials = service().options_.credentials;
   if (credentials == nullptr) {
     session_.set_locked(false);
@@ -316,7 +314,7 @@ void BinaryClient::authenticate(const Packet& packet) {
     answer(packet, Status::Ok, kPlain, ReplyCode::Other);
     return;
   }
-  // PLAIN says all in its first packet: there is no step to wait for.
+  // PLAIN needs only one packet, so a SASL step is always refused.
   const bool is_plain = packet.order.plain == Opcode::SaslAuth && packet.key == kPlain;
   const std::string words = is_plain ? credentials_of(packet.value) : std::string{};
   const bool is_refused = words.empty() || !credentials->allow(words);

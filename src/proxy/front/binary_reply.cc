@@ -14,9 +14,9 @@ using memcache_binary::Status;
 
 namespace {
 
-/// Said in place of a reply that was cut off before any of it was passed on.
+/// Replaces a reply that broke off before any of it was passed on.
 constexpr std::string_view kCutText = "kvferry: connection to backend lost";
-/// A request that is longer than this is not kept room for.
+/// The request buffer is freed when it has grown beyond this size.
 constexpr std::size_t kRequestTextKept = 2 * call::kStreamBytesMin;
 
 bool is_arith(Opcode plain) {
@@ -77,7 +77,7 @@ Flow BinaryReply::on_reply(Call& call, const ReplyPart& part) {
   return part.is_last ? pass(call, part, {}) : Flow::Continue;
 }
 
-/// Hands `bytes` on as the next part; after the last one this object is gone.
+/// Passes `bytes` to the session as the next part. The last part destroys this object.
 Flow BinaryReply::pass(Call& call, const ReplyPart& like, std::string_view bytes) {
   ReplyPart next = like;
   next.bytes = bytes;
@@ -90,8 +90,8 @@ Flow BinaryReply::pass(Call& call, const ReplyPart& like, std::string_view bytes
   return session.on_reply(call, next);
 }
 
-/// Takes the line at the front of the first part, which is whole, and composes what is known by it.
-/// Returns what follows it.
+/// Parses the reply line, which is complete in the first part, and composes the response's header.
+/// Returns the bytes after the line.
 std::string_view BinaryReply::read_line(const ReplyPart& part) {
   const std::size_t newline = part.bytes.find('\n');
   std::string_view line = part.bytes.substr(0, newline);
@@ -132,14 +132,14 @@ void BinaryReply::compose_head(const MetaReply& reply) {
   }
 }
 
-/// `bytes` are those of the part that belong to the value, or follow it. Of the first part, the
-/// head of the response is still in the desk's text.
+/// Passes on the value in `bytes`, and drops what follows it. For the first part, the response's
+/// header is still in the desk's reply_text() and is sent first.
 Flow BinaryReply::pass_value(Call& call, const ReplyPart& part, std::string_view bytes) {
   const std::string_view value =
       bytes.substr(0, static_cast<std::size_t>(std::min<std::uint64_t>(value_left_, bytes.size())));
   value_left_ -= value.size();
   ReplyPart next = part;
-  // A reply that ends before its value does cannot be made good.
+  // The header has announced the value's length, so a shorter value breaks the reply.
   if (part.is_last && value_left_ != 0) [[unlikely]] {
     next.is_broken = true;
     next.failure = call::outcome_unknown(call::FailureKind::BadReply);

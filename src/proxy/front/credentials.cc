@@ -5,7 +5,7 @@
 namespace kvferry::front {
 namespace {
 
-/// Looks at every byte, so that the time says nothing about where the first difference is.
+/// Compares all bytes, so that the time taken does not reveal where the first difference is.
 bool is_same(std::string_view left, std::string_view right) noexcept {
   if (left.size() != right.size()) {
     return false;
@@ -49,7 +49,7 @@ base::Result<Credentials> Credentials::parse(std::string_view text) {
       return base::Error(base::ErrorCode::InvalidInput,
                          "line " + std::to_string(number) + " must have the form user:password");
     }
-    // A password that consists of blanks does not become an empty one.
+    // Also accept the line without its outer blanks, unless that leaves an empty password.
     if (entry != line && colon + 1 != entry.size()) {
       made.values_.push_back(login_of(entry));
     }

@@ -15,7 +15,8 @@ bool is_word_byte(char byte) {
 }  // namespace
 
 std::string_view error_kind(std::string_view reply) noexcept {
-  const bool is_long_form = reply.starts_with('!');  // Its text is behind a line with the length.
+  // A blob error has its text after a length line.
+  const bool is_long_form = reply.starts_with('!');
   const std::size_t begin = is_long_form ? reply.find('\n') : 0;
   if (begin >= reply.size()) {
     return kGeneral;
@@ -38,7 +39,7 @@ void ErrorCounts::add(std::string_view reply) noexcept {
     }
   }
   if (is_full) {
-    kinds_.back().count.add(1);  // It is that of kOtherErrors.
+    kinds_.back().count.add(1);  // The last entry counts kOtherErrors.
     return;
   }
   if (count + 1 == kErrorKindsMax) {

@@ -13,7 +13,7 @@
 namespace kvferry::front {
 namespace {
 
-/// Room for replies to clients of Redis that is kept from one second to the next.
+/// keep_house() frees the scratch buffers of Redis clients that have grown beyond this size.
 constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
 constexpr std::string_view kTooManyLine = "ERROR Too many open connections\r\n";
 constexpr std::string_view kRespTooManyLine = "-ERR max number of clients reached\r\n";
@@ -53,8 +53,9 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
   }
   const std::string_view too_many = options_.resp.is_only ? kRespTooManyLine : kTooManyLine;
   const std::string_view refusal = refusal_.empty() ? too_many : refusal_;
-  // A refused session lingers until its client has read the line. Descriptors are numbered from the
-  // lowest free one, so one beyond the limit of clients may belong to the reserve for backends.
+  // Close at once if the descriptor may belong to the reserve for backends, because a refused
+  // session would keep it until the client has read the line. The kernel assigns the lowest free
+  // descriptor, so a number above the client limit indicates the reserve.
   if (!has_entered && process_limit_.max() != 0 &&
       static_cast<std::size_t>(stream->fd()) >= process_limit_.max()) {
     static_cast<void>(
@@ -85,7 +86,8 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
   }
 }
 
-/// A client that is refused is worth no handshake, and can read no line without one.
+/// Counts a client that is closed without a session. A refused TLS client gets no handshake, and so
+/// could not read an error line.
 void Service::refuse_handshake(const PeerAddress& peer, bool has_entered) {
   if (has_entered) {
     listener_limit_->leave();

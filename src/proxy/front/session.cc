@@ -1,4 +1,5 @@
-// Life of a session: how it begins, holds, and ends.
+// The life cycle of a session: its start, its back-pressure, its end and its move to another
+// process.
 #include "proxy/front/session.h"
 
 #include <utility>
@@ -47,14 +48,14 @@ void Session::await_first_login() {
   const auto& users = service_.context_.users->users();
   const acl::User& user = *users->default_user();
   if (service_.options_.resp.passes_logins) {
-    return;  // Whether it has to is not known yet.
+    return;  // Only the backends know whether the client has to log in.
   }
   if (service_.options_.resp.password || !user.is_on() || !user.needs_no_password()) {
     await_login();
   }
 }
 
-/// From the begin of the connection, or from RESET on.
+/// Starts the login timeout, when the client connects or sends RESET.
 void Session::await_login() {
   const base::Millis timeout = service_.options_.resp.handshake_timeout;
   if (login_timer_ == nullptr && timeout.count() != 0) {
@@ -78,7 +79,7 @@ void Session::write(std::string_view bytes) {
   stream_->write(bytes);
 }
 
-/// It waits for messages or log lines, and need not say anything.
+/// Returns true if the client waits for messages or log lines, and so may stay silent.
 bool Session::is_listening() const {
   return watcher_ != nullptr || (resp_ != nullptr && resp_->is_subscribed());
 }
@@ -159,8 +160,8 @@ ConnectionState Session::state_after_input() const {
 
 void Session::update_reading() {
   const bool can_take = !is_held() || (holds_ == kTurn && carry_.empty());
-  // The end of a client is seen by reading only, and one that waits at a server must not outlive
-  // it there.
+  // Keep reading during a blocking command, because only a read detects that the client has left.
+  // The command must then be cancelled at the server.
   const bool listens_for_end = is_waiting() && carry_.size() < kWaitingBytesMax;
   const bool wants_input = can_take || listens_for_end;
   if (wants_input && stream_->is_reading_paused()) {
@@ -170,12 +171,12 @@ void Session::update_reading() {
   }
 }
 
-/// The last request of a client of Redis waits at a server until something comes.
+/// Returns true while a Redis client is in a blocking command, such as BLPOP.
 bool Session::is_waiting() const {
   return resp_ != nullptr && resp_->blocking().is_blocked();
 }
 
-/// Some of a request that is longer than its begin has been taken, and some has not come.
+/// Returns true if a long request has been consumed in part.
 bool Session::is_in_body() const {
   return body_call_ != nullptr || (skip_left_ != 0 && watcher_ == nullptr) ||
          (resp_ != nullptr && resp_->is_in_request());
@@ -194,7 +195,7 @@ void Session::end() {
     body_left_ = 0;
     if (call.body_sink != nullptr) {
       call.body_sink->on_body_lost(call);
-      return;  // Answered within that call, which ended this session if it was the last.
+      return;  // on_body_lost() has answered the call, which may have destroyed this session.
     }
   }
   release_if_done();
@@ -211,7 +212,7 @@ void Session::on_end() {
 void Session::drain() {
   is_draining_ = true;
   if ((holds_ & kPaused) != 0) {
-    unhold(kPaused);  // What has waited is answered; parsing goes on, and ends this session then.
+    unhold(kPaused);  // Parsing resumes, answers the paused requests and then ends the session.
     return;
   }
   if (phase_ == Phase::Open && !end_if_ready() && guard_unfinished()) {
@@ -219,7 +220,7 @@ void Session::drain() {
   }
 }
 
-/// Whether no more requests of this client are to be started.
+/// Returns true if the session will start no further request.
 bool Session::is_input_over() const {
   if (holds_ != 0 && !carry_.empty()) {
     return false;
@@ -230,16 +231,17 @@ bool Session::is_input_over() const {
   if (!is_draining_ || is_in_body()) {
     return false;
   }
-  // One that has said nothing yet came too late, and one that never pauses may not stay for ever.
+  // A drain ends a client that has sent nothing yet at once. It ends others at their first pause,
+  // or at the deadline if they never pause.
   return wire_ == Wire::Unknown || service_.context_.loop.now() >= service_.reads_until_ ||
          (carry_.empty() && !stream_->has_waiting_input());
 }
 
-/// Ends a session that gets no new requests once what it has received was started. A body in
-/// progress is waited for unless its sender is gone.
+/// Ends the session, and returns true, if its input is over and all received requests have started.
+/// It waits for the rest of a body, unless the client has closed its side.
 bool Session::end_if_ready() {
   if (has_ended_ && is_waiting()) {
-    // As on a server, the data that this client waits for is left for other clients.
+    // Cancel the blocking command, as Redis does, so that its element goes to another client.
     die("normal", Farewell::SendOutput);
     return true;
   }
@@ -294,14 +296,14 @@ void Session::die(std::string_view reason, Farewell farewell) {
     resp_->let_go();
   }
   discard_paused();
-  pass_stashes();  // Those that were only waiting for their turn.
+  pass_stashes();  // Releases the calls that are already answered.
   is_parsing_ = was_parsing;
   release_if_done();
 }
 
-/// Sources that wait for this client go on and drop what is left.
+/// Makes the source of each paused reply discard the rest of it.
 void Session::discard_paused() {
-  // Each may answer at once and so change the queue: begin anew after each.
+  // A source may answer at once and so change the queue, so the scan restarts after each.
   for (Call* call = queue_.front(); call != nullptr;) {
     if (std::exchange(call->is_paused, false)) {
       call->source->discard(*call);
@@ -318,7 +320,7 @@ void Session::release_if_done() {
   }
   if (phase_ == Phase::Ending) {
     if (stream_->output_bytes() != 0) {
-      arm_stall_timer();  // A client that does not read may not stay for ever.
+      arm_stall_timer();  // Limits the wait for a client that does not read.
     }
     stream_->close_after_output();
     return;

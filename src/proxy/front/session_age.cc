@@ -10,10 +10,11 @@ namespace {
 
 /// A connection's limit lies up to this far below the maximum age.
 constexpr std::uint64_t kAgeJitterPermilleMax = 200;
-/// An empty socket takes this much at once, so closing does not depend on the client's reading.
+/// An empty socket buffer accepts this much at once, so the close does not wait for the client.
 constexpr std::size_t kAgedOutputBytesMax = std::size_t{8} * 1024;
 
-/// A request that reaches a closed socket resets it, which would discard such output.
+/// Returns true if the kernel still has output for the client. A request that arrives after the
+/// close would reset the connection and discard that output.
 bool has_undelivered_output(int fd) {
   int unsent_bytes = 0;
   return ::ioctl(fd, SIOCOUTQ, &unsent_bytes) == 0 && unsent_bytes != 0;

@@ -1,4 +1,5 @@
-// Commands without a key: answered by the server that reads them.
+// The memcached text commands without a key, which the session mostly answers itself, and the
+// login.
 #include <charconv>
 #include <string>
 
@@ -19,7 +20,7 @@ constexpr std::string_view kBadLine = "CLIENT_ERROR bad command line format\r\n"
 constexpr base::Millis kRefusedDumpWait{2'000};
 constexpr std::string_view kUnauthenticatedLine = "CLIENT_ERROR unauthenticated\r\n";
 
-/// The words after the command, blanks at both ends cut off.
+/// Returns the words after the command, without leading and trailing spaces.
 std::string_view arguments_of(const memcache::Request& request) {
   memcache::TokenWalker walker(request.line_text());
   walker.next();
@@ -33,7 +34,7 @@ std::string_view arguments_of(const memcache::Request& request) {
   return rest;
 }
 
-/// The commands of lru_crawler that list what the store holds.
+/// Returns true for the subcommands of lru_crawler that list the store's items.
 bool is_dump(const memcache::Request& request) {
   const std::string_view word = memcache::token_at(request.line_text(), 1);
   return word == "metadump" || word == "mgdump";
@@ -54,7 +55,7 @@ void Session::answer_locally(const memcache::Request& request) {
     }
     case memcache::Command::Quit:
       if (!arguments_of(request).empty() && !service_.options_.quits_with_words) {
-        break;  // Not even noreply is known to it.
+        break;  // Any argument is an error, even noreply.
       }
       stop_input(Framing::Intact);
       return;
@@ -97,7 +98,8 @@ void Session::answer_locally(const memcache::Request& request) {
   }
 }
 
-/// memcached-tool skips every line until END, so only a close ends its wait.
+/// Closes a client that stays silent after a failed dump. memcached-tool skips every line until
+/// END, so only a close ends its wait.
 void Session::limit_wait_for_dump() {
   arm<&Session::end>(dump_timer_, kRefusedDumpWait);
 }
@@ -137,7 +139,7 @@ void Session::authenticate(const memcache::Request& request) {
     answer_with("CLIENT_ERROR bad authentication token format\r\n", ReplyCode::ClientError);
     return;
   }
-  // A listener may have lost its credentials since; then everybody may.
+  // A reload may have removed the listener's credentials, and then any login succeeds.
   const auto& credentials = service_.options_.credentials;
   is_locked_ = credentials != nullptr && !credentials->allow(request.value);
   service_.stats_->authentications.add(1);

@@ -24,7 +24,8 @@ constexpr std::string_view kLateRequestLine =
     "SERVER_ERROR kvferry: the rest of the request did not come in time\r\n";
 constexpr std::string_view kNoMemoryLine = "SERVER_ERROR out of memory\r\n";
 
-/// An item that a set could not replace must not be found any more. Other commands leave it alone.
+/// Deletes the old item after a set that was too large, so that no outdated value is served. Other
+/// commands leave the item alone.
 void forget_replaced_item(const memcache::ParseFailure& failure,
                           const base::Delegate<void(std::string_view)>& forget) {
   if (failure.command != memcache::Command::Set && failure.command != memcache::Command::Ms) {
@@ -53,7 +54,7 @@ void Session::on_data(std::string_view bytes) {
               [this](std::string_view view) { return consume(view); });
   is_parsing_ = false;
   if (is_draining_ && phase_ == Phase::Open) [[unlikely]] {
-    // Whether this was the last input is known when the turn has handed over all that it received.
+    // More input may follow in this event-loop iteration, so the drain is checked at its end.
     service_.context_.loop.defer(task_);
     return;
   }
@@ -78,7 +79,8 @@ std::size_t Session::consume(std::string_view bytes) {
   return taken;
 }
 
-/// Takes one request, or a piece of a body, from the front of `bytes`; 0 when it cannot now.
+/// Consumes one request, or a part of a body, from the front of `bytes`. Returns the number of
+/// bytes consumed, which is 0 if the request is incomplete or must wait.
 std::size_t Session::consume_one(std::string_view bytes) {
   if (skip_left_ != 0) [[unlikely]] {
     const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(skip_left_, bytes.size()));
@@ -95,7 +97,7 @@ std::size_t Session::consume_one(std::string_view bytes) {
     return 0;
   }
   if (stream_->output_bytes() > room_.bytes()) [[unlikely]] {
-    hold(kOutput);  // The store answers at once: a turn's share of requests may be 320 MiB.
+    hold(kOutput);  // The store answers at once, so one iteration could buffer 320 MiB.
     return 0;
   }
   if (wire_ == Wire::Unknown) [[unlikely]] {
@@ -108,7 +110,7 @@ std::size_t Session::consume_one(std::string_view bytes) {
       return bytes.size();
     }
     if (holds_ != 0 || phase_ != Phase::Open) {
-      return 0;  // Servers are asked first who the client may be.
+      return 0;  // The backends are first asked whether a login is required.
     }
   }
   switch (wire_) {
@@ -124,7 +126,8 @@ std::size_t Session::consume_one(std::string_view bytes) {
   }
 }
 
-/// Decides by its first byte what a client speaks. False: nothing that is served here.
+/// Selects the client's protocol by its first byte. Returns false if the session ends because that
+/// protocol is not served.
 bool Session::begin_wire(char first) {
   const bool is_binary = first == memcache_binary::kRequestMagic;
   if (is_binary && service_.options_.serves_binary) {
@@ -169,7 +172,7 @@ std::size_t Session::pass_body(std::string_view bytes) {
     return part;
   }
   if (body_left_ == 0) {
-    // Requests behind it wait for its reply: its body went another way than they would.
+    // Later requests wait for this reply, because the body used another backend connection.
     forget_body();
     hold(kBarrier);
   }
@@ -190,20 +193,20 @@ void Session::pass_binary_body(Call& call, std::string_view bytes) {
   call.body_sink->on_body(call, "\r\n", true);
 }
 
-/// A piece of a body, which is not the last one, has been handed over.
+/// Applies the target's back-pressure after a part of a body, or continues the body timeout.
 void Session::on_body_taken(Flow flow, std::size_t part_bytes) {
   if (body_call_ == nullptr) {
-    return;  // Answered, or that was the last piece.
+    return;  // The call is answered, or that was the last part.
   }
   if (flow == Flow::Pause) {
     hold(kBody);
-    body_timer_->cancel();  // From here on it is the taker's time.
+    body_timer_->cancel();  // The target causes this wait, not the client.
   } else {
     await_body_after(part_bytes);
   }
 }
 
-/// Gives the client its whole time for the next bytes of the body.
+/// Restarts the timeout for the next bytes of the body.
 void Session::await_body() {
   body_due_bytes_ = kBodyProgressBytes;
   arm<&Session::on_body_late>(body_timer_, service_.options_.body_timeout);
@@ -237,8 +240,8 @@ Call* Session::forget_body() {
   return std::exchange(body_call_, nullptr);
 }
 
-/// The body holds a connection to a backend that others wait for. Its rest would have to be read
-/// before anything else of this client, so the session ends too.
+/// Ends the session of a client that sends too slowly, because its body occupies a backend
+/// connection. No later request could be parsed without the rest of the body.
 void Session::on_body_late() {
   if (phase_ != Phase::Open && body_call_ == nullptr) {
     return;
@@ -254,17 +257,17 @@ void Session::on_body_late() {
   } else if (call.quiet != call::Quiet::All && !call.is_passed) {
     write(wire_ == Wire::Resp ? RespClient::kLateBodyLine : kLateBodyLine);
   }
-  call.quiet = call::Quiet::All;  // What its taker says about the lost body is not news.
+  call.quiet = call::Quiet::All;  // Suppresses the target's own error for the lost body.
   end();
 }
 
-/// A request that is kept until it is whole holds memory when it is large, and holds up a drain in
-/// any case: its rest has a time, as a body has. False: it was given up, and the session ends.
+/// Applies the body timeout to an incomplete buffered request if it is large, and so holds memory,
+/// or if it delays a drain. Returns false if the session ends for lack of memory.
 bool Session::guard_unfinished() {
   if (body_call_ != nullptr) {
     return true;
   }
-  // Large requests of Redis are gathered, and judged, by RespClient.
+  // RespClient enforces the limits on large Redis requests.
   const bool is_large = carry_.size() > call::kStreamBytesMin && wire_ != Wire::Resp;
   if (holds_ != 0 || !(is_large || is_draining_)) [[likely]] {
     cancel_body_timer();
@@ -279,7 +282,7 @@ bool Session::guard_unfinished() {
   return true;
 }
 
-/// Where the next request would begin is not known, so nothing can follow.
+/// Ends the session, because the start of the next request is unknown.
 void Session::give_up_unfinished(std::string_view line) {
   if (wire_ == Wire::Text) {
     answer_with(line, ReplyCode::ServerError);
@@ -313,8 +316,8 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
     service_.context_.commands.on_binary_client(stream_->fd());
     answer_with(compose_binary_refusal(bytes), ReplyCode::ClientError);
   }
-  // A client with noreply would take the error for its next reply. Only memcached's built-in proxy
-  // sends it, and the listeners that imitate that proxy do not judge lines.
+  // Hide the error from a client with noreply, which would take it for its next reply. Listeners
+  // that imitate memcached's built-in proxy (`judges_lines` is off) send it, as that proxy does.
   const bool is_silent = failure.noreply && service_.options_.judges_lines;
   const std::string_view line = memcache::error_line(failure.error, service_.options_.words);
   if (!is_silent && !line.empty()) {
@@ -328,7 +331,7 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
   return failure.size_bytes;
 }
 
-/// A call of this client, the last one of its queue.
+/// Appends a new call to the session's queue.
 Call& Session::begin_call() {
   Call& call = service_.context_.calls.acquire();
   call.sink = this;
@@ -412,7 +415,7 @@ void Session::send_streamed(Call& call, const memcache::Request& request,
   on_body_begun();
 }
 
-/// The begin of a request was sent whose rest is still to come.
+/// Starts the wait for a streamed body, once the head of its request has been sent.
 void Session::on_body_begun() {
   if (body_call_ == nullptr) {
     return;

@@ -45,18 +45,18 @@ Flow Session::on_reply(Call& call, const ReplyPart& part) {
   return take_reply(call, part);
 }
 
-/// What may be shown of a part goes to the client, or is kept until its turn comes.
+/// Writes a part of the oldest call's reply, and buffers a part of any later one.
 Flow Session::take_reply(Call& call, const ReplyPart& part) {
   return &call == queue_.front() ? on_front_reply(call, part) : on_early_reply(call, part);
 }
 
-/// In place of a reply that was cut off before its turn came.
+/// Returns the error that replaces a reply which broke off before any of it was sent.
 std::string_view Session::cut_line() const {
   return wire_ == Wire::Resp ? RespClient::kCutLine : service_.options_.cut_line;
 }
 
-/// Replies that come whole, as those of other nodes do, cannot be paused. A client may leave half
-/// of the memory limit of them unread, and no more.
+/// Returns true if the client's unread output exceeds half of the memory limit. Pausing cannot
+/// prevent that for replies that arrive in one part, such as those of other nodes.
 bool Session::hoards_memory() const {
   const std::size_t unread = stream_->output_bytes();
   if (unread <= 2 * call::kSpillBytesMax) [[likely]] {
@@ -66,9 +66,9 @@ bool Session::hoards_memory() const {
   return limit != 0 && unread > limit / 2;
 }
 
-/// Each reply that waits for its turn has a window, but a client may have a thousand of them behind
-/// one that does not come. Together they get a client's share of memory; while there is none, one
-/// window.
+/// Returns true if the replies that wait behind an earlier one use too much memory. Each has its
+/// own limit, but there may be a thousand. Together they may use one client's share of the memory,
+/// or only the limit of one reply while memory is short.
 bool Session::hoards_early_replies() const {
   if (early_bytes_ == 0) [[likely]] {
     return false;
@@ -107,8 +107,8 @@ Flow Session::on_front_reply(Call& call, const ReplyPart& part) {
   if (part.is_broken && is_shown &&
       (call.is_passed || (is_draining_ && part.bytes.starts_with("-UNBLOCKED")))) {
     pop_front();
-    // The client was promised more bytes than there are, or was blocked on a target that is
-    // stopping. It gets the replies before.
+    // Close after the earlier replies, because a part of this one has already been sent, or because
+    // the client was blocked on a target that is stopping.
     die("error", Farewell::SendOutput);
     return Flow::Continue;
   }
@@ -145,7 +145,7 @@ Flow Session::on_early_reply(Call& call, const ReplyPart& part) {
   }
   if (part.is_last) {
     call.is_done = true;
-    call.is_paused = false;  // Its source has forgotten it.
+    call.is_paused = false;  // Its source no longer refers to the call.
     early_bytes_ += call.stash.size();
   } else if (hoards_early_replies() ||
              call.stash.size() >
@@ -165,7 +165,7 @@ void Session::on_blocked(Call& call) {
       on_stalled();  // It has used its buffer share, and the wait for earlier replies is unbounded.
       return;
     }
-    // Its turn has not come, which is not this client's fault: keep more of it, up to a limit.
+    // The reply waits for earlier ones and not for the client, so buffer more of it, up to a limit.
     if (call.stash.size() > spill_bytes_max()) {
       return;
     }
@@ -183,8 +183,8 @@ void Session::keep(Call& call, std::string_view bytes) {
   call.stash.append(service_.context_.loop.blocks(), bytes);
 }
 
-/// Lets go of what is kept of the front call's reply once it is more than can be held back. Until
-/// then a reply that is cut off can still be replaced by an error line.
+/// Writes the buffered part of the oldest call's reply once it is complete or large. Until then, a
+/// reply that breaks off can still be replaced by an error line.
 void Session::pass_stash(Call& call) {
   if (call.is_done || call.stash.size() >= call::kStreamBytesMin) {
     pass_stash_whole(call);
@@ -207,7 +207,7 @@ void Session::pop_front() {
   --inflight_;
   service_.stats_->inflight.sub(1);
   if (&call == body_call_) {
-    // Answered before its body had come whole: swallow the rest.
+    // The call was answered before its whole body arrived, so the rest is discarded.
     drop_rest_of_body();
     unhold(kBody);
   }
@@ -217,7 +217,7 @@ void Session::pop_front() {
 void Session::pass_stashes() {
   while (Call* call = queue_.front()) {
     if (call->is_done) {
-      // What the session has answered by itself was not counted.
+      // Local answers were never added to early_bytes_, hence the minimum.
       early_bytes_ -= std::min(early_bytes_, call->stash.size());
     }
     if (phase_ == Phase::Dead) {
@@ -235,14 +235,14 @@ void Session::pass_stashes() {
   }
 }
 
-/// The front call's source goes on when there is room for what it sends.
+/// Resumes the oldest call's paused reply if the output has room for it.
 void Session::resume_front() {
   Call* call = queue_.front();
   if (call == nullptr || !call->is_paused) {
     return;
   }
   if (phase_ != Phase::Dead && stream_->output_bytes() > output_window()) {
-    // Paused before its turn; from now on it is the client that it waits for.
+    // The reply now waits for the client to read, so the stall timeout starts.
     if (stall_timer_ == nullptr) {
       arm_stall_timer();
     }
@@ -299,12 +299,11 @@ void Session::on_stalled() {
   abort();
 }
 
-/// Messages that wait for the reply in front of them lie in a call of their own, which has this
-/// for its index.
+/// The `owner_index` of a call that only buffers pushed messages behind a partly sent reply.
 constexpr std::uint32_t kMessagesIndex = std::numeric_limits<std::uint32_t>::max();
 
-/// Where a message of `bytes` that answers no request belongs now: into the output, or behind the
-/// reply of which a part has left.
+/// Returns the buffer for a pushed message of `bytes`. That is the output, unless a reply has been
+/// sent in part and the message must wait behind it.
 base::ByteChain& Session::place_of_message(std::size_t bytes) {
   Call* const front = queue_.front();
   if (front == nullptr || !front->is_passed) [[likely]] {
@@ -329,9 +328,9 @@ base::ByteChain& Session::place_of_message(std::size_t bytes) {
   return messages->stash;
 }
 
-/// Writes a message. Returns how much the client has not read.
+/// Writes a pushed message, and returns the size of the client's unread output.
 std::size_t Session::push(std::string_view bytes) {
-  // Mostly it is all that this client gets in this turn: append() begins with a small block.
+  // This is usually the client's only output in this iteration, and append() starts a small block.
   place_of_message(bytes.size()).append(stream_->blocks(), bytes);
   return unread_bytes();
 }
@@ -343,15 +342,15 @@ std::size_t Session::unread_bytes() const {
   return stream_->output_bytes() + (has_messages ? messages->stash.size() : 0);
 }
 
-/// The output has grown beyond its window: clients of Redis may have a limit.
+/// Applies a Redis client's output limits, once the output has outgrown its window.
 void Session::guard_output() {
   if (resp_ != nullptr) {
     resp_->may_get_more(unread_bytes());
   }
 }
 
-/// Something waits until the client reads. A client of Redis may be unable to before it has sent
-/// the rest of its pipeline: it is looked at now and then.
+/// Starts periodic checks of a Redis client that is not reading. It may be unable to read until it
+/// has sent its whole pipeline, and then needs a larger window.
 void Session::watch_output() {
   if (wire_ != Wire::Resp || (look_timer_ != nullptr && look_timer_->is_armed())) {
     return;
@@ -368,12 +367,12 @@ void Session::on_output_look() {
   const std::size_t bytes_max = is_memory_above(kRoomMemoryPercent) ? 0 : output_bytes_max();
   if (room_.look(stream_->output_bytes(), is_sending, bytes_max)) {
     if (stall_timer_ != nullptr) {
-      arm_stall_timer();  // It sends, so it is not gone.
+      arm_stall_timer();  // The client is still sending, so it gets more time.
     }
     unhold(kOutput);
     resume_front();
   } else if (is_sending && room_.bytes() >= bytes_max && stall_timer_ == nullptr) {
-    arm_stall_timer();  // It has had all that it can get.
+    arm_stall_timer();  // Its window cannot grow any further.
   }
   watch_output();
 }
@@ -384,8 +383,8 @@ std::size_t Session::output_bytes_max() const {
   return limit == 0 ? kOutputRoomBytesMax : std::min(kOutputRoomBytesMax, limit / 4);
 }
 
-/// What it may have waiting so that others need not wait behind it. Values of Redis are large, and
-/// a server keeps all of a reply.
+/// Returns how much output a client may buffer so that it does not block a shared link. Redis
+/// clients get more, because their values are large and a Redis server buffers whole replies too.
 std::size_t Session::spill_bytes_max() const {
   if (wire_ != Wire::Resp) {
     return call::kSpillBytesMax;
@@ -412,7 +411,7 @@ void Session::on_drained() {
     watcher_->deliver();
   }
   resume_front();
-  release_if_done();  // A client that is to go has its time for the rest limited, too.
+  release_if_done();  // Restarts the stall timeout of an ending session that still has output.
 }
 
 }  // namespace kvferry::front

@@ -15,8 +15,8 @@ std::uint64_t key_hash_of(const Request& request) {
   return store::hash_of(request::plain_key(request, buffer));
 }
 
-/// The line by which reads are the same: without what only decides whether the client sees the
-/// answer.
+/// Returns the line that identifies equal reads. It lacks the quiet flag, which only decides
+/// whether the client sees the reply.
 std::string_view line_of(request::RouteRequest& request) {
   std::string_view line = request.wire().line_text();
   while (line.ends_with(' ')) {
@@ -78,8 +78,8 @@ void CoalesceRoute::on_wait_over(RouteRun& run) {
   run.answer_with(0);
 }
 
-/// Answers may begin requests that join other flights; this one is closed first, and is used again
-/// only when it is done with.
+/// Answers all reads of `flight`. An answer may start new reads, so the flight is closed first, and
+/// is recycled only after the last read that joined it.
 void CoalesceRoute::land(RouteRun& leader, Flight& flight) {
   close(flight);
   const request::RouteReply& reply = leader.context().reply(0);

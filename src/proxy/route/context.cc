@@ -12,7 +12,7 @@ using call::ReplyPart;
 
 namespace {
 
-/// A handle whose target speaks memcached's protocol was sent a request of Redis.
+/// The reply to a Redis request for a handle whose target speaks only memcached's protocol.
 constexpr std::string_view kNoRedisLine =
     "-ERR kvferry: the target of this route does not support Redis commands\r\n";
 
@@ -93,7 +93,7 @@ void Context::send(std::uint32_t index) {
     return;
   }
   if (!handle.request->is_consistent()) {
-    // Its value has another length than its line says: a server would read the rest as commands.
+    // The value's length differs from the one in the line, so a server would misread the stream.
     handle.reply.fail(kNotSendable);
     complete(index);
     return;
@@ -115,7 +115,7 @@ Call& Context::make_call(std::uint32_t index) {
   return call;
 }
 
-/// What clients of Redis ask, and what its handle does not understand.
+/// Sends a Redis request, or fails a request whose protocol the handle's target does not speak.
 void Context::send_other(std::uint32_t index) {
   Handle& handle = at(index);
   handle.is_redis = handle.request->is_redis();
@@ -232,7 +232,7 @@ bool Context::wait_until(std::uint32_t count, WaitMode mode, std::optional<base:
     loop_.defer(next_turn_);
     return false;
   }
-  // Those that came before this wait, or while it was sending, are looked at as if they came now.
+  // Replies that arrived before this wait, or during send_queued(), count as if they arrived now.
   bool is_any = inflight_ != 0;
   for (std::uint32_t i = 0; i < handle_count_; ++i) {
     Handle& handle = at(i);

@@ -145,7 +145,7 @@ void ZoneFailoverRoute::on_wait_over(RouteRun& run) {
   }
   run.tries = 1;
   host().count(RouteEvent::Repeat);
-  run.enqueue_all();  // The first is used already.
+  run.enqueue_all();  // This skips the first child, which was already tried.
   if (run.context().wait_until(run.child_count() - 1, WaitMode::FastGood, std::nullopt)) {
     answer(run);
   }

@@ -11,7 +11,7 @@ bool is_final_error(const request::RouteReply& reply) {
   if (reply.type() != request::AnswerType::Error) {
     return false;
   }
-  // The failure of a kvferry further down has the code ServerError.
+  // A failure inside a downstream kvferry has the code ServerError, and so is not final.
   return (!reply.is_redis() || reply.code() == request::AnswerCode::Error) &&
          !call::is_server_state_error(reply.bytes());
 }

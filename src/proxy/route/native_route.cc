@@ -22,8 +22,8 @@ void apply_quietness(Call& call, const Request& request) {
 }  // namespace
 
 void NativeRoute::keep_value(Call& call, const Request& request) const {
-  // The route that took over a client's call releases it with the reply, and may have counted its
-  // value. A sub-request uses the value of its route, which counts it.
+  // Count the value only once. For a sub-request, the parent route has counted it. Otherwise the
+  // route that took over the client's call releases the count with the reply.
   if (request.value.empty() || call.outer_sink == nullptr || call.held_bytes != 0) [[likely]] {
     return;
   }

@@ -7,9 +7,10 @@ namespace kvferry::route {
 
 namespace {
 
-/// What stands before the value of a copy.
+/// The header that precedes a cached value.
 struct CopyHead {
-  /// Of the steady clock. Near caches can share a store, so each reader applies its own `ttl`.
+  /// A time of the steady clock. Near caches can share a store, so each reader applies its own
+  /// `ttl`.
   std::int64_t read_at_us;
   std::uint64_t cas;
   std::uint32_t client_flags;
@@ -25,13 +26,13 @@ std::int64_t micros_of(base::SteadyTime time) {
 bool is_fresh(std::string_view bytes, base::SteadyTime cutoff) {
   CopyHead head{};
   if (bytes.size() < sizeof(head)) {
-    return false;  // A reservation.
+    return false;  // The entry is only a reservation.
   }
   std::memcpy(&head, bytes.data(), sizeof(head));
   return head.read_at_us > micros_of(cutoff);
 }
 
-/// False: it is not fresh.
+/// Returns false if the entry is not fresh.
 bool parse(std::string_view bytes, base::SteadyTime cutoff, NearItem& item) {
   if (!is_fresh(bytes, cutoff)) {
     return false;
@@ -64,10 +65,10 @@ NearCopies::NearCopies(local::NearStore store, const local::StoreTarget& clock,
   }
 }
 
-/// Takes the item while it is locked; what is large is only pinned.
+/// Copies a small item while it is locked, and pins a large one.
 struct NearCopies::Visit {
   std::string& bytes;
-  std::string& rest;  // What lies behind the pieces.
+  std::string& rest;  // The bytes that follow the pinned pieces.
   base::SteadyTime cutoff;
   Token token = kNoToken;
   store::ItemRef pieces{};
@@ -127,7 +128,8 @@ void NearCopies::fill(std::string_view key, Token token, const NearItem& item,
   written_.append(item.value);
   const base::Instant now = clock_.now();
   const auto seconds = std::chrono::ceil<base::Seconds>(options_.ttl).count();
-  // The store counts seconds, and its clock is not ours: one second more, and the head decides.
+  // The store's clock differs from ours and counts whole seconds, so the item gets one second more.
+  // The time in its header decides whether it is fresh.
   const store::StoreOptions options{
       .mode = store::StoreMode::Cas,
       .has_compare_cas = true,

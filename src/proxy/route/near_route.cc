@@ -24,7 +24,7 @@ std::optional<Number> number_of(std::string_view text) {
   return memcache::read_number(text, number) ? std::optional(number) : std::nullopt;
 }
 
-/// Of the line "VALUE <key> <flags> <bytes> [<cas>]".
+/// Reads the flags and the CAS value from "VALUE <key> <flags> <bytes> [<cas>]".
 void read_classic_numbers(std::string_view line, NearItem& item) {
   memcache::TokenWalker words(line);
   words.next();
@@ -34,7 +34,7 @@ void read_classic_numbers(std::string_view line, NearItem& item) {
   item.cas = number_of<std::uint64_t>(words.next());
 }
 
-/// What `reply` says of its item; none when it is not all there, or is one for this client only.
+/// Returns the item in `reply`, or nothing if the reply is incomplete or meant for one client only.
 std::optional<NearItem> item_of(const request::RouteReply& reply) {
   if (!reply.is_complete() || !reply.has_value() || reply.origin() != call::ReplyOrigin::Answerer) {
     return std::nullopt;
@@ -45,8 +45,7 @@ std::optional<NearItem> item_of(const request::RouteReply& reply) {
     read_classic_numbers(bytes.substr(0, bytes.find('\r')), item);
     return item.client_flags ? std::optional(item) : std::nullopt;
   }
-  // Stale items, and the word that this client is the one to bring a new value, or is not; items
-  // whose key is shown in base64.
+  // Do not cache a stale item (X), a reply about a lease (W, Z), or one with a base64 key (b).
   for (const char letter : {'W', 'X', 'Z', 'b'}) {
     if (reply.find_flag(letter).is_found) {
       return std::nullopt;
@@ -137,7 +136,8 @@ void NearRoute::take_reply(RouteRun& run) {
   }
 }
 
-/// Whether the copy has all that the request asks for; the answer is in reply_ then.
+/// Composes the answer in reply_. Returns false if the cached item lacks something that the request
+/// asks for.
 bool NearRoute::compose(const Request& request, const MetaFlags& flags, const NearItem& item) {
   const bool is_meta = request.command == Command::Mg;
   const bool wants_flags = !is_meta || flags.has('f');

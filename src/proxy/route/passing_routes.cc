@@ -161,7 +161,7 @@ void TtlRoute::send(Call& call, const Request& request) {
     refuse(call, request, kTooLongLine);
     return;
   }
-  // The parent's own request is for its other children too; this child has to take ours.
+  // The parent's shared request still has the old TTL, so the child must use the edited one.
   call.shared_request = nullptr;
   const RouteChild& child = children().front();
   if (child.is_route) {

@@ -12,10 +12,10 @@
 
 namespace kvferry::route {
 
-/// What one route tells its tree.
+/// Receives the events and the memory use of one route for its tree.
 class RouteTree::Host final : public RouteHost {
  public:
-  /// Null counters: nowhere.
+  /// An event whose counter is null is not counted.
   using Counters = std::array<base::Counter*, kRouteEvents>;
 
   Host(RouteTree& tree, const Counters& counters) : tree_(tree), counters_(counters) {}
@@ -142,7 +142,7 @@ class RouteTree::Builder {
             .final_errors = FinalErrors::Return};
   }
 
-  /// Routes of one tree draw apart from each other (the multiplier is that of PCG).
+  /// Gives each route of a tree its own random sequence. The multiplier is that of PCG.
   std::uint64_t next_seed() { return seed_ = seed_ * 6364136223846793005U + 1; }
 
   const Setup& setup_;
@@ -173,7 +173,8 @@ RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
     sources_ = std::make_unique<RouteSources>(spec, setup.pool);
   }
   if (!root_.is_route) {
-    // A pool alone takes no requests whose answer is not wanted; a route makes them plain.
+    // Wrap a bare pool in a route, which turns quiet requests into the plain ones that a pool
+    // needs.
     Host& host = hosts_.emplace_back(*this, Host::Counters{});
     routes_.push_back(std::make_unique<DirectRoute>(
         RouteSetup{.loop = setup.loop, .calls = setup.calls, .host = host, .children = {root_}}));
@@ -223,8 +224,8 @@ void RouteTree::send(call::Call& call, const memcache::Request& request) {
   fanout::SplitGet::start(calls_, call, request, std::make_unique<KeyTarget>(*this));
 }
 
-/// Routes of scripts show errors of requests that asked for no reply, as memcached's proxy does it.
-/// Clients of pools do not expect that: they would take the error for the next answer.
+/// Intercepts the reply to a noreply request, to hide its errors. Routes show them, as memcached's
+/// proxy does, but the clients of pools would take such an error for their next reply.
 void RouteTree::send_one(call::Call& call, const memcache::Request& request) {
   if (request.noreply) {
     ++held_;
@@ -267,7 +268,7 @@ void RouteTree::list_ways(const redis::Command& command, std::vector<call::Targe
   }
 }
 
-/// The pool that a request would be handed to as it is; null when more is to be done.
+/// Returns the pool that would receive the request unchanged, or null if a route has to process it.
 const RouteChild* RouteTree::leaf_of(memcache::Command command, std::string_view key) const {
   const RouteChild* child = &root_;
   while (child != nullptr && child->is_route) {
@@ -276,7 +277,7 @@ const RouteChild* RouteTree::leaf_of(memcache::Command command, std::string_view
   return child;
 }
 
-/// The same for all keys of a request.
+/// Returns the result of leaf_of() if it is the same for all keys of `request`, and otherwise null.
 const RouteChild* RouteTree::common_leaf(const memcache::Request& request) const {
   memcache::KeyWalker keys(request.keys);
   const RouteChild* first = leaf_of(request.command, keys.next());

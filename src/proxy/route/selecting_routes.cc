@@ -102,7 +102,7 @@ const RouteChild* RedisCommandRoute::find(const redis::Command& command) const {
 
 const RouteChild* RedisCommandRoute::pick(const redis::Command& command, std::string_view /*key*/,
                                           const RouteChild& /*self*/) const {
-  // Those that the configuration or a backend has told of have no places of their own.
+  // Commands that the configuration or a backend has defined have no entry in by_command_.
   return command.id < by_command_.size() ? by_command_[command.id] : find(command);
 }
 
@@ -110,7 +110,7 @@ const RouteChild* ReadWriteRoute::select(memcache::Command command,
                                          std::string_view /*key*/) const {
   using memcache::Command;
   if (command == Command::Mg) {
-    return nullptr;  // Its flags decide.
+    return nullptr;  // Its flags decide whether mg is a read.
   }
   const bool is_read =
       command == Command::Get || command == Command::Gets || command == Command::Me;

@@ -24,7 +24,7 @@ RouteRun::RouteRun(WaitingRoute& route)
 }
 
 void RouteRun::begin(Call& call, const Request& request) {
-  // Always a copy of its own: some sub-requests may last longer than the one that this is part of.
+  // Each run has its own request, because its sub-requests may outlive the parent's run.
   request_.borrow(call.shared_request == nullptr
                       ? request
                       : static_cast<request::RouteRequest*>(call.shared_request)->shown());
@@ -44,7 +44,7 @@ void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSe
   const std::uint64_t serial = serial_;
   route_.start(*this);
   if (serial_ == serial) {
-    request_.keep();  // It is not over, and the client's bytes go.
+    request_.keep();  // The run outlives the client's bytes, so it copies them.
   }
 }
 
@@ -135,7 +135,7 @@ void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin
   if (const call::Quiet quiet = request_.quietness(); quiet != call::Quiet::No) {
     call.quiet = quiet;  // Otherwise keep what an earlier route may have set.
   }
-  // Before the answer, which may begin much.
+  // End the context first, because the answer may start other requests.
   const bool is_settled = context_.end();
   if (!is_settled) {
     route_.host().on_lingering();
@@ -166,7 +166,7 @@ void RouteRun::free() {
   RouteHost& host = route_.host();
   host.on_dropped(std::exchange(kept_bytes_, 0));
   route_.put_back(*this);
-  host.let_go();  // The route may go from here on.
+  host.let_go();  // This may destroy the route.
 }
 
 WaitingRoute::WaitingRoute(const RouteSetup& setup)
@@ -204,7 +204,7 @@ RouteRun& WaitingRoute::take_run() {
 
 void WaitingRoute::put_back(RouteRun& run) {
   free_.push_back(&run);
-  // It is on the stack, so that it cannot go here.
+  // `run` is still on the call stack, so spare runs are freed in a later task.
   if (free_.size() > kFreeRunsMax && !trim_task_.is_queued()) {
     loop().defer(trim_task_);
   }

@@ -16,7 +16,7 @@ void ClientCard::post(const std::shared_ptr<ClientCard>& card,
 void ClientCard::post_all(const std::vector<std::shared_ptr<ClientCard>>& cards,
                           const std::function<void(RespClient&)>& work,
                           std::function<void()> done) {
-  // Messages hold it; the last of them to go, run or dropped, says that all is done.
+  // Each message holds `end`, so `done` runs when the last one has run or has been dropped.
   const std::shared_ptr<void> end(nullptr, [done = std::move(done)](void*) { done(); });
   std::map<std::shared_ptr<net::Mailbox>, std::vector<std::shared_ptr<ClientCard>>> by_owner;
   for (const std::shared_ptr<ClientCard>& card : cards) {

@@ -60,7 +60,7 @@ std::size_t RespClient::consume(std::string_view bytes) {
     const bool is_too_large = bytes.size() > options().gather_bytes_max;
     const bool is_too_much = bytes.size() >= call::kApartBytesMin && worker().budget.is_exhausted();
     if ((is_too_large || is_too_much) && intake_ == Intake::Whole) [[unlikely]] {
-      // Its arguments are short, or were to be waited for; there are more of them than are kept.
+      // The buffered request has outgrown its limit or the memory budget, so it is discarded.
       parser_.rewind();
       parser_.skip();
       refusal_ =
@@ -114,11 +114,11 @@ std::size_t RespClient::consume(std::string_view bytes) {
   return run.size_bytes;
 }
 
-/// A request whose first long argument has been announced.
+/// Streams, buffers or discards a request once the length of its first long argument is known.
 std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::string_view bytes) {
   if (may_stream(run)) {
     if (has_outstanding()) {
-      // Its bytes go another way than those before it.
+      // A streamed request uses another backend connection, so it waits for the earlier replies.
       parser_.rewind();
       session_.hold(Session::kBarrier);
       return 0;
@@ -137,7 +137,7 @@ std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::str
   return consume(bytes);
 }
 
-/// Whether the target needs no more of the request than what is there.
+/// Returns true if the arguments received so far are enough to check and route the request.
 bool RespClient::may_stream(const resp::RequestRun& run) {
   if (!options().streams_values || !login_.is_authenticated() || is_in_multi() ||
       run.args.size() < 2 || mute_ != Mute::Off || worker().budget.is_exhausted()) {
@@ -193,7 +193,7 @@ std::size_t RespClient::begin_discard(const resp::RequestRun& run, std::string_v
   return run.size_bytes;
 }
 
-/// Another run of a request of which a part was taken already.
+/// Continues a request that has been consumed in part with its next run of arguments.
 std::size_t RespClient::go_on(const resp::RequestRun& run, std::string_view bytes) {
   const std::size_t size_bytes = run.size_bytes;
   const bool is_whole_end = run.is_last() && run.streamed_bytes == 0;
@@ -245,7 +245,7 @@ std::size_t RespClient::on_parse_failure(const resp::ParseFailure& failure,
                                          std::size_t size_bytes) {
   stats().parse_errors.add(1);
   if (intake_ == Intake::Stream) {
-    session_.end();  // The taker of the body learns that the rest does not come.
+    session_.end();  // This reports the lost body to the target.
     return size_bytes;
   }
   std::string line;

@@ -26,7 +26,7 @@ constexpr std::string_view kHelloNeedsLogin =
     "<user> <pass> option can "
     "be used to authenticate the client and select the RESP protocol version at the same time";
 
-/// What HELLO says, all of it read before anything is done.
+/// The arguments of HELLO. All are parsed before any takes effect.
 struct Hello {
   std::optional<Version> version;
   std::string_view user;
@@ -35,7 +35,7 @@ struct Hello {
   bool has_login = false;
 };
 
-/// False: the error is written.
+/// Returns false after writing an error to `reply`.
 bool read_hello(RespClient::Args args, ReplyWriter& reply, Hello& hello) {
   if (args.size() == 1) {
     return true;

@@ -14,7 +14,7 @@ using redis::Id;
 
 namespace {
 
-/// Whether `command` may change something at a server, or send something to others.
+/// Returns true if `command` may change data or publish a message.
 bool may_change(const Command& command) {
   const bool is_script =
       command.key_rule == redis::KeyRule::Script && (command.flags & redis::kReadonly) == 0;

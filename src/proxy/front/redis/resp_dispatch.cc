@@ -29,8 +29,9 @@ namespace {
 
 constexpr std::string_view kUnauthenticated = "NOAUTH Authentication required.";
 
-/// Whether `request`, which the command table refuses inside a transaction, is about the whole
-/// server and `target` has only one. PUBSUB needs a corrected reply, which only a ring gives there.
+/// Returns true if a command that is otherwise refused inside a transaction may run there, because
+/// it concerns the whole server and `target` has only one. PUBSUB qualifies only in a ring, since
+/// nothing else corrects its reply inside a transaction.
 bool runs_on_sole_server(call::Target& target, const redis::Request& request, bool is_ring) {
   const Command& command = request.command;
   const bool is_about_server = command.routing == Routing::Broadcast
@@ -45,7 +46,7 @@ bool runs_on_sole_server(call::Target& target, const redis::Request& request, bo
 void RespClient::dispatch(Args args, std::string_view bytes) {
   is_silent_ = mute_ == Mute::On || mute_ == Mute::This;
   if (mute_ == Mute::Next) [[unlikely]] {
-    mute_ = Mute::This;  // The command that said so is answered with nothing either.
+    mute_ = Mute::This;  // CLIENT REPLY SKIP itself gets no reply either.
     is_silent_ = true;
   }
   const redis::Resolution found =
@@ -195,7 +196,7 @@ void RespClient::dispatch_as_kvferry(Args args) {
   service_.resp_reply_.clear();  // The nested dispatch has already sent this reply.
 }
 
-/// The answer that the session has to a request which a script is looking at.
+/// Lets a script obtain the reply that the session would give to a hooked request.
 class RespClient::HookedAnswer final : public OwnAnswer {
  public:
   HookedAnswer(RespClient& client, const redis::Request& request)
@@ -218,7 +219,8 @@ class RespClient::HookedAnswer final : public OwnAnswer {
   const redis::Request& request_;
 };
 
-/// A command of the session that a script answers, which may ask for the usual answer.
+/// Sends a locally answered command to the script that hooks it. The script may ask for the usual
+/// reply.
 void RespClient::send_hooked(const redis::Request& request) {
   HookedAnswer own(*this, request);
   RedisHost* const host = worker().redis_host;
@@ -245,7 +247,7 @@ void RespClient::answer_here(const Command& command, Args args) {
   RespCommandStats& counts = stats().resp.of(command.id);
   counts.calls.add(is_put_off_ ? 0 : 1);
   if (text.empty()) {
-    return;  // It is answered later, or with nothing.
+    return;  // The reply is deferred, or the command has none.
   }
   counts.latency.record(base::Nanos(0));
   counts.failed.add(text.front() == '-' ? 1 : 0);
@@ -255,9 +257,9 @@ void RespClient::answer_here(const Command& command, Args args) {
   answer(text);
 }
 
-/// What a target is sent; valid until the next one is made.
+/// Builds the request for a target. It is valid until the next call.
 redis::Request RespClient::request_of(const Command& command, Args args, std::string_view bytes) {
-  if (bytes.empty()) {  // It came inline.
+  if (bytes.empty()) {  // An inline command must be encoded as RESP.
     std::string& scratch = service_.resp_scratch_;
     scratch.clear();
     resp::append_request(args, scratch);

@@ -19,12 +19,12 @@ using redis::Command;
 
 namespace {
 
-/// AUTH and its like are for everybody.
+/// Every client may run AUTH and the other commands that need no login.
 bool is_always_allowed(const Command& command) {
   return (command.flags & redis::kNoAuth) != 0;
 }
 
-/// The name for people; that of a command which the table does not have is what the client wrote.
+/// Returns the command's name for messages. An unknown command is shown as the client wrote it.
 std::string_view name_of(const Command& command, RespClient::Args args) {
   return &command == &redis::unknown_command() ? args[0].substr(0, redis::kErrorPartBytesMax)
                                                : command.name;
@@ -50,15 +50,16 @@ class SlowLane final : public call::Target {
 
 }  // namespace
 
-/// Commands that touch everybody's data, or other clients, are for administrators. A user without a
-/// role is one on the same machine.
+/// Only administrators may run commands that affect all data or other clients. A user without a
+/// role is an administrator on an admin listener, or when connected from this machine.
 bool RespClient::may_administer() const {
   const acl::Role role = login_.access().user().additions().role;
   return role == acl::Role::Admin || (role == acl::Role::Unset && (service_.options_.allows_admin ||
                                                                    is_local(session_.peer())));
 }
 
-/// Looks at all rules; `args` may be the first ones of `arg_count`.
+/// Checks the listener's limits and the user's rules. `args` may be only the first of `arg_count`
+/// arguments.
 Denial RespClient::find_denial(const Command& command, Args args, std::uint32_t arg_count) {
   const CommandLimits* const limits = options().limits.get();
   if (is_always_allowed(command)) {
@@ -73,7 +74,7 @@ Denial RespClient::find_denial(const Command& command, Args args, std::uint32_t 
     return {.kind = Denial::Kind::Command};
   }
   if (login_.is_passthrough()) {
-    return {};  // The server says the rest.
+    return {};  // The backend checks its own ACL.
   }
   const acl::User& user = login_.access().user();
   if (user.has_everything()) {
@@ -92,7 +93,7 @@ Denial RespClient::find_denial(const Command& command, Args args, std::uint32_t 
              : user.check({.command = command, .args = args, .keys = keys, .database = database_});
 }
 
-/// False: the client has been told why not, or is being closed.
+/// Returns false if the request was refused with an error, or the connection is closing.
 bool RespClient::may_run(const Command& command, Args args) {
   RespAccess& access = login_.access();
   const bool has_user = access.renew();
@@ -141,8 +142,8 @@ bool RespClient::may_run(const Command& command, Args args) {
   return true;
 }
 
-/// Whether a request goes over connections that carry slow ones only. What belongs to a transaction
-/// goes where that does.
+/// Returns true if a request uses the backend connections that are reserved for slow commands. A
+/// request in a transaction stays on the transaction's connection.
 bool RespClient::is_slow(const Command& command, Args args) const {
   const bool is_ours =
       command.routing == redis::Routing::Local || command.routing == redis::Routing::Session ||
@@ -150,7 +151,7 @@ bool RespClient::is_slow(const Command& command, Args args) const {
   return !is_ours && !is_in_multi() && !has_pinned_ && options().slow_commands->has(command, args);
 }
 
-/// For the request that is being handled, before which nothing of this client is outstanding.
+/// Sends the current request over those connections. The client must have no call outstanding.
 void RespClient::take_slow_lane() {
   if (call::Target* const target = worker().redis_host->slow_lane(options())) {
     slow_lane_ = std::make_unique<SlowLane>(*this, *target);
@@ -158,8 +159,8 @@ void RespClient::take_slow_lane() {
   }
 }
 
-/// Whether the rest of a long request, whose key is here, may be passed on while it comes. What
-/// cannot be told yet is told when the request is whole.
+/// Returns true if a long request, whose key has arrived, may be streamed. If the checks need more
+/// than that, the request is buffered and checked when it is complete.
 bool RespClient::may_begin(const Command& command, const resp::RequestRun& run) {
   if (login_.access().is_free()) {
     return true;
@@ -176,15 +177,15 @@ bool RespClient::may_begin(const Command& command, const resp::RequestRun& run) 
          !find_denial(command, run.args, run.arg_count);
 }
 
-/// Whether all of a transaction is allowed still. It was when it was queued, but rules may have
-/// changed since.
+/// Returns true if the whole transaction is still allowed. The rules may have changed since its
+/// commands were queued.
 bool RespClient::may_exec() {
   if (login_.access().changes() == rules_at_multi_ || login_.is_passthrough()) {
     return true;
   }
   if (transaction_->is_queued_by_backend()) {
     return login_.access().is_free() &&
-           may_administer();  // The server has it; it cannot be read again.
+           may_administer();  // The backend has the commands, so they cannot be checked again.
   }
   if (transaction_->selected() && login_.access().user().has_database_rules()) {
     return false;  // The check below knows only the database in which the transaction began.

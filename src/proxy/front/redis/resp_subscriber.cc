@@ -24,14 +24,14 @@ constexpr std::array<std::string_view, call::kChannelKinds> kJoined = {"subscrib
 constexpr std::array<std::string_view, call::kChannelKinds> kLeft = {"unsubscribe", "punsubscribe",
                                                                      "sunsubscribe"};
 
-/// How all channels begin that `name` stands for.
+/// Returns the prefix that all channels matched by `name` share.
 std::string_view beginning_of(ChannelKind kind, std::string_view name) {
   return kind == ChannelKind::Pattern ? name.substr(0, name.find_first_of("*?[\\")) : name;
 }
 
 }  // namespace
 
-/// What the client hears at one hub.
+/// The client's subscriptions at one hub.
 class RespSubscriber::Ear final : public call::Subscriber {
  public:
   Ear(RespSubscriber& owner, SubscriptionHub& hub)
@@ -46,7 +46,7 @@ class RespSubscriber::Ear final : public call::Subscriber {
     }
   }
 
-  /// Null once it hears nothing there: then the hub may go.
+  /// Returns null once no subscription is left, because the hub may then be destroyed.
   SubscriptionHub* hub() const noexcept { return hub_; }
   void set_version(resp::Version version) noexcept { version_ = version; }
   void leave(ChannelKind kind, std::string_view name) {
@@ -85,7 +85,7 @@ class RespSubscriber::Ear final : public call::Subscriber {
   RespSubscriber& owner_;
   SubscriptionHub* hub_;
   resp::Version version_;
-  bool is_over_ = false;  // The client has left too much unread, and is about to be closed.
+  bool is_over_ = false;  // The client has exceeded its output limit, and will be closed.
 };
 
 /// A ring's messages come from the node, and its keyspace notifications from the node's store. This
@@ -256,7 +256,7 @@ void RespSubscriber::on_subscribed(std::string_view error) {
   }
   parts_.clear();
   is_waiting_ = false;
-  // What other hubs have joined before this one refused stays, and is told.
+  // Subscriptions that succeeded before a hub refused stay in force, so they are confirmed.
   std::string text = std::exchange(joined_, {});
   text.append(error);
   if (session_.phase_ == Session::Phase::Open) {
@@ -267,7 +267,7 @@ void RespSubscriber::on_subscribed(std::string_view error) {
 }
 
 void RespSubscriber::unsubscribe(ChannelKind kind, Names names, std::string& text) {
-  std::vector<std::string> all;  // Of its own: a channel may go with its last subscriber.
+  std::vector<std::string> all;  // Copies, as a channel may be freed with its last subscriber.
   if (names.empty()) {
     for (const call::Channel* const channel : channels(kind)) {
       all.push_back(channel->name);

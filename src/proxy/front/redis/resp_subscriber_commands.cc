@@ -1,4 +1,4 @@
-// Publish/subscribe: the commands of a client that listens, and what it may leave unread.
+// The publish/subscribe commands of a Redis client, and the limits on its unread output.
 #include <string>
 
 #include "core/protocol/redis_commands/command_errors.h"
@@ -16,7 +16,7 @@ using resp::ReplyWriter;
 
 namespace {
 
-/// How often a client above its soft limit is looked at.
+/// The interval between checks of a client that is above its soft limit.
 constexpr base::Millis kOutputLookInterval{1000};
 
 ChannelKind kind_of(const redis::Command& command) {
@@ -33,7 +33,8 @@ bool RespClient::is_subscribed() const {
   return subscriber_ != nullptr && subscriber_->hears_any();
 }
 
-/// In version 2 nothing would tell a message from the reply to another command.
+/// In RESP2 a subscriber may run only a few commands, because it could not distinguish other
+/// replies from messages.
 bool RespClient::is_served_now(const redis::Command& command) const {
   return version_ == resp::Version::Three || !is_subscribed() ||
          command.name.ends_with("subscribe") || command.id == Id::Ping || command.id == Id::Quit ||
@@ -54,7 +55,7 @@ void RespClient::refuse_now(const redis::Resolution& found, Args args) {
   reject(*found.command, text);
 }
 
-/// It goes by itself when all before it is answered; see resp_subscriber.h.
+/// SUBSCRIBE waits until all earlier requests are answered; see resp_subscriber.h.
 void RespClient::subscribe(const redis::Command& command, Args args, ReplyWriter& reply) {
   if (has_outstanding()) {
     put_off();
@@ -82,7 +83,7 @@ void RespClient::unsubscribe(const redis::Command& command, Args args) {
   if (!is_subscribed()) {
     subscriber_.reset();
   }
-  // Told whatever CLIENT REPLY has said, as messages are.
+  // Like messages, these confirmations ignore CLIENT REPLY.
   session_.answer_with(text, memcache::ReplyCode::Value);
 }
 
@@ -90,12 +91,11 @@ void RespClient::leave_hub() {
   subscriber_.reset();
 }
 
-/// Whether the client, which has not read `unread_bytes`, may go on; else it is closed soon.
 bool RespClient::may_get_more(std::size_t unread_bytes, bool is_pushed) {
   const bool listens = is_pushed || is_subscribed();
   const OutputLimits& limits = options().output_limits;
   const OutputLimit& limit = listens ? limits.pubsub : limits.normal;
-  // Nothing slows those down who publish: what is not read takes memory from everybody.
+  // Publishers get no back-pressure, so a slow subscriber is closed when memory runs out.
   const bool takes_too_much =
       listens && unread_bytes > kOutputWindowBytes && worker().budget.is_exhausted();
   if (output_watch_ == nullptr) {
@@ -110,7 +110,7 @@ bool RespClient::may_get_more(std::size_t unread_bytes, bool is_pushed) {
   const OutputGuard::Verdict verdict = output_watch_->guard.look(limit, unread_bytes, loop().now());
   output_watch_->is_over = takes_too_much || verdict == OutputGuard::Verdict::Over;
   if (output_watch_->is_over) {
-    // Not now: others are being told the same message.
+    // Close the client from a timer, because the hub is still delivering this message to others.
     loop().timers().arm(output_watch_->timer, loop().now());
   } else if (verdict == OutputGuard::Verdict::Watch && !output_watch_->timer.is_armed()) {
     loop().timers().arm(output_watch_->timer, loop().now() + kOutputLookInterval);

@@ -237,7 +237,7 @@ void RespTransaction::watch(const Request& request) {
   if (options.mode == TransactionMode::Off) {
     connection_.reject(command, command_refusal(command, connection_.options()));
   } else if (is_open()) {
-    connection_.answer("-ERR WATCH inside MULTI is not allowed\r\n");  // It does not fail.
+    connection_.answer("-ERR WATCH inside MULTI is not allowed\r\n");  // EXEC will still run.
   } else if (is_pin_lost()) {
     connection_.answer("+OK\r\n");  // The next transaction will not run anyway.
   } else if (const auto error = connection_.target().join(request, place); !error.empty()) {

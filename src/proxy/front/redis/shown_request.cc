@@ -12,7 +12,8 @@ namespace {
 using resp::is_word;
 using Args = std::span<const std::string_view>;
 
-/// Where a request begins that KVFERRY BACKEND passes on; 0: `args` are no such.
+/// Returns the index in `args` of the request that KVFERRY BACKEND forwards, or 0 for any other
+/// command.
 std::size_t begin_of_passed(Args args) noexcept {
   constexpr std::size_t kBegin = 3;
   const bool is_ours = is_word(args[0], "kvferry") || is_word(args[0], "proxy");

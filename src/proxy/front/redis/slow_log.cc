@@ -12,8 +12,8 @@
 namespace kvferry::front {
 namespace {
 
-/// The number of the line that begins with `type`, which is cut off `bytes`. False: it is not
-/// whole.
+/// Removes a line that consists of `type` and a number from the front of `bytes`. Returns false if
+/// the line is incomplete or malformed.
 bool cut_number(char type, std::string_view& bytes, std::int64_t& number) {
   const std::size_t end = bytes.find(base::kLineEnd);
   if (end == std::string_view::npos || bytes.front() != type ||
@@ -53,7 +53,7 @@ void format_raw(const RawSlowRequest& raw, SlowRequest& request) {
 std::vector<std::string> slow_words(std::span<const std::string_view> args, std::size_t count,
                                     std::uint64_t missing_bytes) {
   const ShownRequest shown(args);
-  // Of too many the last place tells how many there are.
+  // If there are too many arguments, the last word gives the number of those left out.
   const std::size_t shown_max = count > kSlowArgsMax ? kSlowArgsMax - 1 : kSlowArgsMax;
   const std::size_t shown_count = std::min(args.size(), shown_max);
   std::vector<std::string> words;

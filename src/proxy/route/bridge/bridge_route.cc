@@ -17,12 +17,12 @@ constexpr std::string_view kNoTransactions = "ERR kvferry: memcached has no tran
 constexpr std::string_view kUnwritable =
     "ERR kvferry: this command cannot be translated for memcached";
 constexpr call::Failure kUntranslated = call::not_sent(call::FailureKind::Rejected);
-/// An answer that has grown beyond this gives its room back.
+/// An answer's buffer is freed when it has grown beyond this size.
 constexpr std::size_t kAnswerBytesKept = std::size_t{4} * 1024;
 
 }  // namespace
 
-/// Commands of several keys are one for each of them: memcached has no others.
+/// Splits a Redis command with several keys, because a translated command has only one.
 void BridgeRoute::serve(call::Call& call, const request::RedisAsk& ask) {
   const bool is_translated = !children().front().serves_redis() && !ask.is_block();
   if (!is_translated || !fanout::RedisParts::start_each_key(calls(), call, *ask.request, *this)) {
@@ -54,7 +54,7 @@ void BridgeRoute::start(RouteRun& run) {
   }
 }
 
-/// False: the answer says why there is nothing to send.
+/// Returns false if nothing is to be sent. `translation.answer` then has the reply.
 bool BridgeRoute::translate(RouteRun& run, Translation& translation) {
   const request::RouteCommand* const command = run.request().redis();
   return command != nullptr ? translate_to_cache(*command, translation)
@@ -127,7 +127,7 @@ void BridgeRoute::answer(RouteRun& run, Translation& translation) {
   const memcache::ReplyCode code = run.request().is_redis()
                                        ? call::redis_reply_code(text[0], text[1])
                                        : memcache::find_reply_code(text);
-  // The answer may begin much, and be the last that this route lives for.
+  // Hold the route, because the answer may start other requests or release its last reference.
   RouteHost& keeper = host();
   keeper.hold();
   run.answer_text(text, code, translation.failure);

@@ -18,17 +18,19 @@ namespace {
 constexpr std::string_view kNoNumber =
     "CLIENT_ERROR cannot increment or decrement non-numeric value\r\n";
 
-/// Before the flags of a client, which are four bytes, the lowest first. No text in UTF-8 has them.
+/// Marks a value that starts with four bytes of client flags, in little-endian order. These two
+/// bytes never occur in UTF-8 text.
 constexpr std::string_view kMark = "\xF5\xC1";
 constexpr std::size_t kFlagBytes = 4;
 constexpr std::size_t kHeadBytes = kMark.size() + kFlagBytes;
 
-/// What a CAS unique has of the SHA1 of a value: so many hex digits.
+/// A CAS value consists of this many hex digits of the value's SHA-1.
 constexpr std::size_t kUniqueDigits = 15;
 
 }  // namespace
 
-// Scripts. ARGV[1] of those that keep flags apart from values is 1 where flags are kept.
+// The Lua scripts that run on the Redis server. Those that separate flags from values receive 1 as
+// ARGV[1] if flags are stored.
 
 struct CacheCommand::Script {
   std::string_view body;
@@ -69,7 +71,8 @@ if ARGV[3] == 'DEL' then redis.call('del', KEYS[1])
 else redis.call('set', KEYS[1], ARGV[2], unpack(ARGV, 3)) end
 return 1)";
 
-// Numbers of 64 bits, as two parts of ten digits each: those of scripts are exact up to 2^53 only.
+// Splits a 64-bit number into two parts of ten digits, because Lua's numbers are exact only up to
+// 2^53.
 constexpr std::string_view kCount = R"(local value = redis.call('get', KEYS[1])
 if not value then return false end
 local head = ''
@@ -112,8 +115,8 @@ bool is_expired(const MemcacheOp& op) {
 }  // namespace
 
 void CacheCommand::begin_script(const Script& script, std::string_view key, bool is_whole) {
-  // The pool keeps the text that it sees first, and gives it to each server that needs it before
-  // anything that runs later.
+  // Send the script's text only once. The pool keeps it, and loads it into each server that needs
+  // it before any later command runs.
   is_whole = is_whole || (told_ & script.bit) == 0;
   told_ |= script.bit;
   words_ = {is_whole ? "EVAL" : "EVALSHA", is_whole ? script.body : script.digest, "1", key};
@@ -144,7 +147,7 @@ void CacheCommand::add_expiry(const MemcacheOp& op) {
 void CacheCommand::compose_read(const MemcacheOp& op) {
   words_ = {op.has_exptime ? "GETEX" : "GET", op.key};
   if (is_expired(op)) {
-    words_.insert(words_.end(), {"EXAT", "1"});  // Long ago.
+    words_.insert(words_.end(), {"EXAT", "1"});  // A time in the past.
   } else if (op.has_exptime && op.exptime == 0) {
     words_.emplace_back("PERSIST");
   }
@@ -155,7 +158,8 @@ void CacheCommand::compose_read(const MemcacheOp& op) {
 
 void CacheCommand::compose_set(const MemcacheOp& op, bool keeps_flags) {
   if (is_expired(op)) {
-    // It would be gone at once. What is there goes, where it would be replaced.
+    // The item would expire at once, so a set only deletes the old one, and an add only looks for
+    // it.
     words_ = {op.verb == Verb::Add ? "EXISTS" : "DEL", op.key};
     return;
   }
@@ -238,7 +242,7 @@ bool lacks_script(const request::RouteReply& reply) {
 
 namespace {
 
-/// A value as Redis has it: what clients of memcached see of it.
+/// A Redis value as memcached clients see it.
 struct StoredValue {
   std::string_view value;
   std::uint32_t client_flags = 0;
@@ -261,7 +265,7 @@ StoredValue read_stored(std::string_view stored, bool keeps_flags, bool shows_un
   return found;
 }
 
-/// The flags that a meta request wants back, in its order, and the end of the line.
+/// Appends the flags that a meta request asks for, in its order, and the line end.
 void append_flags(const request::RouteRequest& request, const StoredValue& found,
                   std::string& out) {
   for_each_flag(request, [&](char letter, std::string_view text) {
@@ -338,7 +342,7 @@ void append_count(const request::RouteRequest& request, const MemcacheOp& op,
   }
 }
 
-/// What a write says: 1 or OK when it was done, else 0 or a null.
+/// Returns true if a write took effect. Redis then replies with 1 or OK, and otherwise 0 or null.
 bool is_done(const request::RouteReply& reply) {
   const request::RedisType type = request::type_of(reply.bytes());
   return type == request::RedisType::Simple ||
@@ -379,7 +383,7 @@ void append_cache_answer(const request::RouteRequest& request, const MemcacheOp&
     case Verb::Replace:
     case Verb::Append:
     case Verb::Prepend: {
-      // Of an item that would be gone at once it was asked whether there is another.
+      // An add of an expired item was sent as EXISTS, so it succeeds if the key is missing.
       const bool is_stored = is_done(reply) != (is_gone && op.verb == Verb::Add);
       append_outcome(request, op, is_stored ? kItemStored : kItemNotStored, out);
       return;

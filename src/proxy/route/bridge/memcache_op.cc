@@ -71,7 +71,7 @@ bool is_delta(std::string_view text) {
          text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-/// Tokens of a classic line, as protocol.txt has them.
+/// Reads the tokens of a classic command, as memcached's protocol.txt defines them.
 std::string_view read_classic(const request::RouteRequest& request, MemcacheOp& op) {
   switch (request.command()) {
     case Command::Get:
@@ -110,7 +110,7 @@ std::string_view read_classic(const request::RouteRequest& request, MemcacheOp& 
   }
 }
 
-/// The mode of ms, and of ma.
+/// Reads the mode flag of ms or ma.
 bool read_mode(Command command, std::string_view text, Verb& verb) {
   const char mode = text.empty() ? '\0' : static_cast<char>(text.front() & ~0x20);
   if (command == Command::Ma) {
@@ -210,7 +210,7 @@ std::string_view read_memcache_op(const request::RouteRequest& request, bool kee
     return refusal;
   }
   if (op.verb == Verb::Append || op.verb == Verb::Prepend) {
-    op.client_flags = 0;  // Those of the item stay.
+    op.client_flags = 0;  // The item keeps its own flags.
   }
   return op.client_flags != 0 && !keeps_flags ? kNoFlags : std::string_view();
 }

@@ -64,7 +64,7 @@ bool is_cache_key(std::string_view key) {
          });
 }
 
-/// What SET says beside its key and its value.
+/// The options of SET.
 struct StoreOptions {
   std::string_view verb = "set";
   std::int64_t exptime = 0;
@@ -74,7 +74,8 @@ std::int64_t seconds_of(base::WallTime now) {
   return std::chrono::duration_cast<base::Seconds>(now.time_since_epoch()).count();
 }
 
-/// A time to live as memcached takes it. False: it is none.
+/// Converts a Redis expiry into memcached's exptime. Returns false if it is invalid or out of
+/// range.
 bool read_exptime(std::string_view text, bool is_millis, bool is_instant, base::WallTime now,
                   std::int64_t& exptime) {
   std::int64_t number = 0;
@@ -158,7 +159,7 @@ CommandRefusal write_store(const request::RouteCommand& command, base::WallTime 
   return {};
 }
 
-/// Memcached counts from 0 on: numbers below it become 0.
+/// Translates INCR, DECR and their variants. memcached's counters are unsigned, so they stop at 0.
 CommandRefusal write_count(const request::RouteCommand& command, std::string& line) {
   const Words words = command.words();
   std::int64_t change = 1;
@@ -267,7 +268,7 @@ void append_success(const request::RouteCommand& command, const request::RouteRe
       if (code == ReplyCode::Stored) {
         writer.simple("OK");
       } else {
-        writer.null();  // NX or XX have said no.
+        writer.null();  // The condition NX or XX was not met.
       }
       return;
     case CacheVerb::SetNx:

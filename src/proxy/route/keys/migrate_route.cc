@@ -66,7 +66,8 @@ void MigrateRoute::send(call::Call& call, const memcache::Request& request) {
   pass(call, request, narrow(chosen, {.name = request.key, .is_base64 = request.base64_key}));
 }
 
-/// The divider above has put this route in `place.way`. This one checks the keys again at EXEC.
+/// Preserves `place.way`, which the parent's divider has set to this route. This route's own
+/// divider checks the keys again at EXEC.
 std::string_view MigrateRoute::join(const redis::Request& request, call::BlockPlace& place) {
   const call::Target* const way = std::exchange(place.way, nullptr);
   const std::string_view error = divider_.join(request, place);

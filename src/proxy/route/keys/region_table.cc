@@ -26,7 +26,7 @@ bool matches_region(std::string_view pattern, std::string_view name) {
   return name.ends_with(pattern);
 }
 
-/// Equal routes in different places have different names for their counters.
+/// Clears the names of counters, which would make equal routes in different places compare unequal.
 void drop_counter_names(RouteSpec& spec) {
   spec.counter.clear();
   std::ranges::for_each(spec.children, drop_counter_names);

@@ -173,8 +173,8 @@ bool KeyMover::may_have_to_move(std::string_view key) {
          (spelling != KeySpelling::Plain && has_to_move(key_in_base64(key), true));
 }
 
-/// A key on a server that the warm pool does not select for it has been moved there, or is not
-/// ours.
+/// Returns false for a key on a server that the warm pool does not select for it. Such a key has
+/// already been moved there, or does not belong to this pool.
 bool KeyMover::has_to_move(std::string_view name, bool is_base64) {
   const KeyBatch& batch = lister_.batch();
   std::uint64_t unused_random_state = 0;
@@ -211,8 +211,8 @@ void KeyMover::ask_for_spelling(const std::string& key) {
       ->forward(call, fmt::format("mg {} b k u\r\n", key_in_base64(key)));
 }
 
-/// The request itself only asks whether the key exists. TierRun moves the key because of its
-/// client.
+/// Sends a request that only asks whether the key exists. TierRun recognizes the mover's client id,
+/// and moves the key.
 void KeyMover::move(std::string_view name, bool is_base64) {
   ++found_;
   request::RouteRequest request;

@@ -61,7 +61,8 @@ class MemcacheTierRun final : public TierRun {
     if (command == Command::Set || (command == Command::Ms && !has_flag('M') && !has_flag('C'))) {
       return {};
     }
-    // The copy only makes the reply of a delete right, so its failure must not prevent the delete.
+    // The copy only serves to give a delete the correct reply, so its failure must not stop the
+    // delete.
     return {.copying = command == Command::Delete || command == Command::Md ? Copying::Tried
                                                                             : Copying::Required};
   }

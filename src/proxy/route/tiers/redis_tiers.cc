@@ -53,7 +53,8 @@ class RedisTierRun final : public TierRun {
                        : Plan{};
     }
     if (is_read) {
-      // The back lacks the keys that writes have deleted there, so its miss would be false.
+      // Writes have deleted their keys from the back, so a miss there does not prove that a key is
+      // absent.
       return {.reads_front = true,
               .is_plain = is_plain,
               .falls_back = !options().invalidates,

@@ -30,7 +30,7 @@ std::string sample_line(memcache::Command command, std::string_view key) {
 
 }  // namespace
 
-/// Stands for one pool. It notes the server of each request, and answers as an empty one would.
+/// Stands in for one pool. It records each request's server, and answers as an empty server would.
 class McrouterFront::Recorder final : public call::Target {
  public:
   using call::Target::send;

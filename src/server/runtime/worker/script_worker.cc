@@ -50,7 +50,7 @@ pool::McpContext ScriptWorker::backend_context() {
 
 ScriptWorker::~ScriptWorker() {
   *is_alive_ = false;
-  // Pools live in the state, and hold backends.
+  // The Lua state owns pools that refer to the backends, so it is destroyed first.
   state_.reset();
 }
 
@@ -63,7 +63,7 @@ void ScriptWorker::describe_hooks(const std::string& tag, front::ServiceOptions&
   options.resp.is_served = !redis.is_empty() || hooks().has_channels();
   options.resp.streams_values = false;  // Scripts see requests whole.
   options.resp.passes_unknown = true;
-  // Pools may have fewer, and the embedded store has one: they say so.
+  // Accept every database here. A pool or store that has fewer reports the error itself.
   options.resp.databases = front::RespOptions().databases;
   options.resp.gather_bytes_max = front::kGatherBytesMaxDefault;
   options.resp.gather_setting = front::RespOptions().gather_setting;

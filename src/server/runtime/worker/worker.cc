@@ -24,10 +24,10 @@ constexpr std::size_t kBackendThrottlesMax = 16384;
 /// How often a worker trims its pools and looks for clients that were idle too long.
 constexpr base::Millis kHouseKeeping{1000};
 
-/// Of a reply that did not fit, the log shows this much.
+/// The log shows this much of an unexpected reply.
 constexpr std::size_t kEvidenceBytesMax = 80;
 
-/// Client hosts whose use of the binary protocol is logged.
+/// At most this many hosts are logged for using the binary protocol.
 constexpr std::size_t kBinaryHostsMax = 1000;
 
 /// Trace ids must differ between all workers of all processes.
@@ -100,15 +100,15 @@ void Worker::run(const std::function<void(base::Result<void>)>& on_started) {
     return;
   }
   loop_->timers().arm(state_->house_timer, loop_->now() + kHouseKeeping);
-  // Short sleeps are meant as they are said; the default slack of 50 us would double them.
+  // Reduce the timer slack to 1 us, because the default of 50 us would double short sleeps.
   static_cast<void>(prctl(PR_SET_TIMERSLACK, 1000UL, 0, 0, 0));
   loop_->set_pace(net::Loop::Pace::to<&Worker::pace>(this));
   on_started(base::Result<void>{});
   loop_->run();
   targets.store().leave_registry();
   if (targets.has_busy_scripts()) {
-    // A function sleeps, or waits for another. Nothing can be taken away from under it, and the
-    // process ends.
+    // Leak the state, because a Lua function that sleeps or waits still refers to it. The process
+    // is about to end.
     static_cast<void>(state_.release());  // NOLINT(bugprone-unused-return-value): see above
   }
   state_.reset();
@@ -287,7 +287,7 @@ void Worker::step_trial(net::WaitTrial& trial) {
 }
 
 void Worker::set_verbosity(unsigned level) {
-  // As memcached's -v: each step shows more.
+  // As with memcached's -v, a higher level logs more.
   setup_.log->set_level(level == 0   ? base::LogLevel::Notice
                         : level == 1 ? base::LogLevel::Info
                                      : base::LogLevel::Debug);

@@ -19,7 +19,7 @@ void WorkerRedis::info(const front::RespOptions& asker, Args names, std::string&
   }
 }
 
-/// Of several servers with the same label the one of the asker's own pool is meant.
+/// If several servers have the label, this prefers the one in the client's own pool.
 void WorkerRedis::ask_backend(const front::RespOptions& asker, std::string_view label,
                               call::Call& call, const redis::Request& request) {
   pool::RedisBackend* chosen = nullptr;

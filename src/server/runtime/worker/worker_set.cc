@@ -15,7 +15,7 @@ namespace {
 constexpr std::uint64_t kMebibyte = std::uint64_t{1} << 20;
 /// A worker that serves requests holds one slab for each of its pools of buffers and objects.
 constexpr std::uint64_t kWorkerSlabBytes = 7 * base::kSlabBytes;
-/// The receive buffers of io_uring may take one part in so many of a worker's share of the limit.
+/// The receive buffers of io_uring may use a worker's share of the memory limit divided by this.
 constexpr std::uint64_t kReceiveShareDivisor = 8;
 constexpr std::size_t kReceiveBuffersMin = 16;
 constexpr std::uint64_t kWorkerBytesMin =

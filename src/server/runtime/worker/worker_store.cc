@@ -71,7 +71,7 @@ void WorkerStore::shut() {
   }
 }
 
-/// memcached requests use whole seconds, so the worker reads the clock at the start of each.
+/// memcached requests use whole seconds, so the worker reads the clock as each second starts.
 void WorkerStore::tick_clock() {
   const auto into_second = base::Millis(clock_.now_ms()) % base::Seconds(1);
   read_clock();

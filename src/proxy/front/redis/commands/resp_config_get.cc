@@ -25,7 +25,7 @@
 namespace kvferry::front {
 namespace {
 
-/// CONFIG GET as a pool has to treat it: each server is asked, and the replies are concatenated.
+/// Returns a variant of CONFIG GET that a pool sends to every server, concatenating the replies.
 const redis::Command& broadcast_config_get() {
   static const redis::Command kCommand = [] {
     redis::Command command = redis::command(redis::Id::ConfigGet);
@@ -36,7 +36,7 @@ const redis::Command& broadcast_config_get() {
   return kCommand;
 }
 
-/// Returns the value that all pairs of name and value in `reply` have, if there is one.
+/// Returns the value that all name-value pairs in `reply` share, or nothing if they differ.
 std::optional<std::string_view> agreed_value(std::string_view reply) {
   resp::ReplyCursor cursor(reply);
   std::int64_t count = 0;
@@ -125,11 +125,11 @@ void answer_config_get(const CommandContext& context, CommandArgs args, resp::Re
   }
   RedisHost::Settings own = host->settings(context.options);
   std::erase_if(own, [&](const auto& setting) { return !is_wanted(setting.first); });
-  // A Lua hook that asks for this reply cannot wait for it.
+  // A Lua hook needs this reply at once, so the servers are not asked for a hooked command.
   const auto& hooked = context.options.hooked;
   const bool may_defer = hooked == nullptr || !(*hooked)[broadcast_config_get().id];
   std::vector<std::string_view> names;
-  // The question goes to the listener's pool, with that pool's own login.
+  // The servers are asked with the login of the listener's pool, so only its clients may ask.
   const bool uses_listeners_pool =
       !context.is_auth_passthrough && context.access.user().additions().pool.empty();
   if (context.options.has_servers && may_defer && uses_listeners_pool) {

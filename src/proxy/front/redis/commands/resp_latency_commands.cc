@@ -40,8 +40,8 @@ void write_slow(const SlowRequest& request, ReplyWriter& reply) {
   reply.bulk(request.client_name);
 }
 
-/// Writes for each power of two of a microsecond how many calls have taken less, where that is more
-/// than for the one before.
+/// Writes a cumulative histogram whose bounds are powers of two, in microseconds. It omits buckets
+/// that add no calls.
 void write_histogram(const base::HistogramSum& latency, ReplyWriter& reply) {
   std::vector<std::pair<std::uint64_t, std::uint64_t>> steps;
   std::uint64_t count = 0;

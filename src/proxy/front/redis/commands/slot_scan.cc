@@ -16,9 +16,9 @@ using call::outcome_unknown;
 
 namespace {
 
-/// Places that a server looks at in one step.
+/// The COUNT of each SCAN request.
 constexpr std::string_view kStepCount = "1000";
-/// Stands for a reply that was cut off, and is not a valid one.
+/// This invalid reply replaces one that was cut off.
 constexpr std::string_view kCutReply = "*";
 
 }  // namespace
@@ -38,7 +38,7 @@ void SlotScan::ask(call::Target& target) {
       call::collect_reply(setup_.calls, call_.origin, [this](call::WholeReply&& reply) {
         reply_ = reply.is_broken ? std::string(kCutReply) : std::move(reply.bytes);
         failure_ = reply.failure;
-        setup_.loop.defer(task_);  // The reply may have come within ask().
+        setup_.loop.defer(task_);  // The reply may arrive before ask() returns.
       });
   call.redis_command = redis::Id::Scan;
   target.send(call, redis::Request{.command = redis::command(redis::Id::Scan),
@@ -69,7 +69,7 @@ bool SlotScan::take_keys() {
   return true;
 }
 
-/// Takes the last reply, if there was one, and asks on or answers.
+/// Processes the last reply, if any, and then sends the next SCAN or answers the client.
 void SlotScan::go_on() {
   if (setup_.is_ending()) {
     finish("-ERR kvferry: the process is shutting down\r\n",

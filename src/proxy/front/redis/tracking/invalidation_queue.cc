@@ -50,7 +50,8 @@ void Invalidation::divide(const TrackingMode& mode) {
     keys.push_back(key);
   }
   if (mode.is_broadcast) {
-    // A client's own write is here twice if the server's report has come no later than the reply.
+    // Remove duplicates. A client's own write is queued twice if the server reports it no later
+    // than it replies.
     std::ranges::sort(keys);
     keys.erase(std::ranges::unique(keys).begin(), keys.end());
   }

@@ -156,8 +156,9 @@ void RespClient::Tracking::use_key(KeyUse use, std::string_view key) {
   } else if (use != KeyUse::Read) {
     on_own_write(use, key);
   } else if ((mode_.is_broadcast && !may_read(key)) || !watch_.watch(key)) {
-    // STRLEN and its like need only the right to write, but such a key is not broadcast.
-    watch_.unwatch(key);  // Another source may have taken it.
+    // No change of this key would be reported, so it is invalidated at once. For example, STRLEN
+    // needs only the right to write, but a broadcast omits keys that the user may not read.
+    watch_.unwatch(key);  // Another source may have accepted the watch.
     invalidate(key);
   }
 }
