@@ -8,6 +8,7 @@ import redis
 from support.admin_port import AdminPort
 from support.fleet_proxy import receive
 from support.kvferry import one_worker, pool, store
+from support.ports import free_port
 from support.process import wait_for
 from support.redis import request
 
@@ -93,6 +94,17 @@ def test_ages_count_from_the_reload_that_sets_the_limit(server, kvferry, connect
         return client.replies_before(b"+PONG\r\n") == [b""]
     wait_for(is_closed, WAIT_SECONDS, "the client is closed")
     assert time.monotonic() - started >= 0.8
+
+
+@pytest.mark.parametrize("limit", ["client_max_age", "client_idle_timeout"])
+def test_a_limit_holds_for_the_clients_of_a_listener_that_has_moved(server, kvferry, connect, limit):
+    def listening_on(port):
+        return one_worker(pool("main", [server.port], port, protocol="redis", **{limit: "2s"}))
+    proxy = kvferry(listening_on(0))
+    client = connect(proxy)
+    assert client.value("PING") == b"PONG"
+    proxy.reload(listening_on(free_port()))
+    client.expect_closed()
 
 
 def test_routes_close_and_count_their_memcached_clients(kvferry, wire):

@@ -203,9 +203,7 @@ void WorkerListeners::sweep() {
 }
 
 void WorkerListeners::keep_house() {
-  for (const ServiceSlot& slot : open_) {
-    slot.service->keep_house();
-  }
+  for_each([](const ServiceSlot& slot) { slot.service->keep_house(); });
   sessions_.trim();
 }
 
