@@ -107,19 +107,9 @@ bool has_primary_data(std::string_view info) noexcept {
              kLinkDownSecondsMax;
 }
 
-GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept {
-  if (is_memcached_login_error(line)) {
-    return GreetingRefusal::Credentials;
-  }
-  if (step == Greeting::Step::MemcachedLogin || step == Greeting::Step::MemcachedCheck) {
-    return line.starts_with("ERROR Too many open connections") ? GreetingRefusal::Connection
-                                                               : GreetingRefusal::None;
-  }
-  if (!line.starts_with('-') && !line.starts_with('!')) {
-    return step != Greeting::Step::Replication || has_primary_data(line)
-               ? GreetingRefusal::None
-               : GreetingRefusal::NotInSync;
-  }
+namespace {
+
+GreetingRefusal refusal_in_redis_error(Greeting::Step step, std::string_view line) noexcept {
   const auto says = [&](std::string_view words) {
     return line.find(words) != std::string_view::npos;
   };
@@ -155,6 +145,24 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
     return GreetingRefusal::None;  // The server supports only RESP2.
   }
   return GreetingRefusal::Version;
+}
+
+}  // namespace
+
+GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept {
+  if (is_memcached_login_error(line)) {
+    return GreetingRefusal::Credentials;
+  }
+  if (step == Greeting::Step::MemcachedLogin || step == Greeting::Step::MemcachedCheck) {
+    return line.starts_with("ERROR Too many open connections") ? GreetingRefusal::Connection
+                                                               : GreetingRefusal::None;
+  }
+  if (!line.starts_with('-') && !line.starts_with('!')) {
+    return step != Greeting::Step::Replication || has_primary_data(line)
+               ? GreetingRefusal::None
+               : GreetingRefusal::NotInSync;
+  }
+  return refusal_in_redis_error(step, line);
 }
 
 GreetingRefusal connection_refusal(std::string_view error) noexcept {
