@@ -44,14 +44,14 @@ const RouteChild& MigrateRoute::choose(std::int64_t delay, bool is_delete) const
 
 /// A server that both children share gets one delete. A second one would travel on another
 /// connection, so it could miss the key, or remove what the client has written after the first.
-const RouteChild& MigrateRoute::narrow(const RouteChild& chosen, const SoughtKey& key) {
+const RouteChild& MigrateRoute::narrow(const RouteChild* chosen, const SoughtKey& key) {
   for (std::size_t owner = 0; owner < both_.size(); ++owner) {
-    if (&chosen == &both_[owner] &&
+    if (chosen == &both_[owner] &&
         overlap_.of(children()[owner], children()[1 - owner], key) == Overlap::Whole) {
       return children()[owner];
     }
   }
-  return chosen;
+  return *chosen;
 }
 
 const RouteChild* MigrateRoute::select(memcache::Command command, std::string_view key) const {
@@ -62,7 +62,7 @@ const RouteChild* MigrateRoute::select(memcache::Command command, std::string_vi
 
 void MigrateRoute::send(call::Call& call, const memcache::Request& request) {
   request::KeyBuffer buffer;
-  const RouteChild& chosen = *select(request.command, request::plain_key(request, buffer));
+  const RouteChild* const chosen = select(request.command, request::plain_key(request, buffer));
   pass(call, request, narrow(chosen, {.name = request.key, .is_base64 = request.base64_key}));
 }
 
@@ -82,7 +82,7 @@ call::Target* MigrateRoute::find_way(const redis::Command& command, std::string_
   const RouteChild& chosen =
       choose(interval_seconds_ * placement::cluster_slot(key) / placement::kSlotCount,
              command.id == redis::Id::Del || command.id == redis::Id::Unlink);
-  return narrow(chosen, {.name = key}).target;
+  return narrow(&chosen, {.name = key}).target;
 }
 
 void MigrateRoute::list_ways(const redis::Command& command, std::vector<call::Target*>& targets) {

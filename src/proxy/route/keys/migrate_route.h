@@ -46,7 +46,7 @@ class MigrateRoute final : public NativeRoute, private fanout::RedisWays {
   /// `delay` is the number of seconds by which the key's move follows the first interval.
   const RouteChild& choose(std::int64_t delay, bool is_delete) const;
   /// Returns `chosen`, or the one child that suffices for a delete that `chosen` sends to both.
-  const RouteChild& narrow(const RouteChild& chosen, const SoughtKey& key);
+  const RouteChild& narrow(const RouteChild* chosen, const SoughtKey& key);
 
   Now now_;
   std::int64_t start_;

@@ -242,7 +242,8 @@ void KeyMover::move(std::string_view name, bool is_base64) {
 }
 
 /// `on_reply` receives only replies that are no errors, and none after stop().
-call::Call& KeyMover::make_call(std::function<void(const call::WholeReply&)> on_reply) {
+template <typename OnReply>
+call::Call& KeyMover::make_call(OnReply on_reply) {
   ++in_flight_;
   return call::collect_reply(
       setup_.calls, {.started = setup_.loop.now(), .client = setup_.route.mover_client()},

@@ -16,7 +16,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -74,7 +73,8 @@ class KeyMover {
   void examine(const std::string& key);
   void ask_for_spelling(const std::string& key);
   void move(std::string_view name, bool is_base64);
-  call::Call& make_call(std::function<void(const call::WholeReply&)> on_reply);
+  template <typename OnReply>
+  call::Call& make_call(OnReply on_reply);
 
   Setup setup_;
   bool is_redis_;

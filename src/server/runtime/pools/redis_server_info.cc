@@ -90,8 +90,9 @@ void RedisServerInfo::follow(const std::shared_ptr<const pool::PoolSnapshot>& sn
 void RedisServerInfo::publish_agreed_info() {
   std::optional<pool::InfoValues> agreed;
   for (const auto& server : servers_) {
-    if (server->info && server->index < snapshot_->shard_count()) {
-      pool::keep_agreed(agreed, *server->info);
+    const std::optional<pool::InfoValues>& info = server->info;
+    if (info && server->index < snapshot_->shard_count()) {
+      pool::keep_agreed(agreed, *info);
     }
   }
   if (snapshot_->redis != nullptr) {
