@@ -7,12 +7,48 @@
 namespace kvferry::convergence::log::follower_test {
 namespace {
 
+using rig::replicas;
 using rig::Rig;
 using rig::state_after;
 
 /// Node 3 is behind the tail of any leader, so it has to copy.
-std::array<HardState, 3> third_is_behind() {
+std::vector<HardState> third_is_behind() {
   return {state_after(5), state_after(5), state_after(2)};
+}
+
+/// Returns a heartbeat of term 2. The leader's entries before `first` are of term 1.
+Heartbeat heartbeat_from(Sequence first, Sequence last) {
+  Heartbeat heartbeat{.term = 2, .lineage = state_after(1).lineage, .oldest = 5, .last = {2, last}};
+  heartbeat.lineage.extend({2, first});
+  return heartbeat;
+}
+
+/// Lets the test play node 1, which leads term 2, to one isolated follower.
+void lead(Rig& rig, NodeId follower, const Heartbeat& heartbeat = heartbeat_from(6, 6)) {
+  rig.isolate(follower);
+  rig.deliver(1, follower, heartbeat);
+}
+
+/// Sends the follower an entry that its own node has submitted.
+void append(Rig& rig, NodeId follower, Entry entry) {
+  entry.submission = {follower, entry.position.sequence};
+  rig.deliver(1, follower, Append{.term = 2, .entries = {std::move(entry)}});
+}
+
+/// Returns the entries that the follower has acknowledged to its own node.
+std::vector<Sequence> acknowledged(const Rig& rig, NodeId follower) {
+  std::vector<Sequence> sequences;
+  for (const Answer& answer : rig.sent<Answer>(follower, follower)) {
+    sequences.push_back(answer.number);
+  }
+  return sequences;
+}
+
+/// Ends the copy of node 3, and returns the reply to its question for the leader's position.
+PositionReply finish_copy(Rig& rig) {
+  rig.node(3).finish_copy();
+  rig.run();
+  return {.term = 2, .id = rig.last_sent<PositionRequest>(3, 1).id, .assigned = 6};
 }
 
 TEST(LogFollower, ConfirmsAnEntryOnlyOnceItIsStored) {
@@ -125,6 +161,176 @@ TEST(LogFollower, IsCurrentOnlyWithAllEntriesThatExistedAtTheEndOfItsCopy) {
   rig.run(200);
   EXPECT_EQ(rig.node(3).stored.standing, Standing::Current);
   EXPECT_EQ(rig.node(3).stored.position, (Position{2, 7}));
+}
+
+TEST(LogFollower, AppliesNoEntryOutsideTheLeadersLineage) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3);
+  append(rig, 3, {.position = {1, 6}});
+  EXPECT_EQ(rig.node(3).stored.position, (Position{1, 5}));
+
+  append(rig, 3, {.position = {2, 6}});
+  EXPECT_EQ(rig.node(3).stored.position, (Position{2, 6}));
+}
+
+TEST(LogFollower, JoinsOnlyALogThatEndsInTheLeadersTerm) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3, {.term = 2, .lineage = state_after(3).lineage, .last = {1, 3}});
+  EXPECT_FALSE(rig.last_sent<Progress>(3, 1).confirms);
+
+  lead(rig, 3);
+  EXPECT_TRUE(rig.last_sent<Progress>(3, 1).confirms);
+}
+
+TEST(LogFollower, ReportsNoPositionThatTheLeaderMayLack) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3, {.term = 2, .lineage = state_after(3).lineage, .last = {1, 3}});
+  EXPECT_EQ(rig.replica(3).news().position, (Position{2, 0}));
+}
+
+TEST(LogFollower, IgnoresAHeartbeatThatWasOvertaken) {
+  Rig rig(third_is_behind());
+  rig.node(3).is_stalled = true;
+  rig.deliver(1, 3, Progress{.term = 2});  // The replica cannot join until the store has the term.
+  lead(rig, 3, heartbeat_from(6, 9));
+  lead(rig, 3, heartbeat_from(6, 7));
+  rig.node(3).is_stalled = false;
+  rig.run();
+  EXPECT_EQ(rig.last_sent<Progress>(3, 1).skipped, 9U);
+}
+
+TEST(LogFollower, KeepsItsOldPositionWhileItCopies) {
+  Rig rig(third_is_behind());
+  lead(rig, 3, heartbeat_from(3, 6));
+  append(rig, 3, {.position = {2, 7}});
+  ASSERT_EQ(rig.last_sent<Progress>(3, 1).stored, 7U);
+  EXPECT_EQ(rig.node(3).stored.position, (Position{1, 2}));
+}
+
+TEST(LogFollower, EndsACopyOnlyWithTheReplyToItsOwnQuestion) {
+  Rig rig(third_is_behind());
+  lead(rig, 3);
+  const PositionReply reply = finish_copy(rig);
+  rig.deliver(1, 3, PositionReply{.term = 2, .id = reply.id + 1, .assigned = 6});
+  EXPECT_EQ(rig.node(3).stored.standing, Standing::Copying);
+
+  rig.deliver(1, 3, reply);
+  EXPECT_EQ(rig.node(3).stored.standing, Standing::Current);
+}
+
+TEST(LogFollower, ConfirmsAfterACopyOnlyOnceItsNewPositionIsStored) {
+  Rig rig(third_is_behind());
+  lead(rig, 3);
+  const PositionReply reply = finish_copy(rig);
+  rig.node(3).is_stalled = true;
+  rig.deliver(1, 3, reply);
+  EXPECT_FALSE(rig.last_sent<Progress>(3, 1).confirms);
+
+  rig.node(3).is_stalled = false;
+  rig.run();
+  EXPECT_TRUE(rig.last_sent<Progress>(3, 1).confirms);
+}
+
+TEST(LogFollower, ReportsThatItsCopyMayHaveDiscardedTheSkippedEntries) {
+  Rig rig(third_is_behind());
+  lead(rig, 3);
+  rig.node(3).finish_copy(/*unordered_time=*/99);
+  lead(rig, 3);
+  EXPECT_EQ(rig.last_sent<Progress>(3, 1).discarded, 6U);
+}
+
+TEST(LogFollower, IsNotCurrentWhileAFetchedKeyContainsALaterEntry) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3);
+  rig.node(3).next_outcome = Work::Outcome::Ahead;
+  rig.node(3).ahead_time = 70;
+  append(rig, 3, {.position = {2, 6}, .time = 60});
+  EXPECT_EQ(rig.node(3).stored.standing, Standing::Copying);
+
+  append(rig, 3, {.position = {2, 7}, .time = 70});
+  EXPECT_EQ(rig.node(3).stored.standing, Standing::Current);
+}
+
+TEST(LogFollower, CopiesOnceItsDataHasDiverged) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3);
+  rig.node(3).next_outcome = Work::Outcome::Diverged;
+  append(rig, 3, {.position = {2, 6}});
+  EXPECT_EQ(rig.node(3).stored.standing, Standing::Copying);
+
+  lead(rig, 3);
+  EXPECT_TRUE(rig.node(3).is_copying);
+}
+
+TEST(LogFollower, FollowsOnlyAVoter) {
+  Rig rig(replicas(4, 5), {.remote_members = 1});
+  rig.deliver(4, 3, heartbeat_from(6, 6));
+  EXPECT_EQ(rig.replica(3).news().leader, 0U);
+}
+
+TEST(LogFollower, ConfirmsTheTermForItsOwnReadsOnlyAsACurrentVoter) {
+  Rig rig({state_after(5), state_after(5), state_after(2), state_after(5)}, {.remote_members = 1});
+  rig.campaign(1);
+  EXPECT_EQ(rig.replica(2).confirmed_term(), 2U);
+  EXPECT_EQ(rig.replica(3).confirmed_term(), 0U) << "it is copying";
+  EXPECT_EQ(rig.replica(4).confirmed_term(), 0U) << "it does not vote";
+}
+
+TEST(LogShortcut, AcknowledgesNoEntryOfAnEarlierTerm) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3, heartbeat_from(7, 7));
+  append(rig, 3, {.position = {1, 6}});
+  append(rig, 3, {.position = {2, 7}});
+  EXPECT_EQ(acknowledged(rig, 3), std::vector<Sequence>{7});
+}
+
+TEST(LogShortcut, AcknowledgesNoEntryThatNeedsOtherDatacenters) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3);
+  append(rig, 3, {.position = {2, 6}, .needs_other_datacenters = true});
+  append(rig, 3, {.position = {2, 7}});
+  EXPECT_EQ(acknowledged(rig, 3), std::vector<Sequence>{7});
+}
+
+TEST(LogShortcut, AcknowledgesNoEntryThatItsStoreHasDiscarded) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3);
+  rig.node(3).discarded = 6;
+  append(rig, 3, {.position = {2, 6}});
+  append(rig, 3, {.position = {2, 7}});
+  EXPECT_EQ(acknowledged(rig, 3), std::vector<Sequence>{7});
+}
+
+TEST(LogShortcut, AcknowledgesNoEntryOfAnotherCoordinator) {
+  Rig rig;
+  rig.campaign(1);
+  rig.submit(1, 1, "INCR");
+  ASSERT_EQ(rig.node(3).stored.position, (Position{1, 2}));
+  EXPECT_TRUE(acknowledged(rig, 3).empty());
+}
+
+TEST(LogShortcut, IsClosedIfTwoVotersAreNoMajority) {
+  Rig rig(replicas(5, 5));
+  lead(rig, 3);
+  append(rig, 3, {.position = {2, 6}});
+  ASSERT_EQ(rig.node(3).stored.position, (Position{2, 6}));
+  EXPECT_TRUE(acknowledged(rig, 3).empty());
+}
+
+TEST(LogShortcut, IsClosedToAReplicaThatDoesNotVote) {
+  Rig rig(replicas(4, 5), {.remote_members = 1});
+  lead(rig, 4);
+  append(rig, 4, {.position = {2, 6}});
+  ASSERT_EQ(rig.node(4).stored.position, (Position{2, 6}));
+  EXPECT_TRUE(acknowledged(rig, 4).empty());
+}
+
+TEST(LogShortcut, IsClosedToAReplicaThatIsCopying) {
+  Rig rig(third_is_behind());
+  lead(rig, 3);
+  append(rig, 3, {.position = {2, 7}});
+  ASSERT_EQ(rig.last_sent<Progress>(3, 1).stored, 7U);
+  EXPECT_TRUE(acknowledged(rig, 3).empty());
 }
 
 }  // namespace

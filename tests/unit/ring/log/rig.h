@@ -1,7 +1,8 @@
-// Rig: three replicas of one log with fake stores, a fake network and a clock that the test moves.
+// Rig: the replicas of one log with fake stores, a fake network and a clock that the test moves.
 #pragma once
 
-#include <array>
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -14,8 +15,16 @@
 
 namespace kvferry::convergence::log::rig {
 
-/// The replicas are the nodes 1 to 3. The coordinator of all submissions is not a member.
+/// The replicas are the nodes from 1 on. The coordinator of all submissions is not a member.
 inline constexpr NodeId kCoordinator = 9;
+
+/// The value of Submission::datacenters that names the datacenter of the remote members.
+inline constexpr Datacenters kRemoteDatacenter = 2;
+
+struct Options {
+  std::size_t remote_members = 0;  // The last replicas are in another datacenter, and do not vote.
+  Tuning tuning{};
+};
 
 struct Envelope {
   NodeId from = 0;
@@ -32,18 +41,20 @@ inline HardState state_after(Sequence entries, Standing standing = Standing::Cur
   return state;
 }
 
+/// Returns the hard states of `count` replicas that have each applied `entries` entries.
+inline std::vector<HardState> replicas(std::size_t count, Sequence entries = 0) {
+  std::vector<HardState> states(count, state_after(entries));
+  return states;
+}
+
 /// One replica with its Outbox and its Storage. The reply to a request is the request's own text.
 class FakeNode final : private Outbox, private Storage {
  public:
-  FakeNode(NodeId id, HardState state, std::deque<Envelope>& network, base::SteadyTime now)
-      : stored(std::move(state)),
-        id_(id),
+  FakeNode(const ReplicaSetup& setup, std::deque<Envelope>& network, base::SteadyTime now)
+      : stored(setup.hard_state),
+        id_(setup.group.members[setup.self].id),
         network_(network),
-        replica_({.group = {.members = {{.id = 1}, {.id = 2}, {.id = 3}}},
-                  .self = static_cast<MemberIndex>(id - 1),
-                  .hard_state = stored,
-                  .seed = id},
-                 *this, *this, counters, now) {}
+        replica_(setup, *this, *this, counters, now) {}
 
   Replica& replica() { return replica_; }
   void step(base::SteadyTime now) {
@@ -53,9 +64,9 @@ class FakeNode final : private Outbox, private Storage {
     }
     replica_.step(now);
   }
-  void finish_copy() {
+  void finish_copy(std::uint64_t unordered_time = 0) {
     is_copying = false;
-    replica_.on_copied(0);
+    replica_.on_copied(unordered_time);
   }
 
   HardState stored;
@@ -64,7 +75,11 @@ class FakeNode final : private Outbox, private Storage {
   std::vector<std::string> executed;  // The requests that this store has run as the leader.
   Sequence discarded = 0;             // As in Work.
   bool is_stalled = false;            // The store finishes no work.
+  bool is_full = false;  // The store rejects all work, and replies "OOM" to each request.
   bool is_copying = false;
+  Work::Outcome next_outcome = Work::Outcome::Done;  // Of the next work that has entries.
+  std::uint64_t ahead_time = 0;                      // As in Work.
+  std::size_t most_jobs = 0;                         // In one work.
 
  private:
   void send(NodeId to, const Message& message) override { network_.push_back({id_, to, message}); }
@@ -74,15 +89,30 @@ class FakeNode final : private Outbox, private Storage {
   void forget_leader() override { is_copying = false; }
 
   void store(Work& work) {
+    if (is_full) {
+      work.outcome = Work::Outcome::Rejected;
+      for (Job& job : work.jobs) {
+        job.entry.replies = "OOM";
+      }
+    } else if (!work.entries.empty()) {
+      work.outcome = std::exchange(next_outcome, Work::Outcome::Done);
+      work.ahead_time = ahead_time;
+    }
+    if (work.outcome != Work::Outcome::Done) {
+      return;
+    }
     for (auto& [submission, entry] : work.jobs) {
       entry.replies = submission.requests;
       if (!submission.requests.empty()) {
         executed.push_back(submission.requests);
       }
     }
+    most_jobs = std::max(most_jobs, work.jobs.size());
     work.discarded = discarded;
-    stored = work.hard_state;
-    work.advance(stored);
+    if (work.saves_hard_state) {
+      stored = work.hard_state;
+      work.advance(stored);
+    }
   }
 
   NodeId id_;
@@ -93,10 +123,19 @@ class FakeNode final : private Outbox, private Storage {
 
 class Rig {
  public:
-  explicit Rig(const std::array<HardState, 3>& states = {state_after(0), state_after(0),
-                                                         state_after(0)}) {
-    for (const HardState& state : states) {
-      nodes_.emplace_back(nodes_.size() + 1, state, network_, now_);
+  explicit Rig(const std::vector<HardState>& states = replicas(3), const Options& options = {}) {
+    Group group;
+    for (NodeId id = 1; id <= states.size(); ++id) {
+      const bool is_remote = id > states.size() - options.remote_members;
+      group.members.push_back({.id = id, .datacenter = is_remote ? 1U : 0U});
+    }
+    for (MemberIndex index = 0; index < states.size(); ++index) {
+      const ReplicaSetup setup{.group = group,
+                               .self = index,
+                               .tuning = options.tuning,
+                               .hard_state = states[index],
+                               .seed = index + 1};
+      nodes_.emplace_back(setup, network_, now_);
     }
   }
 
