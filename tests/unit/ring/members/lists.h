@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "ring/model/member_list.h"
+#include "ring/members/change.h"
 
 namespace kvferry::convergence::members::test {
 
@@ -18,12 +18,36 @@ inline NodeId id(char rack) {
   return id_of(entry(rack));
 }
 
-inline MemberList list_of(std::string_view racks) {
-  MemberList list{.version = {.ring_id = 7, .generation = 1}};
+inline constexpr RingId kRing = 7;
+inline constexpr RingId kOtherRing = 8;
+
+inline MemberList list_of(std::string_view racks, RingId ring_id = kRing) {
+  MemberList list{.version = {.ring_id = ring_id, .generation = 1}};
   for (const char rack : racks) {
     list.members.push_back({.id = id(rack), .entry = entry(rack), .address = std::string(1, rack)});
   }
   std::ranges::sort(list.members, {}, &ListedMember::id);
+  return list;
+}
+
+inline Change addition(char rack, const std::string& address) {
+  return {.kind = Change::Kind::Add, .entry = entry(rack), .address = address};
+}
+
+inline Change removal(char rack) {
+  return {.kind = Change::Kind::Remove, .entry = entry(rack)};
+}
+
+/// The time of the changes that changed() makes.
+inline constexpr Stamp kChangeTime = Stamp::at(5);
+
+inline MemberList changed(const MemberList& list, const Change& change) {
+  return apply(list, {&change, 1}, kChangeTime);
+}
+
+/// Returns the list as if the member had had `incarnation` when the ring got its id.
+inline MemberList with_incarnation(MemberList list, char rack, const Stamp& incarnation) {
+  std::ranges::find(list.members, id(rack), &ListedMember::id)->incarnation = incarnation;
   return list;
 }
 
