@@ -167,8 +167,9 @@ bool Elector::step() {
   }
   // A replica that should not lead still does if no other one can.
   const base::Millis reluctance = context_.tuning.election_timeout * (context_.may_lead ? 0 : 2);
-  if (can_lead() && context_.journal.is_saved() && context_.now >= campaign_at_ &&
-      context_.now >= campaign_at_ + reluctance + leaders_pause()) {
+  const bool is_due =
+      context_.now >= campaign_at_ && context_.now >= campaign_at_ + reluctance + leaders_pause();
+  if (is_due && can_lead() && context_.journal.is_saved()) {
     begin(Stage::PreVote);
   }
   if (stage_ == Stage::PreVote && has_majority()) {

@@ -76,8 +76,10 @@ struct HardState {
   }
   /// Whether a decoded hard state has the form that the log assumes.
   bool is_well_formed() const noexcept {
-    return standing <= Standing::Lost && lineage.is_well_formed() && position.term <= term &&
-           lineage.ends_with(position) && term <= kTermMax && position.sequence <= kCounterMax;
+    const bool is_in_range =
+        standing <= Standing::Lost && term <= kTermMax && position.sequence <= kCounterMax;
+    const bool has_lineage = lineage.is_well_formed() && lineage.ends_with(position);
+    return is_in_range && has_lineage && position.term <= term;
   }
 
   static auto fields(auto& self) {

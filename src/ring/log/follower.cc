@@ -60,17 +60,24 @@ void Follower::on_message(Heartbeat&& heartbeat) {
   heartbeat_ = std::move(heartbeat);
 }
 
+/// The follower accepts only the next entry of the leader's log. This is Raft's log matching: two
+/// replicas with the same position have applied the same entries.
+bool Follower::is_next(const Position& position) const {
+  if (stage_ == Stage::Joining || !heartbeat_) {
+    return false;
+  }
+  const bool follows =
+      position.sequence == received_.sequence + 1 && position.term >= received_.term;
+  return follows && heartbeat_->lineage.contains(position);
+}
+
 void Follower::on_message(Append&& append) {
   heard_at_ = context_.now;
   round_ = std::max(round_, append.round);
   stable_ = std::max(stable_, append.stable);
   // A later heartbeat reveals a gap. Reporting it for each Append would repeat entries many times.
   for (Entry& entry : append.entries) {
-    // The follower accepts only the next entry of the leader's log. This is Raft's log matching:
-    // two replicas with the same position have applied the same entries.
-    if (stage_ != Stage::Joining && heartbeat_ &&
-        entry.position.sequence == received_.sequence + 1 &&
-        entry.position.term >= received_.term && heartbeat_->lineage.contains(entry.position)) {
+    if (is_next(entry.position)) {
       received_ = entry.position;
       arrived_.push_back(std::move(entry));
       apply_at_ = {};
@@ -202,16 +209,21 @@ void Follower::on_stored(Work& work) {
 /// If this voter and the leader are a majority, the entry is therefore committed once it is stored
 /// here, and the own node need not wait for the leader's answer.
 void Follower::answer_own_clients(const Work& work) {
-  if (!is_in_step() || context_.group.majority() > 2 || !context_.group.is_voter(context_.self)) {
+  // A copying replica confirms nothing, and one in another datacenter is part of no majority.
+  const bool counts = is_in_step() && context_.group.is_voter(context_.self);
+  if (!counts || context_.group.majority() > 2) {
     return;
   }
   for (const Entry& done : work.entries) {
     const Entry& entry = context_.journal.tail().at(done.position.sequence);
-    // The conditions are those of Leader::try_answer(). In particular, a majority commits only an
-    // entry of the present term.
-    if (entry.position.term == context_.hard_state().term &&
-        entry.position.sequence > context_.discarded &&
-        entry.submission.coordinator == context_.id() && !entry.needs_other_datacenters) {
+    if (entry.submission.coordinator != context_.id()) {
+      continue;
+    }
+    // The conditions are those of Leader::try_answer(). A majority commits only an entry of the
+    // present term, because a later leader may still replace an earlier one.
+    const bool is_committed = entry.position.term == context_.hard_state().term;
+    const bool may_be_discarded = entry.position.sequence <= context_.discarded;
+    if (is_committed && !may_be_discarded && !entry.needs_other_datacenters) {
       context_.outbox.send(
           context_.id(),
           Answer{.number = entry.submission.number, .news = news(), .replies = entry.replies});
@@ -227,9 +239,9 @@ void Follower::step() {
     }
     step_copy(*heartbeat_);
   }
-  // The hard state goes first, because the store may put the entries off.
-  if (!arrived_.empty() && context_.now >= apply_at_ && journal.is_saved() &&
-      journal.is_ready(context_.now, context_.tuning)) {
+  const bool has_due_entries = !arrived_.empty() && context_.now >= apply_at_;
+  // The hard state is saved before the entries, because the store may postpone those.
+  if (has_due_entries && journal.is_saved() && journal.is_ready(context_.now, context_.tuning)) {
     const std::size_t count = put_off_ == 0 ? arrived_.size() : std::exchange(put_off_, 0);
     const auto end = arrived_.begin() + static_cast<std::ptrdiff_t>(count);
     std::move(arrived_.begin(), end, std::back_inserter(journal.work().entries));
@@ -273,8 +285,11 @@ void Follower::report() {
   if (answers_heartbeat || progress.has_gap || news_of(progress) != news_of(reported_)) {
     willing_since_ = reported_.may_lead ? willing_since_ : context_.now;
     reported_ = progress;
-    // The other reports can share a packet with requests, which saves CPU time.
-    answers_heartbeat ? context_.send_ahead(leader_, progress) : context_.send(leader_, progress);
+    if (answers_heartbeat) {
+      context_.send_ahead(leader_, progress);
+    } else {
+      context_.send(leader_, progress);  // It can share a packet with requests, to save CPU time.
+    }
   }
 }
 

@@ -4,9 +4,15 @@
 // keys that differ, while it applies the later entries. A copied key may already contain some of
 // those, so the replica is current only when it has applied all that existed at the copy's end.
 //
-//   Joining --> InStep <------------------------.
-//      |          |  \--fetched keys are ahead--> Replaying
-//      '-------> Copying --> Locating ------------^
+//   Joining --the tail continues its data------------------------> InStep
+//      |                                                            |  ^
+//      |                          fetched keys are ahead or damaged |  | has applied all
+//      v                                                            v  |
+//   Marking --stored--> Copying --copied--> Locating --position--> Replaying
+//
+// Marking records in the store that the replica copies. Locating asks the leader for its position
+// at the copy's end. Each stage returns to Joining if the data diverges, or if the leader has freed
+// an entry that the replica lacks.
 //
 // Lifetime: The Replica owns it for at most one term.
 // Threads:  one.
@@ -48,6 +54,7 @@ class Follower {
 
   bool hears_leader() const { return context_.now - heard_at_ <= context_.silence_max(leader_); }
   Sequence applied() const { return context_.journal.tail().last().sequence; }
+  bool is_next(const Position& position) const;
   void leave_log();
   void join(const Heartbeat& heartbeat);
   void step_copy(const Heartbeat& heartbeat);

@@ -18,14 +18,14 @@ void Journal::mark_copying() {
 }
 
 bool Journal::is_ready(base::SteadyTime now, const Tuning& tuning) const noexcept {
-  return is_idle() && (!was_rejected_ || now - began_at_ >= tuning.repeat_interval);
+  return is_idle() && (stage_ != Stage::Rejected || now - began_at_ >= tuning.repeat_interval);
 }
 
 void Journal::begin(base::SteadyTime now) {
   // The data of a current replica is exactly that of its position.
   KVF_CHECK(is_idle() &&
             (hard_state_.standing != Standing::Current || tail_.last() == hard_state_.position));
-  is_working_ = true;
+  stage_ = Stage::Working;
   began_at_ = now;
   working_edits_ = edits_;
   work_end_ = work_.jobs.empty() ? Position{} : work_.jobs.back().entry.position;
@@ -41,10 +41,10 @@ void Journal::begin(base::SteadyTime now) {
 }
 
 Work& Journal::end(base::SteadyTime now) {
-  KVF_CHECK(is_working_);
-  is_working_ = false;
-  was_rejected_ = work_.outcome == Work::Outcome::Rejected &&
-                  (work_.jobs.empty() || work_.jobs.front().entry.replies.empty());
+  KVF_CHECK(stage_ == Stage::Working);
+  // A rejection with replies is final, so the next work is a new one and need not wait.
+  const bool is_final = !work_.jobs.empty() && !work_.jobs.front().entry.replies.empty();
+  stage_ = work_.outcome == Work::Outcome::Rejected && !is_final ? Stage::Rejected : Stage::Idle;
   if (work_.outcome >= Work::Outcome::Damaged) {
     mark_copying();
   }

@@ -3,6 +3,9 @@
 // The position follows the store, but the rest of the hard state runs ahead of it. A role that
 // promises something that the hard state records, such as a vote, first waits for its Ticket.
 //
+//   Idle --begin()--> Working --end()--> Idle, or Rejected if the store is to be asked again later
+//   Rejected --begin()--> Working
+//
 // Lifetime: The Storage outlives it.
 // Threads:  one.
 #pragma once
@@ -40,15 +43,15 @@ class Journal {
   /// It ends with the last entry that the store has applied.
   Tail& tail() noexcept { return tail_; }
 
-  bool is_idle() const noexcept { return !is_working_; }
-  bool is_reading() const noexcept { return is_working_ && !work_.saves_hard_state; }
+  bool is_idle() const noexcept { return stage_ != Stage::Working; }
+  bool is_reading() const noexcept { return !is_idle() && !work_.saves_hard_state; }
   bool is_saved() const noexcept { return is_idle() && is_stored(edits_); }
   /// Whether the store is idle, and has not just rejected an operation.
   bool is_ready(base::SteadyTime now, const Tuning& tuning) const noexcept;
   base::SteadyTime began_at() const noexcept { return began_at_; }
   /// Whether the store is applying an entry that comes after `position`.
   bool is_passing(const Position& position) const noexcept {
-    return is_working_ && position < work_end_;
+    return !is_idle() && position < work_end_;
   }
 
   /// While the journal is idle, a role puts jobs or entries here and then calls begin().
@@ -61,6 +64,8 @@ class Journal {
   void step(base::SteadyTime now, const Tuning& tuning);
 
  private:
+  enum class Stage : std::uint8_t { Idle, Working, Rejected };
+
   Storage& storage_;
   HardState hard_state_;
   Tail tail_;
@@ -71,8 +76,7 @@ class Journal {
   Ticket copying_since_{};
   Ticket working_edits_{};
   Ticket stored_edits_{};
-  bool is_working_ = false;
-  bool was_rejected_ = false;
+  Stage stage_ = Stage::Idle;
 };
 
 }  // namespace kvferry::convergence::log

@@ -85,22 +85,30 @@ bool Leader::needs_round(const Submission& submission) const {
 void Leader::execute_queued() {
   Journal& journal = context_.journal;
   const Tuning& tuning = context_.tuning;
-  // No entry can be committed while too many followers are copying. They would copy such writes key
-  // by key, and keep only a part of one if this store failed meanwhile.
-  const bool is_held = !tracker_.can_commit();
-  if (queued_.empty() || (is_held && queued_.front().id != SubmissionId{}) || pause_ ||
-      !journal.is_ready(context_.now, tuning) ||
-      journal.tail().bytes_after(std::max(committed(), first_)) > tuning.window_bytes_max) {
+  if (queued_.empty() || pause_ || !journal.is_ready(context_.now, tuning)) {
     return;
+  }
+  // No entry can be committed while too many followers are copying. They would copy such writes key
+  // by key, and keep only a part of one if this store failed meanwhile. Only the term's empty entry
+  // may run then, because the followers need it to join.
+  const bool is_held = !tracker_.can_commit();
+  if (is_held && queued_.front().id != SubmissionId{}) {
+    return;
+  }
+  if (journal.tail().bytes_after(std::max(committed(), first_)) > tuning.window_bytes_max) {
+    return;  // The uncommitted entries fill the window.
   }
   assigned_ = context_.hard_state().position.sequence;
   for (std::size_t bytes = 0; !queued_.empty() && bytes < tuning.work_bytes_max;
        queued_.pop_front()) {
     Submission& submission = queued_.front();
+    const bool follows_write = assigned_ != context_.hard_state().position.sequence;
+    if (follows_write && is_held) {
+      break;
+    }
     // Watched keys are inspected before the work, so the check would miss a write within it.
-    if (assigned_ != context_.hard_state().position.sequence &&
-        (is_held || (submission.has_watched_keys &&
-                     journal.storage().may_write_watched(journal.work(), submission)))) {
+    if (follows_write && submission.has_watched_keys &&
+        journal.storage().may_write_watched(journal.work(), submission)) {
       break;
     }
     bytes += submission.requests.size();
@@ -269,10 +277,14 @@ void Leader::step_pause() {
     pause_.reset();
     return;
   }
-  // An answer from this leader does not depend on how far the successor's tail reaches back.
-  if (pause_ && tracker_.of(pause_->successor).confirmed == assigned_ &&
-      (waiters_.empty() || pause_->end - now <= context_.tuning.pause_max / 2) &&
-      !std::exchange(pause_->has_handed_over, true)) {
+  if (!pause_ || pause_->has_handed_over || tracker_.of(pause_->successor).confirmed != assigned_) {
+    return;
+  }
+  // The leader answers the open requests before it hands over, for up to half of the pause.
+  // Otherwise their retries could find the successor's tail too short, and end with an unknown
+  // outcome.
+  if (waiters_.empty() || pause_->end - now <= context_.tuning.pause_max / 2) {
+    pause_->has_handed_over = true;
     ++context_.counters.leader_handovers;
     context_.send_ahead(pause_->successor, Handover{.term = context_.hard_state().term});
   }

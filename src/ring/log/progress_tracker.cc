@@ -102,9 +102,11 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
                        tail.bytes_after(follower.sent) < tuning.tail_bytes_max / 4;
   is_holding_back_ = is_holding_back_ || is_held;
   const bool can_continue = follower.wants_entries && follower.sent >= tail.oldest();
-  while (!is_held && can_continue && follower.sent < last &&
-         (!has_window || tail.bytes_after(follower.stored) - tail.bytes_after(follower.sent) <
-                             tuning.window_bytes_max)) {
+  const auto is_window_full = [&] {
+    return has_window && tail.bytes_after(follower.stored) - tail.bytes_after(follower.sent) >=
+                             tuning.window_bytes_max;
+  };
+  while (!is_held && can_continue && follower.sent < last && !is_window_full()) {
     append.entries.push_back(tail.lend(++follower.sent));
     follower.sent_at = now;
   }

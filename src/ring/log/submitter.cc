@@ -64,8 +64,12 @@ void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
 
 /// Another attempt would only add to what delays the request or its reply.
 bool Submitter::may_be_under_way(const Open& open, base::SteadyTime now) const {
-  return open.attempts != 0 && !open.was_too_old && now < open.resend_at + kSlowWorkTimeMax &&
-         open.resend_at != base::SteadyTime{} &&
+  const bool awaits_answer = open.attempts != 0 && !open.was_too_old;
+  const bool has_new_connection = open.resend_at == base::SteadyTime{};  // See resend().
+  if (!awaits_answer || has_new_connection) {
+    return false;
+  }
+  return now < open.resend_at + kSlowWorkTimeMax &&
          now < outbox_.grace().busy_until(news_.leader) + tuning_.resubmit_interval;
 }
 

@@ -72,7 +72,11 @@ void Tail::release(Sequence stable, base::SteadyTime expired) {
 void Tail::trim(std::size_t bytes_max, Sequence last_dropped) {
   while (base_.sequence < last_dropped && bytes_held_ > bytes_max) {
     // One large value must not push out the replies that retries still need.
-    effect_bytes_ > bytes_max / 2 && oldest() < last_dropped ? release_next() : drop_oldest();
+    if (effect_bytes_ > bytes_max / 2 && oldest() < last_dropped) {
+      release_next();
+    } else {
+      drop_oldest();
+    }
   }
 }
 

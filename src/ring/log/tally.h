@@ -35,11 +35,14 @@ class Tally {
     std::size_t found = 0;
     for (MemberIndex index = 0; index < replies_.size(); ++index) {
       const std::optional<Reply>& reply = replies_[index];
+      if (!reply || !context_.group.is_voter(index)) {
+        continue;
+      }
       // A store that has lost data has forgotten its vote, and its replica may vote again. The
       // reply of an earlier incarnation therefore no longer counts.
-      if (reply && context_.group.is_voter(index) && (reply->is_witness || !only_witnesses) &&
-          (reply->incarnation >= context_.hard_state().incarnations[index] ||
-           !context_.tuning.has(Safeguard::CurrentVoters))) {
+      const bool is_outdated = reply->incarnation < context_.hard_state().incarnations[index] &&
+                               context_.tuning.has(Safeguard::CurrentVoters);
+      if (!is_outdated && (reply->is_witness || !only_witnesses)) {
         ++found;
       }
     }
