@@ -24,11 +24,10 @@ std::string holder_of(const MemberList& list, const Change& change) {
 }  // namespace
 
 base::Result<void> Changes::request(const Change& change) {
-  if (const std::string cause = context_.list().exists() && !is_applied(context_.list(), change)
-                                    ? obstacle_of_ring(change)
-                                    : "";
-      !cause.empty()) {
-    return base::Error(base::ErrorCode::InvalidInput, cause);
+  if (context_.list().exists() && !is_applied(context_.list(), change)) {
+    if (const std::string cause = obstacle_of_ring(change); !cause.empty()) {
+      return base::Error(base::ErrorCode::InvalidInput, cause);
+    }
   }
   requests_[id_of(change.entry)] = {
       change, holder_of(context_.list(), change),
@@ -38,7 +37,8 @@ base::Result<void> Changes::request(const Change& change) {
 
 bool Changes::is_reachable(NodeId id) const {
   const Contact* const contact = contacts_.find(id);
-  return id == context_.self || (contact != nullptr && contact->is_answered && contact->is_trusted);
+  return id == context_.self ||
+         (contact != nullptr && contact->is_answered() && contact->is_trusted());
 }
 
 std::vector<Change> Changes::find_discovered() const {
@@ -47,13 +47,12 @@ std::vector<Change> Changes::find_discovered() const {
     const ListedMember* const listed = context_.list().find(id);
     const Contact* const member = contacts_.find(id);
     // Seeds that still name a departed or replaced host must not bring it back.
-    const bool is_stale =
-        listed != nullptr &&
-        (listed->has_left() ||
-         (!node.is_news && std::ranges::count(listed->former_addresses, node.address) != 0));
+    const bool has_left = listed != nullptr && listed->has_left();
+    const bool was_replaced = listed != nullptr && !node.is_news &&
+                              std::ranges::count(listed->former_addresses, node.address) != 0;
     const bool is_in_use = (listed != nullptr && listed->address == node.address) ||
                            (member != nullptr && member->address == node.address);
-    if (!is_stale && !is_in_use) {
+    if (!has_left && !was_replaced && !is_in_use) {
       changes.push_back({.kind = Change::Kind::Add, .entry = node.entry, .address = node.address});
     }
   }
@@ -69,8 +68,8 @@ std::optional<Change> Changes::find_move() const {
       continue;
     }
     const Contact& contact = *contacts_.find(id);
-    if (contact.address == node.address && contact.answer &&
-        contact.answer->address == node.address) {
+    if (contact.address == node.address && contact.answer() != nullptr &&
+        contact.answer()->address == node.address) {
       return Change{.kind = Change::Kind::Move, .entry = node.entry, .address = node.address};
     }
   }
@@ -80,21 +79,21 @@ std::optional<Change> Changes::find_move() const {
 std::string Changes::obstacle_of_newcomer(const Change& change) const {
   const NodeId id = id_of(change.entry);
   const Contact* const contact = contacts_.find_at(id, change.address);
-  if (contact != nullptr && contact->link == LinkState::Incapable) {
+  if (contact != nullptr && contact->link() == LinkState::Incapable) {
     return "it does not have convergence: on";
   }
-  if (contact == nullptr || !contact->is_answered) {
+  if (contact == nullptr || !contact->is_answered()) {
     return context_.settings.has(Safeguard::ProposedMustAnswer)
                ? "it does not answer; start it, or correct its seed"
                : "";
   }
-  if (contact->is_earlier_release || !contact->answer) {
+  if (contact->is_earlier_release() || contact->answer() == nullptr) {
     return "it runs an earlier release; upgrade it";
   }
   const Hello* const answer = contact->present_answer();
   if (answer == nullptr) {
     return context_.settings.has(Safeguard::ProposedMustAnswer)
-               ? "the node at that address is " + name_of(contact->answer->entry) +
+               ? "the node at that address is " + name_of(contact->answer()->entry) +
                      "; correct the seed"
                : "";
   }
@@ -112,14 +111,16 @@ std::string Changes::obstacle_of_newcomer(const Change& change) const {
   }
   const Contact* const member = contacts_.find(id);
   const Hello* const holder = member == nullptr ? nullptr : member->present_answer();
+  const bool is_untried = member == nullptr || member->is_pending();
   // A host that has just got the place may not have learned that yet.
-  const bool is_undecided =
-      member == nullptr || member->is_pending() ||
-      (holder != nullptr && holder->role == Role::Unconfirmed &&
-       holder->ring_id() == context_.ring_id() && holder->list.version < context_.list().version);
+  const bool is_learning = holder != nullptr && holder->role == Role::Unconfirmed &&
+                           holder->ring_id() == context_.ring_id() &&
+                           holder->list.version < context_.list().version;
   // A member that has only moved keeps its place, and the node is about to reach it there.
   const bool has_moved = answer->held_address == context_.list().find(id)->address;
-  return is_undecided || has_moved ? "this node is looking for the member; wait a moment" : "";
+  return is_untried || is_learning || has_moved
+             ? "this node is looking for the member; wait a moment"
+             : "";
 }
 
 std::string Changes::obstacle_of_ring(const Change& change) const {
@@ -175,19 +176,23 @@ MemberList Changes::successor(std::span<const Change> changes) const {
 }
 
 bool Changes::can_make_first_list() const {
-  const std::vector<NodeId> voters =
-      context_.list().exists() ? std::vector<NodeId>() : voters_of(context_);
-  const auto takes_part = [this](NodeId id) {
-    return id == context_.self || (is_reachable(id) && !contacts_.find(id)->is_earlier_release);
-  };
-  // A node that is alone may be a gossip seed that has yet to meet its ring.
-  // But one that has accepted a list admits no new member until it has completed that list.
+  if (context_.list().exists() || context_.role != Role::Member ||
+      context_.settings.protocol < kListProtocol) {
+    return false;
+  }
+  if (contacts_.dialed().empty()) {
+    return false;  // The list needs an address at which this node has been reached.
+  }
+  // A node that is alone may be a gossip seed that has yet to meet its ring, so it waits for an
+  // operator's request. If it has accepted a list, it must complete that to admit new members.
+  const std::vector<NodeId> voters = voters_of(context_);
+  const bool must_decide = !requests_.empty() || context_.state.accepted.exists();
   const bool is_ring =
-      (voters.size() > 1 && !context_.facts.is_solo) ||
-      (voters.size() == 1 && (!requests_.empty() || context_.state.accepted.exists()));
-  return is_ring && context_.role == Role::Member && !contacts_.dialed().empty() &&
-         context_.settings.protocol >= kListProtocol && std::ranges::all_of(voters, takes_part) &&
-         context_.host.do_all_agree();
+      voters.size() > 1 ? !context_.facts.is_solo : voters.size() == 1 && must_decide;
+  const auto takes_part = [this](NodeId id) {
+    return id == context_.self || (is_reachable(id) && !contacts_.find(id)->is_earlier_release());
+  };
+  return is_ring && std::ranges::all_of(voters, takes_part) && context_.host.do_all_agree();
 }
 
 MemberList Changes::first_list() const {
@@ -254,8 +259,8 @@ void Changes::step() {
   }
   std::vector<Change> changes = find_discovered();
   std::erase_if(changes, [&](const Change& change) {
-    return !obstacle_of_newcomer(change).empty() || !context_.host.check(change) ||
-           (is_replacement(list, change) && is_reachable(id_of(change.entry)));
+    const bool holder_runs = is_replacement(list, change) && is_reachable(id_of(change.entry));
+    return !obstacle_of_newcomer(change).empty() || !context_.host.check(change) || holder_runs;
   });
   const auto replaces = [&](const Change& change) { return is_replacement(list, change); };
   if (std::ranges::any_of(changes, replaces)) {
@@ -286,6 +291,7 @@ void Changes::start(const std::vector<Change>& changes, bool may_force) {
     propose(std::move(next));
     return;
   }
+  KVF_CHECK(may_force && !changes.empty());
   context_.environment.log(base::LogLevel::Warning,
                            "the list of members is changed without a majority; writes that only "
                            "the unreachable members have may be lost",

@@ -3,27 +3,115 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::convergence::members {
 
 NodeId probe_link(NodeId node, std::string_view address) {
   return hash_bytes(address, node);
 }
 
+void Contact::on_link(LinkState state, std::uint64_t connection, base::SteadyTime now) {
+  // Another process may be behind a new connection, so the contact is closed until that answers.
+  stage_ = state == LinkState::Up ? Stage::Connected : Stage::Down;
+  link_ = state;
+  connected_at_ = now;
+  connection_ = connection;
+  is_asking_ = false;
+  repeat_hello();
+}
+
+bool Contact::can_ask() const noexcept {
+  const bool has_refused = is_answered() && is_earlier_release_;
+  return stage_ != Stage::Down && !is_asking_ && !has_refused;
+}
+
+bool Contact::begin_hello(std::uint64_t hash) {
+  KVF_CHECK(can_ask());
+  is_asking_ = std::exchange(told_, hash) != hash;
+  return is_asking_;
+}
+
+void Contact::keep(const Hello& hello) {
+  answer_ = hello;
+  answer_->list.members.clear();
+}
+
+void Contact::on_hello_answered(const Hello& reply) {
+  KVF_CHECK(stage_ != Stage::Down);
+  stage_ = std::max(stage_, Stage::Answered);
+  is_asking_ = false;
+  is_earlier_release_ = false;
+  if (!reply.list.members.empty() || process_ != reply.process()) {
+    offered_ = reply.list.members.empty() ? MemberList() : reply.list;
+  }
+  // Requests and replies travel on different connections, and may overtake each other.
+  if (!answer_ || answer_->process() != reply.process() || answer_->clock < reply.clock) {
+    keep(reply);
+  }
+  process_ = reply.process();
+}
+
+void Contact::on_hello_refused() {
+  is_asking_ = false;
+  answer_.reset();
+  process_ = 0;
+  skip_hello();
+}
+
+void Contact::skip_hello() {
+  KVF_CHECK(stage_ != Stage::Down);
+  stage_ = std::max(stage_, Stage::Answered);
+  is_earlier_release_ = true;
+}
+
+bool Contact::on_request(const Hello& request) {
+  // Any process can call under a member's name, but only the member answers at its address.
+  if (!answer_ || process_ != request.process()) {
+    return false;
+  }
+  if (answer_->clock < request.clock) {
+    // The first request on a connection admits no node, so only a reply can revoke admission.
+    const bool admits = answer_->admits || request.admits;
+    keep(request);
+    answer_->admits = admits;
+  }
+  return true;
+}
+
+bool Contact::on_status_reply(std::uint32_t process) {
+  if (!is_open()) {
+    return false;
+  }
+  if (is_earlier_release_) {
+    process_ = process;
+  }
+  return process_ == process;
+}
+
+bool Contact::update_stage() {
+  if (!is_answered()) {
+    return false;
+  }
+  const bool admits_this_node = is_earlier_release_ || (answer_ && answer_->admits);
+  const Stage next = is_trusted_ && admits_this_node ? Stage::Open : Stage::Answered;
+  return std::exchange(stage_, next) != next;
+}
+
 void Contacts::follow(std::span<const Destination> links) {
   std::map<NodeId, Contact> next;
   for (const Destination& destination : links) {
-    Contact* const known = find(destination.link);
+    next.erase(destination.link);  // If a link is named twice, the later address counts.
+    const Contact* const known = find(destination.link);
     if (known != nullptr && known->address == destination.address) {
-      next[destination.link] = *known;
+      next.emplace(destination.link, *known);
       continue;
     }
     const NodeId node = id_of(destination.entry);
-    Contact& contact = next[destination.link] = {
-        .node = node, .address = destination.address, .connection = ++connections_};
     // The member's connection and its probe may have exchanged their addresses.
-    if (const Contact* const before = find_at(node, destination.address)) {
-      contact.answer = before->answer;
-    }
+    const Contact* const before = find_at(node, destination.address);
+    next.try_emplace(destination.link, node, destination.address, ++connections_,
+                     before == nullptr ? nullptr : before->answer());
   }
   contacts_ = std::move(next);
 }
@@ -31,28 +119,13 @@ void Contacts::follow(std::span<const Destination> links) {
 bool Contacts::on_link(NodeId link, LinkState state, base::SteadyTime now) {
   Contact* const contact = find(link);
   if (contact != nullptr) {
-    contact->link = state;
-    contact->connected_at = now;
-    contact->connection = ++connections_;
-    contact->is_answered = contact->is_asking = contact->is_open = false;
-    contact->must_ask = true;
+    contact->on_link(state, ++connections_, now);
   }
   return contact != nullptr;
 }
 
 void Contacts::on_reply(Contact& contact, const Hello& hello) {
-  contact.is_answered = true;
-  contact.is_earlier_release = false;
-  if (!hello.list.members.empty() || contact.process != hello.process()) {
-    contact.offered = hello.list.members.empty() ? MemberList() : hello.list;
-  }
-  // Requests and replies travel on different connections, and may overtake each other.
-  if (!contact.answer || contact.answer->process() != hello.process() ||
-      contact.answer->clock < hello.clock) {
-    contact.answer = hello;
-    contact.answer->list.members.clear();
-  }
-  contact.process = hello.process();
+  contact.on_hello_answered(hello);
   std::erase_if(callers_,
                 [&](const Caller& one) { return one.hello.process() == hello.process(); });
 }
@@ -61,15 +134,8 @@ bool Contacts::on_request(const Hello& hello, base::SteadyTime now) {
   const NodeId sender = id_of(hello.entry);
   bool is_known = false;
   for (auto& [link, contact] : contacts_) {
-    if (contact.node == sender && contact.answer && contact.process == hello.process()) {
+    if (contact.node == sender && contact.on_request(hello)) {
       is_known = true;
-      if (contact.answer->clock < hello.clock) {
-        // The first request on a connection admits no node, so only a reply can revoke admission.
-        const bool admits = contact.answer->admits || hello.admits;
-        contact.answer = hello;
-        contact.answer->list.members.clear();
-        contact.answer->admits = admits;
-      }
     }
   }
   if (!is_known) {

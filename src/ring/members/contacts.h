@@ -16,6 +16,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "core/base/clock.h"
 #include "ring/members/messages.h"
@@ -29,33 +30,93 @@ inline constexpr std::size_t kCallersMax = 16;
 /// Names the connection to an address that is not, or not yet, the one in use for that node.
 NodeId probe_link(NodeId node, std::string_view address);
 
-struct Contact {
-  NodeId node = 0;  // The node that should be at the address.
-  std::string address{};
-  LinkState link = LinkState::Untried;
-  base::SteadyTime connected_at{};
-  std::uint64_t connection = 0;  // Changes with `link`, so that a late reply is recognized.
-
-  std::optional<Hello> answer{};  // The latest, also from an earlier connection.
-  MemberList offered{};           // The list in its latest reply that had one.
-  std::uint32_t process = 0;      // That of `answer`, or of an earlier release's Status.
-  bool is_answered = false;       // On the present connection.
-  bool is_earlier_release = false;
-
-  bool is_asking = false;
-  bool must_ask = false;
-  std::uint64_t told = 0;   // A hash of the last request.
-  bool is_trusted = false;  // The process is that member, as of its last answer.
-  bool is_open = false;     // In addition it is connected, and admits this node.
-
-  /// Returns null unless the process on the present connection has answered under the right name.
-  const Hello* present_answer() const {
-    return is_answered && answer && id_of(answer->entry) == node ? &*answer : nullptr;
+/// One outgoing connection, and the process at its address.
+///
+///   Down --link is up--> Connected --reply or refusal--> Answered <--update_stage()--> Open
+///
+/// Every change of the link returns to Down or Connected. What the process has answered, and
+/// whether it was trusted, outlasts that, so that the node still knows an unreachable member.
+class Contact {
+ public:
+  /// `answer` is what the process at this address has answered on another link, or null.
+  Contact(NodeId expected_node, std::string dialed_address, std::uint64_t connection,
+          const Hello* answer)
+      : node(expected_node), address(std::move(dialed_address)), connection_(connection) {
+    if (answer != nullptr) {
+      answer_ = *answer;
+    }
   }
+
+  void on_link(LinkState state, std::uint64_t connection, base::SteadyTime now);
+
+  /// Whether a Hello can be sent now. One is outstanding at most, and an earlier release gets none.
+  bool can_ask() const noexcept;
+  /// Returns false if the last Hello had the same hash. Otherwise the caller must send this one.
+  bool begin_hello(std::uint64_t hash);
+  /// Makes the next Hello go out even if it has no news.
+  void repeat_hello() noexcept { told_.reset(); }
+  void on_hello_answered(const Hello& reply);
+  /// Only an earlier release refuses a Hello.
+  void on_hello_refused();
+  void on_hello_lost() noexcept { is_asking_ = false; }
+  /// A node that offers only an earlier protocol sends no Hello, and takes every peer for its like.
+  void skip_hello();
+  /// Returns false, and takes nothing, unless the request is from the process that has answered.
+  bool on_request(const Hello& request);
+  /// Returns whether a Status reply is from the process that the contact is open to.
+  bool on_status_reply(std::uint32_t process);
+
+  /// Records whether the process is the member. The stage follows only with update_stage().
+  void set_trusted(bool is_trusted) noexcept { is_trusted_ = is_trusted; }
+  /// Moves between Answered and Open, and returns whether the stage has changed.
+  bool update_stage();
+
+  LinkState link() const noexcept { return link_; }
+  base::SteadyTime connected_at() const noexcept { return connected_at_; }
+  /// The number changes with the link's state, so that a late reply is recognized.
+  std::uint64_t connection() const noexcept { return connection_; }
+  /// Whether the process has answered or refused a Hello on the present connection.
+  bool is_answered() const noexcept { return stage_ >= Stage::Answered; }
+  /// Whether the process is also the member, and admits this node.
+  bool is_open() const noexcept { return stage_ == Stage::Open; }
   /// Whether the first attempt to get an answer is still under way.
   bool is_pending() const noexcept {
-    return link == LinkState::Untried || (link == LinkState::Up && !is_answered);
+    return link_ == LinkState::Untried || stage_ == Stage::Connected;
   }
+  bool is_trusted() const noexcept { return is_trusted_; }
+  bool is_earlier_release() const noexcept { return is_earlier_release_; }
+
+  /// Returns the latest Hello of the process, which may be from an earlier connection, or null.
+  const Hello* answer() const noexcept { return answer_ ? &*answer_ : nullptr; }
+  /// Returns null unless the process on the present connection has answered under the right name.
+  const Hello* present_answer() const {
+    return is_answered() && answer_ && id_of(answer_->entry) == node ? &*answer_ : nullptr;
+  }
+  /// Returns the list in the latest reply of the process that had one.
+  const MemberList& offered() const noexcept { return offered_; }
+  /// Returns the process of answer(), or that of an earlier release's Status.
+  std::uint32_t process() const noexcept { return process_; }
+
+  const NodeId node;  // The node that should be at the address.
+  const std::string address;
+
+ private:
+  enum class Stage : std::uint8_t { Down, Connected, Answered, Open };
+
+  void keep(const Hello& hello);
+
+  Stage stage_ = Stage::Down;
+  LinkState link_ = LinkState::Untried;
+  base::SteadyTime connected_at_{};
+  std::uint64_t connection_;
+  std::optional<std::uint64_t> told_;  // A hash of the last request, unless that must be repeated.
+  bool is_asking_ = false;
+
+  std::optional<Hello> answer_;
+  MemberList offered_;
+  std::uint32_t process_ = 0;
+  bool is_earlier_release_ = false;
+  bool is_trusted_ = false;
 };
 
 struct Caller {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <utility>
 
 #include "core/base/check.h"
 
@@ -22,7 +21,7 @@ bool Identity::is_foreign(const NodeState& stored, bool has_records) const {
     return false;
   }
   if (stored.members.list.version.ring_id != 0) {
-    return own != 0 || (has_loaded_ && has_versions());
+    return own != 0 || (has_loaded() && has_versions());
   }
   if (context_.ring_id() == 0 || !shows_versions(stored, has_records)) {
     return false;
@@ -39,8 +38,10 @@ bool Identity::on_store_opened(const NodeState* stored, bool is_own, bool is_int
   if (has_foreign_store_) {
     return false;
   }
-  const bool is_first = !std::exchange(has_loaded_, true);
-  began_empty_ = is_first ? !has_records : began_empty_;
+  const bool is_first = !has_loaded();
+  if (is_first) {
+    first_opening_ = has_records ? FirstOpening::WithRecords : FirstOpening::Empty;
+  }
   had_versions_ = stored != nullptr && shows_versions(*stored, has_records);
   if (stored == nullptr) {
     return true;
@@ -69,11 +70,12 @@ bool Identity::on_store_opened(const NodeState* stored, bool is_own, bool is_int
 /// Returns the id of the answering process, 0 for a ring without one, and nothing if the process
 /// is in no ring yet.
 std::optional<RingId> Identity::ring_of(const Contact& contact) const {
-  if (contact.is_earlier_release) {
+  if (contact.is_earlier_release()) {
     return 0;
   }
-  const std::optional<Hello>& answer = contact.answer;
-  if (!answer || answer->role == Role::Foreign || (answer->is_solo && context_.ring_id() != 0)) {
+  const Hello* const answer = contact.answer();
+  if (answer == nullptr || answer->role == Role::Foreign ||
+      (answer->is_solo && context_.ring_id() != 0)) {
     return std::nullopt;
   }
   const RingId id = answer->ring_id() != 0 ? answer->ring_id() : answer->pending_id;
@@ -85,7 +87,9 @@ bool Identity::is_stranger(const Contact& contact) const {
   if (context_.ring_id() != 0) {
     return theirs && theirs != context_.ring_id();
   }
-  const RingId id = contact.answer && !contact.is_earlier_release ? contact.answer->ring_id() : 0;
+  const RingId id = contact.answer() != nullptr && !contact.is_earlier_release()
+                        ? contact.answer()->ring_id()
+                        : 0;
   return theirs && id != 0 && id != context_.state.pending_id && has_versions();
 }
 
@@ -110,11 +114,12 @@ std::optional<RingId> Identity::find_ring_to_join() const {
     return std::nullopt;
   }
   std::optional<RingId> found;
-  bool is_unanimous = has_loaded_;
+  bool is_unanimous = has_loaded();
   for (const auto& [link, contact] : contacts_.all()) {
     const std::optional<RingId> ring = ring_of(contact);
-    is_unanimous = is_unanimous && (!contact.is_pending() || facts.is_overdue) &&
-                   (!ring || !found || ring == found);
+    const bool is_awaited = contact.is_pending() && !facts.is_overdue;
+    const bool disagrees = ring && found && ring != found;
+    is_unanimous = is_unanimous && !is_awaited && !disagrees;
     found = found ? found : ring;
   }
   return is_unanimous || !context_.settings.has(Safeguard::SeedsAgree) ? found : find_majority();
@@ -123,7 +128,7 @@ std::optional<RingId> Identity::find_ring_to_join() const {
 /// A gossip seed knows no other node when it starts, so with an empty store it serves alone until
 /// its ring finds it. A ring of one that had data before must keep it.
 bool Identity::may_give_up_solo_data() const {
-  return context_.facts.is_solo && began_empty_ && !contacts_.dialed().empty();
+  return context_.facts.is_solo && began_empty() && !contacts_.dialed().empty();
 }
 
 bool Identity::may_adopt(const MemberList& list, std::optional<RingId> ring_to_join) const {
@@ -149,8 +154,8 @@ const MemberList* Identity::find_better_list() const {
   const MemberList* best = nullptr;
   for (const auto& [link, contact] : contacts_.all()) {
     // A ring whose nodes have all changed their names has an id, but no list yet.
-    const bool offers_only_id = contact.answer && !contact.answer->list.exists();
-    const MemberList& list = offers_only_id ? contact.answer->list : contact.offered;
+    const bool offers_only_id = contact.answer() != nullptr && !contact.answer()->list.exists();
+    const MemberList& list = offers_only_id ? contact.answer()->list : contact.offered();
     if (list.version <= (best == nullptr ? own : *best).version) {
       continue;
     }
@@ -222,16 +227,25 @@ Role Identity::find_role() {
 /// came from them, so it is no foreigner.
 void Identity::follow_into_ring(const Contact& contact) {
   const Hello* const answer = contact.present_answer();
-  if (answer == nullptr || context_.ring_id() != 0 || context_.state.pending_id != 0 ||
-      !began_empty_ || context_.facts.is_solo) {
+  const bool has_id = context_.state.ring_id() != 0;
+  const bool has_own_data = !began_empty() || context_.facts.is_solo;
+  if (answer == nullptr || has_id || has_own_data) {
     return;
   }
-  if (answer->ring_id() == 0 && answer->has_versions && contact.is_trusted) {
-    sources_.insert(contact.process);
-  } else if (answer->ring_id() != 0 && has_versions() && sources_.contains(contact.process)) {
+  if (answer->ring_id() == 0 && answer->has_versions && contact.is_trusted()) {
+    sources_.insert(contact.process());
+  } else if (answer->ring_id() != 0 && has_versions() && sources_.contains(contact.process())) {
     context_.state.pending_id = answer->ring_id();
     context_.host.save({});
   }
+}
+
+/// Whether a trusted member shows that the seeds name the ring to which this node's store belongs.
+bool Identity::confirms_own_ring(const Contact& member) const {
+  const RingId own = context_.state.ring_id();
+  const bool has_ring = own != 0 || has_versions();
+  return has_ring && ring_of(member) == own &&
+         member.address == context_.discovered_address(member.node);
 }
 
 void Identity::review() {
@@ -239,7 +253,7 @@ void Identity::review() {
   ring_to_join_ = context_.ring_id() == 0 && !has_versions() ? find_ring_to_join() : std::nullopt;
   for (const auto& [link, contact] : contacts_.all()) {
     follow_into_ring(contact);
-    if (!contact.is_answered || link != contact.node || !trusts(contact)) {
+    if (!contact.is_answered() || link != contact.node || !trusts(contact)) {
       continue;
     }
     // A node that joins the members while they draw their id must not find itself foreign later.
@@ -248,9 +262,7 @@ void Identity::review() {
       state.pending_id = answer->pending_id;
       context_.host.save({});
     }
-    is_confirmed_ = is_confirmed_ || (ring_of(contact) == state.ring_id() &&
-                                      (state.ring_id() != 0 || has_versions()) &&
-                                      contact.address == context_.discovered_address(link));
+    is_confirmed_ = is_confirmed_ || confirms_own_ring(contact);
   }
   review_displacement();
   context_.role = find_role();
@@ -267,13 +279,13 @@ bool Identity::trusts(const Contact& contact) const {
   const bool is_choosing = own == 0 && !has_versions() && !context_.facts.is_versioned;
   const bool may_follow = !is_choosing || !theirs || theirs == ring_to_join_ ||
                           context_.settings.protocol < kListProtocol;
-  if (contact.is_earlier_release) {
+  if (contact.is_earlier_release()) {
     return (own == 0 && may_follow) || !compares_ids;
   }
-  if (!contact.answer || id_of(contact.answer->entry) != contact.node) {
+  if (contact.answer() == nullptr || id_of(contact.answer()->entry) != contact.node) {
     return false;
   }
-  const Hello& answer = *contact.answer;
+  const Hello& answer = *contact.answer();
   if (!compares_ids) {
     return true;
   }
@@ -306,18 +318,21 @@ bool Identity::admits(const Claim& claim) const {
     return own != 0 ? claim.ring_id == own : entry != nullptr || !claim.has_versions;
   }
   const Contact* const contact = contacts_.find(claim.node);
-  const bool is_trusted = contact != nullptr && contact->is_trusted && contact->process != 0;
-  if (is_trusted && contact->is_answered) {
-    return claim.process == contact->process;
+  const bool is_trusted = contact != nullptr && contact->is_trusted() && contact->process() != 0;
+  if (is_trusted && contact->is_answered()) {
+    return claim.process == contact->process();
   }
   // While the address is unreachable, only the member's store can show its current incarnation.
   const Stamp known = context_.host.incarnation_of(claim.node);
-  if (is_trusted && claim.process == contact->process) {
+  if (is_trusted && claim.process == contact->process()) {
     return claim.incarnation >= known || claim.incarnation.is_zero();
   }
+  const bool is_current = !known.is_zero() && claim.incarnation == known;
+  const bool is_of_this_ring = own == 0 || claim.ring_id == own;
+  // After a replacement, the known incarnation is still that of the former host for a while.
   const ListedMember* const listed = context_.list().find(claim.node);
-  return !known.is_zero() && claim.incarnation == known && (own == 0 || claim.ring_id == own) &&
-         (listed == nullptr || claim.incarnation >= listed->incarnation);
+  const bool was_replaced = listed != nullptr && claim.incarnation < listed->incarnation;
+  return is_current && is_of_this_ring && !was_replaced;
 }
 
 bool Identity::may_merge_with(const Contact& contact) const {
@@ -325,18 +340,21 @@ bool Identity::may_merge_with(const Contact& contact) const {
   if (context_.is_excluded() || context_.state.pending_id != 0) {
     return false;
   }
-  if (contact.link == LinkState::Incapable) {
+  if (contact.link() == LinkState::Incapable) {
     return context_.facts.is_solo;  // Such a ring has yet to switch convergence on.
   }
-  if (contact.is_answered && contact.is_earlier_release) {
+  if (contact.is_answered() && contact.is_earlier_release()) {
     // An earlier release does not give its name, so a member under a mistyped one would pass.
     return context_.ring_id() == 0 && std::ranges::none_of(contacts_.all(), [&](const auto& other) {
              return other.first == other.second.node && other.second.address == contact.address;
            });
   }
   const Hello* const answer = contact.present_answer();
-  return answer != nullptr && answer->ring_id() == context_.ring_id() && !answer->is_excluded() &&
-         (!answer->has_versions || answer->is_solo || may_give_up_solo_data());
+  if (answer == nullptr || answer->ring_id() != context_.ring_id() || answer->is_excluded()) {
+    return false;
+  }
+  // Two rings that both have versions would mix their keys, unless one of them is a lone node.
+  return !answer->has_versions || answer->is_solo || may_give_up_solo_data();
 }
 
 }  // namespace kvferry::convergence::members

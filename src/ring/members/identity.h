@@ -58,6 +58,11 @@ class Identity {
   bool is_confirmed() const noexcept { return is_confirmed_; }
 
  private:
+  /// What the store held when this process first opened it.
+  enum class FirstOpening : std::uint8_t { Pending, Empty, WithRecords };
+
+  bool has_loaded() const noexcept { return first_opening_ != FirstOpening::Pending; }
+  bool began_empty() const noexcept { return first_opening_ == FirstOpening::Empty; }
   bool is_foreign(const NodeState& stored, bool has_records) const;
   bool may_give_up_solo_data() const;
   std::optional<RingId> ring_of(const Contact& contact) const;
@@ -66,16 +71,16 @@ class Identity {
   bool may_adopt(const MemberList& list, std::optional<RingId> ring_to_join) const;
   void review_displacement();
   void follow_into_ring(const Contact& contact);
+  bool confirms_own_ring(const Contact& member) const;
   Role find_role();
 
   Context& context_;
   const Contacts& contacts_;
   Stamp stored_incarnation_;  // What the store had when this process first read it.
   std::optional<RingId> ring_to_join_;
-  std::set<std::uint32_t>
-      sources_;  // The processes that had versions but no id when it trusted them.
-  bool has_loaded_ = false;
-  bool began_empty_ = false;   // The store had no records then.
+  /// The processes that had versions but no id when this node trusted them.
+  std::set<std::uint32_t> sources_;
+  FirstOpening first_opening_ = FirstOpening::Pending;
   bool had_versions_ = false;  // The store had versions when it was last opened.
   bool is_displaced_ = false;
   bool has_foreign_store_ = false;

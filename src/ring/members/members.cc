@@ -77,8 +77,8 @@ bool Members::on_store_opened(const NodeState* stored, bool is_own, bool is_inta
   // A node that could not read its store may have followed a stranger, whose statuses must be gone
   // before the store is used.
   for (auto& [link, contact] : contacts_.all()) {
-    contact.is_trusted = contact.is_trusted && identity_.trusts(contact);
-    if (!contact.is_trusted && std::exchange(contact.is_open, false)) {
+    contact.set_trusted(contact.is_trusted() && identity_.trusts(contact));
+    if (!contact.is_trusted() && contact.update_stage()) {
       context_.host.on_open_changed(link);
     }
   }
@@ -103,12 +103,16 @@ Hello Members::on_hello(const Hello& request) {
   const bool is_ahead =
       request.list.version > list().version && (is_same_ring || context_.ring_id() == 0);
   for (auto& [link, contact] : contacts_.all()) {
-    if (contact.node == sender && contact.link != LinkState::Up) {
+    if (contact.node != sender) {
+      continue;
+    }
+    const bool has_unseen_list = is_ahead && contact.offered().version != request.list.version;
+    if (contact.link() != LinkState::Up) {
       context_.host.reconnect_now(link);
-    } else if (contact.node == sender) {
-      // An unknown process may have replaced one whose connection has died silently.
-      contact.must_ask = contact.must_ask || !is_known ||
-                         (is_ahead && contact.offered.version != request.list.version);
+    } else if (!is_known || has_unseen_list) {
+      // The node asks on its own connection, because it takes a list only from a reply. An unknown
+      // process may have replaced one whose connection has died silently.
+      contact.repeat_hello();
     }
   }
   if (request.asks_to_join && is_same_ring && list().exists()) {
@@ -154,18 +158,12 @@ void Members::serve(const Proposal& request, base::Callback<void(ProposalReply*)
 
 bool Members::on_status_reply(NodeId member, std::uint32_t process) {
   Contact* const contact = contacts_.find(member);
-  if (contact == nullptr || !contact->is_open) {
-    return false;
-  }
-  if (contact->is_earlier_release) {
-    contact->process = process;
-  }
-  return contact->process == process;
+  return contact != nullptr && contact->on_status_reply(process);
 }
 
 void Members::ask_again(NodeId member) {
   if (Contact* const contact = contacts_.find(member); contact != nullptr && list().exists()) {
-    contact->must_ask = true;
+    contact->repeat_hello();
     touch();
   }
 }
@@ -246,49 +244,68 @@ void Members::step() {
   } else {
     directory_.reset();
   }
+  context_.is_verifying = context_.is_verifying && needs_verification();
+  is_at_rest_ = is_at_rest_ && is_at_rest();
+}
+
+bool Members::needs_verification() const {
+  if (context_.facts.is_overdue) {
+    return false;
+  }
+  if (identity_.is_displaced()) {
+    return true;  // The members may yet notice that the last process has ended.
+  }
   const auto is_pending = [](const auto& one) { return one.second.is_pending(); };
   const bool awaits_answers =
       !context_.facts.is_store_known || std::ranges::any_of(contacts_.all(), is_pending);
-  context_.is_verifying =
-      context_.is_verifying && !context_.facts.is_overdue &&
-      ((awaits_answers && !identity_.is_confirmed()) || identity_.is_displaced());
-  is_at_rest_ = is_at_rest_ && is_at_rest();
+  return awaits_answers && !identity_.is_confirmed();
 }
 
 bool Members::is_at_rest() const {
   const auto is_settled = [](const auto& one) {
-    return one.second.link != LinkState::Up || one.second.is_open;
+    return one.second.link() != LinkState::Up || one.second.is_open();
   };
-  return list().exists() && role() == Role::Member && context_.facts.is_overdue &&
-         !state().accepted.exists() && changes_.requests().empty() &&
-         std::ranges::all_of(contacts_.all(), is_settled);
+  const bool has_started = list().exists() && role() == Role::Member && context_.facts.is_overdue;
+  const bool is_changing = state().accepted.exists() || !changes_.requests().empty();
+  return has_started && !is_changing && std::ranges::all_of(contacts_.all(), is_settled);
 }
 
-/// Discovery's address counts if the member's own store answers there, as behind NAT or after a
-/// move. The listed address goes first, in case the store was copied and its original still runs.
+/// Whether the node should reach the member at `address`, which discovery gives and the list does
+/// not. It does if the member's own store answers there, as behind NAT or after a move.
+bool Members::is_alias(const ListedMember& listed, const std::string& address) const {
+  const Contact* const there = contacts_.find_at(listed.id, address);
+  if (there == nullptr) {
+    return false;
+  }
+  const Hello* const answer = there->answer();
+  if (answer == nullptr || id_of(answer->entry) != listed.id) {
+    return false;
+  }
+  const bool is_in_use =
+      aliases_.contains(listed.id) || (there->is_trusted() && there->is_answered());
+  // A process without a list cannot show where its store has been a member, so it may only keep an
+  // address that is in use already.
+  const bool has_members_store =
+      answer->ring_id() == context_.ring_id() && answer->held_address == listed.address;
+  if (answer->list.exists() ? !has_members_store : !is_in_use) {
+    return false;
+  }
+  // The listed address has priority, because the store may be a copy whose original still runs.
+  const Contact* const original = contacts_.find_at(listed.id, listed.address);
+  const Hello* const rival = original == nullptr ? nullptr : original->present_answer();
+  const bool is_listed_address_taken = rival != nullptr && rival->ring_id() == context_.ring_id();
+  if (is_listed_address_taken && there->is_answered() && rival->process() != answer->process()) {
+    return false;
+  }
+  const bool is_tried = original != nullptr && !original->is_pending();
+  return is_in_use || (is_tried && there->is_answered());
+}
+
 void Members::review_aliases() {
   std::set<NodeId> aliases;
   for (const auto& [id, node] : context_.discovered) {
     const ListedMember* const listed = list().find_present(id);
-    if (listed == nullptr || listed->address == node.address) {
-      continue;
-    }
-    const Contact* const there = contacts_.find_at(id, node.address);
-    if (there == nullptr || !there->answer) {
-      continue;
-    }
-    const Hello& answer = *there->answer;
-    const bool is_in_use = aliases_.contains(id) || (there->is_trusted && there->is_answered);
-    const bool has_place = answer.list.exists() ? answer.ring_id() == context_.ring_id() &&
-                                                      answer.held_address == listed->address
-                                                : is_in_use;
-    const Contact* const original = contacts_.find_at(id, listed->address);
-    const Hello* const rival = original == nullptr ? nullptr : original->present_answer();
-    const bool has_rival = rival != nullptr && rival->ring_id() == context_.ring_id() &&
-                           there->is_answered && rival->process() != answer.process();
-    const bool is_tried = original != nullptr && !original->is_pending();
-    if (has_place && !has_rival && id_of(answer.entry) == id &&
-        (is_in_use || (is_tried && there->is_answered))) {
+    if (listed != nullptr && listed->address != node.address && is_alias(*listed, node.address)) {
       aliases.insert(id);
     }
   }
@@ -298,19 +315,16 @@ void Members::review_aliases() {
 void Members::review_contacts() {
   const Hello own = compose();
   for (auto& [link, contact] : contacts_.all()) {
-    if (contact.link == LinkState::Up && context_.settings.protocol < kListProtocol) {
-      contact.is_answered = contact.is_earlier_release = true;
+    if (contact.link() == LinkState::Up && context_.settings.protocol < kListProtocol) {
+      contact.skip_hello();
     }
-    contact.is_trusted = link == contact.node && identity_.trusts(contact);
-    const bool is_open = contact.is_answered && contact.is_trusted &&
-                         (contact.is_earlier_release || (contact.answer && contact.answer->admits));
-    if (std::exchange(contact.is_open, is_open) != is_open) {
+    contact.set_trusted(link == contact.node && identity_.trusts(contact));
+    if (contact.update_stage()) {
       context_.host.on_open_changed(link);
     }
   }
   for (auto& [link, contact] : contacts_.all()) {
-    if (contact.link == LinkState::Up && !contact.is_asking &&
-        !(contact.is_answered && contact.is_earlier_release)) {
+    if (contact.can_ask()) {
       ask(link, contact, own);
     }
   }
@@ -323,7 +337,7 @@ void Members::review_memory() {
     return;
   }
   const auto has_nothing_open = [this](const auto& one) {
-    const Hello* const answer = one.second.is_trusted ? one.second.present_answer() : nullptr;
+    const Hello* const answer = one.second.is_trusted() ? one.second.present_answer() : nullptr;
     return answer != nullptr && answer->list.version == list().version && !answer->has_accepted;
   };
   const auto witnesses =
@@ -384,35 +398,30 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
 void Members::ask(NodeId link, Contact& contact, Hello hello) {
   address_to(hello, contact.node, contact.present_answer());
   hello.dialed = contact.address;
-  const std::uint64_t hash = hash_news(hello);
-  if (std::exchange(contact.told, hash) == hash && !contact.must_ask) {
+  if (!contact.begin_hello(hash_news(hello))) {
     return;
   }
-  contact.must_ask = false;
-  contact.is_asking = true;
   context_.host.send(link, hello,
-                     [this, link, connection = contact.connection](HelloResult result) {
+                     [this, link, connection = contact.connection()](HelloResult result) {
                        on_answer(link, connection, result);
                      });
 }
 
 void Members::on_answer(NodeId link, std::uint64_t connection, HelloResult result) {
   Contact* const contact = contacts_.find(link);
-  if (contact == nullptr || contact->connection != connection) {
+  if (contact == nullptr || contact->connection() != connection) {
     return;
   }
-  contact->is_asking = false;
   if (result.hello != nullptr) {
     contacts_.on_reply(*contact, *result.hello);
   } else if (result.is_refused) {
-    contact->answer.reset();
-    contact->process = 0;
-    contact->is_answered = contact->is_earlier_release = true;
+    contact->on_hello_refused();
   } else {
+    contact->on_hello_lost();
     return;  // The host closes the connection.
   }
   // Until step() has judged a new process, it must not inherit the trust in the last one.
-  contact->is_trusted = link == contact->node && identity_.trusts(*contact);
+  contact->set_trusted(link == contact->node && identity_.trusts(*contact));
   touch();
 }
 
@@ -460,10 +469,10 @@ void Members::tick() {
   for (auto& [link, contact] : contacts_.all()) {
     const Contact* const member = contacts_.find(contact.node);
     const bool leads_to_member =
-        member != nullptr && member->is_open && member->process == contact.process;
+        member != nullptr && member->is_open() && member->process() == contact.process();
     // The members forget a caller that is silent, and so a request to join.
-    if (contact.link == LinkState::Up && (!leads_to_member || role() != Role::Member)) {
-      contact.must_ask = true;
+    if (contact.link() == LinkState::Up && (!leads_to_member || role() != Role::Member)) {
+      contact.repeat_hello();
       touch();
     }
   }
@@ -486,21 +495,22 @@ void Members::log_notices() {
 
 bool Members::is_open(NodeId member) const {
   const Contact* const contact = contacts_.find(member);
-  return contact != nullptr && contact->is_open;
+  return contact != nullptr && contact->is_open();
 }
 
 bool Members::is_of_this_release(NodeId member) const {
   const Contact* const contact = contacts_.find(member);
+  const bool has_answered_hello =
+      contact != nullptr && contact->is_answered() && !contact->is_earlier_release();
   return context_.settings.protocol >= kListProtocol &&
-         (member == context_.self ||
-          (contact != nullptr && contact->is_answered && !contact->is_earlier_release));
+         (member == context_.self || has_answered_hello);
 }
 
 bool Members::is_opening(NodeId member) const {
   const Contact* const contact = contacts_.find(member);
-  return contact != nullptr && contact->link == LinkState::Up &&
-         (!contact->is_answered ||
-          context_.environment.now() - contact->connected_at < context_.settings.status_interval);
+  return contact != nullptr && contact->link() == LinkState::Up &&
+         (!contact->is_answered() ||
+          context_.environment.now() - contact->connected_at() < context_.settings.status_interval);
 }
 
 bool Members::knows_of_ring_id() const {

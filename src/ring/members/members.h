@@ -76,8 +76,8 @@ class Members {
       return context_.settings.client_ports;
     }
     const Contact* const contact = contacts_.find(member);
-    return contact != nullptr && contact->is_trusted && contact->answer
-               ? contact->answer->client_ports
+    return contact != nullptr && contact->is_trusted() && contact->answer() != nullptr
+               ? contact->answer()->client_ports
                : ClientPorts{};
   }
   /// Whether the member's connection goes to that address already.
@@ -89,6 +89,7 @@ class Members {
  private:
   void touch();
   void take(const MemberList& list);
+  bool is_alias(const ListedMember& listed, const std::string& address) const;
   void review_aliases();
   void review_contacts();
   void review_memory();
@@ -99,6 +100,7 @@ class Members {
   void ask(NodeId link, Contact& contact, Hello hello);
   void on_answer(NodeId link, std::uint64_t connection, HelloResult result);
   Directory make_directory() const;
+  bool needs_verification() const;
   bool is_at_rest() const;
   void log_notices();
 

@@ -36,9 +36,9 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
 }
 
 bool is_successor(const MemberList& list, const ListVersion& base) {
-  return list.exists() && list.version.generation == base.generation + 1 &&
-         list.version.forced >= base.forced &&
-         (base.ring_id == 0 || list.version.ring_id == base.ring_id) && is_well_formed(list);
+  const bool is_next = list.exists() && list.version.generation == base.generation + 1;
+  const bool is_same_ring = base.ring_id == 0 || list.version.ring_id == base.ring_id;
+  return is_next && is_same_ring && list.version.forced >= base.forced && is_well_formed(list);
 }
 
 bool is_valid(const Proposal& request, unsigned /*segment_bits*/) {

@@ -58,19 +58,19 @@ std::optional<Notice> Notices::about_self() const {
 std::optional<Notice> Notices::about(const Contact& contact) const {
   const RosterEntry* const known = context_.host.find_in_roster(contact.node);
   const auto discovered = context_.discovered.find(contact.node);
-  const Hello* const answer = contact.is_answered && contact.answer ? &*contact.answer : nullptr;
+  const Hello* const answer = contact.is_answered() ? contact.answer() : nullptr;
   const auto there = [&](Kind kind, std::string_view text) {
     const RosterEntry* entry =
         discovered != context_.discovered.end() ? &discovered->second.entry : known;
     entry = entry == nullptr && answer != nullptr ? &answer->entry : entry;
     return notice_of(kind, entry == nullptr ? "the node" : name_of(*entry), contact.address, text);
   };
-  if (contact.link == LinkState::TlsFailed) {
+  if (contact.link() == LinkState::TlsFailed) {
     return there(Kind::Tls,
                  "fails the TLS handshake with this node; see both logs, and renew the certificate "
                  "that has expired or has another CA");
   }
-  if (contact.is_answered && contact.is_earlier_release) {
+  if (contact.is_answered() && contact.is_earlier_release()) {
     return context_.ring_id() == 0
                ? std::nullopt
                : std::optional(there(Kind::Stranger, "runs an earlier release; upgrade it"));
@@ -166,9 +166,9 @@ void Notices::add_stale_seeds(std::vector<Notice>& notices) const {
                     name_of(member->entry), member->address, kAdvice)));
   }
   for (const auto& [link, contact] : contacts_.all()) {
-    if (contact.is_open && contact.answer && contact.answer->has_stale_seeds) {
+    if (contact.is_open() && contact.answer() != nullptr && contact.answer()->has_stale_seeds) {
       notices.push_back(
-          notice_of(Kind::StaleSeeds, name_of(contact.answer->entry), contact.address,
+          notice_of(Kind::StaleSeeds, name_of(contact.answer()->entry), contact.address,
                     fmt::format("has seeds that differ from the list of members; {}", kAdvice)));
     }
   }
@@ -206,7 +206,7 @@ std::string Notices::obstacle() const {
     // A probe matters only if it is for the replacement of a member that is away.
     const Contact* const member = contacts_.find(contact.node);
     const std::optional<Notice> notice =
-        member == nullptr || member->is_open ? std::nullopt : about(contact);
+        member == nullptr || member->is_open() ? std::nullopt : about(contact);
     if (notice && (notice->kind != Kind::Replaced || link == contact.node)) {
       return notice->text;
     }

@@ -7,16 +7,29 @@
 
 namespace kvferry::convergence::members {
 
+bool Acceptor::can_vote_on(const Proposal& request) const {
+  const ListState& state = context_.state;
+  // Each generation has its own instance of Paxos, and this node keeps the votes of only one.
+  if (request.base != state.list.version) {
+    return false;
+  }
+  // A replaced host would give its member a second vote, and a closed store cannot record one.
+  if (context_.role != Role::Member || !context_.facts.is_store_ready) {
+    return false;
+  }
+  if (!request.list.exists() || state.list.exists()) {
+    return true;
+  }
+  // The first list must name the members that the ring has had so far, or it would change a quorum.
+  // One that this node has accepted may already be decided, so a later round may complete it.
+  return request.list.entries() == context_.host.roster() ||
+         request.list.entries() == state.accepted.entries();
+}
+
 void Acceptor::serve(const Proposal& request, base::Callback<void(ProposalReply*)> respond) {
   ListState& state = context_.state;
   const bool is_accept = request.list.exists();
-  // The first list must name the members that the ring has had so far, or it would change a quorum.
-  // One that this node has accepted may already be decided, so a later round may complete it.
-  const bool is_wrong_start = is_accept && !state.list.exists() &&
-                              request.list.entries() != context_.host.roster() &&
-                              request.list.entries() != state.accepted.entries();
-  if (request.base != state.list.version || context_.role != Role::Member || is_wrong_start ||
-      !context_.facts.is_store_ready) {
+  if (!can_vote_on(request)) {
     respond(nullptr);
     return;
   }
@@ -94,6 +107,7 @@ void Proposer::ask(const std::vector<NodeId>& voters, const MemberList& list,
       round_->grants[voter] = std::move(reply);
     }
   };
+  KVF_CHECK(round_->outstanding == 0);  // No reply of the last phase can count for this one.
   round_->grants.clear();
   round_->outstanding = voters.size() + 1;
   for (const NodeId voter : voters) {
@@ -172,6 +186,7 @@ void Proposer::on_promises() {
 }
 
 void Proposer::on_accepts() {
+  KVF_CHECK(round_->grants.size() <= round_->voters.size());
   finish(round_->grants.size() >= votes_needed(round_->base, round_->value, round_->voters.size()));
 }
 

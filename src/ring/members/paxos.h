@@ -26,6 +26,8 @@ class Acceptor {
   base::SteadyTime asked_at() const noexcept { return asked_at_; }
 
  private:
+  bool can_vote_on(const Proposal& request) const;
+
   Context& context_;
   /// It need not be stored. After a restart it matches no ballot, so the node accepts nothing that
   /// was proposed on the strength of a forgotten promise.
