@@ -4,9 +4,10 @@ namespace kvferry::convergence {
 namespace {
 
 bool is_valid_plain_request(const LogRequest& request) {
-  return !request.keys.empty() && !request.command.empty() &&
-         request.kind <= LogRequest::Kind::Update &&
-         (request.kind != LogRequest::Kind::Overwrite || request.keys.size() == 1);
+  if (request.keys.empty() || request.command.empty() || request.kind > LogRequest::Kind::Update) {
+    return false;
+  }
+  return request.kind != LogRequest::Kind::Overwrite || request.keys.size() == 1;
 }
 
 std::optional<RequestTraits> examine_transaction(std::string_view command) {
@@ -46,9 +47,12 @@ std::optional<RequestTraits> examine(const LogRequest& request) {
     return RequestTraits{.is_compound = true, .has_watched_keys = true, .is_alone = true};
   }
   Attempt attempt;
-  if (request.kind != Kind::Attempt || !decode(request.command, attempt) ||
-      attempt.command.empty() || attempt.awaited_keys == 0 ||
-      attempt.awaited_keys > request.keys.size() || attempt.since > kWaitSinceMax) {
+  if (request.kind != Kind::Attempt || !decode(request.command, attempt)) {
+    return std::nullopt;
+  }
+  const bool awaits_own_keys =
+      attempt.awaited_keys != 0 && attempt.awaited_keys <= request.keys.size();
+  if (attempt.command.empty() || !awaits_own_keys || attempt.since > kWaitSinceMax) {
     return std::nullopt;
   }
   return RequestTraits{.is_read = attempt.queue.empty(), .is_compound = true, .is_alone = true};

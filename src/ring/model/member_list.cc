@@ -48,10 +48,11 @@ bool is_well_formed(const MemberList& list) {
     return list.members.empty();
   }
   const auto is_sound = [](const ListedMember& member) {
-    return is_well_formed(member.entry) && member.id == id_of(member.entry) &&
-           member.address.size() <= kAddressBytesMax &&
-           (member.has_left() || !member.address.empty()) &&
-           member.former_addresses.size() <= kFormerAddressesMax;
+    const bool has_name = is_well_formed(member.entry) && member.id == id_of(member.entry);
+    const bool has_needed_address = member.has_left() || !member.address.empty();
+    const bool is_within_limits = member.address.size() <= kAddressBytesMax &&
+                                  member.former_addresses.size() <= kFormerAddressesMax;
+    return has_name && has_needed_address && is_within_limits;
   };
   const auto owns_keys = [](const ListedMember& member) {
     return member.entry.standing == Standing::Member;

@@ -5,6 +5,51 @@
 #include "ring/model/codec.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// Reads the fields that `format` has, in the order of serialize().
+bool decode_state(Decoder& decoder, std::uint8_t format, NodeState& state) {
+  bool is_read = format != 0 && decoder.get(state);
+  if (is_read && format >= 2) {
+    is_read = decoder.get(state.log) && decoder.get(state.ordering) &&
+              decoder.get(state.ordering_in_file) && decoder.get(state.syncs_writes);
+  }
+  if (is_read && format >= 3) {
+    is_read = decoder.get(state.members);
+  }
+  return is_read;
+}
+
+/// Whether `rest`, the end of `bytes`, is the checksum of all that precedes it.
+bool ends_with_checksum(std::string_view bytes, std::string_view rest) {
+  std::uint64_t checksum = 0;
+  return decode(rest, checksum) &&
+         checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum)));
+}
+
+/// Whether the state has what makes serialize() choose `format` over an earlier one.
+bool needs_format(const NodeState& state, std::uint8_t format) {
+  if (format == 2) {
+    return state.log.phase != LogPhase::Off;
+  }
+  return format < 3 || state.members.ring_id() != 0;
+}
+
+bool has_valid_fields(const NodeState& state) {
+  const bool has_known_phases = state.phase <= Phase::Enforced && state.log.phase <= LogPhase::On &&
+                                state.ordering.stage <= Ordering::Stage::Complete;
+  const bool has_valid_places = state.owned.is_well_formed() && state.complete.is_well_formed() &&
+                                state.outgoing.is_well_formed();
+  const bool has_valid_members = is_well_formed(state.roster) &&
+                                 is_well_formed(state.members.list) &&
+                                 is_well_formed(state.members.accepted);
+  const bool has_valid_logs =
+      is_well_formed(state.log.tenures) &&
+      std::ranges::all_of(state.log.fences, &PlaceSet::is_well_formed, &Fence::places);
+  return has_known_phases && has_valid_places && has_valid_members && has_valid_logs;
+}
+
+}  // namespace
 
 bool is_well_formed(const std::vector<Tenure>& tenures) noexcept {
   return std::ranges::all_of(tenures, [](const Tenure& tenure) {
@@ -42,21 +87,9 @@ base::Result<NodeState> parse_node_state(std::string_view bytes) {
                            ", which needs a later release of kvferry");
   }
   NodeState state;
-  std::uint64_t checksum = 0;
-  const bool is_sound =
-      format != 0 && decoder.get(state) &&
-      (format == 1 || (decoder.get(state.log) && decoder.get(state.ordering) &&
-                       decoder.get(state.ordering_in_file) && decoder.get(state.syncs_writes))) &&
-      (format < 3 || (decoder.get(state.members) && state.members.ring_id() != 0)) &&
-      is_well_formed(state.members.list) && is_well_formed(state.members.accepted) &&
-      state.ordering.stage <= Ordering::Stage::Complete && decode(decoder.rest(), checksum) &&
-      checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum))) &&
-      state.phase <= Phase::Enforced && state.owned.is_well_formed() &&
-      state.complete.is_well_formed() && state.outgoing.is_well_formed() &&
-      is_well_formed(state.roster) && (format != 2 || state.log.phase != LogPhase::Off) &&
-      state.log.phase <= LogPhase::On && is_well_formed(state.log.tenures) &&
-      std::ranges::all_of(state.log.fences, &PlaceSet::is_well_formed, &Fence::places);
-  if (!is_sound) {
+  const bool is_undamaged =
+      decode_state(decoder, format, state) && ends_with_checksum(bytes, decoder.rest());
+  if (!is_undamaged || !needs_format(state, format) || !has_valid_fields(state)) {
     return base::Error(base::ErrorCode::InvalidInput, "the node's state in the store is damaged");
   }
   return state;
