@@ -1,6 +1,11 @@
 // PoolStore joins the stores of a node's servers into one, which is open only while all of them
 // are, and the node is not suspended. This is the only place that refuses a closed store's
 // operations.
+//
+//   Starting --all servers are open--> Open <--> Closed
+//       '--a server or an operation fails first----^
+//
+// The listener learns that the store is closed before the first operation fails.
 #include "ring/stores/node_store.h"
 
 #include <algorithm>
@@ -52,14 +57,13 @@ class PoolStore final : public NodeStore {
     if (reason.empty()) {
       was_suspended_ = true;
       on_member_opened();
-      if (!is_open_) {
+      if (!is_open()) {
         report_closed("the store has not opened yet");
       }
       return;
     }
     // The servers open again by themselves, and their openings wait for the end of the suspension.
-    const bool was_open = std::exchange(is_open_, false);
-    has_reported_closed_ = true;
+    const bool was_open = std::exchange(stage_, Stage::Closed) == Stage::Open;
     listener_->on_store_closed(reason);
     if (was_open) {
       close_members(reason);
@@ -67,11 +71,13 @@ class PoolStore final : public NodeStore {
   }
 
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
-    is_open_ ? group_->inspect(keys, detail, std::move(done)) : fail_later(std::move(done));
+    if (admit(done)) {
+      group_->inspect(keys, detail, std::move(done));
+    }
   }
   void read(std::span<const std::string> keys, std::string_view command,
             Done<Inspection> done) override {
-    if (!is_open_) {
+    if (!is_open()) {
       fail_later(std::move(done));
     } else if (const std::optional<std::size_t> index = server_of_all(group_->layout(), keys)) {
       group_->server(*index).read(keys, command, group_->in_turn(*index, std::move(done)));
@@ -82,7 +88,7 @@ class PoolStore final : public NodeStore {
     }
   }
   void write(const Write& write, Done<Written> done) override {
-    if (!is_open_) {
+    if (!is_open()) {
       fail_later(std::move(done));
     } else if (const auto index = server_of_all(group_->layout(), write.keys)) {
       write_in_ring_time(group_->server(*index), write, group_->in_turn(*index, std::move(done)));
@@ -104,29 +110,37 @@ class PoolStore final : public NodeStore {
   }
 
   void execute(const LogWork& work, Done<LogExecuted> done) override {
-    is_open_ ? group_->execute(work, std::move(done)) : fail_later(std::move(done));
+    if (admit(done)) {
+      group_->execute(work, std::move(done));
+    }
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {
-    is_open_ ? group_->apply(work, std::move(done)) : fail_later(std::move(done));
+    if (admit(done)) {
+      group_->apply(work, std::move(done));
+    }
   }
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override {
-    is_open_ ? group_->load(key, terms, std::move(done)) : fail_later(std::move(done));
+    if (admit(done)) {
+      group_->load(key, terms, std::move(done));
+    }
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
-    is_open_ ? group_->install(key, item, std::move(done)) : fail_later(std::move(done));
+    if (admit(done)) {
+      group_->install(key, item, std::move(done));
+    }
   }
   void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) override {
-    if (is_open_ && takes_pieces_) {
+    if (is_open() && takes_pieces_) {
       group_->stage(key, piece, std::move(done));
     } else {
-      answer_later(is_open_ ? StoreOutcome::Rejected : StoreOutcome::Failed, std::move(done));
+      answer_later(is_open() ? StoreOutcome::Rejected : StoreOutcome::Failed, std::move(done));
     }
   }
   void erase(const std::string& key, Done<StoreOutcome> done) override {
     install(key, Item{}, std::move(done));
   }
   void erase_tombstones(std::span<const std::string> keys, Done<StoreOutcome> done) override {
-    if (is_open_ && members_.size() == 1) {
+    if (is_open() && members_.size() == 1) {
       group_->server(0).erase_tombstones(keys, std::move(done));
     } else {
       NodeStore::erase_tombstones(keys, std::move(done));
@@ -134,14 +148,18 @@ class PoolStore final : public NodeStore {
   }
 
   void list(std::uint32_t segment, Done<Listing> done) override {
-    is_open_ ? group_->list(segment, std::move(done)) : fail_later(std::move(done));
+    if (admit(done)) {
+      group_->list(segment, std::move(done));
+    }
   }
   void scan(const std::string& cursor, Done<ScanPage> done) override {
-    is_open_ ? group_->scan(cursor, std::move(done)) : fail_later(std::move(done));
+    if (admit(done)) {
+      group_->scan(cursor, std::move(done));
+    }
   }
   void browse(const KeyQuery& query, Done<Browsed> done) override {
-    if (!is_open_ || !context_.options.is_redis) {
-      answer_later(Browsed{is_open_ ? StoreOutcome::Rejected : StoreOutcome::Failed},
+    if (!is_open() || !context_.options.is_redis) {
+      answer_later(Browsed{is_open() ? StoreOutcome::Rejected : StoreOutcome::Failed},
                    std::move(done));
     } else {
       group_->browse(query, std::move(done));
@@ -151,13 +169,17 @@ class PoolStore final : public NodeStore {
     store(state, false, std::move(done));
   }
   void check_wipe(Done<FlushRefusals> done) override {
-    is_open_ ? group_->check_wipe(std::move(done)) : fail_later(std::move(done));
+    if (admit(done)) {
+      group_->check_wipe(std::move(done));
+    }
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     store(state, true, std::move(done));
   }
 
  private:
+  enum class Stage : std::uint8_t { Starting, Open, Closed };
+
   /// Listens to one server.
   struct Member final : StoreListener {
     Member(PoolStore& pool_store, std::size_t server_index)
@@ -185,6 +207,18 @@ class PoolStore final : public NodeStore {
     StoreFigures figures;
   };
 
+  bool is_open() const noexcept { return stage_ == Stage::Open; }
+
+  /// Returns whether the store is open. Otherwise it takes `done`, and fails the operation.
+  template <typename Result>
+  bool admit(Done<Result>& done) {
+    if (is_open()) {
+      return true;
+    }
+    fail_later(std::move(done));
+    return false;
+  }
+
   template <typename Result>
   void fail_later(Done<Result> done) {
     answer_later(Result{StoreOutcome::Failed}, std::move(done));
@@ -199,7 +233,7 @@ class PoolStore final : public NodeStore {
   }
 
   void run_answers() {
-    if (!is_open_ && !has_reported_closed_ && listener_ != nullptr && !answers_.empty()) {
+    if (stage_ == Stage::Starting && listener_ != nullptr && !answers_.empty()) {
       report_closed("the store has not opened yet");
     }
     for (base::Callback<void()>& answer : std::exchange(answers_, {})) {
@@ -208,7 +242,7 @@ class PoolStore final : public NodeStore {
   }
 
   void report_closed(std::string_view reason) {
-    has_reported_closed_ = true;
+    stage_ = Stage::Closed;
     if (suspension_.empty()) {
       listener_->on_store_closed(reason);
     }
@@ -237,7 +271,6 @@ class PoolStore final : public NodeStore {
 
   /// Closes all servers, so that every outstanding operation ends and every opening is fresh.
   void close_members(std::string_view reason) {
-    is_open_ = false;
     report_closed(reason);
     is_closing_members_ = true;
     for (std::size_t i = 0; i < members_.size(); ++i) {
@@ -281,7 +314,7 @@ class PoolStore final : public NodeStore {
       return;
     }
     const std::string text = labelled(index, reason);
-    if (is_open_) {
+    if (is_open()) {
       close_members(text);
     } else {
       report_closed(text);
@@ -297,7 +330,7 @@ class PoolStore final : public NodeStore {
     run_answers();
     StoreOpening opening = merge_openings();
     takes_pieces_ = opening.takes_pieces;
-    is_open_ = true;
+    stage_ = Stage::Open;
     listener_->on_store_opened(std::move(opening));
   }
 
@@ -336,8 +369,9 @@ class PoolStore final : public NodeStore {
       const bool has_reloaded = opening.has_reloaded && state && state->saves + 1 >= saves_;
       merged.has_reloaded = merged.has_reloaded || has_reloaded;
       merged.syncs_writes = merged.syncs_writes && opening.syncs_writes;
-      merged.is_intact = merged.is_intact && (opening.is_intact || has_reloaded) && state &&
-                         state->placement == group_->layout().fingerprint(member->index);
+      const bool has_same_keys =
+          state && state->placement == group_->layout().fingerprint(member->index);
+      merged.is_intact = merged.is_intact && (opening.is_intact || has_reloaded) && has_same_keys;
       merged.takes_pieces = merged.takes_pieces && opening.takes_pieces;
       merged.has_records = merged.has_records || opening.has_records;
       merged.has_data = merged.has_data || opening.has_data;
@@ -375,8 +409,7 @@ class PoolStore final : public NodeStore {
   }
 
   void store(std::string_view state, bool wipes, Done<StoreOutcome> done) {
-    if (!is_open_) {
-      fail_later(std::move(done));
+    if (!admit(done)) {
       return;
     }
     wipes_ += wipes ? 1U : 0U;
@@ -387,7 +420,7 @@ class PoolStore final : public NodeStore {
       states.push_back(wrap_state(saved));
     }
     group_->save(states, wipes, [this, finish = std::move(done)](StoreOutcome outcome) mutable {
-      has_moved_keys_ = has_moved_keys_ && !(is_open_ && outcome == StoreOutcome::Done);
+      has_moved_keys_ = has_moved_keys_ && !(is_open() && outcome == StoreOutcome::Done);
       finish(StoreOutcome{outcome});
     });
   }
@@ -402,9 +435,8 @@ class PoolStore final : public NodeStore {
   net::Task place_task_;
   std::string suspension_;      // Its reason, or empty.
   bool was_suspended_ = false;  // Keys may have arrived since the servers have opened.
-  bool is_open_ = false;
+  Stage stage_ = Stage::Starting;
   bool takes_pieces_ = false;
-  bool has_reported_closed_ = false;
   bool is_closing_members_ = false;
   bool has_moved_keys_ = false;  // Since the last save.
   std::uint64_t wipes_ = 0;

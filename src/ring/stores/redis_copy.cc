@@ -126,9 +126,11 @@ void load_by_script(ValueLoad load) {
 void load_short_string(ValueLoad load) {
   std::string& out = load.reads.commands_in(database_of(load.key));
   const std::string_view key = plain_key_of(load.key);
-  load.budget == 0
-      ? append_value_read(out, key, Encoding::String)
-      : append_command(out, {"EVAL", kShortStringScript, "1", key, Decimal(load.budget).text()});
+  if (load.budget == 0) {
+    append_value_read(out, key, Encoding::String);
+  } else {
+    append_command(out, {"EVAL", kShortStringScript, "1", key, Decimal(load.budget).text()});
+  }
   finish_round(std::move(load), {}, [](ValueLoad held, std::string_view reply, Loaded loaded) {
     const std::optional<std::string_view> bytes = resp::bulk_of(reply.substr(reply.find('\n') + 1));
     if (loaded.item.is_present() &&
@@ -278,8 +280,9 @@ std::string staged_restore_command(const RedisLink& link, std::uint32_t database
   constexpr std::size_t kWords = 6;
   std::string out;
   std::uint64_t number = 0;
-  if (words.size() == kWords && words[0] == "RESTORE" && words[3].starts_with(kStagingPrefix) &&
-      base::read_number(words[3].substr(kStagingPrefix.size()), number) &&
+  const bool restores_staged_value =
+      words.size() == kWords && words[0] == "RESTORE" && words[3].starts_with(kStagingPrefix);
+  if (restores_staged_value && base::read_number(words[3].substr(kStagingPrefix.size()), number) &&
       base::read_number(words[2], number)) {
     append_commit(out, link, database, {words[1], words[3], words[2]});
     out += "$0\r\n\r\n$0\r\n\r\n$0\r\n\r\n";

@@ -393,8 +393,9 @@ void RedisIdentity::on_checked(Replies replies) {
   const std::uint64_t flushes = flushes_in(info);
   const bool was_reset = info_number(info, "total_commands_processed") < commands_;
   const bool was_read_only = !link_.write_ban.empty();
-  if (resp::info_field(info, "run_id") != run_id_ || shows_flush(flushes_, flushes) ||
-      (was_reset && may_hide_flush(info)) || resp::bulk_of(replies.next()) != confirmed_value_) {
+  const bool has_restarted = resp::info_field(info, "run_id") != run_id_;
+  const bool may_be_flushed = shows_flush(flushes_, flushes) || (was_reset && may_hide_flush(info));
+  if (has_restarted || may_be_flushed || resp::bulk_of(replies.next()) != confirmed_value_) {
     close_for_loss();
   } else if (evicts_by(info) != opening_.evicts) {
     link_.session.close("the server's eviction settings have changed");

@@ -51,8 +51,10 @@ std::int64_t absolute_time_unit(std::span<const std::string_view> words, std::si
   if (is(0, "xclaim")) {
     return at > 4 && is(at - 1, "time") ? kMillisPerSecond : 0;
   }
-  const bool is_option = (is(0, "set") && at > 3) || (is(0, "getex") && at > 2) ||
-                         ((is(0, "hsetex") || is(0, "hgetex")) && at > 2 && !has(2, at, "fields"));
+  const bool is_string_option = (is(0, "set") && at > 3) || (is(0, "getex") && at > 2);
+  const bool is_field_option =
+      (is(0, "hsetex") || is(0, "hgetex")) && at > 2 && !has(2, at, "fields");
+  const bool is_option = is_string_option || is_field_option;
   if (is_option ? is(at - 1, "exat") : at == 2 && (is(0, "expireat") || is(0, "hexpireat"))) {
     return 1;
   }

@@ -101,8 +101,9 @@ void RedisApply::restore_expiry() {
 // the question whether it exists, and only the last must restore its expiry.
 void RedisApply::add_effect(std::size_t number, const Version& version) {
   const bool is_runnable = this->is_runnable();
-  const bool continues = kept_ && is_runnable && effect_.kind != Effect::Kind::Overwrite &&
-                         effect_.keys.size() == 1 && effect_.keys.front().name == kept_->key &&
+  const bool updates_one_key =
+      is_runnable && effect_.kind != Effect::Kind::Overwrite && effect_.keys.size() == 1;
+  const bool continues = kept_ && updates_one_key && effect_.keys.front().name == kept_->key &&
                          effect_.keys.front().expiry == kept_->expiry;
   if (continues) {
     checks_.push_back({number, exists_at_, ":1\r\n"});

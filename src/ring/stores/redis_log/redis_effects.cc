@@ -160,7 +160,11 @@ void RedisEffects::derive(const RedisWrite& write) {
     return;
   }
   effect_.keys.assign(write.keys.begin(), write.keys.end());
-  is_counter(*write.command) ? derive_counter() : derive_by_name();
+  if (is_counter(*write.command)) {
+    derive_counter();
+  } else {
+    derive_by_name();
+  }
 }
 
 bool RedisEffects::has_changed_nothing() const {
@@ -171,9 +175,9 @@ bool RedisEffects::has_changed_nothing() const {
     return false;
   }
   const bool is_zero = reply == ":0\r\n";
-  if (std::ranges::none_of(write_->keys, &EffectKey::is_written) ||
-      (command.has(Trait::ReportsChange) &&
-       (is_zero || reply == ":-1\r\n" || is_null_or_empty(reply)))) {
+  const bool reports_no_change = command.has(Trait::ReportsChange) &&
+                                 (is_zero || reply == ":-1\r\n" || is_null_or_empty(reply));
+  if (reports_no_change || std::ranges::none_of(write_->keys, &EffectKey::is_written)) {
     return true;
   }
   const bool was_absent = std::ranges::all_of(
@@ -449,7 +453,11 @@ void RedisEffects::derive_pop() {
   } else if (resp::split_words(write_->reply, parts_)) {
     add_words(parts_);
   }
-  words_.size() > 2 ? report_words(Effect::Kind::KeepsExpiry) : report(Effect::Kind::Opaque);
+  if (words_.size() > 2) {
+    report_words(Effect::Kind::KeepsExpiry);
+  } else {
+    report(Effect::Kind::Opaque);
+  }
 }
 
 void RedisEffects::report_string(std::string_view value, Expiry expiry) {

@@ -50,7 +50,11 @@ RedisExecute::RedisExecute(RedisLink& link, RedisIdentity& identity, RedisRecord
 template <void (RedisExecute::*Next)(RedisWork::ReplyList)>
 void RedisExecute::then() {
   await([this](Replies replies) {
-    replies.is_lost ? finish(StoreOutcome::Failed) : (this->*Next)(replies.all);
+    if (replies.is_lost) {
+      finish(StoreOutcome::Failed);
+    } else {
+      (this->*Next)(replies.all);
+    }
   });
 }
 
@@ -227,7 +231,11 @@ void RedisExecute::on_results(ReplyList replies) {
     executed_.is_full = executed_.is_full || (mode_ == Mode::OneByOne && is_out_of_memory(reply));
     Encoder(executed_.steps[request.step].replies).put(reply);
   }
-  mode_ == Mode::ReadsOnly ? check_for_flush() : settle();
+  if (mode_ == Mode::ReadsOnly) {
+    check_for_flush();
+  } else {
+    settle();
+  }
 }
 
 std::string_view RedisExecute::take_write(const Request& request, Replies& replies) {
@@ -394,7 +402,11 @@ void RedisExecute::on_settled(ReplyList replies) {
       Encoder(out).put(effect);
     });
   }
-  link_.session.is_open() ? check_for_flush() : finish(StoreOutcome::Failed);
+  if (link_.session.is_open()) {
+    check_for_flush();
+  } else {
+    finish(StoreOutcome::Failed);
+  }
 }
 
 // Otherwise a leader would serve from a flushed server until the next check of its identity.

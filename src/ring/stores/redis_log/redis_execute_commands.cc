@@ -139,11 +139,12 @@ void RedisExecute::find_scripts() {
       request.script = recorder_.wrap(*request.command, words_of(request)[1]);
     }
     const WrappedScript* const script = request.script.get();
-    request.is_wrapped =
-        script != nullptr && !script->text.empty() &&
-        (is_confined || script->names_pubsub || (request.is_write && !script->is_read_only));
-    has_one_script_ = has_one_script_ && request.is_write && request.is_wrapped &&
-                      script->is_loaded && (last == nullptr || last->script == request.script);
+    const bool has_wrapper = script != nullptr && !script->text.empty();
+    const bool may_write = has_wrapper && request.is_write && !script->is_read_only;
+    request.is_wrapped = has_wrapper && (is_confined || script->names_pubsub || may_write);
+    const bool is_loaded_write = request.is_write && request.is_wrapped && script->is_loaded;
+    has_one_script_ =
+        has_one_script_ && is_loaded_write && (last == nullptr || last->script == request.script);
     last = &request;
   }
   has_one_script_ = has_one_script_ && last != nullptr;
@@ -178,9 +179,11 @@ void RedisExecute::note_refusals(ReplyList queued, bool is_full) {
       continue;
     }
     const std::string_view reply = queued[request.command_index];
-    if (is_full && request.is_write &&
-        (request.is_script || !request.is_understood ||
-         (request.command->flags & redis::kDenyOom) != 0)) {
+    const auto may_need_memory = [&request] {
+      return request.is_script || !request.is_understood ||
+             (request.command->flags & redis::kDenyOom) != 0;
+    };
+    if (is_full && request.is_write && may_need_memory()) {
       request.refusal = kFullError;
       executed_.is_full = true;
     } else if (is_redis_error(reply) && !is_out_of_memory(reply)) {
@@ -199,8 +202,9 @@ bool RedisExecute::may_skip_counter_probes() const {
     }
     const redis::Command& command = *request.command;
     const bool is_plain_set = command.id == redis::Id::Set && request.word_count == 3;
-    if (!request.is_understood || request.is_script || request.database != 0 ||
-        (command.has(redis::Trait::SetsExpiry) && !is_plain_set)) {
+    const bool may_set_expiry = !request.is_understood || request.is_script ||
+                                (command.has(redis::Trait::SetsExpiry) && !is_plain_set);
+    if (may_set_expiry || request.database != 0) {
       return false;
     }
     counters += is_counter(command) ? 1U : 0U;
@@ -307,9 +311,11 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
 void RedisExecute::add_addition_probes(const Request& request) {
   for (const EffectKey& use :
        request.probes_additions ? uses_of(request) : std::span<EffectKey>()) {
-    request.command->id == redis::Id::Smove
-        ? append_command(commands_.add(), {"SCARD", words_of(request)[2]})
-        : append_command(commands_.add(), {"XINFO", "GROUPS", use.name});
+    if (request.command->id == redis::Id::Smove) {
+      append_command(commands_.add(), {"SCARD", words_of(request)[2]});
+    } else {
+      append_command(commands_.add(), {"XINFO", "GROUPS", use.name});
+    }
   }
 }
 
@@ -325,10 +331,11 @@ void RedisExecute::add_script_call(const Request& request, std::uint64_t texts_b
   WrappedScript& script = *request.script;
   const bool is_kept =
       script.is_loaded && recorder_.texts_sent - script.sent_at < kServerScriptsKept;
+  const bool allows_digest = mode_ == Mode::Transaction && link_.allows_evalsha && request.is_write;
+  const bool is_in_transaction = is_kept && script.sent_at > texts_before;
+  const bool expects_noscript = is_kept && is_call_by_digest(*request.command);
   const bool sends_digest =
-      mode_ == Mode::Transaction && link_.allows_evalsha && request.is_write &&
-      (has_one_script_ ||
-       (is_kept && (script.sent_at > texts_before || is_call_by_digest(*request.command))));
+      allows_digest && (has_one_script_ || is_in_transaction || expects_noscript);
   if (!sends_digest) {
     script.sent_at = ++recorder_.texts_sent;
   }

@@ -106,8 +106,10 @@ struct CodeSurvey {
 
 bool is_reflective(std::string_view previous, std::string_view word, std::string_view rest) {
   const bool is_assigned = previous != "local" && (rest.starts_with(" =") || rest.starts_with('='));
-  return word == "_G" || word == "getfenv" || word == "loadstring" || word == "load" ||
-         (is_assigned && (word == "redis" || word == "server"));
+  const bool reaches_globals =
+      word == "_G" || word == "getfenv" || word == "loadstring" || word == "load";
+  const bool replaces_api = is_assigned && (word == "redis" || word == "server");
+  return reaches_globals || replaces_api;
 }
 
 CodeSurvey survey_code(std::string_view code) {

@@ -25,8 +25,9 @@ bool ScriptReport::read(std::string_view reply, const WrappedScript& script) {
   const std::int64_t pending = log_.next().integer_or(0);
   const auto table_count = static_cast<std::size_t>(log_.next().integer_or(-1));
   take_messages();
-  if (whole.kind != Packed::Kind::Array || log_.has_failed() || table_count >= parts_.size() ||
-      (pending == 2 && !read_pending(log_.next().text, copied_))) {
+  const bool has_head =
+      whole.kind == Packed::Kind::Array && !log_.has_failed() && table_count < parts_.size();
+  if (!has_head || (pending == 2 && !read_pending(log_.next().text, copied_))) {
     return false;
   }
   call_count_ = (whole.number - kHeadElements) / kCallElements;
