@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/check.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 #include "ring/stores/saved_state.h"
@@ -110,11 +111,16 @@ class PoolStore final : public NodeStore {
   }
 
   void execute(const LogWork& work, Done<LogExecuted> done) override {
+    // A provisional state stands in for a hard state, which work that only reads does not have.
+    KVF_CHECK(work.provisional_state.empty() || !work.hard_state.empty());
     if (admit(done)) {
       group_->execute(work, std::move(done));
     }
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {
+    // Effects that are stored without their position would be applied again after a restart.
+    const auto is_empty = [](const LogStep& step) { return step.bytes.empty(); };
+    KVF_CHECK(!work.hard_state.empty() || std::ranges::all_of(work.steps, is_empty));
     if (admit(done)) {
       group_->apply(work, std::move(done));
     }

@@ -5,6 +5,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "core/base/check.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/request_writer.h"
 #include "ring/model/batch.h"
@@ -51,6 +52,7 @@ struct DividedWork {
   /// The share is forced, so that a server that has just become full does not reject it alone.
   LogWork work_of(std::size_t server) {
     Share& share = shares[server];
+    KVF_CHECK(share.steps.empty());  // A server that got its share twice would repeat the writes.
     for (std::size_t i = 0; i < work.steps.size(); ++i) {
       share.steps.push_back({share.batches[i], work.steps[i].version});
     }
@@ -115,6 +117,7 @@ class DividedRequests : public DividedWork<LogExecuted> {
         Encoder(whole.steps[step].replies).put(join_reply(*route, replies));
       }
     }
+    KVF_CHECK(route == routes_.end());  // Each request has its reply.
     return whole;
   }
 

@@ -3,6 +3,7 @@
 #include <limits>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/stores/strings/application.h"
 #include "ring/stores/strings/execution.h"
 #include "ring/stores/table_store.h"
@@ -158,6 +159,8 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
 
   void send() {
     collect();
+    // A round that took no request would repeat forever, while it holds the gate.
+    KVF_CHECK(!has_unsent_ || !sent_.empty());
     StoreChannel::OnReplies done = [self = shared_from_this()](Replies replies) {
       self->on_replies(replies);
     };

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/stores/durable/record_format.h"
 #include "ring/stores/strings/application.h"
 #include "ring/stores/strings/execution.h"
@@ -78,6 +79,7 @@ DiskLogWork::DiskLogWork(const LogWork& work, bool is_redis)
     keep(step.bytes);
   }
   keep(work_.hard_state);
+  KVF_CHECK(bytes_.size() == size);  // The buffer has not moved, so the views are valid.
   work_.steps = steps_;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
 #include "ring/stores/redis_scripts.h"
@@ -31,6 +32,7 @@ bool CommandList::add_or_merge(std::string_view command) {
 }
 
 void RedisWork::begin_work(const LogWork& work) {
+  KVF_CHECK(is_idle_);  // A second work would replace the hard state of the first.
   work_ = work;
   is_idle_ = false;
 }
@@ -44,6 +46,7 @@ void RedisWork::clear_work() {
 }
 
 void RedisWork::end_work() {
+  KVF_CHECK(!is_idle_);  // The callback of a work runs exactly once.
   clear_work();
   is_idle_ = true;
   link_.session.release();
