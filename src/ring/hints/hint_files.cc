@@ -11,7 +11,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// No file that this class writes is so large, so whatever follows counts as damage.
+/// The reader takes at most this much of a file. No file that this class writes is so large, so the
+/// rest counts as damage.
 constexpr std::size_t kHintFileBytesRead = 2 * kHintFileBytesMax;
 
 }  // namespace
@@ -80,7 +81,7 @@ void HintFiles::load_file(const std::string& name, Faults& damaged, Faults& late
     queues_.add(peer, hint.key, hint.version, hint.unix_ms);
     rest.remove_prefix(hint.packed_bytes());
   }
-  // A file that has added no hint goes together with its predecessor, or at the first sync().
+  // A file that has added no hint is removed with its predecessor, or at the first sync().
   files_[peer].push_back({.name = name, .end = queues_.extents()[peer].end});
 }
 
@@ -124,7 +125,7 @@ void HintFiles::remove_obsolete(const std::map<std::string, MemoryHints::Extent>
 
 void HintFiles::write_new_hints(const std::string& peer, std::uint64_t end) {
   Files& files = files_[peer];
-  // Stopping at `end` lets the other peers have their turn while hints keep arriving.
+  // The loop stops at `end`, so that a peer whose hints keep arriving does not starve the others.
   for (std::uint64_t position = files.empty() ? 0 : files.back().end; position < end;) {
     std::unique_lock lock(queues_mutex_);
     position = queues_.copy_from(peer, position, entries_);

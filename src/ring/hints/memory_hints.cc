@@ -42,15 +42,16 @@ void MemoryHints::make_room(std::uint64_t bytes) {
 
 MemoryHints::Block& MemoryHints::block_with_room(Queue& queue, std::size_t bytes) const {
   if (queue.blocks.empty()) {
-    // No position of any queue exceeds the number of hints ever stored. Most queues stay short, so
-    // the first block grows on demand.
+    // A new queue starts at the number of hints ever stored, which no earlier position exceeds.
+    // Most queues stay short, so the first block grows on demand.
     return queue.blocks.emplace_back(Block{.extent = {counters_.stored, counters_.stored}});
   }
   Block& last = queue.blocks.back();
   if (last.entries.size() + bytes <= kHintBlockBytes) {
     return last;
   }
-  // Large keys would leave up to half of each block unused.
+  // A finished block frees its spare capacity, because large keys would leave up to half of it
+  // unused.
   if (last.entries.capacity() - last.entries.size() > kHintBlockBytes / 8) {
     last.entries.shrink_to_fit();
   }

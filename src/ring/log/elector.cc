@@ -13,8 +13,8 @@ constexpr int kElectionTimeoutsMax = 16;
 
 }  // namespace
 
-/// A replica that has just started has no tail, so all its followers that lag would have to copy.
-/// It therefore lets the others go first.
+/// A replica that has just started lets the others campaign first. It has no tail, so under its
+/// lead every follower that lags would have to copy.
 Elector::Elector(Context& context) : context_(context), votes_(context) {
   const Tuning& tuning = context_.tuning;
   const auto voters = static_cast<int>(context_.group.voters());
@@ -57,7 +57,8 @@ bool Elector::is_witness() const {
 }
 
 /// A copying replica may not lead. Its store mixes old and new keys and so matches no position, yet
-/// a leader executes requests on its store, and the followers copy from it.
+/// a leader executes requests on its store, and the followers copy from it. A replica in another
+/// datacenter may not lead either, because it is part of no majority.
 bool Elector::can_lead() const {
   return context_.hard_state().standing == Standing::Current &&
          context_.group.is_voter(context_.self);
@@ -76,6 +77,7 @@ void Elector::begin(Stage stage) {
   own_vote_ = {};
   // A pre-vote leaves the term alone, so a replica that cannot win does not depose the leader.
   if (stage == Stage::Election) {
+    // The candidate spends its vote on itself, so that it cannot also elect a rival in this term.
     context_.journal.edit().term = term_;
     context_.journal.edit().voted_for = context_.id();
     own_vote_ = context_.journal.save();
@@ -87,7 +89,8 @@ void Elector::begin(Stage stage) {
   restart_timer(context_.tuning.election_timeout * (stage == Stage::Election ? elections_ : 1));
 }
 
-/// A replica that restarted before its store had the vote could vote again in the same term.
+/// A vote or a reply waits until the store has the hard state behind it. Otherwise a replica that
+/// restarts could vote again in the same term.
 void Elector::promise(MemberIndex to, Message message) {
   promises_.push_back({context_.journal.save(), to, std::move(message)});
 }
@@ -161,11 +164,12 @@ bool Elector::step() {
     context_.send_ahead(promises_.front().to, promises_.front().message);
   }
   const HardState& hard_state = context_.hard_state();
-  // A campaign ends when the replica enters a later term or starts to copy.
+  // A campaign ends when the replica enters a later term or starts to copy, because its votes were
+  // given for the old term and the old position.
   if (!can_lead() || term_ != hard_state.term + (stage_ == Stage::PreVote ? 1 : 0)) {
     stage_ = Stage::Idle;
   }
-  // A replica that should not lead still does if no other one can.
+  // A replica that should not lead waits longer, so that it campaigns only if no other one can.
   const base::Millis reluctance = context_.tuning.election_timeout * (context_.may_lead ? 0 : 2);
   const bool is_due =
       context_.now >= campaign_at_ && context_.now >= campaign_at_ + reluctance + leaders_pause();

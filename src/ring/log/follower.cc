@@ -19,7 +19,8 @@ constexpr int kHandoverDelaysMax = 2;
 }  // namespace
 
 LeaderNews Follower::news() const {
-  // Before it joins, a follower can vouch only for entries that this leader has made.
+  // Before it has joined, a follower reports only entries of the leader's term. The leader may lack
+  // its others, and would then search too little of its tail for a retry.
   const Position& own = context_.hard_state().position;
   const Sequence known = own.term == context_.hard_state().term ? own.sequence : 0;
   return {.leader = hears_leader() ? context_.group.members[leader_].id : 0,
@@ -75,7 +76,8 @@ void Follower::on_message(Append&& append) {
   heard_at_ = context_.now;
   round_ = std::max(round_, append.round);
   stable_ = std::max(stable_, append.stable);
-  // A later heartbeat reveals a gap. Reporting it for each Append would repeat entries many times.
+  // The follower drops entries behind a gap silently, and reports the gap at the next heartbeat. A
+  // report for each Append would make the leader repeat the entries many times.
   for (Entry& entry : append.entries) {
     if (is_next(entry.position)) {
       received_ = entry.position;
@@ -86,7 +88,8 @@ void Follower::on_message(Append&& append) {
 }
 
 void Follower::on_message(const PositionReply& reply) {
-  // The leader has kept its term throughout the copy, so every key is from its log.
+  // A reply in this term shows that the leader has led throughout the copy, so every key is from
+  // its log. A reply to an earlier request could name too early an end.
   if (stage_ == Stage::Locating && reply.id == request_id_) {
     end_ = reply.assigned;
     stage_ = Stage::Replaying;
@@ -189,10 +192,13 @@ void Follower::on_stored(Work& work) {
     answer_own_clients(work);
     return;
   }
+  // No later entry can repair data that matches no position, so the replica joins again and copies.
   if (work.outcome == Work::Outcome::Diverged) {
     leave_log();
     return;
   }
+  // Keys that are ahead of the position, or that have missed an entry, make the data a mixture, as
+  // after a copy.
   if (work.outcome == Work::Outcome::Ahead ||
       (work.outcome == Work::Outcome::Damaged && is_in_step())) {
     context_.journal.mark_copying();
@@ -260,7 +266,8 @@ void Follower::report() {
   const bool has_joined = stage_ != Stage::Joining;
   const Group& group = context_.group;
   // A copying replica does not confirm entries. It votes with its old position, so it could help to
-  // elect a candidate that lacks an entry which its confirmation had committed.
+  // elect a candidate that lacks an entry which its confirmation had committed. For the same
+  // reason, it confirms after a copy only once the new position is stored.
   const bool counts =
       is_in_step() ||
       group.size_of(group.members[context_.self].datacenter) <= kConfirmWhileCopyingRacksMax ||

@@ -45,9 +45,11 @@ Work& Journal::end(base::SteadyTime now) {
   // A rejection with replies is final, so the next work is a new one and need not wait.
   const bool is_final = !work_.jobs.empty() && !work_.jobs.front().entry.replies.empty();
   stage_ = work_.outcome == Work::Outcome::Rejected && !is_final ? Stage::Rejected : Stage::Idle;
+  // The data no longer matches the position, so the replica must neither lead nor confirm.
   if (work_.outcome >= Work::Outcome::Damaged) {
     mark_copying();
   }
+  // The store has not saved the hard state, so no ticket may count as stored.
   if (work_.outcome != Work::Outcome::Done) {
     return work_;
   }

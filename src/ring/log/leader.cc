@@ -36,6 +36,8 @@ void Leader::answer(const SubmissionId& id, Answer::Kind kind, std::string repli
       Answer{.number = id.number, .kind = kind, .news = news(), .replies = std::move(replies)});
 }
 
+/// A refusal promises that the attempt has had no effect, so work that the store has begun is
+/// omitted.
 std::vector<SubmissionId> Leader::unbegun() const {
   std::vector<SubmissionId> ids;
   for (const Submission& submission : queued_) {
@@ -50,7 +52,8 @@ void Leader::on_submission(Submission submission) {
   const Tuning& tuning = context_.tuning;
   const Tail& tail = context_.journal.tail();
   const Entry* const entry = submission.is_read ? nullptr : tail.find(submission.id);
-  // The answer to the open attempt also serves its retry.
+  // A retry of an open attempt is dropped, so that it does not run twice. The answer to that
+  // attempt serves both.
   if (open_.contains(submission.id) || submission.id == SubmissionId{}) {
     return;
   }
@@ -61,6 +64,7 @@ void Leader::on_submission(Submission submission) {
     open_.insert(submission.id);
     await(submission, entry->position.sequence, entry->replies);
   } else if (context_.is_closed || open_.size() >= tuning.unanswered_max) {
+    // A closed log must end, because the range's next log begins with its data.
     answer(submission.id, Answer::Kind::Refused);
   } else if (!submission.is_read && tail.base() > submission.after &&
              tuning.has(Safeguard::RetryWithinTail)) {
@@ -157,7 +161,8 @@ void Leader::on_stored(Work& work) {
   }
   for (auto& [submission, entry] : work.jobs) {
     if (!is_done) {
-      // The store has refused each write, which makes the submission a read.
+      // The store has refused each write, which makes the submission a read. Its replies are valid
+      // only if this replica still leads, so they wait for a round.
       submission.is_read = true;
       work_round_ = tracker_.request_round();
       await(submission, assigned_, std::move(entry.replies));
@@ -185,6 +190,7 @@ Sequence Leader::committed() const {
   return stored >= first_ || !context_.tuning.has(Safeguard::CommitInOwnTerm) ? stored : 0;
 }
 
+/// A client that names other datacenters expects its write to survive the loss of this one.
 bool Leader::is_stored(const Waiter& waiter) const {
   for (Datacenters rest = waiter.datacenters; rest != 0; rest &= rest - 1) {
     if (!tracker_.is_stored_in(static_cast<std::uint32_t>(std::countr_zero(rest)),
@@ -199,7 +205,8 @@ bool Leader::is_at_home(const Waiter& waiter) const {
   return waiter.home && tracker_.of(*waiter.home).confirmed >= waiter.sequence;
 }
 
-/// The client reads from its home member at DC_ONE, and expects to find its own write there.
+/// The answer waits briefly for the home member, because the client reads from it at DC_ONE and
+/// expects to find its own write there.
 bool Leader::awaits_home(const Waiter& waiter) const {
   return waiter.home && !is_at_home(waiter) && tracker_.keeps_up(*waiter.home) &&
          context_.now - waiter.began < context_.tuning.home_grace;
@@ -215,13 +222,14 @@ bool Leader::is_safe_to_answer(const Waiter& waiter, const Confirmed& confirmed)
 
 bool Leader::try_answer(Waiter& waiter, const Confirmed& confirmed) {
   if (!is_safe_to_answer(waiter, confirmed) || awaits_home(waiter)) {
-    // After this time, the coordinator has given up.
+    // The waiter expires once its coordinator has given up.
     return waiter.began <= context_.given_up_before();
   }
   // No write is acknowledged before an entry of this term is committed.
   KVF_CHECK(!waiter.is_write() || confirmed.sequence >= first_ ||
             !context_.tuning.has(Safeguard::CommitInOwnTerm));
-  // Such a coordinator has taken the replies from the entry, in Follower::answer_own_clients().
+  // The leader sends no answer to a coordinator that has taken the replies from the entry, in
+  // Follower::answer_own_clients().
   const bool coordinator_has_replies = waiter.home_answers && is_at_home(waiter);
   if (waiter.is_write() && waiter.sequence <= context_.discarded) {
     // An unordered update may have replaced this write on a voter.

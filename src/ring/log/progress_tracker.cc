@@ -12,7 +12,8 @@ ProgressTracker::ProgressTracker(Context& context)
       followers_(context.group.members.size(), FollowerProgress{.heard_at = context.now}) {}
 
 void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
-  // No follower has more than this leader has made, so such a report must not count.
+  // The tracker ignores a report of entries or rounds that this leader has not made. It would
+  // otherwise confirm them in advance.
   if (progress.received > context_.journal.tail().last().sequence ||
       progress.stored > progress.received || progress.round > round_) {
     return;
@@ -45,7 +46,8 @@ void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
 }
 
 void ProgressTracker::await(Sequence sequence, std::optional<MemberIndex> home, bool is_bulk) {
-  // Voters that are further ahead go first, so one that stalls is soon passed over.
+  // A bulk entry goes at once to the voters that are furthest ahead, so a voter that stalls is soon
+  // passed over.
   const auto rank = [&](MemberIndex index) {
     return std::tuple(keeps_up(index), index == home, followers_[index].confirmed, index);
   };
@@ -72,9 +74,10 @@ void ProgressTracker::step(Sequence committed) {
   const Sequence last = context_.journal.tail().last().sequence;
   for (MemberIndex index = 0; index < followers_.size(); ++index) {
     if (index != context_.self) {
-      // A follower that has fetched a key waits for the later entries which that key contains. If
-      // the window held them back from a majority, those voters would all start to copy uncommitted
-      // writes. The leader limits the uncommitted entries, so they need no second limit.
+      // The window does not apply to a follower that has all committed entries. One that has
+      // fetched a key waits for the later entries which that key contains, and if the window held
+      // them back from a majority, those voters would all start to copy uncommitted writes. The
+      // leader limits the uncommitted entries already.
       const bool has_window = committed == 0 || followers_[index].stored < committed;
       replicate_to(index, followers_[index], context_.group.is_voter(index) ? last : committed,
                    has_window);
@@ -96,7 +99,8 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
     follower.fit_since.reset();
   }
   Append append{.term = context_.hard_state().term, .round = round_, .stable = stable()};
-  // The tail must not drop what is held back, or the follower would have to copy it.
+  // Entries that no reply waits for are held back briefly, so that they share a message. That ends
+  // before the tail drops them, or the follower would have to copy.
   const bool is_held = follower.awaited <= follower.sent && follower.sent < last &&
                        now - follower.sent_at < tuning.spare_interval &&
                        tail.bytes_after(follower.sent) < tuning.tail_bytes_max / 4;
@@ -119,7 +123,8 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
   if (now >= follower.heartbeat_at) {
     follower.heartbeat_at = now + tuning.heartbeat_interval;
     follower.is_lagging = follower.confirmed < std::exchange(follower.due, last);
-    // The tail may have freed entries that are still on their way, and need no copy.
+    // The heartbeat counts entries that are on their way as available, even if the tail has freed
+    // them. Otherwise the follower would start a needless copy.
     send_heartbeat(index, can_continue ? std::min(tail.oldest(), follower.stored) : tail.oldest());
   }
 }
@@ -152,6 +157,7 @@ Value ProgressTracker::majority_of(Value FollowerProgress::* member, Value own) 
   for (MemberIndex index = 0; index < members.size(); ++index) {
     std::size_t reached = 0;
     for (MemberIndex other = 0; other < members.size(); ++other) {
+      // Only voters count, because only they can keep a candidate without the entry from winning.
       reached += context_.group.is_voter(other) && value_of(other) >= value_of(index) ? 1U : 0U;
     }
     highest = reached >= needed ? std::max(highest, value_of(index)) : highest;

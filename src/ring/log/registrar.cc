@@ -12,7 +12,8 @@ Registrar::Registrar(Context& context) : context_(context), replies_(context) {
   }
 }
 
-/// The random half keeps the replies to an earlier attempt from counting for this one.
+/// The new incarnation exceeds `above` in its high half. Its low half is random, so that the
+/// replies to an earlier attempt do not count for this one.
 void Registrar::begin(std::uint64_t above) {
   constexpr unsigned kRandomBits = 32;
   wanted_ = (((above >> kRandomBits) + 1) << kRandomBits) | context_.draw();
@@ -33,6 +34,8 @@ void Registrar::learn(const Incarnations& incarnations) {
 }
 
 void Registrar::on_reply(MemberIndex from, const TermReply& reply) {
+  // Only a voter that has stored the new incarnation will pass it on, and has replied after the
+  // loss.
   if (reply.incarnations[context_.self] == wanted_) {
     term_ = std::max(term_, reply.term);
     replies_.add(from, reply.incarnations[from], true);

@@ -36,6 +36,7 @@ LeaderNews Replica::news() const {
   return follower_ ? follower_->news() : LeaderNews{.position = {hard_state().term, 0}};
 }
 
+/// The leader counts this confirmation for a majority, so only a current voter may give it.
 Term Replica::confirmed_term() const {
   const bool confirms =
       follower_ && follower_->is_in_step() && context_.group.is_voter(context_.self);
@@ -73,6 +74,7 @@ void Replica::drop_roles() {
   }
 }
 
+/// The roles end first, because both assume that the data matches the position.
 void Replica::start_copying() {
   drop_roles();
   context_.journal.mark_copying();
@@ -100,6 +102,7 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
   // accepts only TermReply from the members, until the Registrar has learned the term.
   KVF_CHECK(!is_lost || (!leader_ && !follower_));
   if (auto* const submission = std::get_if<Submission>(&message)) {
+    // The coordinator's position and its confirmation hold only for the term that it names.
     if (leader_ && submission->term == hard_state().term) {
       leader_->on_submission(std::move(*submission));
     } else {
@@ -131,12 +134,14 @@ void Replica::handle(MemberIndex from, Body& body) {
   }
 }
 
+/// A report of an earlier term describes another leader's entries, so it must not count.
 void Replica::handle(MemberIndex from, Progress progress) {
   if (observe(progress.term) && leader_) {
     leader_->on_progress(from, progress);
   }
 }
 
+/// A copy that began in an earlier term may have keys of another log, so it gets no position.
 void Replica::handle(MemberIndex from, PositionRequest request) {
   if (observe(request.term) && leader_) {
     leader_->on_position_request(from, request);

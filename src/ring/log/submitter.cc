@@ -12,7 +12,8 @@ Submitter::Submitter(Group group, const Tuning& tuning, Outbox& outbox, const Su
 
 void Submitter::submit(Submission submission, std::shared_ptr<PendingSubmission> pending,
                        base::SteadyTime now) {
-  // A retry needs a tail that reaches back to the last known position, so that must be recent.
+  // After an idle time, a write first asks for the leader's position. A retry needs a tail that
+  // reaches back to that position, so it must be recent.
   if (!submission.is_read && open_.empty() && now - news_at_ > tuning_.handover_delay) {
     news_.leader = 0;
   }
@@ -24,7 +25,8 @@ void Submitter::submit(Submission submission, std::shared_ptr<PendingSubmission>
 }
 
 void Submitter::on_news(const LeaderNews& news, base::SteadyTime now) {
-  // A later term without a leader proves nothing: its only candidate may die before it asks anyone.
+  // The submitter ignores a later term that has no leader, because its only candidate may fail
+  // before it deposes the present one.
   if (news.leader != 0 && news.position.term >= news_.position.term) {
     news_ = {.leader = news.leader, .position = std::max(news_.position, news.position)};
     is_leaderless_ = false;
@@ -44,6 +46,8 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
     return;
   }
   --open.attempts;
+  // The outcome is unknown if the write may have been discarded, or if the leader cannot tell twice
+  // in a row whether an earlier attempt has run.
   if (answer.kind == Answer::Kind::Unknown ||
       (answer.kind == Answer::Kind::TooOld && open.attempts != 0 && open.was_too_old)) {
     finish(found, {.kind = Outcome::Kind::Unknown});
@@ -62,7 +66,8 @@ void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
   node.mapped().pending->finish(std::move(outcome));
 }
 
-/// Another attempt would only add to what delays the request or its reply.
+/// Whether the last attempt or its reply is probably delayed by a busy leader. Another attempt
+/// would only add to that delay.
 bool Submitter::may_be_under_way(const Open& open, base::SteadyTime now) const {
   const bool awaits_answer = open.attempts != 0 && !open.was_too_old;
   const bool has_new_connection = open.resend_at == base::SteadyTime{};  // See resend().
@@ -83,6 +88,7 @@ void Submitter::send(Open& open, base::SteadyTime now, Term confirmed_term) {
     return;
   }
   submission.term = news_.position.term;
+  // A replica that follows a later term must not help a deposed leader to answer a read.
   submission.confirms_term = confirmed_term == submission.term;
   // `after` stays fixed while an attempt may have had an effect, because the leader must search its
   // tail from there.

@@ -7,6 +7,8 @@
 namespace kvferry::convergence::members {
 namespace {
 
+/// Gives the member's place to the host at `address`. The new incarnation keeps the former host
+/// out, and its remembered address keeps old seeds from bringing it back.
 void give_place(ListedMember& member, const std::string& address, const Stamp& now) {
   std::vector<std::string>& former = member.former_addresses;
   std::erase(former, address);
@@ -21,7 +23,8 @@ void give_place(ListedMember& member, const std::string& address, const Stamp& n
   member.was_removed = false;
 }
 
-/// A node that sees a later `joined` knows that it has missed a time in which others had the keys.
+/// Makes the node a member from `now` on. The later `joined` shows the node that others have owned
+/// its keys meanwhile, so that its own may be outdated.
 void admit(RosterEntry& entry, const Stamp& now) {
   entry.standing = Standing::Member;
   entry.joined = now;
@@ -52,6 +55,8 @@ void apply_one(ListedMember& member, const Change& change, const Stamp& now) {
     case Change::Kind::Depart:
     case Change::Kind::Remove:
       member.entry.standing = Standing::Left;
+      // A removed member may be alive and have acknowledged writes, unless the operator has given
+      // it up.
       member.was_removed = change.kind == Change::Kind::Remove && !change.is_forced;
       return;
   }

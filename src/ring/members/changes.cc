@@ -9,7 +9,8 @@
 namespace kvferry::convergence::members {
 namespace {
 
-/// All members see what discovery proposes, so they start one after the other, in this many steps.
+/// The members delay a proposal by up to this many heartbeat intervals, in the order of their ids.
+/// All see what discovery names, and would otherwise compete.
 constexpr std::ptrdiff_t kStaggerStepsMax = 8;
 /// A node that has accepted a list waits this many status intervals for the result.
 constexpr int kIntervalsPerDecision = 2;
@@ -59,8 +60,8 @@ std::vector<Change> Changes::find_discovered() const {
   return changes;
 }
 
-/// A member that calls itself by the address that discovery gives has moved. Any other address of
-/// it is only this node's way to reach it.
+/// Returns the move of a member whose own configuration has the address that discovery gives. If
+/// only discovery has it, it is just this node's way to reach the member, as through NAT.
 std::optional<Change> Changes::find_move() const {
   for (const auto& [id, node] : context_.discovered) {
     const ListedMember* const listed = context_.list().find_present(id);
@@ -76,6 +77,8 @@ std::optional<Change> Changes::find_move() const {
   return std::nullopt;
 }
 
+/// A new member counts in quorums at once, so it must have answered under its name, belong to this
+/// ring and be able to serve. Otherwise a mistyped seed could cost the ring its majority.
 std::string Changes::obstacle_of_newcomer(const Change& change) const {
   const NodeId id = id_of(change.entry);
   const Contact* const contact = contacts_.find_at(id, change.address);
@@ -101,6 +104,7 @@ std::string Changes::obstacle_of_newcomer(const Change& change) const {
   if (answer->ring_id() != context_.ring_id() || answer->role == Role::Foreign) {
     return "it has not joined this ring; give it an empty store, and seeds that name the members";
   }
+  // Discovery alone must not give a replaced host its place back, because its data is outdated.
   if (answer->role == Role::Replaced && !change.is_commanded && !answer->held_address.empty()) {
     return "it was replaced; stop it, or run `kvferry ring join` on it";
   }
@@ -125,6 +129,7 @@ std::string Changes::obstacle_of_newcomer(const Change& change) const {
 
 std::string Changes::obstacle_of_ring(const Change& change) const {
   const MemberList& list = context_.list();
+  // A member that still runs may have acknowledged writes that its empty successor would lack.
   if (is_replacement(list, change) && is_reachable(id_of(change.entry))) {
     return "the member " + name_of(change.entry) + " still runs at " +
            list.find(id_of(change.entry))->address + "; stop it first, or correct the seed";
@@ -153,8 +158,8 @@ std::string Changes::obstacle(const Change& change) const {
   return obstacle_of_ring(change);
 }
 
-/// Discovery may replace a lost majority, if each lost member has a successor that has answered.
-/// That takes new files on several hosts, so it is no single mistake.
+/// Whether each unresponsive voter has a successor that has answered. Discovery may then replace a
+/// lost majority, because new files on several hosts are no single mistake.
 bool Changes::leaves_no_voter_out(const std::vector<Change>& changes) const {
   return std::ranges::all_of(voters_of(context_), [&](NodeId id) {
     return context_.host.is_responsive(id) ||
@@ -167,7 +172,7 @@ bool Changes::leaves_no_voter_out(const std::vector<Change>& changes) const {
 MemberList Changes::successor(std::span<const Change> changes) const {
   const MemberList& list = context_.list();
   MemberList next = apply(list, changes, context_.host.next_stamp(list.version.stamp));
-  // The abandoned members may be alive, and may decide on a list of their own.
+  // The list outranks any that an abandoned datacenter decides, because its members may be alive.
   const auto is_abandoned = [this](const ListedMember& member) {
     return !member.has_left() && context_.host.is_abandoned(member.entry.datacenter);
   };
@@ -189,6 +194,7 @@ bool Changes::can_make_first_list() const {
   const bool must_decide = !requests_.empty() || context_.state.accepted.exists();
   const bool is_ring =
       voters.size() > 1 ? !context_.facts.is_solo : voters.size() == 1 && must_decide;
+  // Every member must take part, because one that did not would find its store foreign.
   const auto takes_part = [this](NodeId id) {
     return id == context_.self || (is_reachable(id) && !contacts_.find(id)->is_earlier_release());
   };
@@ -233,12 +239,14 @@ bool Changes::is_due(bool is_commanded) {
 void Changes::step() {
   const MemberList& list = context_.list();
   std::erase_if(requests_, [&](const auto& one) {
-    // The operator has not meant a host that has taken the place since.
+    // A request ends if another host has taken the place since, because the operator did not mean
+    // that one.
     const Request& request = one.second;
     const bool has_new_holder = request.holder != holder_of(list, request.change);
     return (list.exists() && (is_applied(list, request.change) || has_new_holder)) ||
            context_.environment.now() >= request.deadline;
   });
+  // Only a member proposes, because any other node may have an outdated view of the ring.
   if (proposer_.is_running() || context_.role != Role::Member || !context_.facts.is_store_ready) {
     return;
   }
@@ -264,7 +272,8 @@ void Changes::step() {
   });
   const auto replaces = [&](const Change& change) { return is_replacement(list, change); };
   if (std::ranges::any_of(changes, replaces)) {
-    // A new member is no reason to go without a majority, so it waits for the next generation.
+    // Replacements go alone, because they may need no majority. A new member always needs one, so
+    // it waits for the next generation.
     std::erase_if(changes, std::not_fn(replaces));
   } else if (const std::optional<Change> move = find_move()) {
     changes.push_back(*move);
@@ -297,6 +306,7 @@ void Changes::start(const std::vector<Change>& changes, bool may_force) {
                            "the unreachable members have may be lost",
                            {{"node", name_of(changes.front().entry)}});
   due_at_.reset();
+  // The silent members may decide a successor of their own, which this list must outrank.
   ++next.version.forced;
   on_decided_(next);
 }
@@ -308,7 +318,8 @@ void Changes::propose(MemberList next) {
       on_decided_(*decided);
       return;
     }
-    // Rival proposers refuse each other's ballots until one of them pauses long enough.
+    // The next attempt waits for a random time, because rival proposers refuse each other's ballots
+    // until one of them pauses long enough.
     const auto span = static_cast<std::uint64_t>(context_.settings.log.election_timeout.count());
     const base::Millis delay(1 + static_cast<std::int64_t>(context_.environment.random() % span));
     due_at_ = context_.environment.now() + delay;

@@ -8,12 +8,16 @@
 namespace kvferry::convergence::members {
 namespace {
 
+/// Whether the store holds versioned data of some ring, which another ring must not take for its
+/// own.
 bool shows_versions(const NodeState& stored, bool has_records) {
   return stored.phase >= Phase::Switched && (has_records || !stored.complete.empty());
 }
 
 }  // namespace
 
+/// Whether the store belongs to another ring than this process. Using it would spread that ring's
+/// keys, or erase them.
 bool Identity::is_foreign(const NodeState& stored, bool has_records) const {
   const RingId theirs = stored.members.ring_id();
   const RingId own = context_.state.ring_id();
@@ -49,17 +53,20 @@ bool Identity::on_store_opened(const NodeState* stored, bool is_own, bool is_int
   ListState& state = context_.state;
   const ListState& theirs = stored->members;
   if (!is_own) {
-    // The list describes another node's ring or placement, but the keys still belong to that id.
+    // The node takes only the id. The state is that of another node or placement, so its list and
+    // votes do not apply, but the keys still belong to that ring.
     if (context_.ring_id() == 0) {
       state.list.version.ring_id = theirs.list.version.ring_id;
     }
     return true;
   }
   stored_incarnation_ = is_first ? stored->incarnation : stored_incarnation_;
+  // A store that opens again may hold an older list than this process has learned meanwhile.
   const bool is_later =
       context_.ring_id() == 0 ? is_first : theirs.list.version > state.list.version;
   if (is_later || (is_first && theirs.list.version == state.list.version)) {
     state = theirs;
+    // A store that may have lost writes may have lost an accepted list too.
     state.remembers_votes = theirs.remembers_votes && is_intact;
   } else if (state.held_address.empty()) {
     state.held_address = theirs.held_address;
@@ -125,12 +132,16 @@ std::optional<RingId> Identity::find_ring_to_join() const {
   return is_unanimous || !context_.settings.has(Safeguard::SeedsAgree) ? found : find_majority();
 }
 
-/// A gossip seed knows no other node when it starts, so with an empty store it serves alone until
-/// its ring finds it. A ring of one that had data before must keep it.
+/// Whether the node may join a ring although it has served alone. A gossip seed knows no other node
+/// when it starts, so with an empty store it serves alone until its ring finds it. A ring of one
+/// that had data before must keep it.
 bool Identity::may_give_up_solo_data() const {
   return context_.facts.is_solo && began_empty() && !contacts_.dialed().empty();
 }
 
+/// Whether a node without an id may take this list. An empty node takes the list of the ring that
+/// it has chosen. One with versions needs proof that they are from that ring: it has accepted the
+/// id, or the list records its store's incarnation.
 bool Identity::may_adopt(const MemberList& list, std::optional<RingId> ring_to_join) const {
   if (list.version.ring_id == context_.state.pending_id) {
     return true;
@@ -163,7 +174,9 @@ const MemberList* Identity::find_better_list() const {
       best = may_adopt(list, ring_to_join) ? &list : best;
       continue;
     }
-    // A copy of this ring's stores has the same id, so wrong seeds alone must not bring its list.
+    // A node with an id takes only a list of that ring, and only from a member or with its own
+    // place in it. A copy of this ring's stores has the same id, so wrong seeds alone must not
+    // bring its list.
     const ListedMember* const listed = list.find(context_.self);
     const bool is_from_member =
         !own.exists() || link == contact.node ||
@@ -173,7 +186,8 @@ const MemberList* Identity::find_better_list() const {
   return best;
 }
 
-/// The result stands until a member reports otherwise, because the members may go away.
+/// Notes whether the members reach another process under this node's name, since two hosts must not
+/// vote as one member. The result stands while no member answers.
 void Identity::review_displacement() {
   const std::uint32_t own = context_.host.next_stamp({}).origin;
   for (const auto& [link, contact] : contacts_.all()) {
@@ -189,6 +203,8 @@ void Identity::review_displacement() {
 }
 
 Role Identity::find_role() {
+  // A store is foreign if most seeds belong to another ring, and no member has confirmed its own.
+  // One seed is not enough, because that may be the stranger.
   const bool has_ring = context_.ring_id() != 0 || has_versions();
   const std::optional<RingId> majority =
       has_ring && !is_confirmed_ ? find_majority() : std::nullopt;
@@ -204,6 +220,8 @@ Role Identity::find_role() {
   if (listed == nullptr) {
     return Role::Outside;
   }
+  // The store becomes the member's once a peer has reached this process at the listed address. Its
+  // name alone proves nothing, because any host can be configured with it.
   std::string& held = context_.state.held_address;
   if (held != listed->address && contacts_.was_dialed_at(listed->address)) {
     held = listed->address;
@@ -214,17 +232,20 @@ Role Identity::find_role() {
     return Role::Member;
   }
   if (held == listed->address) {
-    // After a power failure, the members need a moment to notice that the last process has ended.
-    // The node can wait for that only while it holds its clients' requests.
+    // A displaced node waits before it counts as replaced, because after a power failure the
+    // members need a moment to notice that the last process has ended. It can wait only while it
+    // holds its clients' requests.
     const bool may_wait = context_.is_verifying && !context_.facts.is_overdue;
     return is_displaced_ && !may_wait ? Role::Replaced : Role::Member;
   }
+  // A store that has been the member at another address has lost its place. A new one may yet get
+  // it.
   const bool was_here = std::ranges::count(listed->former_addresses, context_.own_address) != 0;
   return was_here || !held.empty() ? Role::Replaced : Role::Unconfirmed;
 }
 
-/// Members that have yet to discover a new node draw their id without it. All that this node has
-/// came from them, so it is no foreigner.
+/// Takes the id of members that have drawn it before they discovered this node. All its data has
+/// come from them, so it must not count as foreign in their ring.
 void Identity::follow_into_ring(const Contact& contact) {
   const Hello* const answer = contact.present_answer();
   const bool has_id = context_.state.ring_id() != 0;
@@ -256,7 +277,8 @@ void Identity::review() {
     if (!contact.is_answered() || link != contact.node || !trusts(contact)) {
       continue;
     }
-    // A node that joins the members while they draw their id must not find itself foreign later.
+    // The node takes the id that the members are drawing. Otherwise the data that it receives
+    // meanwhile would make it foreign later.
     const Hello* const answer = contact.present_answer();
     if (answer != nullptr && answer->pending_id != 0 && state.ring_id() == 0) {
       state.pending_id = answer->pending_id;
@@ -270,7 +292,7 @@ void Identity::review() {
 
 bool Identity::trusts(const Contact& contact) const {
   if (context_.is_excluded()) {
-    return false;
+    return false;  // No peer may read or change a store that is not the member's.
   }
   const RingId own = context_.ring_id();
   const bool compares_ids = context_.settings.has(Safeguard::EqualRingIds);
@@ -280,8 +302,10 @@ bool Identity::trusts(const Contact& contact) const {
   const bool may_follow = !is_choosing || !theirs || theirs == ring_to_join_ ||
                           context_.settings.protocol < kListProtocol;
   if (contact.is_earlier_release()) {
+    // An earlier release cannot show an id, so only a ring without one can trust it.
     return (own == 0 && may_follow) || !compares_ids;
   }
+  // A wrong seed may lead to another member, whose answers would then count twice.
   if (contact.answer() == nullptr || id_of(contact.answer()->entry) != contact.node) {
     return false;
   }
@@ -297,6 +321,8 @@ bool Identity::trusts(const Contact& contact) const {
     return answer.ring_id() == own ||
            (own == 0 ? answer.ring_id() == context_.state.pending_id : answer.pending_id == own);
   }
+  // A replaced host has the right name and id, and its connection may outlast the change of the
+  // list.
   const ListedMember* const listed = context_.list().find_present(contact.node);
   const bool has_place = listed == nullptr || contact.address == listed->address ||
                          answer.held_address == listed->address ||
@@ -315,10 +341,13 @@ bool Identity::admits(const Claim& claim) const {
   const RingId own = context_.ring_id();
   const RosterEntry* const entry = context_.host.find_in_roster(claim.node);
   if (entry == nullptr || entry->standing == Standing::Left) {
+    // A node that is no member may pass requests on if it has the ring's id. Without an id, an
+    // unknown node that has versions may be from another ring.
     return own != 0 ? claim.ring_id == own : entry != nullptr || !claim.has_versions;
   }
   const Contact* const contact = contacts_.find(claim.node);
   const bool is_trusted = contact != nullptr && contact->is_trusted() && contact->process() != 0;
+  // While the member answers at its address, any other process with its name is a duplicate.
   if (is_trusted && contact->is_answered()) {
     return claim.process == contact->process();
   }
@@ -337,6 +366,7 @@ bool Identity::admits(const Claim& claim) const {
 
 bool Identity::may_merge_with(const Contact& contact) const {
   KVF_CHECK(!context_.list().exists());
+  // The roster must not change while the members decide on a first list that names it.
   if (context_.is_excluded() || context_.state.pending_id != 0) {
     return false;
   }
@@ -344,7 +374,8 @@ bool Identity::may_merge_with(const Contact& contact) const {
     return context_.facts.is_solo;  // Such a ring has yet to switch convergence on.
   }
   if (contact.is_answered() && contact.is_earlier_release()) {
-    // An earlier release does not give its name, so a member under a mistyped one would pass.
+    // The node refuses an address that a member already has. An earlier release does not give its
+    // name, so that member could otherwise join again under a mistyped one.
     return context_.ring_id() == 0 && std::ranges::none_of(contacts_.all(), [&](const auto& other) {
              return other.first == other.second.node && other.second.address == contact.address;
            });

@@ -21,7 +21,7 @@ Claim claim_of(const Hello& hello) {
           .has_versions = hello.has_versions};
 }
 
-/// Covers the fields that a peer must learn of when they change.
+/// Returns a hash of the fields whose changes a peer must learn of.
 std::uint64_t hash_news(Hello hello) {
   hello.clock = hello.incarnation = {};
   hello.has_accepted = false;
@@ -38,7 +38,8 @@ Members::Members(Host& host, Environment& environment, const Settings& settings,
                .own = own,
                .self = id_of(own)},
       changes_(context_, contacts_, [this](const MemberList& decided) {
-        // The last answer of a member that is gone may have renewed the doubt since the request.
+        // A forced list ends the displacement again, because a stale answer of a lost member may
+        // have renewed it since the operator's request.
         if (decided.version.forced > list().version.forced) {
           identity_.end_displacement();
         }
@@ -74,8 +75,9 @@ bool Members::on_store_opened(const NodeState* stored, bool is_own, bool is_inta
   context_.facts = context_.host.facts();
   touch();
   const bool is_usable = identity_.on_store_opened(stored, is_own, is_intact, has_records);
-  // A node that could not read its store may have followed a stranger, whose statuses must be gone
-  // before the store is used.
+  // The node closes its links to peers that the store shows to be strangers. It may have followed
+  // one while it could not read the store, and that peer's statuses must be gone before the store
+  // is used.
   for (auto& [link, contact] : contacts_.all()) {
     contact.set_trusted(contact.is_trusted() && identity_.trusts(contact));
     if (!contact.is_trusted() && contact.update_stage()) {
@@ -95,7 +97,7 @@ bool Members::on_link(NodeId link, LinkState state) {
 Hello Members::on_hello(const Hello& request) {
   const NodeId sender = id_of(request.entry);
   if (request.receiver != context_.self) {
-    return compose();  // The caller only learns who is at this address.
+    return compose();  // The caller meant another node, so its address proves nothing.
   }
   contacts_.note_dialed(request.dialed);
   const bool is_known = contacts_.on_request(request, context_.environment.now());
@@ -130,7 +132,7 @@ Hello Members::on_hello(const Hello& request) {
   return reply;
 }
 
-/// The operator has run `ring join` on the caller.
+/// Requests the addition of a caller on which the operator has run `ring join`.
 void Members::take_request_to_join(const Hello& hello) {
   const NodeId id = id_of(hello.entry);
   const ListedMember* const present = list().find_present(id);
@@ -199,12 +201,14 @@ base::Result<void> Members::ask_to_join() {
 
 void Members::take(const MemberList& list) {
   ListState& state = context_.state;
-  // A round may end after this node has learned of a later list, or found its store foreign.
+  // The list never goes back, although a round may end after this node has learned of a later list,
+  // or found its store foreign.
   if (list.version <= state.list.version ||
       (context_.ring_id() != 0 && list.version.ring_id != context_.ring_id())) {
     return;
   }
   KVF_CHECK(is_well_formed(list));
+  // The accepted list and its ballot are dropped, because they belong to the decided generation.
   state = {
       .list = list, .held_address = state.held_address, .remembers_votes = state.remembers_votes};
   context_.host.save({});
@@ -330,8 +334,9 @@ void Members::review_contacts() {
   }
 }
 
-/// A node that has lost its store may have accepted a list. If a majority has decided on that one,
-/// half of the members include another node that has accepted or learned it.
+/// Lets a node that has lost its store count as remembering its votes again, once half of the
+/// members have accepted nothing. If it had helped to decide a list, one of them would have
+/// accepted or learned that list.
 void Members::review_memory() {
   if (state().remembers_votes || !list().exists()) {
     return;
@@ -349,6 +354,7 @@ void Members::review_memory() {
   }
 }
 
+/// Before the first list, a discovered node joins the roster once it has answered.
 void Members::merge_discovered() {
   if (list().exists() || !context_.facts.is_versioned) {
     return;
@@ -385,6 +391,8 @@ Hello Members::compose() const {
           .client_ports = context_.settings.client_ports};
 }
 
+/// Adds what this node knows about the receiver. From `seen_process`, the receiver learns whether
+/// another process has its place.
 void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) const {
   const Contact* const member = contacts_.find(receiver);
   hello.receiver = receiver;
@@ -409,6 +417,7 @@ void Members::ask(NodeId link, Contact& contact, Hello hello) {
 
 void Members::on_answer(NodeId link, std::uint64_t connection, HelloResult result) {
   Contact* const contact = contacts_.find(link);
+  // An answer on an earlier connection says nothing about the process that is there now.
   if (contact == nullptr || contact->connection() != connection) {
     return;
   }
@@ -420,11 +429,14 @@ void Members::on_answer(NodeId link, std::uint64_t connection, HelloResult resul
     contact->on_hello_lost();
     return;  // The host closes the connection.
   }
-  // Until step() has judged a new process, it must not inherit the trust in the last one.
+  // The node judges the answer at once, so that a new process does not inherit the trust in the
+  // last one until the next step().
   contact->set_trusted(link == contact->node && identity_.trusts(*contact));
   touch();
 }
 
+/// Returns the connections that the node wants: one to each present member, and a probe for each
+/// other address at which a member or a proposed one may answer.
 Directory Members::make_directory() const {
   Directory directory{.is_agreed = list().exists()};
   std::set<NodeId> links;
@@ -448,7 +460,8 @@ Directory Members::make_directory() const {
     }
   }
   for (const auto& [id, node] : context_.discovered) {
-    // The roster also shows a node as departed if it has only been named before the list was known.
+    // A departed member gets no probe. But the roster also shows a node as departed that was only
+    // named before the list was known, and that one may still join.
     const RosterEntry* const known = context_.host.find_in_roster(id);
     const bool was_never_listed = list().exists() && list().find(id) == nullptr;
     if (known == nullptr || known->standing != Standing::Left || was_never_listed) {
@@ -470,7 +483,8 @@ void Members::tick() {
     const Contact* const member = contacts_.find(contact.node);
     const bool leads_to_member =
         member != nullptr && member->is_open() && member->process() == contact.process();
-    // The members forget a caller that is silent, and so a request to join.
+    // The node repeats its Hello unless both sides are members, because a silent caller is
+    // forgotten, together with its request to join.
     if (contact.link() == LinkState::Up && (!leads_to_member || role() != Role::Member)) {
       contact.repeat_hello();
       touch();
@@ -479,7 +493,8 @@ void Members::tick() {
   log_notices();
 }
 
-/// A notice that lasts less than an interval belongs to a start or to a change.
+/// Logs each notice once, when it has lasted for an interval. A shorter one is a normal part of a
+/// start or a change.
 void Members::log_notices() {
   std::set<std::string> noticed;
   for (Notice& notice : notices_.all()) {

@@ -179,7 +179,8 @@ std::vector<Notice> Notices::all() const {
   if (std::optional<Notice> own = about_self()) {
     notices.push_back(std::move(*own));
   }
-  // The view of an excluded node would blame the members.
+  // An excluded node reports only itself, because from its side the members look like the
+  // strangers.
   if (context_.is_excluded()) {
     return notices;
   }

@@ -33,6 +33,9 @@ void Acceptor::serve(const Proposal& request, base::Callback<void(ProposalReply*
     respond(nullptr);
     return;
   }
+  // A promise must exceed every ballot that the node has promised or accepted, so that an overtaken
+  // proposer cannot replace a decided list. An acceptance needs exactly the promised ballot; see
+  // `promised_`.
   const Stamp bound = std::max(promised_, state.accepted_ballot);
   ProposalReply reply{
       .is_granted = is_accept ? request.ballot == promised_ : request.ballot > bound,
@@ -46,6 +49,7 @@ void Acceptor::serve(const Proposal& request, base::Callback<void(ProposalReply*
   asked_at_ = context_.environment.now();
   if (!is_accept) {
     promised_ = request.ballot;
+    // The proposer must learn of an accepted list, because that may already be decided.
     reply.accepted_ballot = state.accepted_ballot;
     reply.accepted = state.accepted;
     respond(&reply);
@@ -55,11 +59,14 @@ void Acceptor::serve(const Proposal& request, base::Callback<void(ProposalReply*
   state.accepted = request.list;
   // From here on the store belongs to that id, even if the node stops before it learns the result.
   state.pending_id = context_.ring_id() == 0 ? request.list.version.ring_id : 0;
+  // The vote waits for the store. Otherwise a restart could erase a vote that has decided the list.
   context_.host.save([reply, respond = std::move(respond)](bool is_saved) mutable {
     respond(is_saved ? &reply : nullptr);
   });
 }
 
+/// A member that has left has no vote. Nor has one of an abandoned datacenter, or the remaining
+/// members might never have a majority again.
 std::vector<NodeId> voters_of(const Context& context) {
   std::vector<NodeId> voters;
   for (const RosterEntry& entry : context.host.roster()) {
@@ -102,6 +109,8 @@ void Proposer::ask(const std::vector<NodeId>& voters, const MemberList& list,
   };
   const auto take = [this](NodeId voter, ProposalReply& reply) {
     highest_ballot_ = std::max(highest_ballot_, reply.promised);
+    // A promise that reports a list of another generation does not count, because the round might
+    // have to propose that list.
     if (reply.is_granted &&
         (!reply.accepted.exists() || is_successor(reply.accepted, round_->base.version))) {
       round_->grants[voter] = std::move(reply);
@@ -121,9 +130,10 @@ void Proposer::ask(const std::vector<NodeId>& voters, const MemberList& list,
   count_down();
 }
 
-/// Whether the promises must show any list that is already decided. Voters that have lost their
-/// stores prove nothing. If only the nodes that the change concerns are silent, no other node can
-/// know of such a list, so none is left to disagree.
+/// Whether the promises are sure to reveal a list that is already decided. That takes half of the
+/// voters, not counting those that have lost their stores and so their votes. It is also enough if
+/// only the members that the change concerns are silent, because then no remaining member can know
+/// of such a list.
 bool Proposer::covers_earlier_votes() const {
   const Round& round = *round_;
   const auto remembering = std::ranges::count_if(
@@ -142,6 +152,8 @@ bool Proposer::covers_earlier_votes() const {
 /// lack was never decided and is dropped, so that a failed removal does not take effect much later.
 const MemberList* Proposer::find_earlier_value() const {
   const Round& round = *round_;
+  // Only the list with the highest ballot can be decided, because its proposer has followed this
+  // rule too.
   const auto latest = std::ranges::max_element(
       round.grants, {}, [](const auto& grant) { return grant.second.accepted_ballot; });
   if (latest == round.grants.end() || !latest->second.accepted.exists() ||
@@ -149,6 +161,7 @@ const MemberList* Proposer::find_earlier_value() const {
     return nullptr;
   }
   const MemberList& earlier = latest->second.accepted;
+  // A voter that has lost its store may have accepted the list, so it does not count as lacking it.
   const auto lacking = std::ranges::count_if(round.grants, [&](const auto& grant) {
     return grant.second.remembers_votes && grant.second.accepted != earlier;
   });
@@ -171,12 +184,15 @@ void Proposer::on_promises() {
       round.value.version.ring_id = earlier->version.ring_id;  // The roster may have changed since.
     }
   }
+  // The promises must form a quorum for both lists. It overlaps that of any rival with a lower
+  // ballot, who therefore cannot decide any more.
   if (round.grants.size() <
       std::max(own_need, votes_needed(round.base, round.value, round.voters.size()))) {
     finish(false);
     return;
   }
-  // Only the voters whose promises were counted are asked; see Acceptor::promised_.
+  // The proposer asks only the voters whose promises it has counted. Each accepts only the ballot
+  // that it still remembers, so a decision shows that those promises were kept.
   std::vector<NodeId> asked;
   asked.reserve(round.grants.size());
   for (const auto& [voter, promise] : round.grants) {

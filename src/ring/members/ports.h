@@ -39,7 +39,7 @@ struct HelloResult {
 class Host {
  public:
   virtual LocalFacts facts() const = 0;
-  /// The nodes that are or were members, sorted by id. Before the first list, it is all there is.
+  /// The nodes that are or were members, sorted by id. Until the first list, it defines them.
   virtual std::vector<RosterEntry> roster() const = 0;
   virtual const RosterEntry* find_in_roster(NodeId id) const = 0;
   /// The latest incarnation of that member of which this node knows.

@@ -7,7 +7,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// A node copies a message several times, and at worst gets through this much in a millisecond.
+/// A node handles at least this much of a message in a millisecond, including its several copies in
+/// memory.
 constexpr std::size_t kHandledBytesPerMilli = std::size_t{8} << 10;
 
 }  // namespace

@@ -42,7 +42,8 @@ CallbackOrder::OperationPtr CallbackOrder::find_due() const {
     }
     blocked = head;
   }
-  // If all first operations are complete and none is due, they wait for each other.
+  // If the head of every queue is complete and none may run, they block each other, so one goes
+  // first.
   return expects_arrival ? nullptr : blocked;
 }
 

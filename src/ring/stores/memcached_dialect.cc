@@ -270,7 +270,8 @@ bool has_won_lease(std::string_view reply) noexcept {
 
 void append_memcached_lease(std::string& out, std::string_view key, bool creates, Expiry expiry) {
   append_meta_head(out, "mg", key);
-  // R wins an item that expires before the given time, and this is the latest one.
+  // The flag R grants the lease on an item that expires before the given time, so it gets the
+  // latest possible one.
   append_words(out, {creates ? " N" : " R2147483647 T", exptime_of(expiry).text(), "\r\n"});
 }
 

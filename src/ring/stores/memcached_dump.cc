@@ -43,7 +43,8 @@ void MemcachedDump::scan(const backend::Endpoint& endpoint, const std::string& c
             .on_push = CommandConnection::OnPush::to<&MemcachedDump::on_line>(this),
             .input_bytes_max = kDumpInputBytesMax});
     connection_->connect(endpoint);
-    // With `hash`, memcached 1.6.18 holds an item lock while it waits for us, and stops serving.
+    // The walk uses `all`. With `hash`, memcached 1.6.18 holds an item lock while it waits for the
+    // reader, and stops serving.
     connection_->send("lru_crawler metadump all\r\n");
     phase_ = Phase::Reading;
   } else if (connection_ != nullptr) {

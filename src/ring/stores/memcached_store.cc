@@ -40,7 +40,8 @@ struct MemcachedIdentity {
             .flushed_at = stat_number(settings, "STAT oldest")};
   }
 
-  /// In a container, a restarted server usually has the same pid.
+  /// Whether the server is still the same process. The pid is not enough, because in a container a
+  /// restarted server usually has the same one.
   bool is_process_of(const MemcachedIdentity& earlier) const noexcept {
     return pid == earlier.pid && uptime >= earlier.uptime &&
            std::abs(started_at - earlier.started_at) <= 1;
@@ -109,7 +110,8 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
             close("the ring was flushed, but the server answered " + quote_reply(replies.next()) +
                   "; to discard its items too, restart it without -F");
           }
-          // The counter may not show this flush, and the server may yet execute it.
+          // The store counts as emptied, because the server may yet execute this flush, and its
+          // counter may not show it.
           on_emptied();
           has_lost_flush_ = true;
           finish(StoreOutcome::Failed);
@@ -124,7 +126,8 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
   }
 
   void on_session_started() override {
-    // This comes first, so that `stats` reflects all that the earlier connection did.
+    // The store checks this before it asks for `stats`, so that those reflect all that the earlier
+    // connection did.
     const bool is_previous_dead = session_.is_previous_dead();
     clock_shift().on_reconnected();
     session_.send("mn\r\n");

@@ -399,7 +399,8 @@ class PoolStore final : public NodeStore {
     return merged;
   }
 
-  /// If a wipe has missed a server, the state from before it makes the engine repeat the wipe.
+  /// Chooses the latest state among those with the fewest wipes. If a wipe has missed a server,
+  /// that state makes the engine repeat the wipe.
   void choose_state(const std::vector<PoolState>& states, StoreOpening& merged) {
     const PoolState* chosen = nullptr;
     for (const PoolState& state : states) {

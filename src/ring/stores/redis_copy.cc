@@ -18,7 +18,7 @@ namespace {
 constexpr std::string_view kStagingLifetimeMs = "600000";
 constexpr std::string_view kSnapshotPrefix = "kvf:snapshot:";
 constexpr std::string_view kStagingPrefix = "kvf:staging:";
-/// No key of a client has this name, and a field is as unlikely to.
+/// No client's key can have this name, and a client's hash field is very unlikely to have it.
 constexpr std::string_view kStagedField = kDatabaseMark;
 
 /// What Loaded::cursor encodes.
@@ -84,7 +84,8 @@ void take_piece(const PieceCursor& asked, std::string_view reply, Loaded& loaded
                                            loaded.item.version, loaded.item.expiry, encoding});
 }
 
-/// Sends PEXPIRETIME behind the command that the caller has added, and passes that one's reply on.
+/// Sends PEXPIRETIME behind the command that the caller has added, and passes the reply of that
+/// command to `next`.
 template <typename Next>
 void finish_round(ValueLoad load, base::Millis extra_time, Next next) {
   append_command(load.reads.commands_in(database_of(load.key)),
@@ -122,7 +123,8 @@ void load_by_script(ValueLoad load) {
                });
 }
 
-/// Most keys are short strings, for which kLoadScript would cost the server several times as much.
+/// Reads a key as a short string first. Most keys are such strings, for which kLoadScript would
+/// cost the server several times as much.
 void load_short_string(ValueLoad load) {
   std::string& out = load.reads.commands_in(database_of(load.key));
   const std::string_view key = plain_key_of(load.key);
@@ -248,7 +250,8 @@ void stage_redis_piece(RedisLink& link, const std::string& key, const Piece& pie
 
 void install_by_staging(RedisLink& link, const std::string& key, const Item& item,
                         Store::Done<StoreOutcome> done) {
-  // A collection takes several times more of the server's memory, and time, than in any encoding.
+  // In the server, a collection takes up to this many bytes of memory for each byte of its
+  // encoding, and its time grows alike.
   constexpr std::uint64_t kMemoryPerValueByteMax = 8;
   Piece whole{.id = hash_bytes(key), .kind = Piece::Kind::Last};
   std::string commands;

@@ -40,7 +40,8 @@ DatabaseLimits database_limits_of(const RedisLink& link) {
   return limits;
 }
 
-/// `config` may hold the reply to CONFIG GET, with which no trial adds to the server's error count.
+/// Returns how many databases to try. If `config` holds the reply to CONFIG GET, only existing ones
+/// are tried, so that no attempt adds to the server's error count.
 std::uint64_t databases_to_try(const RedisLink& link, Replies config) {
   std::vector<std::string_view> words;
   if (config.all.empty() || !resp::split_words(config.next(), words) || words.size() != 2) {
@@ -208,7 +209,7 @@ void RedisIdentity::on_identified(Replies replies) {
   found.is_intact = shows_no_loss && saved.run_id == found.run_id;
 
   const bool has_records = shows_records(info, link_, !value.empty());
-  // Records whose data was flushed would pass for tombstones.
+  // After a flush the records are dropped too, because they would pass for tombstones.
   const bool drops_records = (has_records || !link_.slots.empty()) && is_flushed;
   if (drops_records) {
     opening_.hard_states.clear();
@@ -422,7 +423,7 @@ void RedisIdentity::close_for_loss() {
       "the server was flushed or has lost the key kvf:state; flush only through the ring");
 }
 
-/// No write may be stored under a state key that is out of date.
+/// Writes resume only with a current state key, because none may be stored under an outdated one.
 void RedisIdentity::resume_writes() {
   if (link_.has_seen_loss) {
     link_.session.close("the server takes writes again, so the node opens it anew");
@@ -493,7 +494,7 @@ void RedisIdentity::store(std::string_view mode, std::string_view state,
                               quote_reply(reply) + "; to discard its keys too, allow FLUSHDB");
         } else if (is_write_ban(reply)) {
           link_.write_ban = reply;
-          // A later save may already be waiting there.
+          // The refused state is kept for later, unless a later save is waiting already.
           refused_state_ = refused_state_.value_or(std::move(given));
           finish(StoreOutcome::Rejected);
           return;

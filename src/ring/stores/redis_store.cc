@@ -100,8 +100,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     }
     flush();
     if (link_.settlements.is_due(work.slot)) {
-      link_.session.expect(0, {},
-                           [](Replies /*replies*/) {});  // The settlement goes ahead of this.
+      link_.session.expect(0, {}, [](Replies /*replies*/) {});  // This sends the settlement first.
     }
     idle_of(applications_).start(work, std::move(done));
   }

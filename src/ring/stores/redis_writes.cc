@@ -339,7 +339,7 @@ void RedisWrites::on_aborted(Batch& batch, Replies replies) {
   } else if (batch.changes.size() == 1) {
     on_refused(batch, replies);
   } else {
-    // Unless the server is full, it may be MSET that it forbids.
+    // If a server that is not full refuses a merged batch, it may forbid MSET, so merging stops.
     link_.allows_mset = link_.allows_mset &&
                         (!batch.is_merged || std::ranges::any_of(replies.all, is_out_of_memory));
     for (Change& change : batch.changes) {
@@ -401,7 +401,7 @@ void RedisWrites::force_removal(std::unique_ptr<Batch> batch) {
 
 std::optional<std::size_t> RedisWrites::find_growing_command(const Batch& batch) {
   const Change& change = batch.changes.front();
-  // Adoption has no commands, and would add a record for every key.
+  // Adoption counts as growing although it has no commands, because it adds a record for every key.
   const auto is_unversioned = [](const ChangedKey& key) { return key.before.version.is_zero(); };
   if (change.command_count == 0 && std::ranges::any_of(batch.keys, is_unversioned)) {
     return 0;

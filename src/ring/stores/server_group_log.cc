@@ -18,7 +18,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// One server could refuse its parts, for lack of memory, while another one runs the rest.
+/// A transaction must stay on one server, because one could refuse its parts for lack of memory
+/// while another runs the rest.
 constexpr std::string_view kApartTransactionError =
     "-CROSSSLOT the keys are on different servers of the node's store; give them one hash tag, "
     "and set `hash_tag` in the store's pool\r\n";

@@ -38,7 +38,7 @@ class TableRoom {
     for (const LogStep& step : work.steps) {
       work_bytes += step.bytes.size();
     }
-    // Even if each byte of the work were a key, it would fit.
+    // The room is ample if the records would fit even with each byte of the work as a key.
     is_ample_ = work_bytes * VersionTable::cost_of(" ") <= bytes;
   }
 
@@ -91,7 +91,8 @@ class TableStore::Pipeline final : public Items {
   }
   bool is_lost() const noexcept { return replies_.is_lost; }
 
-  /// Makes lost work look as if it had not run, and its keys had been evicted.
+  /// Undoes work whose replies were lost. It restores the records and has the items deleted, as if
+  /// the work had not run and its keys had been evicted.
   template <typename Element>
   void undo(const LogWork& work) {
     for (; !replaced_.empty(); replaced_.pop_back()) {
@@ -281,7 +282,8 @@ void TableStore::apply(const LogWork& work, Done<LogApplied> done) {
     return;
   }
   Pipeline pipeline(*this);
-  // No other operation may see what a missed edit leaves behind. A failed overwrite leaves nothing.
+  // Work with edits runs alone, because no other operation may see what a missed edit leaves
+  // behind. A failed overwrite leaves nothing.
   const bool is_exclusive = !application.rehearse(pipeline);
   send_commands(
       pipeline.count(),

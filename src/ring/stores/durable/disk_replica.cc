@@ -155,7 +155,8 @@ Written DiskReplica::write(const Write& write) {
 Written DiskReplica::run_commands(const Write& write, std::uint64_t& cas) {
   Written written{.outcome = StoreOutcome::Done};
   written.replies.reserve(write.commands.size());
-  // A TableStore decides all conditions before it sees a reply, and all replicas must decide alike.
+  // The CAS value counts as unknown after any command that may change the item. A TableStore
+  // decides all conditions before it sees a reply, and all replicas must decide alike.
   bool is_cas_known = !write.is_overwrite;
   for (std::size_t i = 0; i < write.commands.size(); ++i) {
     std::string adapted;

@@ -15,8 +15,9 @@ constexpr std::size_t kBootIdBytesMax = 64;
 /// STATX_MNT_ID_UNIQUE. Kernels before 6.8 ignore it, and report an id that they may reuse.
 constexpr unsigned kStatxUniqueMountId = 0x4000;
 
-/// RocksDB never writes to its lock file and leaves it out of backups, so only a copy or a restore
-/// changes that file. An operator deletes LAST_COMMIT to open a database that has lost writes.
+/// Returns an id that changes when the database may have lost writes. RocksDB never writes to its
+/// lock file and leaves it out of backups, so only a copy or a restore changes that file. An
+/// operator deletes LAST_COMMIT to open a database that has lost writes.
 std::uint64_t directory_id_of(const std::string& path) {
   struct statx lock{};
   struct statx last_commit{};
@@ -32,7 +33,8 @@ std::uint64_t directory_id_of(const std::string& path) {
                     encode(born.tv_sec) + encode(born.tv_nsec));
 }
 
-/// Writes that were not synced end with the page cache, at a restart of the machine or an unmount.
+/// Returns an id that changes when the machine restarts or the file system is unmounted. Writes
+/// that were not synced may be lost then.
 std::uint64_t mount_id_of(const std::string& path) {
   const auto boot_id = base::read_text_file("/proc/sys/kernel/random/boot_id", kBootIdBytesMax);
   struct statx directory{};

@@ -145,7 +145,8 @@ class DurableStore final : public ServerStore {
 
  private:
   enum class Stage : std::uint8_t { Closed, Opening, Open };
-  /// The engine repeats a wipe, or its listing of all records, only after a new opening.
+  /// What a refused job does to the store. Some close it, because the engine repeats a wipe, or its
+  /// listing of all records, only after a new opening.
   enum class OnRefusal : std::uint8_t { Reject, Close, CloseAsDamaged };
 
   template <typename Result, typename Work>
@@ -188,7 +189,8 @@ class DurableStore final : public ServerStore {
         });
   }
 
-  /// A peer must learn the version of a value that cannot be read, or it takes the key for absent.
+  /// Rejects the load of an unreadable value, but reports its version. Otherwise the peer would
+  /// take the key for absent.
   void reject_with_version(const std::string& key, Done<Loaded> done) {
     submit(OnRefusal::CloseAsDamaged, std::move(done), [name = key](DiskReplica& disk) {
       const Version version = disk.inspect({&name, 1}, Detail::VersionOnly).keys.front().version;
@@ -233,7 +235,7 @@ class DurableStore final : public ServerStore {
 
   bool is_fsync_relaxed() const { return database_->policy().fsync != durable::Fsync::Always; }
 
-  /// Precedes each write, which must not be stored under a state that is out of date.
+  /// Saves the state again if the stored one is out of date. It runs before each write.
   void refresh_state() {
     if (!state_.empty() && (is_state_refused_ || is_state_relaxed_ != is_fsync_relaxed())) {
       store_state(false, [](StoreOutcome /*outcome*/) {});
@@ -266,7 +268,8 @@ class DurableStore final : public ServerStore {
     if (std::exchange(stage_, Stage::Closed) == Stage::Closed) {
       return;
     }
-    // A save declares the replica intact, so only the engine may make the first one of an opening.
+    // The store forgets the state, so that it cannot save it again by itself. A save declares the
+    // replica intact, and after an opening only the engine may do that.
     state_.clear();
     may_skip_fsync_ = false;
     tick_after(delay);

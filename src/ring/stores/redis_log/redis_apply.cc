@@ -45,8 +45,8 @@ void RedisApply::begin() {
   await([this](Replies replies) { on_transaction(replies); });
 }
 
-/// A server aborts a transaction if a watched key expires. If it has expired already, the second
-/// SET changes it, which has the same result.
+/// Makes the server abort the transaction after the deadline, by watching a key that expires then.
+/// If the key has expired already, the second SET changes it, which has the same result.
 void RedisApply::send_deadline() {
   constexpr std::string_view kKey = "kvf:deadline";
   std::string commands;
@@ -80,7 +80,8 @@ std::string& RedisApply::add_command(std::size_t effect, std::string_view reply)
   return commands_.add();
 }
 
-// Anything but one write of keys could disturb the connection or the transaction.
+// Whether the effect's command is a known write of keys. Any other command could disturb the
+// connection or the transaction.
 bool RedisApply::is_runnable() {
   if (effect_.kind == Effect::Kind::Opaque || effect_.keys.empty() ||
       !resp::split_words(effect_.command, words_) || words_.empty()) {
@@ -97,8 +98,8 @@ void RedisApply::restore_expiry() {
   }
 }
 
-// Time stands still in a transaction. So the effects that follow each other on one key can share
-// the question whether it exists, and only the last must restore its expiry.
+// Consecutive effects on one key share the check that it exists, and only the last restores its
+// expiry. That is safe because no key expires during a transaction.
 void RedisApply::add_effect(std::size_t number, const Version& version) {
   const bool is_runnable = this->is_runnable();
   const bool updates_one_key =

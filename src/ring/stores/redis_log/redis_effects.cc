@@ -93,7 +93,8 @@ void append_probe(std::string& out, RedisProbe probe, std::string_view key,
 }
 
 bool needs_old_expiry(const redis::Command& command) noexcept {
-  // A removal does not bring a key back that has expired, and its reply shows whether it had one.
+  // A removal needs no old expiry. It cannot bring an expired key back, and its reply shows whether
+  // the key existed.
   constexpr std::array kRemovals = {Id::Hdel,
                                     Id::Lmpop,
                                     Id::Lpop,
@@ -245,7 +246,8 @@ void RedisEffects::derive_by_name() {
       report(Effect::Kind::Update, write_->bytes);
       break;
     case Id::Copy:
-      // The source may be a hash whose last field expires before a follower copies it.
+      // The follower compares the reply, because the source may be a hash whose last field expires
+      // before the follower copies it.
       report(Effect::Kind::Update, write_->bytes, write_->reply);
       break;
     case Id::Smove:
@@ -435,7 +437,8 @@ void RedisEffects::derive_multi_pop() {
   report_words(Effect::Kind::KeepsExpiry);
 }
 
-// A destination that has had the member is unchanged, also for a transaction that watches it.
+// If the destination already had the member, the effect only removes it from the source. The
+// destination must stay unchanged for a transaction that watches it.
 void RedisEffects::derive_set_move() {
   const RedisWords words = write_->words;
   if (write_->may_have_added) {

@@ -14,7 +14,8 @@ namespace {
 constexpr std::string_view kWriteAmongReadsError =
     "-ERR kvferry: the ring has received a write in a batch of reads\r\n";
 
-/// The first new attempt merges no commands, so it shows which requests the second must leave out.
+/// An aborted transaction is retried this often. The first retry merges no commands, so it shows
+/// which requests the second must leave out.
 constexpr int kTransactionRetriesMax = 2;
 /// Beyond this size of an entry's effects, followers copy the keys of its further scripts.
 constexpr std::size_t kEntryEffectBytesMax = 4 * kScriptEffectBytesMax;
@@ -132,7 +133,8 @@ void RedisExecute::on_transaction(ReplyList replies) {
     const auto call = std::ranges::find_if(requests_, [](const Request& request) {
       return request.is_wrapped && request.refusal.empty();
     });
-    // Without EVALSHA, some of the calls have sent the text and have run.
+    // The work runs again only if all calls used EVALSHA. Otherwise some have sent the text, and
+    // have already run.
     if (link_.allows_evalsha && results_[1 + call->command_index].starts_with("-NOSCRIPT ")) {
       call->script->is_loaded = false;
       recorder_.forget_scripts();
@@ -409,7 +411,8 @@ void RedisExecute::on_settled(ReplyList replies) {
   }
 }
 
-// Otherwise a leader would serve from a flushed server until the next check of its identity.
+// Asks the server for its flush counters if the work suggests a flush. Otherwise a leader would
+// serve from a flushed server until the next check of its identity.
 void RedisExecute::check_for_flush() {
   if (may_be_flushed_) {
     send("*2\r\n$4\r\nINFO\r\n$12\r\ncommandstats\r\n", 1);

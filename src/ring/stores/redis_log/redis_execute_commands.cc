@@ -100,7 +100,7 @@ void RedisExecute::add_write(Request& request) {
     request.probes_additions =
         request.command->id == redis::Id::Xreadgroup || request.command->id == redis::Id::Smove;
   } else if (request.command->key_rule == redis::KeyRule::Script) {
-    return;  // Its only name is a stand-in.
+    return;  // The script declares no keys, so the request's only key is a stand-in.
   } else {
     for (const std::string_view name : decoded_.keys) {
       uses_.push_back({.name = plain_key_of(name)});
@@ -167,7 +167,8 @@ void RedisExecute::discard_transactions() {
   }
 }
 
-// A full server queues nothing, but on its own it runs every command that needs no memory.
+// Notes the requests that an aborted transaction has shown to be refused. A full server queues no
+// command, but outside a transaction it runs each one that needs no memory.
 void RedisExecute::note_refusals(ReplyList queued, bool is_full) {
   constexpr std::string_view kFullError =
       "-OOM command not allowed when used memory > 'maxmemory'.\r\n";

@@ -46,7 +46,8 @@ std::string lua_spec_of(const redis::Command& command) {
   return spec + (needs_old_expiry(command) ? "true}" : "}");
 }
 
-/// What a write leaves of its key's expiry, so that the recorder need not ask for it again.
+/// How a write affects its key's expiry. With a known rule, the recorder need not ask for the
+/// expiry again.
 enum class ExpiryRule : std::uint8_t {
   Unknown,
   Keeps,       // A key that exists keeps it.

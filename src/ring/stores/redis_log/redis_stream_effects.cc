@@ -197,7 +197,8 @@ void RedisEffects::derive_trim() {
     words_.push_back(*id);
     add_words(words.subspan(at + 1));
   }
-  // A repeated message gets its earlier id, which a follower refuses to add again.
+  // The effect may fail, because a repeated message gets its earlier id, which a follower refuses
+  // to add again.
   report_words(Effect::Kind::KeepsExpiry, producer_and_id.empty() ? "" : kMayFailNote);
   if (has_id && !producer_and_id.empty()) {
     words_ = {"XIDMPRECORD", words[1], producer_and_id[0], producer_and_id[1], *id};

@@ -115,7 +115,8 @@ bool RedisWork::accept_records(ReplyList replies) {
   } else if (work_.hard_state.empty()) {
     link_.slots.erase(work_.slot);
   } else if (replies.back() == ":1\r\n" && !link_.slots.insert(work_.slot).second) {
-    // The commands may have run on empty keys, whose new versions would then hide the loss.
+    // The keys are removed, because the commands may have run on flushed keys, whose new versions
+    // would then hide the loss.
     spoil_keys();
     link_.has_seen_loss = true;
     link_.session.close(

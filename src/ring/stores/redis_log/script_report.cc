@@ -54,7 +54,8 @@ void ScriptReport::locate_error(std::int64_t line, const WrappedScript& script) 
   client_reply_ = error_.append(Decimal(line).text()).append(".\r\n");
 }
 
-// The compiler meets the wrapper where an unfinished script ends.
+// Returns the error as the client's own script would have caused it. If that script is unfinished,
+// the compiler fails in the wrapper behind it, so the line and the token are corrected.
 std::string_view ScriptReport::read_failure(std::string_view reply, const WrappedScript& script) {
   constexpr std::string_view kHead = "-ERR Error compiling script (new function): user_script:";
   const std::string_view rest = reply.starts_with(kHead) ? reply.substr(kHead.size()) : "";

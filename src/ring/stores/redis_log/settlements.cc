@@ -20,7 +20,8 @@ std::size_t Settlement::append_commands(std::string& out, std::uint64_t slot) co
   for (const Record& record : records) {
     append_record_change(out, record.key, record.version);
   }
-  // A script cannot pass any number of arguments on, so each field has its own command here.
+  // Each field has its own command, because a script can pass on only a limited number of
+  // arguments.
   for (const std::string& field : pending_fields) {
     append_command(out, {"HDEL", kPendingKey, field});
   }

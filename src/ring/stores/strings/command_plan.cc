@@ -106,7 +106,8 @@ std::int32_t plan_meta_change(const memcache::Request& request, CommandPlan& pla
   if (flags.has('T') && plan.change != Edits) {
     return flags.exptime;
   }
-  // A relative N would creep forward with each request that finds the item.
+  // Only an absolute N counts. A relative one would move the expiry forward with each request that
+  // finds the item.
   return flags.vivify_exptime > base::kRelativeSecondsMax ? flags.vivify_exptime : 0;
 }
 

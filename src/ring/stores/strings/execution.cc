@@ -146,11 +146,12 @@ bool StringExecution::describe_change(const CommandPlan& plan, const Probed& aft
 void StringExecution::describe_edit(const CommandPlan& plan, const Probed& after,
                                     std::string_view reply) {
   EffectKey& key = effect_.keys.front();
-  // An edit keeps the expiry, so another one shows that the old item ended just before it.
+  // An edit keeps the expiry, so a different expiry shows that the old item expired just before the
+  // edit.
   if (key.expiry != after.expiry && (planner_.is_redis() || plan.notes.may_create_item)) {
     key.expiry = kAbsent;
   }
-  // So does the length of the result, if making room for it has evicted the old item.
+  // A result as long as the appended part shows that making room for it has evicted the old item.
   if (plan.appends && after.expiry == kPersistent &&
       resp::integer_of(reply) == std::ssize(plan.value)) {
     key.expiry = kAbsent;
