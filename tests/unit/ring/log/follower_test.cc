@@ -71,7 +71,7 @@ TEST(LogFollower, IsUpToDateUntilItLacksAnEntryForAWholeHeartbeatInterval) {
   rig.run(200);
   rig.node(2).is_stalled = true;
   rig.submit(1, 1, "INCR");
-  while (rig.last_sent<Heartbeat>(1, 2).last.sequence < 2) {
+  for (int waits = 0; waits < 20 && rig.last_sent<Heartbeat>(1, 2).last.sequence < 2; ++waits) {
     rig.run(10);
   }
   ASSERT_EQ(rig.last_sent<Heartbeat>(1, 2).sent, 2U) << "a copy travels behind the entry";
@@ -249,6 +249,16 @@ TEST(LogFollower, IsNotCurrentWhileAFetchedKeyContainsALaterEntry) {
 
   append(rig, 3, {.position = {2, 7}, .time = 70});
   EXPECT_EQ(rig.node(3).stored.standing, Standing::Current);
+}
+
+TEST(LogFollower, ConfirmsNothingWhileItRepairsKeysThatAnEntryHasMissed) {
+  Rig rig(replicas(3, 5));
+  lead(rig, 3);
+  rig.node(3).next_outcome = Work::Outcome::Damaged;
+  rig.node(3).ahead_time = 70;
+  append(rig, 3, {.position = {2, 6}, .time = 60});
+  ASSERT_EQ(rig.last_sent<Progress>(3, 1).stored, 6U);
+  EXPECT_FALSE(rig.last_sent<Progress>(3, 1).confirms);
 }
 
 TEST(LogFollower, CopiesOnceItsDataHasDiverged) {

@@ -331,6 +331,25 @@ TEST(LogLeader, KeepsUncommittedEntriesInAFullTail) {
   EXPECT_EQ(rig.replies(1), Texts{"INCR"});
 }
 
+TEST(LogLeader, KeepsRepliesLongerWhileAMemberIsBusy) {
+  for (const bool is_busy : {false, true}) {
+    rig::Options options;
+    options.tuning.submission_timeout = base::Millis(100);
+    Rig rig(replicas(3), options);
+    rig.campaign(1);
+    rig.submit(1, 1, "INCR");
+    for (int waits = 0; waits < 6; ++waits) {
+      if (is_busy) {
+        rig.node(1).busy.on_busy(2, {}, rig.now());
+      }
+      rig.run(50);
+    }
+    rig.submit(1, 1, "INCR");
+    EXPECT_EQ(rig.last_sent<Answer>(1, rig::kCoordinator).kind,
+              is_busy ? Answer::Kind::Done : Answer::Kind::TooOld);
+  }
+}
+
 TEST(LogLeader, RefusesASubmissionForAnotherTerm) {
   Rig rig;
   rig.campaign(1);

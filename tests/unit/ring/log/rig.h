@@ -140,6 +140,7 @@ class Rig {
   }
 
   FakeNode& node(NodeId id) { return nodes_.at(id - 1); }
+  base::SteadyTime now() const { return now_; }
   Replica& replica(NodeId id) { return node(id).replica(); }
 
   /// Lets time pass. A message and an operation of a store take one millisecond each.

@@ -68,7 +68,7 @@ TEST(NewMember, IsNotAHostThatKnowsItWasReplaced) {
 
 TEST(NewMember, IsNotADepartedNodeThatTheSeedsStillName) {
   Rig rig(changed(list_of("abc"), removal('c')));
-  discover(rig, 'c', "c");
+  discover(rig, 'c', "elsewhere");
   rig.run();
   EXPECT_EQ(rig.address_of('c'), "");
   for (const Notice& notice : rig.node.notices().all()) {
@@ -94,6 +94,14 @@ TEST(Replacement, WaitsForTheFirstAnswerAtTheMembersAddress) {
   discover(rig, 'c', "new");
   rig.run();
   EXPECT_EQ(rig.address_of('c'), "c");
+}
+
+TEST(Replacement, SparesAHostThatHasYetToLearnOfItsPlace) {
+  Rig rig(changed(list_of("abc"), addition('c', "new")));
+  rig.start("new", newcomer('c', list_of("abc")));
+  discover(rig, 'c', "newer");
+  rig.run();
+  EXPECT_EQ(rig.address_of('c'), "new");
 }
 
 TEST(Replacement, SparesAMemberThatHasOnlyMoved) {

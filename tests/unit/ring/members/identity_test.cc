@@ -195,6 +195,18 @@ TEST(RingChoice, ANodeThatJoinsWhileTheMembersDrawTheirIdTakesThatId) {
   EXPECT_EQ(rig.node.state().ring_id(), kRing);
 }
 
+TEST(RingChoice, ANodeFollowsTheMembersThatItsDataCameFromIntoTheirRing) {
+  Rig rig("b");
+  rig.start("b", without_id('b'));
+  rig.open_empty();
+  rig.host.local.is_versioned = rig.host.local.has_versions = true;
+  Hello with_id = hello_of('b', list_of("bc"));
+  ++with_id.clock.time;
+  rig.start("b", with_id);
+  rig.run();
+  EXPECT_EQ(ring_id(rig), kRing);
+}
+
 TEST(RingChoice, ARingWithoutAListMergesOnlyWithANodeThatHasNoVersions) {
   Rig rig("b");
   rig.open(store_of());
@@ -237,6 +249,19 @@ TEST(RingChoice, AnEarlierReleaseDoesNotJoinAgainUnderAMistypedName) {
   rig.seeds['y'] = "y";
   rig.run();
   EXPECT_EQ(rig.host.discovered, std::set<NodeId>{id('y')});
+}
+
+TEST(OwnRole, IsInDoubtUntilAMemberHasAnswered) {
+  Rig rig("bc");
+  rig.host.local.is_overdue = false;
+  rig.start("b", hello_of('b', list_of("abc")));
+  rig.slow_address = "b";
+  rig.open(store_of(list_of("abc")));
+  EXPECT_TRUE(rig.node.is_verifying());
+
+  rig.slow_address.clear();
+  rig.run();
+  EXPECT_FALSE(rig.node.is_verifying());
 }
 
 TEST(OwnRole, IsOutsideOnceTheNodeHasBeenRemoved) {
