@@ -31,7 +31,7 @@ void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome ou
 Engine::Engine(const Surroundings& surroundings, const Settings& settings,
                const RingDescription& ring)
     : node_(std::make_unique<Node>(surroundings, settings, ring)) {
-  node_->shared.membership.configure(ring);
+  node_->shared.status_exchange.configure(ring);
   node_->shared.store.open(node_->shared.state);
   node_->shared.wake_after(kStartingTimeMax);
   node_->tick();
@@ -41,12 +41,12 @@ Engine::~Engine() = default;
 
 void Engine::set_ring(const RingDescription& ring) {
   node_->shared.buckets = ring.buckets;
-  node_->shared.membership.configure(ring);
+  node_->shared.status_exchange.configure(ring);
 }
 
 void Engine::on_link(NodeId link, LinkState state) {
   if (node_->shared.members.on_link(link, state)) {
-    node_->shared.membership.on_link(link, state);
+    node_->shared.status_exchange.on_link(link, state);
   }
 }
 
@@ -203,11 +203,11 @@ void Engine::stage(const Stage& request, base::Callback<void(StoreOutcome)> done
 }
 
 void Engine::drain() {
-  node_->shared.membership.set_stopping(true);
+  node_->shared.status_exchange.set_stopping(true);
 }
 
 void Engine::resume() {
-  node_->shared.membership.set_stopping(false);
+  node_->shared.status_exchange.set_stopping(false);
 }
 
 std::vector<PeerView> Engine::peers() const {
@@ -227,11 +227,11 @@ std::vector<PeerView> Engine::peers() const {
 }
 
 std::uint64_t Engine::peer_changes() const {
-  return node_->shared.membership.peer_changes();
+  return node_->shared.status_exchange.peer_changes();
 }
 
 bool Engine::is_drained() const {
-  return node_->shared.membership.has_announced_drain() && node_->paxos.proposer.is_idle() &&
+  return node_->shared.status_exchange.has_announced_drain() && node_->paxos.proposer.is_idle() &&
          !node_->ranges.logs.has_range_to_hand_over();
 }
 

@@ -144,7 +144,7 @@ base::Result<void> amend_roster(Node& node, const Change& change) {
   } else {
     entry.standing = change.kind == Change::Kind::Leave ? Standing::Leaving : Standing::Left;
   }
-  node.shared.membership.merge_roster({&entry, 1});
+  node.shared.status_exchange.merge_roster({&entry, 1});
   return {};
 }
 

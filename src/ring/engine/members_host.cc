@@ -21,7 +21,7 @@ members::LocalFacts MembersHost::facts() const {
           .is_versioned = is_versioned,
           .has_versions = is_versioned && (has_records || !state.complete.empty()),
           .is_solo = state.is_solo,
-          .is_overdue = node_.shared.membership.is_overdue()};
+          .is_overdue = node_.shared.status_exchange.is_overdue()};
 }
 
 std::vector<RosterEntry> MembersHost::roster() const {
@@ -87,15 +87,15 @@ void MembersHost::save(base::Callback<void(bool)> done) {
 }
 
 void MembersHost::on_list() {
-  node_.shared.membership.follow_list();
+  node_.shared.status_exchange.follow_list();
 }
 
 void MembersHost::on_discovered(const RosterEntry& entry) {
-  node_.shared.membership.merge_roster({&entry, 1});
+  node_.shared.status_exchange.merge_roster({&entry, 1});
 }
 
 void MembersHost::on_open_changed(NodeId id) {
-  node_.shared.membership.start_over(id);
+  node_.shared.status_exchange.start_over(id);
 }
 
 void MembersHost::wake_after(base::Millis delay) {

@@ -19,7 +19,7 @@ Node::Node(const Surroundings& surroundings, Settings settings, const RingDescri
 void Node::run_jobs(bool is_full) {
   if (is_full) {
     shared.members.step();
-    shared.membership.step();
+    shared.status_exchange.step();
   }
   ranges.protocol.step();
   ranges.failover.step();

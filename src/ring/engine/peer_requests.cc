@@ -21,7 +21,8 @@ class PeerRequests final : public RequestHandler {
   explicit PeerRequests(Node& node) noexcept : node_(node) {}
 
   void serve(NodeId sender, Status request, Respond<Status> respond) override {
-    std::optional<Status> reply = node_.shared.membership.on_status(sender, std::move(request));
+    std::optional<Status> reply =
+        node_.shared.status_exchange.on_status(sender, std::move(request));
     respond(reply ? &*reply : nullptr);
   }
 

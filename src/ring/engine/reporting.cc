@@ -28,7 +28,7 @@ Condition shown_condition_of(const Node& node) {
     case members::Role::Replaced:
       return Condition::Replaced;
     case members::Role::Unconfirmed:
-      return node.shared.membership.is_overdue() ? Condition::Proposed : Condition::Starting;
+      return node.shared.status_exchange.is_overdue() ? Condition::Proposed : Condition::Starting;
     case members::Role::Outside:
       return node.shared.members.is_listed() ? condition_of(node) : Condition::Proposed;
     case members::Role::Member:
@@ -282,7 +282,8 @@ Condition condition_of(const Node& node) {
     return Condition::Waiting;
   }
   if (standing != Standing::Member) {
-    const bool has_left = standing == Standing::Left && node.shared.membership.is_departure_known();
+    const bool has_left =
+        standing == Standing::Left && node.shared.status_exchange.is_departure_known();
     return has_left ? Condition::Left : Condition::Leaving;
   }
   if (state.complete != state.owned ||

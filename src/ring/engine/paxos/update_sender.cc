@@ -83,7 +83,7 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
       const NodeState& state = status == nullptr ? node_.state.get() : status->state;
       return std::pair(!state.complete.contains(place),
                        status == nullptr
-                           ? node_.membership.avoids_leading() || node_.state.is_full()
+                           ? node_.status_exchange.avoids_leading() || node_.state.is_full()
                            : status->is_stopping || status->is_full);
     };
     std::vector<NodeId> candidates;

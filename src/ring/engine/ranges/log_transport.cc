@@ -277,7 +277,7 @@ void LogTransport::tick() {
   parts_.logs.tick();
   parts_.dispatcher.tick();
   // Time alone changes a link only while a reply is late. All other changes wake the node.
-  if (!node_.status_schedule.is_sparse() || node_.membership.has_late_exchange()) {
+  if (!node_.status_schedule.is_sparse() || node_.status_exchange.has_late_exchange()) {
     review_links();
   }
   keep_ticking();

@@ -70,7 +70,8 @@ void ProtocolSwitch::absorb(NodeId sender, Status& status) {
       static_cast<LogPhase>(std::min(offer->stamp.time, static_cast<std::uint64_t>(LogPhase::On)));
   if (!status.log && node_.status_schedule.is_sparse()) {
     // Every new link gets here, so a status for all would grow with the cube of the ring's size.
-    node_.environment.after(base::Millis(0), [this, sender] { node_.membership.exchange(sender); });
+    node_.environment.after(base::Millis(0),
+                            [this, sender] { node_.status_exchange.exchange(sender); });
   } else if (!status.log) {
     node_.announce();
   }

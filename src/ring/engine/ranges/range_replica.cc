@@ -172,8 +172,8 @@ bool RangeReplica::may_miss_unordered_writes() const {
 
 void RangeReplica::review() {
   is_forced_ = needs_full_stores();
-  log_.set_may_lead(!node_.membership.avoids_leading() && node_.state.is_full() == is_forced_ &&
-                    !may_miss_unordered_writes());
+  log_.set_may_lead(!node_.status_exchange.avoids_leading() &&
+                    node_.state.is_full() == is_forced_ && !may_miss_unordered_writes());
   continue_copy();
   touch();
 }

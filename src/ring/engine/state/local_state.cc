@@ -105,7 +105,7 @@ void LocalState::load(const NodeState& stored) {
   epoch_ = opening_.is_intact ? std::max(epoch_, stored.epoch) : stored.epoch;
   knows_store_epoch_ = true;
   was_told_to_flush_ = false;
-  node_.membership.on_state_loaded(stored);
+  node_.status_exchange.on_state_loaded(stored);
 }
 
 void LocalState::become_ready() {
@@ -115,7 +115,7 @@ void LocalState::become_ready() {
   saved_ceiling_ = {};
   follow_layout(node_.layout(), {});
   node_.records.rebuild(opening_.has_records);
-  node_.membership.review_peers();
+  node_.status_exchange.review_peers();
   node_.announce();
   if (is_ready()) {
     finish(flush_waiters_, true);

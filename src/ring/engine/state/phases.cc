@@ -49,7 +49,7 @@ void Phases::end_start() {
   const bool has_no_hope =
       !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
   const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
-  if (!node_.membership.is_overdue() && !(is_settled && has_no_hope)) {
+  if (!node_.status_exchange.is_overdue() && !(is_settled && has_no_hope)) {
     return;
   }
   if (may_serve_without_versions()) {

@@ -13,7 +13,6 @@
 
 #include "core/base/check.h"
 #include "ring/engine/state/local_state.h"
-#include "ring/engine/state/membership.h"
 #include "ring/engine/state/messenger.h"
 #include "ring/engine/state/node_clock.h"
 #include "ring/engine/state/peers.h"
@@ -23,6 +22,7 @@
 #include "ring/engine/state/roster.h"
 #include "ring/engine/state/side_lock.h"
 #include "ring/engine/state/silence_watch.h"
+#include "ring/engine/state/status_exchange.h"
 #include "ring/engine/state/status_schedule.h"
 #include "ring/engine/state/surroundings.h"
 #include "ring/members/members.h"
@@ -86,7 +86,7 @@ struct SharedState {
   SilenceWatch silence{*this};
   Messenger messenger;
   members::Members members;
-  Membership membership{*this};
+  StatusExchange status_exchange{*this};
   Phases phases{*this};
   StatusSchedule status_schedule{*this};
   SideLock side_lock;

@@ -86,14 +86,14 @@ void StatusSchedule::exchange_due() {
     due_.insert(distant_[rotation_++ % distant_.size()]);
   }
   for (const NodeId id : std::exchange(due_, {})) {
-    node_.membership.exchange(id);
+    node_.status_exchange.exchange(id);
   }
 }
 
 void StatusSchedule::exchange_all() {
   due_.clear();
   for (const auto& [id, peer] : node_.peers.all()) {
-    node_.membership.exchange(id);
+    node_.status_exchange.exchange(id);
   }
   if (std::exchange(are_all_due_, false) && is_sparse()) {
     node_.wake();
@@ -108,7 +108,7 @@ void StatusSchedule::watch(NodeId id) {
   if (peer.link == LinkState::Up &&
       node_.environment.now() - peer.last_asked_at > node_.settings.status_interval) {
     // The caller may be in the middle of sending a message.
-    node_.environment.after(base::Millis(0), [this, id] { node_.membership.exchange(id); });
+    node_.environment.after(base::Millis(0), [this, id] { node_.status_exchange.exchange(id); });
   }
 }
 

@@ -25,7 +25,7 @@ inline bool are_distinct_keys(std::span<const std::string> keys) {
 }
 
 inline bool is_valid(const Status& /*request*/, unsigned /*segment_bits*/) {
-  return true;  // Membership checks requests and replies alike.
+  return true;  // StatusExchange checks requests and replies alike.
 }
 
 inline bool is_valid(const Put& request, unsigned /*segment_bits*/) {

@@ -1,4 +1,4 @@
-#include "ring/engine/state/membership.h"
+#include "ring/engine/state/status_exchange.h"
 
 #include <algorithm>
 #include <utility>
@@ -29,9 +29,10 @@ void report_mismatch(const SharedState& node, NodeId sender, bool has_same_rules
 
 }  // namespace
 
-Membership::Membership(SharedState& node) : node_(node), started_at_(node.environment.now()) {}
+StatusExchange::StatusExchange(SharedState& node)
+    : node_(node), started_at_(node.environment.now()) {}
 
-void Membership::configure(const RingDescription& description) {
+void StatusExchange::configure(const RingDescription& description) {
   node_.phases.set_ring_known(description.is_known);
   std::vector<Destination> discovered;
   for (const ring::RingNode& node : description.ring->nodes()) {
@@ -47,7 +48,7 @@ void Membership::configure(const RingDescription& description) {
   review_addresses();
 }
 
-void Membership::review_addresses() {
+void StatusExchange::review_addresses() {
   addressed_ = node_.members.directory();
   for (const auto& [id, member] : node_.roster.all()) {
     if (id != node_.self()) {
@@ -56,7 +57,7 @@ void Membership::review_addresses() {
   }
 }
 
-void Membership::on_state_loaded(const NodeState& stored) {
+void StatusExchange::on_state_loaded(const NodeState& stored) {
   node_.phases.note_stored(stored.phase);
   const MemberList& list = node_.members.list();
   if (stored.phase < Phase::Switched) {
@@ -86,7 +87,7 @@ void Membership::on_state_loaded(const NodeState& stored) {
   node_.phases.enter(stored.phase);
 }
 
-void Membership::follow_list() {
+void StatusExchange::follow_list() {
   const MemberList& list = node_.members.list();
   if (node_.state.get().phase < Phase::Switched) {
     node_.roster.reset();
@@ -109,7 +110,7 @@ void Membership::follow_list() {
 
 /// A member that leaves stops as soon as all statuses show the new list. A node that then crashed
 /// without having saved that list could lack the majority to decide it again.
-void Membership::withhold_list_until_saved(std::uint64_t old_hash) {
+void StatusExchange::withhold_list_until_saved(std::uint64_t old_hash) {
   if (unsaved_lists_++ == 0) {
     saved_roster_hash_ = old_hash;
   }
@@ -119,12 +120,12 @@ void Membership::withhold_list_until_saved(std::uint64_t old_hash) {
   });
 }
 
-void Membership::merge_roster(std::span<const RosterEntry> entries) {
+void StatusExchange::merge_roster(std::span<const RosterEntry> entries) {
   KVF_CHECK(!node_.members.list().exists());
   apply(node_.roster.merge(entries));
 }
 
-void Membership::apply(const base::Result<Roster::Change>& change) {
+void StatusExchange::apply(const base::Result<Roster::Change>& change) {
   if (!change) {
     node_.log(base::LogLevel::Error, "ignoring a membership update that does not form a valid ring",
               {{"error", change.error().text()}});
@@ -147,7 +148,7 @@ void Membership::apply(const base::Result<Roster::Change>& change) {
   node_.announce();
 }
 
-void Membership::on_link(NodeId id, LinkState link) {
+void StatusExchange::on_link(NodeId id, LinkState link) {
   Peer& peer = node_.peers.at(id);
   if (link == LinkState::Incapable && peer.link != link) {
     node_.log(base::LogLevel::Warning,
@@ -160,7 +161,7 @@ void Membership::on_link(NodeId id, LinkState link) {
   start_over(id);
 }
 
-void Membership::start_over(NodeId id) {
+void StatusExchange::start_over(NodeId id) {
   check_own_incarnation();  // The node may just have got its place back.
   Peer& peer = node_.peers.at(id);
   peer.is_greeted = false;
@@ -175,12 +176,12 @@ void Membership::start_over(NodeId id) {
   on_peer_changed();
 }
 
-void Membership::on_peer_changed() {
+void StatusExchange::on_peer_changed() {
   ++peer_changes_;
   node_.wake();
 }
 
-void Membership::exchange(NodeId id) {
+void StatusExchange::exchange(NodeId id) {
   Peer& peer = node_.peers.at(id);
   if (!node_.members.is_open(id)) {
     return;
@@ -202,12 +203,12 @@ void Membership::exchange(NodeId id) {
                        });
 }
 
-bool Membership::has_late_exchange() const {
+bool StatusExchange::has_late_exchange() const {
   return !open_exchanges_.empty() &&
          node_.environment.now() - *open_exchanges_.begin() > node_.settings.log.election_timeout;
 }
 
-void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
+void StatusExchange::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   Peer& peer = node_.peers.at(id);
   const base::SteadyTime now = node_.environment.now();
   const base::SteadyTime asked_at = peer.asked_at.value_or(now);
@@ -242,7 +243,7 @@ void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   }
 }
 
-std::optional<Status> Membership::on_status(NodeId sender, Status status) {
+std::optional<Status> StatusExchange::on_status(NodeId sender, Status status) {
   if (!is_well_formed(status)) {
     node_.messenger.report_malformed(MessageType::Status);
     return std::nullopt;
@@ -270,7 +271,7 @@ std::optional<Status> Membership::on_status(NodeId sender, Status status) {
   return compose(sender);
 }
 
-Status Membership::compose(NodeId receiver) {
+Status StatusExchange::compose(NodeId receiver) {
   const LocalState& local = node_.state;
   Status status{.clock = node_.clock.next(),
                 .unix_ms = node_.environment.unix_ms(),
@@ -301,7 +302,7 @@ Status Membership::compose(NodeId receiver) {
   return status;
 }
 
-void Membership::absorb(NodeId sender, Status status) {
+void StatusExchange::absorb(NodeId sender, Status status) {
   Peer& peer = node_.peers.at(sender);
   const std::optional<Status>& last = peer.status;
   // Requests and replies travel on different connections, and may overtake each other.
@@ -356,7 +357,7 @@ void Membership::absorb(NodeId sender, Status status) {
   }
 }
 
-void Membership::check_own_incarnation() {
+void StatusExchange::check_own_incarnation() {
   const Stamp& own = node_.state.get().incarnation;
   if (!node_.state.is_ready()) {
     return;
@@ -374,7 +375,7 @@ void Membership::check_own_incarnation() {
   node_.peers.learn({node_.self(), own, node_.state.opening().is_volatile});
 }
 
-void Membership::review_peers() {
+void StatusExchange::review_peers() {
   check_own_incarnation();
   for (const auto& [id, peer] : node_.peers.all()) {
     if (peer.status.has_value() && peer.status->rules_hash == node_.rules_hash) {
@@ -383,11 +384,11 @@ void Membership::review_peers() {
   }
 }
 
-bool Membership::is_overdue() const {
+bool StatusExchange::is_overdue() const {
   return node_.environment.now() - started_at_ >= kStartingTimeMax;
 }
 
-void Membership::step() {
+void StatusExchange::step() {
   if (addressed_ != node_.members.directory()) {
     review_addresses();
   }
@@ -409,7 +410,7 @@ void Membership::step() {
 
 /// Peers reconnect to a returning leader at different times, and the late ones would meanwhile use
 /// its deputy. Two leaders can leave an update's outcome unknown, so all peers are told at once.
-void Membership::step_arrival() {
+void StatusExchange::step_arrival() {
   const auto is_awaited = [this](NodeId id) {
     const Peer& peer = node_.peers.at(id);
     return !peer.has_connected && (peer.link == LinkState::Untried || peer.link == LinkState::Up);
@@ -421,7 +422,7 @@ void Membership::step_arrival() {
 }
 
 /// A node that stopped before the others knew would stay their member, and hold back every purge.
-void Membership::step_departure() {
+void StatusExchange::step_departure() {
   const auto knows = [this](NodeId id) {
     const Status* const status = node_.peers.status(id);
     return status != nullptr && status->roster_hash == node_.roster.hash();
@@ -434,13 +435,13 @@ void Membership::step_departure() {
   }
 }
 
-void Membership::set_stopping(bool is_stopping) {
+void StatusExchange::set_stopping(bool is_stopping) {
   is_stopping_ = is_stopping;
   node_.wake();
   node_.status_schedule.exchange_all();
 }
 
-bool Membership::has_announced_drain() const {
+bool StatusExchange::has_announced_drain() const {
   return std::ranges::all_of(node_.peers.all(), [this](const auto& entry) {
     return entry.second.knows_of_drain || !node_.peers.is_responsive(entry.first);
   });

@@ -1,4 +1,4 @@
-// Membership: exchanges Status messages with the peers, and keeps the roster, which lists the
+// StatusExchange: exchanges Status messages with the peers, and keeps the roster, which lists the
 // present and former members of the ring.
 //
 // Threads: one.
@@ -24,9 +24,9 @@ inline constexpr base::Millis kStartingTimeMax{2'000};
 
 struct SharedState;
 
-class Membership {
+class StatusExchange {
  public:
-  explicit Membership(SharedState& node);
+  explicit StatusExchange(SharedState& node);
 
   void configure(const RingDescription& description);
   void on_state_loaded(const NodeState& stored);
