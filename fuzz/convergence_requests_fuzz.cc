@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "fuzz/fuzz_support.h"
-#include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/state/operation.h"
 #include "ring/members/messages.h"
 #include "ring/model/codec.h"
 #include "ring/model/messages.h"

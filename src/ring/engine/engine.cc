@@ -7,10 +7,13 @@
 #include "ring/engine/keyspace/flush_path.h"
 #include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/member_commands.h"
+#include "ring/engine/members_host.h"
 #include "ring/engine/node.h"
+#include "ring/engine/peer_requests.h"
 #include "ring/engine/ranges/replica_count.h"
 #include "ring/engine/reporting.h"
 #include "ring/engine/state/join.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -28,121 +31,154 @@ void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome ou
 
 }  // namespace
 
+/// Joins the Node to the classes of this folder that look at all of it.
+class Engine::Assembly final : private NodeOwner {
+ public:
+  Assembly(const Surroundings& surroundings, const Settings& settings, const RingDescription& ring)
+      : host_(surroundings.host),
+        node_(surroundings, {*this, members_host_, *handler_}, settings, ring) {}
+
+  Node& node() noexcept { return node_; }
+  const Routing& routing() const noexcept { return routing_; }
+
+ private:
+  base::Result<void> request_departure() override {
+    return request_change(node_, {.kind = members::Change::Kind::Depart,
+                                  .entry = node_.context.roster.own().entry,
+                                  .is_commanded = true});
+  }
+
+  void review_routing() override {
+    if (Routing routing = routing_of(node_); routing != routing_) {
+      routing_ = std::move(routing);
+      host_.on_routing(routing_);
+    }
+  }
+
+  EngineHost& host_;
+  MembersHost members_host_{node_};
+  const std::unique_ptr<RequestHandler> handler_ = make_request_handler(node_);
+  Node node_;
+  Routing routing_;
+};
+
 Engine::Engine(const Surroundings& surroundings, const Settings& settings,
                const RingDescription& ring)
-    : node_(std::make_unique<Node>(surroundings, settings, ring)) {
-  node_->shared.status_exchange.configure(ring);
-  node_->shared.store.open(node_->shared.state);
-  node_->shared.wake_after(kStartingTimeMax);
-  node_->tick();
+    : assembly_(std::make_unique<Assembly>(surroundings, settings, ring)),
+      node_(assembly_->node()) {
+  node_.status_exchange.configure(ring);
+  node_.context.store.open(node_.context.state);
+  node_.context.wake_after(kStartingTimeMax);
+  node_.tick();
 }
 
 Engine::~Engine() = default;
 
 void Engine::set_ring(const RingDescription& ring) {
-  node_->shared.buckets = ring.buckets;
-  node_->shared.status_exchange.configure(ring);
+  node_.context.buckets = ring.buckets;
+  node_.status_exchange.configure(ring);
 }
 
 void Engine::on_link(NodeId link, LinkState state) {
-  if (node_->shared.members.on_link(link, state)) {
-    node_->shared.status_exchange.on_link(link, state);
+  if (node_.context.members.on_link(link, state)) {
+    node_.status_exchange.on_link(link, state);
   }
 }
 
 void Engine::on_request(MessageType type, std::string_view payload, Responder respond) {
-  node_->shared.messenger.on_request(type, payload, std::move(respond));
+  node_.context.messenger.on_request(type, payload, std::move(respond));
 }
 
 void Engine::run_keyless(Operation operation, OperationHandler done) {
-  Node& node = *node_;
+  Node& node = node_;
   const bool is_read = operation.kind == Operation::Kind::Read;
   KVF_CHECK(operation.keys.empty() && (is_read || operation.kind == Operation::Kind::Flush));
   OperationHandler counted = [&node, is_read,
                               done = std::move(done)](OperationResult&& result) mutable {
-    count_outcome(node.shared.counters, is_read, result.outcome);
+    count_outcome(node.context.counters, is_read, result.outcome);
     done(std::move(result));
   };
-  if (node.shared.state.get().phase < Phase::Switched || node.shared.members.is_excluded()) {
+  if (node.context.state.get().phase < Phase::Switched || node.context.members.is_excluded()) {
     counted({.outcome = OperationResult::Outcome::NotExecuted});
     return;
   }
   if (is_read) {
-    ++node.shared.counters.reads;
-    walk_ring(node.ranges, operation, std::move(counted));
+    ++node.context.counters.reads;
+    walk_ring(node.context, node.directory, node.dispatcher, operation, std::move(counted));
   } else {
-    coordinate_flush(node.ranges, std::move(operation), std::move(counted));
+    coordinate_flush(node.context, node.directory, node.protocol, node.dispatcher,
+                     std::move(operation), std::move(counted));
   }
 }
 
 void Engine::submit(RequestBatch batch, BatchHandler done) {
-  Node& node = *node_;
-  node.shared.counters.reads += batch.reads;
-  node.shared.counters.updates += batch.updates;
+  Node& node = node_;
+  node.context.counters.reads += batch.reads;
+  node.context.counters.updates += batch.updates;
   const std::size_t reads = batch.reads;
-  node.ranges.dispatcher.submit(
-      std::move(batch), [&node, reads, done = std::move(done)](BatchResult&& result) mutable {
-        // The requests of a batch nearly always fail together, so their order
-        // does not matter here.
-        for (std::size_t i = 0; i < result.outcomes.size(); ++i) {
-          count_outcome(node.shared.counters, i < reads, result.outcomes[i]);
-        }
-        done(std::move(result));
-      });
+  node.dispatcher.submit(std::move(batch),
+                         [&node, reads, done = std::move(done)](BatchResult&& result) mutable {
+                           // The requests of a batch nearly always fail together, so their order
+                           // does not matter here.
+                           for (std::size_t i = 0; i < result.outcomes.size(); ++i) {
+                             count_outcome(node.context.counters, i < reads, result.outcomes[i]);
+                           }
+                           done(std::move(result));
+                         });
 }
 
 void Engine::end_wait(std::uint64_t ticket) {
-  node_->ranges.dispatcher.waits().end(ticket);
+  node_.waits.end(ticket);
 }
 
 void Engine::count_replicas(std::shared_ptr<ReplicaCount> count) {
-  start_count(node_->ranges, std::move(count));
+  start_count(node_.context, node_.directory, std::move(count));
 }
 
 void Engine::on_post(std::string_view payload) {
-  node_->ranges.transport.on_post(payload);
+  node_.transport.on_post(payload);
 }
 
 base::Result<void> Engine::command(const OperatorCommand& command) {
-  Node& node = *node_;
+  Node& node = node_;
   using Kind = OperatorCommand::Kind;
   if (command.kind == Kind::EnableReadRepair || command.kind == Kind::DisableReadRepair) {
-    node.repair.hint_sender.set_read_repair(command.kind == Kind::EnableReadRepair);
+    node.hint_sender.set_read_repair(command.kind == Kind::EnableReadRepair);
     return {};
   }
-  const members::Role role = node.shared.members.role();
+  const members::Role role = node.context.members.role();
   if (command.kind == Kind::Join && role != members::Role::Member &&
       role != members::Role::Foreign) {
     return change_members(node, command);
   }
-  if (node.shared.members.is_excluded() ||
-      (command.kind == Kind::Force && !node.shared.members.is_listed())) {
-    return refusal(node.shared.members.notices().obstacle());
+  if (node.context.members.is_excluded() ||
+      (command.kind == Kind::Force && !node.context.members.is_listed())) {
+    return refusal(node.context.members.notices().obstacle());
   }
-  if (command.kind == Kind::Force && node.shared.phases.is_undecided()) {
-    node.shared.phases.assume_new_ring();
+  if (command.kind == Kind::Force && node.phases.is_undecided()) {
+    node.phases.assume_new_ring();
     return {};
   }
   // Removing a dead member is the way out for a ring that it left halfway through switching.
   const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;
-  if (node.shared.state.get().phase < (removes ? Phase::Switched : Phase::Enforced)) {
-    const std::string obstacle = node.shared.phases.obstacle();
+  if (node.context.state.get().phase < (removes ? Phase::Switched : Phase::Enforced)) {
+    const std::string obstacle = node.phases.obstacle();
     return refusal("the ring does not use versions yet" +
                    (obstacle.empty() ? "" : ": " + obstacle));
   }
   switch (command.kind) {
     case Kind::Repair:
-      node.repair.anti_entropy.request_pass();
+      node.anti_entropy.request_pass();
       return {};
     case Kind::Scrub:
-      if (!node.shared.state.figures().scan_refusal.empty()) {
-        return refusal(node.shared.state.figures().scan_refusal);
+      if (!node.context.state.figures().scan_refusal.empty()) {
+        return refusal(node.context.state.figures().scan_refusal);
       }
-      node.paxos.scrubber.request();
+      node.scrubber.request();
       return {};
     case Kind::Failover:
     case Kind::ForcedFailover:
-      return node.ranges.failover.start(command.node, command.kind == Kind::ForcedFailover);
+      return node.failover.start(command.node, command.kind == Kind::ForcedFailover);
     case Kind::Leave:
     case Kind::Join:
     case Kind::Add:
@@ -153,40 +189,40 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     default:
       break;
   }
-  if (condition_of(node) != Condition::Recovering && node.ranges.logs.obstacle().empty()) {
+  if (node.condition() != Condition::Recovering && node.logs.obstacle().empty()) {
     return refusal("this node is not recovering");
   }
   // A node that its peers do not know would count as complete without having copied anything.
-  if (const std::string cause = node.shared.phases.disagreement(); !cause.empty()) {
+  if (const std::string cause = node.phases.disagreement(); !cause.empty()) {
     return refusal("forcing the recovery cannot help: " + cause);
   }
-  node.repair.recovery.force();
-  node.ranges.logs.force();
+  node.recovery.force();
+  node.logs.force();
   return {};
 }
 
 bool Engine::has_requested_changes() const {
-  return node_->shared.members.has_requests();
+  return node_.context.members.has_requests();
 }
 
 Report Engine::report() const {
-  return report_of(*node_);
+  return report_of(node_);
 }
 
 const Routing& Engine::routing() const {
-  return node_->routing();
+  return assembly_->routing();
 }
 
 void Engine::profile(base::Callback<void(RingProfile&&)> done) {
-  profile_ring(node_->ranges, std::move(done));
+  profile_ring(node_.context, node_.directory, node_.protocol, std::move(done));
 }
 
 void Engine::export_page(const Export& request, base::Callback<void(ExportReply*)> done) {
-  node_->shared.messenger.call(request.replica, request, std::move(done));
+  node_.context.messenger.call(request.replica, request, std::move(done));
 }
 
 void Engine::stage(const Stage& request, base::Callback<void(StoreOutcome)> done) {
-  SharedState& node = node_->shared;
+  NodeContext& node = node_.context;
   const auto is_refused = std::make_shared<bool>(false);
   const auto join = Join::start([is_refused, finish = std::move(done)](bool is_answered) mutable {
     const StoreOutcome otherwise = is_answered ? StoreOutcome::Done : StoreOutcome::Failed;
@@ -203,36 +239,36 @@ void Engine::stage(const Stage& request, base::Callback<void(StoreOutcome)> done
 }
 
 void Engine::drain() {
-  node_->shared.status_exchange.set_stopping(true);
+  node_.status_exchange.set_stopping(true);
 }
 
 void Engine::resume() {
-  node_->shared.status_exchange.set_stopping(false);
+  node_.status_exchange.set_stopping(false);
 }
 
 std::vector<PeerView> Engine::peers() const {
   std::vector<PeerView> views;
-  for (const NodeId id : node_->shared.roster.others()) {
-    const Peer& peer = node_->shared.peers.at(id);
-    const Status* const status = node_->shared.peers.status(id);
+  for (const NodeId id : node_.context.roster.others()) {
+    const Peer& peer = node_.context.peers.at(id);
+    const Status* const status = node_.context.peers.status(id);
     views.push_back({.id = id,
                      .process = status == nullptr ? 0 : status->clock.origin,
                      .is_local = peer.is_local,
-                     .is_stopped = node_->shared.peers.is_stopped(id),
+                     .is_stopped = node_.context.peers.is_stopped(id),
                      .is_usable = status != nullptr,
-                     .is_responsive = status != nullptr && node_->shared.peers.is_responsive(id),
+                     .is_responsive = status != nullptr && node_.context.peers.is_responsive(id),
                      .asked_at = peer.last_asked_at});
   }
   return views;
 }
 
 std::uint64_t Engine::peer_changes() const {
-  return node_->shared.status_exchange.peer_changes();
+  return node_.status_exchange.peer_changes();
 }
 
 bool Engine::is_drained() const {
-  return node_->shared.status_exchange.has_announced_drain() && node_->paxos.proposer.is_idle() &&
-         !node_->ranges.logs.has_range_to_hand_over();
+  return node_.status_exchange.has_announced_drain() && node_.proposer.is_idle() &&
+         !node_.logs.has_range_to_hand_over();
 }
 
 }  // namespace kvferry::convergence

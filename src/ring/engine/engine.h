@@ -96,7 +96,10 @@ class Engine {
   bool is_drained() const;
 
  private:
-  std::unique_ptr<Node> node_;
+  class Assembly;
+
+  std::unique_ptr<Assembly> assembly_;
+  Node& node_;
 };
 
 }  // namespace kvferry::convergence

@@ -18,15 +18,15 @@ base::Error refused_change(std::string text) {
 
 /// Refuses to take the last member out of the ring, or out of the ordering datacenter.
 base::Result<void> check_dispensable(const Node& node, NodeId id) {
-  const std::string& datacenter = node.shared.roster.find(id)->entry.datacenter;
-  const bool is_ordering = datacenter == node.ranges.failover.ordering().datacenter;
-  const bool has_successor = std::ranges::any_of(node.shared.roster.all(), [&](const auto& other) {
+  const std::string& datacenter = node.context.roster.find(id)->entry.datacenter;
+  const bool is_ordering = datacenter == node.directory.ordering().datacenter;
+  const bool has_successor = std::ranges::any_of(node.context.roster.all(), [&](const auto& other) {
     const RosterEntry& entry = other.second.entry;
     return other.first != id && entry.standing == Standing::Member &&
            (!is_ordering || entry.datacenter == datacenter);
   });
   if (!has_successor) {
-    return refused_change(node.shared.name(id) + " is the last member of " +
+    return refused_change(node.context.name(id) + " is the last member of " +
                           (is_ordering ? "the ordering datacenter" : "the ring"));
   }
   return {};
@@ -49,18 +49,18 @@ base::Result<void> check_all_serve(const Node& node) {
 
 /// Whether the owner is reachable, and has every write that it has confirmed.
 bool is_witness(const Node& node, NodeId id, const Range& range) {
-  const Status* const status = node.shared.peers.in_step(id);
-  const bool is_self = id == node.shared.self();
-  if (is_self ? !node.shared.state.is_ready()
-              : status == nullptr || !node.shared.peers.is_responsive(id)) {
+  const Status* const status = node.context.peers.in_step(id);
+  const bool is_self = id == node.context.self();
+  if (is_self ? !node.context.state.is_ready()
+              : status == nullptr || !node.context.peers.is_responsive(id)) {
     return false;
   }
   const RangeStatus* const log =
-      node.ranges.logs.is_on()
-          ? node.ranges.logs.status_of(id, node.ranges.logs.layout()->ranges[range.index])
+      node.directory.is_on()
+          ? node.directory.status_of(id, node.directory.layout()->ranges[range.index])
           : nullptr;
-  return (is_self ? node.shared.state.get() : status->state).complete.contains(range.places) &&
-         (!node.ranges.logs.is_on() || (log != nullptr && log->is_current));
+  return (is_self ? node.context.state.get() : status->state).complete.contains(range.places) &&
+         (!node.directory.is_on() || (log != nullptr && log->is_current));
 }
 
 /// An acknowledged write is on a majority of a range's replicas in some datacenter, so any half of
@@ -68,23 +68,23 @@ bool is_witness(const Node& node, NodeId id, const Range& range) {
 /// accept updates at DC_ONE. Ranges that the member does not own count too, since it may be handing
 /// them over.
 base::Result<void> check_witnesses(const Node& node, NodeId id, std::string_view verb) {
-  const std::string& datacenter = node.shared.roster.find(id)->entry.datacenter;
-  if (node.ranges.failover.ordering().omits(datacenter) ||
-      !node.shared.settings.has(Safeguard::RemovalWitnesses)) {
+  const std::string& datacenter = node.context.roster.find(id)->entry.datacenter;
+  if (node.directory.ordering().omits(datacenter) ||
+      !node.context.settings.has(Safeguard::RemovalWitnesses)) {
     return {};
   }
-  for (const Range& range : node.shared.layout().ranges()) {
+  for (const Range& range : node.context.layout().ranges()) {
     int owners = 0;
     int witnesses = 0;
     for (const Owner& owner : range.owners) {
-      if (node.shared.layout().datacenters()[owner.datacenter].name == datacenter) {
+      if (node.context.layout().datacenters()[owner.datacenter].name == datacenter) {
         ++owners;
         witnesses += owner.id != id && is_witness(node, owner.id, range) ? 1 : 0;
       }
     }
     if (witnesses < (owners > 2 ? (owners / 2) + 1 : 1)) {
       return refused_change(
-          node.shared.name(id) +
+          node.context.name(id) +
           " may have acknowledged writes that the reachable replicas lack, because " +
           "no majority of them is up and complete; bring them back, or use `kvferry ring " +
           std::string(verb) + " --force`, which can lose those writes");
@@ -95,7 +95,7 @@ base::Result<void> check_witnesses(const Node& node, NodeId id, std::string_view
 
 base::Result<void> check_removal(const Node& node, const Change& change) {
   const NodeId id = id_of(change.entry);
-  if (node.shared.peers.is_up(id)) {
+  if (node.context.peers.is_up(id)) {
     return refused_change("that node is up; use `leave` on it, so that it hands its keys over");
   }
   if (auto dispensable = check_dispensable(node, id); !dispensable || change.is_forced) {
@@ -105,7 +105,7 @@ base::Result<void> check_removal(const Node& node, const Change& change) {
 }
 
 base::Result<void> check_addition(const Node& node, const Change& change) {
-  const Roster::Member* const known = node.shared.roster.find(id_of(change.entry));
+  const Roster::Member* const known = node.context.roster.find(id_of(change.entry));
   if (known != nullptr && known->entry.standing != Standing::Left) {
     // Discovery needs new files on two hosts to replace a member, which is no single mistake.
     return change.is_commanded && !change.is_forced
@@ -115,7 +115,7 @@ base::Result<void> check_addition(const Node& node, const Change& change) {
   RosterEntry entry = change.entry;
   entry.standing = Standing::Member;
   entry.joined = {.time = known == nullptr ? 0 : known->entry.joined.time + 1};
-  if (const auto merged = Roster(node.shared.roster).merge({&entry, 1}); !merged) {
+  if (const auto merged = Roster(node.context.roster).merge({&entry, 1}); !merged) {
     return merged.error();
   }
   return {};
@@ -126,9 +126,9 @@ base::Result<void> amend_roster(Node& node, const Change& change) {
   if (auto checked = check_change(node, change); !checked) {
     return checked;
   }
-  const auto others = node.shared.roster.others();
+  const auto others = node.context.roster.others();
   const auto reached = 1 + std::ranges::count_if(others, [&](NodeId id) {
-                         return node.shared.peers.is_responsive(id);
+                         return node.context.peers.is_responsive(id);
                        });
   RosterEntry entry = change.entry;
   if (change.kind == Change::Kind::Remove && !change.is_forced &&
@@ -138,13 +138,13 @@ base::Result<void> amend_roster(Node& node, const Change& change) {
         "remove --force`, which can lose the writes that only they have");
   }
   if (change.kind == Change::Kind::Stay) {
-    node.shared.clock.observe(entry.joined);
-    entry.joined = node.shared.clock.next();
+    node.context.clock.observe(entry.joined);
+    entry.joined = node.context.clock.next();
     entry.standing = Standing::Member;
   } else {
     entry.standing = change.kind == Change::Kind::Leave ? Standing::Leaving : Standing::Left;
   }
-  node.shared.status_exchange.merge_roster({&entry, 1});
+  node.status_exchange.merge_roster({&entry, 1});
   return {};
 }
 
@@ -154,9 +154,9 @@ base::Result<void> remove_member(Node& node, const std::string& name, bool is_fo
   };
   const auto is_target = [&](const auto& one) {
     return is_named(one) && one.second.entry.standing != Standing::Left &&
-           !node.shared.peers.is_up(one.first);
+           !node.context.peers.is_up(one.first);
   };
-  const auto& all = node.shared.roster.all();
+  const auto& all = node.context.roster.all();
   auto member = std::ranges::find_if(all, is_target);
   member = member != all.end() ? member : std::ranges::find_if(all, is_named);
   if (member == all.end()) {
@@ -175,19 +175,19 @@ base::Result<void> add_member(Node& node, const ring::RingNode& seed, bool is_fo
   if (seed.tokens.empty() || seed.name.empty() || seed.name.size() > kAddressBytesMax) {
     return refused_change("the seed must have the form host:port:rack:datacenter:token");
   }
-  if (!node.shared.members.list().exists() && !node.shared.roster.others().empty()) {
+  if (!node.context.members.list().exists() && !node.context.roster.others().empty()) {
     return refused_change(
         "the ring has no list of members yet; it gets one when all members are up and run this "
         "release");
   }
-  if (id_of(seed) == node.shared.self()) {
+  if (id_of(seed) == node.context.self()) {
     return refused_change("the seed has the rack and tokens of this node itself");
   }
-  return node.shared.members.request({.kind = Change::Kind::Add,
-                                      .entry = entry_of(seed),
-                                      .address = seed.name,
-                                      .is_commanded = true,
-                                      .is_forced = is_forced});
+  return node.context.members.request({.kind = Change::Kind::Add,
+                                       .entry = entry_of(seed),
+                                       .address = seed.name,
+                                       .is_commanded = true,
+                                       .is_forced = is_forced});
 }
 
 }  // namespace
@@ -199,7 +199,7 @@ base::Result<void> check_change(const Node& node, const Change& change) {
     case Change::Kind::Remove:
       return check_removal(node, change);
     case Change::Kind::Leave:
-      if (auto dispensable = check_dispensable(node, node.shared.self()); !dispensable) {
+      if (auto dispensable = check_dispensable(node, node.context.self()); !dispensable) {
         return dispensable;
       }
       return check_all_serve(node);
@@ -209,11 +209,11 @@ base::Result<void> check_change(const Node& node, const Change& change) {
 }
 
 base::Result<void> request_change(Node& node, const Change& change) {
-  if (node.shared.members.list().exists()) {
-    return node.shared.members.request(change);
+  if (node.context.members.list().exists()) {
+    return node.context.members.request(change);
   }
   // An accepted first list may be decided, and would then name this node after it has stopped.
-  if (change.kind == Change::Kind::Depart && node.shared.members.state().accepted.exists()) {
+  if (change.kind == Change::Kind::Depart && node.context.members.state().accepted.exists()) {
     return refused_change("the ring is deciding on its first list of members, which needs all");
   }
   return amend_roster(node, change);
@@ -221,10 +221,10 @@ base::Result<void> request_change(Node& node, const Change& change) {
 
 base::Result<void> change_members(Node& node, const OperatorCommand& command) {
   using Kind = OperatorCommand::Kind;
-  const RosterEntry& own = node.shared.roster.own().entry;
-  const bool is_outside = node.shared.members.role() != members::Role::Member;
+  const RosterEntry& own = node.context.roster.own().entry;
+  const bool is_outside = node.context.members.role() != members::Role::Member;
   if (command.kind == Kind::Join && is_outside) {
-    return node.shared.members.ask_to_join();
+    return node.context.members.ask_to_join();
   }
   if (command.kind == Kind::Join || command.kind == Kind::Leave) {
     const bool leaves = command.kind == Kind::Leave;

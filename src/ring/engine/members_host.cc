@@ -5,15 +5,16 @@
 
 #include "ring/engine/member_commands.h"
 #include "ring/engine/node.h"
+#include "ring/engine/state/local_state.h"
 
 namespace kvferry::convergence {
 
 members::LocalFacts MembersHost::facts() const {
-  const LocalState& local = node_.shared.state;
+  const LocalState& local = node_.context.state;
   const NodeState& state = local.get();
   const bool is_versioned = state.phase >= Phase::Switched;
   const bool has_records =
-      node_.shared.records.count() != 0 || (local.is_ready() && local.opening().has_records);
+      node_.context.records.count() != 0 || (local.is_ready() && local.opening().has_records);
   return {.incarnation = state.incarnation,
           .is_store_known = !local.is_unknown(),
           .is_store_ready = local.is_ready(),
@@ -21,39 +22,39 @@ members::LocalFacts MembersHost::facts() const {
           .is_versioned = is_versioned,
           .has_versions = is_versioned && (has_records || !state.complete.empty()),
           .is_solo = state.is_solo,
-          .is_overdue = node_.shared.status_exchange.is_overdue()};
+          .is_overdue = node_.context.is_overdue()};
 }
 
 std::vector<RosterEntry> MembersHost::roster() const {
-  return node_.shared.roster.entries();
+  return node_.context.roster.entries();
 }
 
 const RosterEntry* MembersHost::find_in_roster(NodeId id) const {
-  const Roster::Member* const member = node_.shared.roster.find(id);
+  const Roster::Member* const member = node_.context.roster.find(id);
   return member == nullptr ? nullptr : &member->entry;
 }
 
 Stamp MembersHost::incarnation_of(NodeId id) const {
-  return node_.shared.peers.incarnation(id);
+  return node_.context.peers.incarnation(id);
 }
 
 bool MembersHost::is_responsive(NodeId id) const {
-  return node_.shared.peers.is_responsive(id);
+  return node_.context.peers.is_responsive(id);
 }
 
 bool MembersHost::is_abandoned(std::string_view datacenter) const {
-  return node_.ranges.failover.ordering().omits(datacenter);
+  return node_.directory.ordering().omits(datacenter);
 }
 
 bool MembersHost::do_all_agree() const {
   const auto agrees = [this](NodeId id) {
-    const Status* const status = node_.shared.peers.status(id);
+    const Status* const status = node_.context.peers.status(id);
     return status != nullptr && status->is_store_ready && !status->is_full &&
-           status->roster_hash == node_.shared.roster.hash() &&
+           status->roster_hash == node_.context.roster.hash() &&
            status->state.phase == Phase::Enforced && !status->state.is_solo;
   };
-  return node_.shared.state.is_ready() && node_.shared.state.get().phase == Phase::Enforced &&
-         std::ranges::all_of(node_.shared.roster.others(), agrees);
+  return node_.context.state.is_ready() && node_.context.state.get().phase == Phase::Enforced &&
+         std::ranges::all_of(node_.context.roster.others(), agrees);
 }
 
 base::Result<void> MembersHost::check(const members::Change& change) const {
@@ -61,48 +62,48 @@ base::Result<void> MembersHost::check(const members::Change& change) const {
 }
 
 Stamp MembersHost::next_stamp(const Stamp& lower) {
-  node_.shared.clock.observe(lower);
-  return node_.shared.clock.next();
+  node_.context.clock.observe(lower);
+  return node_.context.clock.next();
 }
 
 void MembersHost::send(NodeId link, const members::Hello& hello,
                        base::Callback<void(members::HelloResult)> done) {
-  node_.shared.messenger.greet(link, hello, std::move(done));
+  node_.context.messenger.greet(link, hello, std::move(done));
 }
 
 void MembersHost::send(NodeId to, const members::Proposal& proposal,
                        base::Callback<void(members::ProposalReply*)> done) {
-  node_.shared.messenger.call(to, proposal, std::move(done));
+  node_.context.messenger.call(to, proposal, std::move(done));
 }
 
 void MembersHost::reconnect_now(NodeId link) {
-  node_.shared.network.reconnect_now(link);
+  node_.context.network.reconnect_now(link);
 }
 
 void MembersHost::save(base::Callback<void(bool)> done) {
-  node_.shared.state.edit();
+  node_.context.state.edit();
   if (done) {
-    node_.shared.state.save(std::move(done));
+    node_.context.state.save(std::move(done));
   }
 }
 
 void MembersHost::on_list() {
-  node_.shared.status_exchange.follow_list();
+  node_.status_exchange.follow_list();
 }
 
 void MembersHost::on_discovered(const RosterEntry& entry) {
-  node_.shared.status_exchange.merge_roster({&entry, 1});
+  node_.status_exchange.merge_roster({&entry, 1});
 }
 
 void MembersHost::on_open_changed(NodeId id) {
-  node_.shared.status_exchange.start_over(id);
+  node_.status_exchange.start_over(id);
 }
 
 void MembersHost::wake_after(base::Millis delay) {
   if (delay.count() == 0) {
-    node_.shared.wake();
+    node_.context.wake();
   } else {
-    node_.shared.wake_after(delay);
+    node_.context.wake_after(delay);
   }
 }
 

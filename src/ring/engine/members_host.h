@@ -1,7 +1,7 @@
 // MembersHost: gives the membership protocol (../members/) the node's store, peers and network.
 //
 // Threads: one.
-// Lifetime: The Node owns it.
+// Lifetime: The Engine owns it.
 #pragma once
 
 #include "ring/members/ports.h"

@@ -2,125 +2,139 @@
 
 #include <utility>
 
-#include "ring/engine/member_commands.h"
-#include "ring/engine/peer_requests.h"
-#include "ring/engine/ranges/log_report.h"
+#include "ring/engine/backup/exports.h"
+#include "ring/engine/keyspace/browse_service.h"
+#include "ring/engine/paxos/acceptor.h"
+#include "ring/engine/paxos/follower.h"
+#include "ring/engine/paxos/proposer.h"
+#include "ring/engine/paxos/scrubber.h"
+#include "ring/engine/paxos/update_sender.h"
+#include "ring/engine/ranges/dispatcher.h"
+#include "ring/engine/ranges/failover.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/log_transport.h"
+#include "ring/engine/ranges/ordering_fence.h"
 #include "ring/engine/ranges/pending_batch.h"
-#include "ring/engine/reporting.h"
+#include "ring/engine/ranges/protocol_switch.h"
+#include "ring/engine/ranges/range_logs.h"
+#include "ring/engine/ranges/routes.h"
+#include "ring/engine/ranges/unordered_batch.h"
+#include "ring/engine/ranges/waits.h"
+#include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/repair/handover.h"
+#include "ring/engine/repair/hint_sender.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/repair/recovery.h"
+#include "ring/engine/repair/sweeper.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/phases.h"
+#include "ring/engine/state/ports.h"
+#include "ring/engine/state/status_exchange.h"
 
 namespace kvferry::convergence {
 
-Node::Node(const Surroundings& surroundings, Settings settings, const RingDescription& ring)
-    : host(surroundings.host),
-      handler(make_request_handler(*this)),
-      shared(surroundings, {*this, *handler, members_host}, std::move(settings), ring),
-      ranges(paxos, exports, ring.buckets_hash) {}
+Node::Node(const Surroundings& surroundings, const Ports& ports, Settings settings,
+           const RingDescription& ring)
+    : context(surroundings, {*this, ports.members_host, *this, status_exchange, ports.handler},
+              std::move(settings), ring),
+      failover(context, directory, fence, anti_entropy,
+               hash_bytes(encode(ring.buckets_hash), context.placement_hash)),
+      owner_(ports.owner) {}
 
-void Node::run_jobs(bool is_full) {
+Condition Node::condition() const {
+  const NodeState& state = context.state.get();
+  const Standing standing = context.roster.own().entry.standing;
+  if (context.state.is_closed()) {
+    return Condition::StoreDown;
+  }
+  const bool is_starting = state.phase == Phase::Starting && !phases.is_undecided();
+  if (is_starting || context.state.is_unknown()) {
+    return Condition::Starting;
+  }
+  if (state.phase < Phase::Enforced) {
+    return Condition::Waiting;
+  }
+  if (standing != Standing::Member) {
+    const bool has_left = standing == Standing::Left && status_exchange.is_departure_known();
+    return has_left ? Condition::Left : Condition::Leaving;
+  }
+  if (state.complete != state.owned || (directory.is_on() && logs.is_catching_up())) {
+    return Condition::Recovering;
+  }
+  return state.has_adopted ? Condition::Serving : Condition::Adopting;
+}
+
+void Node::run_jobs(bool has_news) {
+  // Without news, a large ring skips the jobs that look at every member.
+  const bool is_full = has_news || !context.status_schedule.is_sparse();
   if (is_full) {
-    shared.members.step();
-    shared.status_exchange.step();
+    context.members.step();
+    status_exchange.step();
   }
-  ranges.protocol.step();
-  ranges.failover.step();
-  ranges.fence.step();
-  ranges.logs.step();
+  protocol.step();
+  failover.step();
+  fence.step();
+  logs.step();
   if (is_full) {
-    ranges.dispatcher.step();
-    ranges.transport.step();
+    dispatcher.step();
+    transport.step();
   }
-  repair.recovery.step();
-  repair.anti_entropy.step();
-  repair.handover.step();
-  paxos.scrubber.step();
-  repair.sweeper.step();
-  if (is_full || repair.hint_sender.may_have_hints()) {
-    repair.hint_sender.step();
+  recovery.step();
+  anti_entropy.step();
+  handover.step();
+  scrubber.step();
+  sweeper.step();
+  if (is_full || hint_sender.may_have_hints()) {
+    hint_sender.step();
   }
-  if (!is_full) {
-    return;
-  }
-  if (Routing routing = routing_of(*this); routing != routing_) {
-    routing_ = std::move(routing);
-    host.on_routing(routing_);
+  if (is_full) {
+    owner_.review_routing();
   }
 }
 
 void Node::tick() {
-  shared.clock.tick();
-  shared.members.tick();
-  shared.status_schedule.tick();
-  paxos.acceptor.tick();
-  repair.replica.tick();
-  shared.silence.tick();
-  paxos.update_sender.tick();
-  paxos.proposer.tick();
-  repair.hint_sender.tick();
+  context.clock.tick();
+  context.members.tick();
+  context.status_schedule.tick();
+  acceptor.tick();
+  puller.repair_suspects();
+  context.silence.tick();
+  update_sender.tick();
+  proposer.tick();
+  hint_sender.tick();
   exports.tick();
-  shared.wake_for_routine();
-  shared.environment.after(shared.settings.status_interval, [this] { tick(); });
+  context.wake_for_routine();
+  context.environment.after(context.settings.status_interval, [this] { tick(); });
 }
 
 void Node::on_store_opened(std::span<const StoredHardState> hard_states,
                            std::vector<Tenure> reloaded) {
-  ranges.failover.on_store_opened();
-  ranges.logs.on_store_opened(hard_states, std::move(reloaded));
+  failover.on_store_opened();
+  logs.on_store_opened(hard_states, std::move(reloaded));
 }
 
 void Node::on_store_wiped() {
-  repair.replica.on_wiped();
-  repair.hint_sender.forget_all();
-}
-
-Condition Node::condition() const {
-  return condition_of(*this);
+  replica.on_wiped();
+  hint_sender.forget_all();
 }
 
 void Node::on_unordered_write(const std::string& key, const Version& before, const Version& after) {
-  ranges.logs.on_unordered_write(key);
-  paxos.acceptor.on_written(key, before, after);
+  logs.on_unordered_write(key);
+  acceptor.on_written(key, before, after);
 }
 
-base::Result<void> Node::request_departure() {
-  return request_change(*this, {.kind = members::Change::Kind::Depart,
-                                .entry = shared.roster.own().entry,
-                                .is_commanded = true});
+void Node::on_store_ready() {
+  context.records.rebuild(context.state.opening().has_records);
+  status_exchange.review_peers();
 }
 
-bool Node::leads(const LeaderTerm& term) const {
-  const RangeReplica* const replica = ranges.logs.find(term.ballot);
-  return replica != nullptr && replica->log().is_leader() &&
-         replica->log().hard_state().term == term.term;
-}
-
-bool Node::follows_log(NodeId owner, const Range& range) const {
-  if (!ranges.logs.is_on()) {
-    return true;
+void Node::extend_status(NodeId receiver, Status& status) {
+  protocol.extend(receiver, status);
+  if (status.log) {
+    status.log->unreached = transport.unreached();
+    status.log->ranges = logs.statuses();
   }
-  const RangeStatus* const status =
-      ranges.logs.status_of(owner, ranges.logs.layout()->ranges[range.index]);
-  return status != nullptr && status->is_current && status->leader != 0;
-}
-
-bool Node::is_copying(NodeId id) const {
-  return convergence::is_copying(ranges, id);
-}
-
-bool Node::lags_behind_log(const Range& range) const {
-  if (!ranges.logs.is_on()) {
-    return false;
-  }
-  const RangeStatus* const status =
-      ranges.logs.status_of(shared.self(), ranges.logs.layout()->ranges[range.index]);
-  return status == nullptr || !status->is_current;
-}
-
-bool Node::belongs_in_log(const Submit& request, const Range& range) const {
-  return convergence::belongs_in_log(ranges, request, range);
-}
-
-void Node::pass_to_log(const Submit& request, Respond<SubmitReply> respond) {
-  convergence::pass_to_log(ranges, request, std::move(respond));
 }
 
 }  // namespace kvferry::convergence

@@ -1,78 +1,156 @@
-// Node: assembles the parts of one engine, runs their jobs in a fixed order, and passes the calls
-// of each part on to those above it. Only the files of this folder know it.
+// Node: owns the parts of one engine, joins them, and runs their jobs in a fixed order. No part
+// knows it, and only the files of this folder use it.
 //
 // Threads:  one.
-// Lifetime: Everything in Surroundings must outlive the node.
+// Lifetime: Everything that the constructor receives by reference must outlive the node.
 #pragma once
 
-#include <memory>
+#include <cstdint>
 #include <span>
 #include <string>
-#include <string_view>
+#include <vector>
 
 #include "ring/engine/backup/exports.h"
-#include "ring/engine/members_host.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/keyspace/browse_service.h"
+#include "ring/engine/paxos/acceptor.h"
+#include "ring/engine/paxos/follower.h"
+#include "ring/engine/paxos/proposer.h"
+#include "ring/engine/paxos/scrubber.h"
+#include "ring/engine/paxos/update_sender.h"
+#include "ring/engine/ranges/dispatcher.h"
+#include "ring/engine/ranges/failover.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/log_transport.h"
+#include "ring/engine/ranges/ordering_fence.h"
+#include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/ranges/protocol_switch.h"
+#include "ring/engine/ranges/range_logs.h"
+#include "ring/engine/ranges/routes.h"
+#include "ring/engine/ranges/unordered_batch.h"
+#include "ring/engine/ranges/waits.h"
+#include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/repair/handover.h"
+#include "ring/engine/repair/hint_sender.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/repair/recovery.h"
+#include "ring/engine/repair/sweeper.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/engine/state/phases.h"
+#include "ring/engine/state/ports.h"
+#include "ring/engine/state/status_exchange.h"
 
 namespace kvferry::convergence {
 
-struct Node final : private StateObserver, private RepairHost, private PaxosHost {
-  Node(const Surroundings& surroundings, Settings settings, const RingDescription& ring);
+/// Does those of the node's jobs that need the whole Node.
+class NodeOwner {
+ public:
+  /// Asks the members to take this node out, because it has handed over all its keys.
+  virtual base::Result<void> request_departure() = 0;
+  /// The jobs have looked at every member, so the Routing may have changed.
+  virtual void review_routing() = 0;
 
-  const Routing& routing() const noexcept { return routing_; }
+ protected:
+  ~NodeOwner() = default;
+};
+
+struct Node final : private JobRunner,
+                    private LocalStateHost,
+                    private StatusObserver,
+                    private WriteObserver {
+  /// The constructor calls none of these, so they may still be under construction.
+  struct Ports {
+    NodeOwner& owner;
+    members::Host& members_host;
+    RequestHandler& handler;
+  };
+
+  Node(const Surroundings& surroundings, const Ports& ports, Settings settings,
+       const RingDescription& ring);
+
   /// Does the periodic work, and schedules itself again.
   void tick();
+  /// Returns the state that the node announces to its peers.
+  Condition condition() const override;
 
-  EngineHost& host;
-  MembersHost members_host{*this};
-  const std::unique_ptr<RequestHandler> handler;
+  // A part uses only those before it. It reaches a later one only through an interface.
+  NodeContext context;
+  Phases phases{context, context.members, context.state, context.peers};
+  StatusExchange status_exchange{context, phases, *this};
 
-  // Each of these knows only the ones before it.
-  SharedState shared;
-  RepairParts repair{shared, *this};
-  PaxosParts paxos{repair, *this};
-  RangeParts ranges;
-  Exports exports{ranges};
+  UnrepairableKeys unrepairable{context};
+  LocalReplica replica{context, unrepairable, *this};
+  Puller puller{context, replica, unrepairable, logs};
+  HintSender hint_sender{context};
+  Recovery recovery{context, phases, replica, puller};
+  AntiEntropy anti_entropy{context, unrepairable, puller, recovery, logs};
+  Handover handover{context, replica, logs, [this] { return owner_.request_departure(); }};
+  Sweeper sweeper{context, replica, puller, logs};
+
+  Acceptor acceptor{context, replica, recovery};
+  PaxosFollower follower{context, replica, puller, acceptor};
+  UpdateSender update_sender{context, status_exchange, directory};
+  Proposer proposer{context, {replica, puller, hint_sender, acceptor}, anti_entropy, directory};
+  Scrubber scrubber{context, replica, recovery, acceptor, update_sender};
+
+  LogDirectory directory{context};
+  LogTransport transport{context, status_exchange, directory, logs, dispatcher};
+
+  OrderingFence fence{context, directory};
+  Failover failover;
+  ProtocolSwitch protocol{context,      status_exchange, unrepairable,
+                          anti_entropy, directory,       failover};
+
+  RangeLogs logs{
+      context,
+      directory,
+      {puller, directory, fence, failover, protocol},
+      {status_exchange, replica, unrepairable, puller, anti_entropy, transport, exports}};
+
+  Routes routes{context, directory, transport, logs};
+  UnorderedRunner unordered{context, hint_sender, update_sender, directory, protocol};
+  BatchRunner batches{context, {directory, transport, fence, failover, routes, unordered}};
+  Waits waits{context, directory, transport, batches};
+  Dispatcher dispatcher{context, directory, transport, routes, batches, waits};
+
+  BrowseService browse_service{context, replica, anti_entropy, directory, logs, routes};
+  Exports exports{context, directory, logs, browse_service};
 
  private:
-  void run_jobs(bool is_full) override;
+  // JobRunner
+  void run_jobs(bool has_news) override;
+  void send_statuses() override { context.status_schedule.exchange_all(); }
+
+  // LocalStateHost
+  void on_state_loaded(const NodeState& stored) override {
+    status_exchange.on_state_loaded(stored);
+  }
   void on_store_opened(std::span<const StoredHardState> hard_states,
                        std::vector<Tenure> reloaded) override;
   void on_store_wiped() override;
-  void on_peer_greeted(NodeId id) override { repair.anti_entropy.schedule_now(id); }
-  void on_peer_replied(NodeId id, base::SteadyTime asked_at) override {
-    ranges.fence.on_reply(id, asked_at);
+  void on_store_ready() override;
+  void on_new_incarnation(const Incarnation& incarnation) override {
+    context.peers.learn(incarnation);
   }
-  void on_peer_down(NodeId id) override { ranges.logs.on_node_down(id); }
-  Condition condition() const override;
-  void extend_status(NodeId receiver, Status& status) override {
-    ranges.protocol.extend(receiver, status);
-  }
-  void absorb_status(NodeId sender, Status& status) override {
-    ranges.protocol.absorb(sender, status);
-  }
+  std::uint64_t record_count() const override { return context.records.count(); }
+  bool has_voter_in(const Stamp& epoch) const override { return context.peers.has_voter_in(epoch); }
 
+  // StatusObserver
+  void on_peer_greeted(NodeId id) override { anti_entropy.schedule_now(id); }
+  void on_peer_replied(NodeId id, base::SteadyTime asked_at) override {
+    fence.on_reply(id, asked_at);
+  }
+  void on_peer_down(NodeId id) override { logs.on_node_down(id); }
+  void extend_status(NodeId receiver, Status& status) override;
+  void absorb_status(NodeId sender, Status& status) override { protocol.absorb(sender, status); }
+
+  // WriteObserver
   void on_unordered_write(const std::string& key, const Version& before,
                           const Version& after) override;
-  base::Result<void> request_departure() override;
-  bool has_logs() const override { return ranges.logs.is_on(); }
-  bool are_logs_up_to_date() const override { return ranges.logs.is_up_to_date(); }
-  bool leads(const LeaderTerm& term) const override;
-  bool follows_log(NodeId owner, const Range& range) const override;
-  bool may_install_logged(std::string_view key, RepairCause cause, bool is_recovery) override {
-    return ranges.logs.admits(key, cause, is_recovery);
-  }
-  bool release_logs(const PlaceSet& places) override { return ranges.logs.release(places); }
 
-  const std::string& ordering_datacenter() const override {
-    return ranges.failover.ordering().datacenter;
-  }
-  bool is_copying(NodeId id) const override;
-  bool lags_behind_log(const Range& range) const override;
-  bool belongs_in_log(const Submit& request, const Range& range) const override;
-  void pass_to_log(const Submit& request, Respond<SubmitReply> respond) override;
-
-  Routing routing_;
+  NodeOwner& owner_;
 };
 
 }  // namespace kvferry::convergence

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <fmt/format.h>
 
-#include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/node.h"
 #include "ring/engine/ranges/log_report.h"
 
@@ -17,70 +16,71 @@ std::optional<double> age_seconds(const Node& node, const Stamp& stamp) {
   if (stamp.is_zero()) {
     return std::nullopt;
   }
-  return std::max(0.0, static_cast<double>(node.shared.clock.unix_ms() - stamp.unix_ms())) /
+  return std::max(0.0, static_cast<double>(node.context.clock.unix_ms() - stamp.unix_ms())) /
          kMillisPerSecond;
 }
 
 Condition shown_condition_of(const Node& node) {
-  switch (node.shared.members.role()) {
+  switch (node.context.members.role()) {
     case members::Role::Foreign:
       return Condition::Foreign;
     case members::Role::Replaced:
       return Condition::Replaced;
     case members::Role::Unconfirmed:
-      return node.shared.status_exchange.is_overdue() ? Condition::Proposed : Condition::Starting;
+      return node.context.is_overdue() ? Condition::Proposed : Condition::Starting;
     case members::Role::Outside:
-      return node.shared.members.is_listed() ? condition_of(node) : Condition::Proposed;
+      return node.context.members.is_listed() ? node.condition() : Condition::Proposed;
     case members::Role::Member:
       break;
   }
   // The node holds its clients' requests until it has verified its place.
-  const Condition condition = condition_of(node);
-  return condition == Condition::Serving && node.shared.members.is_verifying() ? Condition::Starting
-                                                                               : condition;
+  const Condition condition = node.condition();
+  return condition == Condition::Serving && node.context.members.is_verifying()
+             ? Condition::Starting
+             : condition;
 }
 
 MemberReport report_member(const Node& node, NodeId id, const Roster::Member& member) {
   MemberReport report{
       .name = member.name,
       .address = member.address,
-      .is_self = id == node.shared.self(),
-      .hint_bytes = node.shared.hints.bytes(member.name),
-      .refuses_writes = node.shared.peers.refuses_writes(id),
-      .is_local = member.entry.datacenter == node.shared.roster.own().entry.datacenter,
-      .client_ports = node.shared.members.client_ports_of(id)};
-  const Peer* const peer = node.shared.peers.find(id);
+      .is_self = id == node.context.self(),
+      .hint_bytes = node.context.hints.bytes(member.name),
+      .refuses_writes = node.context.peers.refuses_writes(id),
+      .is_local = member.entry.datacenter == node.context.roster.own().entry.datacenter,
+      .client_ports = node.context.members.client_ports_of(id)};
+  const Peer* const peer = node.context.peers.find(id);
   if (report.is_self) {
     report.condition = shown_condition_of(node);
-    report.behind_seconds = age_seconds(node, node.shared.state.get().synced);
-    report.records = node.shared.records.count();
+    report.behind_seconds = age_seconds(node, node.context.state.get().synced);
+    report.records = node.context.records.count();
     return report;
   }
-  if (const Status* const status = node.shared.peers.status(id)) {
+  if (const Status* const status = node.context.peers.status(id)) {
     report.condition = status->condition;
     report.records = status->records;
   } else if (peer != nullptr && peer->link == LinkState::Incapable) {
     report.condition = Condition::Off;
-  } else if (!node.shared.members.is_excluded()) {
-    report.condition = node.shared.members.notices().condition_at(id);
+  } else if (!node.context.members.is_excluded()) {
+    report.condition = node.context.members.notices().condition_at(id);
   }
   if (member.entry.standing == Standing::Left) {
     report.condition = Condition::Left;
   } else if (peer != nullptr) {
     report.behind_seconds = age_seconds(node, peer->last_synced);
-    if (report.behind_seconds && node.shared.status_schedule.is_distant(id) &&
-        node.shared.peers.is_up(id)) {
+    if (report.behind_seconds && node.context.status_schedule.is_distant(id) &&
+        node.context.peers.is_up(id)) {
       // A member is not behind merely because this node has not asked it lately.
-      const std::chrono::duration<double> unasked = node.shared.environment.now() - peer->heard_at;
+      const std::chrono::duration<double> unasked = node.context.environment.now() - peer->heard_at;
       report.behind_seconds = std::max(0.0, *report.behind_seconds - unasked.count());
     }
-    const std::int64_t own = node.shared.clock.base_of(node.shared.environment.unix_ms());
+    const std::int64_t own = node.context.clock.base_of(node.context.environment.unix_ms());
     report.clock_offset_seconds =
         static_cast<double>(peer->clock_base_ms.value_or(own) - own) / kMillisPerSecond;
   }
-  if (std::ranges::count(node.shared.layout().partners(), id) != 0) {
+  if (std::ranges::count(node.context.layout().partners(), id) != 0) {
     const std::chrono::duration<double> age =
-        node.shared.environment.now() - node.repair.anti_entropy.synced_at(id);
+        node.context.environment.now() - node.anti_entropy.synced_at(id);
     report.synced_age_seconds = age.count();
   }
   return report;
@@ -90,24 +90,24 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
 /// travel on their sender's connections, so no request of this node gets an answer then. A node
 /// that was never reachable forwards its requests instead.
 bool has_become_unreachable(const Node& node) {
-  if (!node.ranges.logs.is_on() || !node.ranges.transport.is_reachable()) {
+  if (!node.directory.is_on() || !node.transport.is_reachable()) {
     return false;
   }
   // In a large ring, peers also pass on that some other member cannot reach this node.
-  for (const LogRange& range : node.ranges.logs.layout()->ranges) {
+  for (const LogRange& range : node.directory.layout()->ranges) {
     const RangeStatus* const own =
-        range.range->is_own ? node.ranges.logs.status_of(node.shared.self(), range) : nullptr;
+        range.range->is_own ? node.directory.status_of(node.context.self(), range) : nullptr;
     if (own != nullptr && own->leader != 0) {
       return false;
     }
   }
   bool is_reported = false;
-  for (const NodeId id : node.shared.roster.others()) {
-    const Status* const status = node.shared.peers.status(id);
-    if (status == nullptr || !status->log || !node.shared.peers.is_responsive(id)) {
+  for (const NodeId id : node.context.roster.others()) {
+    const Status* const status = node.context.peers.status(id);
+    if (status == nullptr || !status->log || !node.context.peers.is_responsive(id)) {
       continue;
     }
-    if (std::ranges::count(status->log->unreached, node.shared.self()) == 0) {
+    if (std::ranges::count(status->log->unreached, node.context.self()) == 0) {
       return false;  // That peer relays the messages of the others.
     }
     is_reported = true;
@@ -116,53 +116,53 @@ bool has_become_unreachable(const Node& node) {
 }
 
 ring::ReplicaHealth health_of(const Node& node, NodeId id, std::uint32_t rack_count) {
-  const bool is_self = id == node.shared.self();
-  const Status* const status = node.shared.peers.in_step(id);
-  if (is_self ? !node.shared.state.is_ready()
-              : status == nullptr || !node.shared.peers.is_responsive(id)) {
+  const bool is_self = id == node.context.self();
+  const Status* const status = node.context.peers.in_step(id);
+  if (is_self ? !node.context.state.is_ready()
+              : status == nullptr || !node.context.peers.is_responsive(id)) {
     return ring::ReplicaHealth::Missing;
   }
-  const NodeState& state = is_self ? node.shared.state.get() : status->state;
-  if ((state.complete != state.owned || is_copying(node.ranges, id)) &&
+  const NodeState& state = is_self ? node.context.state.get() : status->state;
+  if ((state.complete != state.owned || node.directory.is_copying(id)) &&
       rack_count > kPullBeforeUseRacksMax) {
     return ring::ReplicaHealth::Missing;
   }
-  return node.shared.peers.refuses_writes(id) ? ring::ReplicaHealth::ReadOnly
-                                              : ring::ReplicaHealth::Working;
+  return node.context.peers.refuses_writes(id) ? ring::ReplicaHealth::ReadOnly
+                                               : ring::ReplicaHealth::Working;
 }
 
 std::vector<ring::ReplicaCount> replicas_of(const Node& node) {
-  if (node.shared.state.get().phase < Phase::Switched) {
+  if (node.context.state.get().phase < Phase::Switched) {
     return {};
   }
-  const ring::Ring& members = node.shared.layout().ring();
+  const ring::Ring& members = node.context.layout().ring();
   const bool is_unreachable = has_become_unreachable(node);
   std::vector<ring::ReplicaHealth> health;
   for (std::uint32_t i = 0; i < members.nodes().size(); ++i) {
     const std::uint32_t datacenter = members.racks()[members.rack_of(i)].datacenter;
     const NodeId id = id_of(members.nodes()[i]);
-    health.push_back(is_unreachable && id != node.shared.self()
+    health.push_back(is_unreachable && id != node.context.self()
                          ? ring::ReplicaHealth::Missing
-                         : health_of(node, id, node.shared.layout().rack_count(datacenter)));
+                         : health_of(node, id, node.context.layout().rack_count(datacenter)));
   }
   return ring::count_replicas(members, health);
 }
 
 /// Names a member that reports that it serves, but that the ring cannot count on.
 std::string peer_obstacle(const Node& node) {
-  for (const NodeId id : node.shared.roster.others()) {
-    const Status* const status = node.shared.peers.status(id);
+  for (const NodeId id : node.context.roster.others()) {
+    const Status* const status = node.context.peers.status(id);
     if (status == nullptr || status->condition != Condition::Serving) {
       continue;
     }
-    if (!node.shared.peers.is_responsive(id)) {
-      return node.shared.name(id) + " has stopped answering; check its machine and the network";
+    if (!node.context.peers.is_responsive(id)) {
+      return node.context.name(id) + " has stopped answering; check its machine and the network";
     }
     if (status->is_stopping) {
-      return node.shared.name(id) + " is starting or stopping; wait for it";
+      return node.context.name(id) + " is starting or stopping; wait for it";
     }
-    if (node.shared.peers.in_step(id) == nullptr) {
-      return node.shared.name(id) +
+    if (node.context.peers.in_step(id) == nullptr) {
+      return node.context.name(id) +
              " has not caught up with a flush or a change of members; wait for it";
     }
   }
@@ -170,14 +170,14 @@ std::string peer_obstacle(const Node& node) {
 }
 
 std::string ordering_obstacle(const Node& node) {
-  const std::string& name = node.ranges.failover.ordering().datacenter;
-  const auto datacenters = node.shared.layout().datacenters();
+  const std::string& name = node.directory.ordering().datacenter;
+  const auto datacenters = node.context.layout().datacenters();
   if (name.empty() && datacenters.size() > 1) {
     return "updates fail because the ring has several datacenters; set ordering_datacenter on all "
            "nodes";
   }
   std::vector<std::string> names = {name};
-  for (const ring::BucketType& bucket : node.shared.buckets.all()) {
+  for (const ring::BucketType& bucket : node.context.buckets.all()) {
     names.push_back(bucket.ordering_datacenter);
   }
   for (const std::string& one : names) {
@@ -186,16 +186,16 @@ std::string ordering_obstacle(const Node& node) {
       return "updates fail because the ordering_datacenter " + one + " has no member";
     }
   }
-  return node.ranges.failover.obstacle();
+  return node.failover.obstacle();
 }
 
 OrderingReport report_ordering(const Node& node) {
-  const Ordering& ordering = node.ranges.failover.ordering();
+  const Ordering& ordering = node.directory.ordering();
   OrderingReport report{.datacenter = ordering.datacenter,
-                        .in_file = node.shared.settings.options.ordering_datacenter,
+                        .in_file = node.context.settings.options.ordering_datacenter,
                         .failovers = ordering.generation,
                         .is_moving = ordering.stage == Ordering::Stage::Moving,
-                        .is_fenced = node.ranges.fence.is_fenced()};
+                        .is_fenced = node.fence.is_fenced()};
   if (ordering.stage != Ordering::Stage::Complete) {
     report.without = ordering.abandoned;
   }
@@ -204,116 +204,91 @@ OrderingReport report_ordering(const Node& node) {
 
 std::string obstacle_of(const Node& node, Condition condition) {
   // It goes first, because the advice to use `force` is wrong for a member that only needs repair.
-  if (std::string cause = node.shared.members.notices().obstacle();
+  if (std::string cause = node.context.members.notices().obstacle();
       !cause.empty() && condition != Condition::Starting && condition != Condition::StoreDown) {
     return cause;
   }
   if (condition == Condition::StoreDown) {
-    return "the store cannot be used: " + node.shared.state.closed_reason();
+    return "the store cannot be used: " + node.context.state.closed_reason();
   }
   if (has_become_unreachable(node)) {
     return "no other node can connect to this one; check that its firewall admits them to "
            "dyn_listen";
   }
   // The advice to use `force` is wrong for a node that its peers do not know.
-  const bool is_held_up =
-      node.shared.phases.is_undecided() ||
-      (condition == Condition::Recovering && !node.repair.recovery.obstacle().empty());
-  if (is_held_up && !node.shared.phases.disagreement().empty()) {
-    return node.shared.phases.disagreement();
+  const bool is_held_up = node.phases.is_undecided() ||
+                          (condition == Condition::Recovering && !node.recovery.obstacle().empty());
+  if (is_held_up && !node.phases.disagreement().empty()) {
+    return node.phases.disagreement();
   }
-  if (node.shared.phases.is_undecided()) {
-    return node.shared.phases.obstacle() +
+  if (node.phases.is_undecided()) {
+    return node.phases.obstacle() +
            "; start it, because requests fail until this node has reached a serving member or all "
            "members";
   }
-  if (node.shared.state.get().phase < Phase::Enforced) {
-    return node.shared.phases.obstacle();
+  if (node.context.state.get().phase < Phase::Enforced) {
+    return node.phases.obstacle();
   }
-  if (condition == Condition::Recovering && !node.repair.recovery.obstacle().empty()) {
-    return node.repair.recovery.obstacle() +
+  if (condition == Condition::Recovering && !node.recovery.obstacle().empty()) {
+    return node.recovery.obstacle() +
            "; bring it back, or accept the loss of what only it has with `kvferry ring force`";
   }
-  const std::string& scan_refusal = node.shared.state.figures().scan_refusal;
+  const std::string& scan_refusal = node.context.state.figures().scan_refusal;
   const bool needs_scan =
       condition == Condition::Adopting
-          ? node.repair.recovery.may_have_unversioned_keys()
-          : condition == Condition::Recovering && node.repair.recovery.has_failed_scan();
+          ? node.recovery.may_have_unversioned_keys()
+          : condition == Condition::Recovering && node.recovery.has_failed_scan();
   if (needs_scan && !scan_refusal.empty()) {
     return "the node must look for keys without a version, but " + scan_refusal;
   }
-  if (node.repair.puller.unrepairable_count() != 0) {
+  if (node.unrepairable.count() != 0) {
     return "some keys cannot be copied to this node; its log names them";
   }
   if (condition == Condition::Left) {
     return {};
   }
-  if (node.shared.roster.has_left()) {
+  if (node.context.roster.has_left()) {
     return "the keys are handed over, but some member has not yet learned that this node has left";
   }
-  if (!node.repair.handover.obstacle().empty()) {
-    return node.repair.handover.obstacle();
+  if (!node.handover.obstacle().empty()) {
+    return node.handover.obstacle();
   }
-  std::string cause =
-      node.ranges.fence.is_fenced() ? node.ranges.fence.obstacle() : ordering_obstacle(node);
-  if (cause.empty() && condition == Condition::Serving && node.shared.members.list().exists()) {
-    cause = node.shared.phases.disagreement();
+  std::string cause = node.fence.is_fenced() ? node.fence.obstacle() : ordering_obstacle(node);
+  if (cause.empty() && condition == Condition::Serving && node.context.members.list().exists()) {
+    cause = node.phases.disagreement();
   }
   if (!cause.empty() || condition != Condition::Serving) {
     return cause;
   }
   cause = peer_obstacle(node);
-  return cause.empty() ? log_obstacle(node.ranges) : cause;
+  return cause.empty() ? log_obstacle(node.context, node.directory, node.logs, node.protocol)
+                       : cause;
 }
 
 }  // namespace
-
-Condition condition_of(const Node& node) {
-  const NodeState& state = node.shared.state.get();
-  const Standing standing = node.shared.roster.own().entry.standing;
-  if (node.shared.state.is_closed()) {
-    return Condition::StoreDown;
-  }
-  const bool is_starting = state.phase == Phase::Starting && !node.shared.phases.is_undecided();
-  if (is_starting || node.shared.state.is_unknown()) {
-    return Condition::Starting;
-  }
-  if (state.phase < Phase::Enforced) {
-    return Condition::Waiting;
-  }
-  if (standing != Standing::Member) {
-    const bool has_left =
-        standing == Standing::Left && node.shared.status_exchange.is_departure_known();
-    return has_left ? Condition::Left : Condition::Leaving;
-  }
-  if (state.complete != state.owned ||
-      (node.ranges.logs.is_on() && node.ranges.logs.is_catching_up())) {
-    return Condition::Recovering;
-  }
-  return state.has_adopted ? Condition::Serving : Condition::Adopting;
-}
 
 Routing routing_of(const Node& node) {
   // Rounding keeps the jitter of each measurement from counting as a change.
   constexpr std::int64_t kCorrectionStepMs = 100;
   Routing routing{
       // Even a request at DC_ONE must not touch a store that the first answers show to be foreign.
-      .phase = node.shared.members.is_verifying() ? Phase::Starting : node.shared.state.get().phase,
-      .refuses_requests = node.shared.phases.is_undecided(),
-      .directory = node.shared.members.directory(),
-      .is_excluded = node.shared.members.role() >= members::Role::Replaced,
-      .is_store_ready = node.shared.state.is_ready() && !node.shared.members.is_excluded(),
-      .is_up_to_date = node.shared.state.is_whole() && !node.shared.members.is_excluded() &&
-                       node.ranges.logs.is_on() && node.ranges.logs.is_up_to_date(),
-      .has_member_list = node.shared.members.list().exists(),
+      .phase =
+          node.context.members.is_verifying() ? Phase::Starting : node.context.state.get().phase,
+      .refuses_requests = node.phases.is_undecided(),
+      .directory = node.context.members.directory(),
+      .is_excluded = node.context.members.role() >= members::Role::Replaced,
+      .is_store_ready = node.context.state.is_ready() && !node.context.members.is_excluded(),
+      .is_up_to_date = node.context.state.is_whole() && !node.context.members.is_excluded() &&
+                       node.directory.is_on() && node.logs.are_up_to_date(),
+      .has_member_list = node.context.members.list().exists(),
       .clock_correction_ms =
-          node.shared.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
-  for (const auto& [id, member] : node.shared.roster.all()) {
-    const Status* const status = node.shared.peers.in_step(id);
-    const bool is_whole = id == node.shared.self()
-                              ? node.shared.state.is_whole() && !node.shared.members.is_excluded()
+          node.context.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
+  for (const auto& [id, member] : node.context.roster.all()) {
+    const Status* const status = node.context.peers.in_step(id);
+    const bool is_whole = id == node.context.self()
+                              ? node.context.state.is_whole() && !node.context.members.is_excluded()
                               : status != nullptr && status->state.complete == status->state.owned;
-    if (!is_whole || is_copying(node.ranges, id) || node.shared.peers.refuses_writes(id) ||
+    if (!is_whole || node.directory.is_copying(id) || node.context.peers.refuses_writes(id) ||
         member.entry.standing != Standing::Member) {
       routing.incomplete.push_back(id);
     }
@@ -321,13 +296,13 @@ Routing routing_of(const Node& node) {
       routing.members_sum += id;
     }
   }
-  routing.databases = common_databases(node.ranges);
-  if (node.ranges.logs.is_on()) {
-    const std::uint32_t datacenter = node.ranges.logs.layout()->datacenter;
-    routing.log_datacenter = node.shared.layout().datacenters()[datacenter].name;
-    routing.is_in_log_datacenter = node.ranges.logs.layout()->is_local;
-    for (const ring::BucketType& bucket : node.shared.buckets.all()) {
-      if (node.ranges.dispatcher.is_unlogged(bucket)) {
+  routing.databases = node.protocol.common_databases();
+  if (node.directory.is_on()) {
+    const std::uint32_t datacenter = node.directory.layout()->datacenter;
+    routing.log_datacenter = node.context.layout().datacenters()[datacenter].name;
+    routing.is_in_log_datacenter = node.directory.layout()->is_local;
+    for (const ring::BucketType& bucket : node.context.buckets.all()) {
+      if (node.directory.is_unlogged(bucket)) {
         routing.unlogged_buckets.push_back(bucket.name);
       }
     }
@@ -336,10 +311,10 @@ Routing routing_of(const Node& node) {
 }
 
 std::vector<MemberReport> report_members(const Node& node) {
-  const MemberList& list = node.shared.members.list();
+  const MemberList& list = node.context.members.list();
   std::vector<MemberReport> members;
-  for (const auto& [id, member] : node.shared.roster.all()) {
-    if (!list.exists() || list.find(id) != nullptr || id == node.shared.self()) {
+  for (const auto& [id, member] : node.context.roster.all()) {
+    if (!list.exists() || list.find(id) != nullptr || id == node.context.self()) {
       members.push_back(report_member(node, id, member));
     }
   }
@@ -349,34 +324,34 @@ std::vector<MemberReport> report_members(const Node& node) {
 
 Report report_of(const Node& node) {
   const Condition condition = shown_condition_of(node);
-  const ListVersion& version = node.shared.members.list().version;
-  Report report{.name = node.shared.roster.own().name,
+  const ListVersion& version = node.context.members.list().version;
+  Report report{.name = node.context.roster.own().name,
                 .condition = condition,
                 .blocked_by = obstacle_of(node, condition),
                 .members = report_members(node),
                 .ring_id = version.ring_id == 0 ? "" : fmt::format("{:016x}", version.ring_id),
                 .generation = version.generation,
-                .notices = node.shared.members.notices().all(),
-                .records = node.shared.records.count(),
-                .tombstones = node.repair.sweeper.tombstone_count(),
-                .unrepairable_keys = node.repair.puller.unrepairable_count(),
-                .horizon_age_seconds = age_seconds(node, node.shared.state.get().horizon),
-                .repairs_reads = node.repair.hint_sender.repairs_reads(),
-                .repair = node.repair.anti_entropy.progress(),
-                .recovery = node.repair.recovery.progress(),
-                .scrub = node.paxos.scrubber.progress(),
-                .handover = node.repair.handover.progress(),
-                .counters = node.shared.counters,
-                .hints = node.shared.hints.counters(),
-                .store = node.shared.state.figures(),
+                .notices = node.context.members.notices().all(),
+                .records = node.context.records.count(),
+                .tombstones = node.sweeper.tombstone_count(),
+                .unrepairable_keys = node.unrepairable.count(),
+                .horizon_age_seconds = age_seconds(node, node.context.state.get().horizon),
+                .repairs_reads = node.hint_sender.repairs_reads(),
+                .repair = node.anti_entropy.progress(),
+                .recovery = node.recovery.progress(),
+                .scrub = node.scrubber.progress(),
+                .handover = node.handover.progress(),
+                .counters = node.context.counters,
+                .hints = node.context.hints.counters(),
+                .store = node.context.state.figures(),
                 .ordering = report_ordering(node)};
-  if (node.shared.state.is_full() && report.store.write_refusal.empty()) {
+  if (node.context.state.is_full() && report.store.write_refusal.empty()) {
     report.store.write_refusal = "it has just rejected a write; check its memory and size limits";
   }
-  report.refuses_requests = node.shared.phases.is_undecided() || node.shared.members.is_excluded();
+  report.refuses_requests = node.phases.is_undecided() || node.context.members.is_excluded();
   report.replicas = replicas_of(node);
-  report.protocol = node.ranges.logs.is_on() ? kLogProtocol : 1;
-  report.ranges = report_ranges(node.ranges);
+  report.protocol = node.directory.is_on() ? kLogProtocol : 1;
+  report.ranges = report_ranges(node.context, node.directory, node.logs);
   return report;
 }
 

@@ -1,15 +1,18 @@
-// What a node's state looks like from outside: to its peers, its workers and its operators.
+// What a node's state looks like from outside: to its workers and its operators.
 // Each function returns a copy of the present state, and changes nothing.
 //
 // Threads: the one that runs `node`.
 #pragma once
 
-#include "ring/engine/engine.h"
+#include <vector>
+
+#include "ring/engine/state/surroundings.h"
+#include "ring/model/report.h"
 
 namespace kvferry::convergence {
 
-/// Returns the state that the node announces to its peers.
-Condition condition_of(const Node& node);
+struct Node;
+
 /// Returns what the workers need to choose a node for each request.
 Routing routing_of(const Node& node);
 /// Returns Report::members.

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/state/operation.h"
 #include "ring/model/key_name.h"
 #include "ring/service/engine_runner.h"
 #include "ring/service/keyspace_requests.h"

@@ -5,7 +5,7 @@
 #include <ranges>
 #include <utility>
 
-#include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/state/operation.h"
 #include "ring/model/codec.h"
 #include "tests/sim/convergence/describe.h"
 

@@ -4,7 +4,7 @@
 #include <ranges>
 #include <utility>
 
-#include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/state/operation.h"
 #include "ring/model/compound.h"
 #include "tests/sim/convergence/clients.h"
 #include "tests/sim/convergence/describe.h"

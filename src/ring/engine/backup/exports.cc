@@ -3,27 +3,33 @@
 #include <utility>
 
 #include "ring/engine/backup/range_export.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/keyspace/browse_service.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/range_logs.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-Exports::Exports(RangeParts& parts) : parts_(parts), node_(parts.node) {}
+Exports::Exports(NodeContext& node, const LogDirectory& directory, const RangeLogs& logs,
+                 BrowseService& browse_service)
+    : node_(node), directory_(directory), logs_(logs), browse_service_(browse_service) {}
 
 void Exports::serve(const Export& request, Respond<ExportReply> respond) {
   if (!open_.contains(request.id)) {
-    const LogRange* const range = parts_.logs.layout()->find(request.shape);
+    const LogRange* const range = directory_.layout()->find(request.shape);
     const RangeStatus* const status =
-        range == nullptr ? nullptr : parts_.logs.status_of(node_.self(), *range);
+        range == nullptr ? nullptr : directory_.status_of(node_.self(), *range);
     ExportReply refusal;
     if (request.page != 0) {
       refusal.error = "it has restarted, or has given up waiting for this backup";
-    } else if (status == nullptr || !parts_.logs.is_on()) {
+    } else if (status == nullptr || !directory_.is_on()) {
       refusal.error = "it has no replica of the range";
     } else if (open_.size() >= kExportsMax) {
       refusal.error = "it is serving too many backups";
     } else {
-      open_[request.id] = std::make_shared<RangeExport>(
-          parts_, status->charter.ballot, range->range->places, request.takes_pieces.has_value());
+      open_[request.id] =
+          std::make_shared<RangeExport>(node_, logs_, browse_service_, status->charter.ballot,
+                                        range->range->places, request.takes_pieces.has_value());
     }
     if (!refusal.error.empty()) {
       respond(&refusal);

@@ -1,6 +1,6 @@
 // Exports: the backups that are reading ranges from this node.
 //
-// Lifetime: RangeParts owns it.
+// Lifetime: The Node owns it.
 // Threads:  one.
 #pragma once
 
@@ -16,18 +16,21 @@
 
 namespace kvferry::convergence {
 
+class BrowseService;
+class LogDirectory;
 class RangeExport;
+class RangeLogs;
 
 inline constexpr std::size_t kExportsMax = 8;
 /// An export ends if its next page is not requested within this time.
 inline constexpr base::Millis kExportIdleMax{30'000};
 
-struct RangeParts;
-struct SharedState;
+struct NodeContext;
 
 class Exports final : public WorkObserver {
  public:
-  explicit Exports(RangeParts& parts);
+  Exports(NodeContext& node, const LogDirectory& directory, const RangeLogs& logs,
+          BrowseService& browse_service);
 
   void serve(const Export& request, Respond<ExportReply> respond);
   bool is_idle() const noexcept override { return open_.empty(); }
@@ -36,8 +39,10 @@ class Exports final : public WorkObserver {
   void tick();
 
  private:
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const LogDirectory& directory_;
+  const RangeLogs& logs_;
+  BrowseService& browse_service_;
   std::map<std::uint64_t, std::shared_ptr<RangeExport>> open_;  // By Export::id.
 };
 

@@ -4,7 +4,8 @@
 #include <numeric>
 
 #include "ring/engine/keyspace/browse_service.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/range_logs.h"
+#include "ring/engine/state/node_context.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {
@@ -28,12 +29,14 @@ std::string exported_key_text(std::string_view name) {
 
 }  // namespace
 
-RangeExport::RangeExport(RangeParts& parts, const Stamp& ballot, PlaceSet places, bool takes_pieces)
-    : parts_(parts),
-      node_(parts.node),
+RangeExport::RangeExport(NodeContext& node, const RangeLogs& logs, BrowseService& browse_service,
+                         const Stamp& ballot, PlaceSet places, bool takes_pieces)
+    : node_(node),
+      logs_(logs),
+      browse_service_(browse_service),
       ballot_(ballot),
       places_(std::move(places)),
-      generation_(parts.node.state.generation()),
+      generation_(node.state.generation()),
       takes_pieces_(takes_pieces) {}
 
 void RangeExport::fail(std::string reason) {
@@ -47,7 +50,7 @@ void RangeExport::fail(std::string reason) {
 }
 
 const log::HardState* RangeExport::check_replica() {
-  const RangeReplica* const replica = parts_.logs.find(ballot_);
+  const RangeReplica* const replica = logs_.find(ballot_);
   if (!node_.state.is_current(generation_) || replica == nullptr || !replica->is_running()) {
     fail("its store has failed, or the range has begun a new log");
     return nullptr;
@@ -75,21 +78,22 @@ void RangeExport::serve(std::uint64_t page, Respond<ExportReply> respond) {
 }
 
 void RangeExport::start() {
-  await_completeness(parts_, places_, [this, self = shared_from_this()](bool has_caught_up) {
-    if (!has_caught_up) {
-      fail("it cannot catch up with a leader of the range");
-    }
-    // With the SideLock held, the log is not writing, so the data matches the hard state.
-    node_.side_lock.enter(SideLock::Side::Keys, [this, self] {
-      if (const log::HardState* const hard_state = check_replica()) {
-        position_ = hard_state->position;
-        time_ = hard_state->time;
-        has_position_ = true;
-      }
-      node_.side_lock.leave();
-      walk();
-    });
-  });
+  browse_service_.await_completeness(
+      places_, [this, self = shared_from_this()](bool has_caught_up) {
+        if (!has_caught_up) {
+          fail("it cannot catch up with a leader of the range");
+        }
+        // With the SideLock held, the log is not writing, so the data matches the hard state.
+        node_.side_lock.enter(SideLock::Side::Keys, [this, self] {
+          if (const log::HardState* const hard_state = check_replica()) {
+            position_ = hard_state->position;
+            time_ = hard_state->time;
+            has_position_ = true;
+          }
+          node_.side_lock.leave();
+          walk();
+        });
+      });
 }
 
 void RangeExport::walk() {
@@ -135,16 +139,17 @@ void RangeExport::list_segments() {
 /// A leader answers a read only when its log is committed. A replica that reaches that position
 /// without copying has had nothing rolled back.
 void RangeExport::confirm() {
-  await_completeness(parts_, places_, [this, self = shared_from_this()](bool has_caught_up) {
-    if (check_replica() == nullptr || has_caught_up) {
-      answer(true);
-    } else if (node_.environment.now() - asked_at_ < node_.settings.remote_timeout) {
-      node_.environment.after(kExportPageTime, [self] { self->confirm(); });
-    } else {
-      fail("no leader has confirmed that its data is committed");
-      answer(false);
-    }
-  });
+  browse_service_.await_completeness(
+      places_, [this, self = shared_from_this()](bool has_caught_up) {
+        if (check_replica() == nullptr || has_caught_up) {
+          answer(true);
+        } else if (node_.environment.now() - asked_at_ < node_.settings.remote_timeout) {
+          node_.environment.after(kExportPageTime, [self] { self->confirm(); });
+        } else {
+          fail("no leader has confirmed that its data is committed");
+          answer(false);
+        }
+      });
 }
 
 void RangeExport::answer(bool is_last) {

@@ -23,8 +23,9 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class BrowseService;
+class RangeLogs;
+struct NodeContext;
 
 /// While an export has this many unsent bytes, its log waits, for at most kExportStallMax.
 inline constexpr std::size_t kExportBacklogBytesMax = std::size_t{32} << 20;
@@ -32,7 +33,8 @@ inline constexpr base::Millis kExportStallMax{2'000};
 
 class RangeExport : public std::enable_shared_from_this<RangeExport> {
  public:
-  RangeExport(RangeParts& parts, const Stamp& ballot, PlaceSet places, bool takes_pieces);
+  RangeExport(NodeContext& node, const RangeLogs& logs, BrowseService& browse_service,
+              const Stamp& ballot, PlaceSet places, bool takes_pieces);
 
   /// Pages must be requested one at a time, counting from 0.
   void serve(std::uint64_t page, Respond<ExportReply> respond);
@@ -75,8 +77,9 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   void save_next_piece();
   void add_to_chunk(const std::string& key, const Loaded& loaded, bool is_first);
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const RangeLogs& logs_;
+  BrowseService& browse_service_;
   const Stamp ballot_;
   const PlaceSet places_;
   const std::uint64_t generation_;

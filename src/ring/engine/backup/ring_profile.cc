@@ -4,22 +4,24 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/keyspace/ring_walk.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/protocol_switch.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
 
 /// A follower delays no client and sees all keys of scripts. Among equals the nearest comes first.
-RangeProfile profile_range(const RangeParts& parts, const LogRange& range) {
+RangeProfile profile_range(const NodeContext& node, const LogDirectory& directory,
+                           const LogRange& range) {
   RangeProfile profile{.name = name_of(range.range->places), .shape = range.shape};
   for (const Owner& owner : range.range->owners) {
-    if (parts.node.peers.is_responsive(owner.id)) {
+    if (node.peers.is_responsive(owner.id)) {
       profile.sources.push_back(owner.id);
     }
   }
   std::ranges::stable_sort(profile.sources, {}, [&](NodeId id) {
-    const RangeStatus* const status = parts.logs.status_of(id, range);
+    const RangeStatus* const status = directory.status_of(id, range);
     return std::tuple(status != nullptr && !status->is_current,
                       status != nullptr && status->leader == id, id == range.voters.front());
   });
@@ -28,7 +30,7 @@ RangeProfile profile_range(const RangeParts& parts, const LogRange& range) {
 
 }  // namespace
 
-MemberProfile profile_store(const SharedState& node) {
+MemberProfile profile_store(const NodeContext& node) {
   if (!node.state.is_ready()) {
     return {};
   }
@@ -40,29 +42,30 @@ MemberProfile profile_store(const SharedState& node) {
           .evictions = figures.evictions};
 }
 
-void profile_ring(RangeParts& parts, base::Callback<void(RingProfile&&)> done) {
-  if (!parts.logs.is_on()) {
-    done({.error = parts.logs.layout()->ranges.empty()
+void profile_ring(NodeContext& node, const LogDirectory& directory, const ProtocolSwitch& protocol,
+                  base::Callback<void(RingProfile&&)> done) {
+  if (!directory.is_on()) {
+    done({.error = directory.layout()->ranges.empty()
                        ? "the ring has no logs; name one `ordering_datacenter` on all nodes"
                        : "the ring has no logs yet; `kvferry ring status` shows what it is "
                          "waiting for"});
     return;
   }
   const auto ring =
-      std::make_shared<RingProfile>(RingProfile{.unix_ms = parts.node.clock.unix_ms(),
-                                                .ring_hash = parts.node.layout().hash(),
-                                                .databases = common_databases(parts),
+      std::make_shared<RingProfile>(RingProfile{.unix_ms = node.clock.unix_ms(),
+                                                .ring_hash = node.layout().hash(),
+                                                .databases = protocol.common_databases(),
                                                 .takes_pieces = true});
-  for (const LogRange& range : parts.logs.layout()->ranges) {
-    ring->ranges.push_back(profile_range(parts, range));
+  for (const LogRange& range : directory.layout()->ranges) {
+    ring->ranges.push_back(profile_range(node, directory, range));
   }
-  for (const auto& bucket : parts.node.buckets.all()) {
+  for (const auto& bucket : node.buckets.all()) {
     ring->buckets.push_back(
-        {bucket.name, bucket.copies_max, &bucket == parts.node.buckets.default_type()});
+        {bucket.name, bucket.copies_max, &bucket == node.buckets.default_type()});
   }
   const auto join = Join::start(
       [ring, done = std::move(done)](bool /*is_done*/) mutable { done(std::move(*ring)); });
-  for (const auto& [id, member] : parts.node.roster.all()) {
+  for (const auto& [id, member] : node.roster.all()) {
     if (member.entry.standing != Standing::Member) {
       continue;
     }
@@ -73,18 +76,17 @@ void profile_ring(RangeParts& parts, base::Callback<void(RingProfile&&)> done) {
       std::tie(one.id, one.name, one.rack) = std::tie(asked, name, rack);
       step(true);
     };
-    parts.node.peers.is_responsive(id)
-        ? parts.node.messenger.call(id, Describe{id}, std::move(on_reply))
-        : on_reply(nullptr);
+    node.peers.is_responsive(id) ? node.messenger.call(id, Describe{id}, std::move(on_reply))
+                                 : on_reply(nullptr);
     // A member that can discard pieces can also read and stage them.
-    if (parts.node.members.is_of_this_release(id) && parts.node.peers.is_responsive(id)) {
-      parts.node.messenger.call(id, Stage{.piece = {.kind = Piece::Kind::Discard}},
-                                [ring, step = join->branch()](const StageReply* reply) {
-                                  ring->takes_pieces = ring->takes_pieces == true &&
-                                                       reply != nullptr && reply->is_staged;
-                                  step(true);
-                                });
-    } else if (parts.node.peers.is_responsive(id)) {
+    if (node.members.is_of_this_release(id) && node.peers.is_responsive(id)) {
+      node.messenger.call(id, Stage{.piece = {.kind = Piece::Kind::Discard}},
+                          [ring, step = join->branch()](const StageReply* reply) {
+                            ring->takes_pieces =
+                                ring->takes_pieces == true && reply != nullptr && reply->is_staged;
+                            step(true);
+                          });
+    } else if (node.peers.is_responsive(id)) {
       ring->takes_pieces = false;
     }
   }

@@ -8,12 +8,14 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class LogDirectory;
+class ProtocolSwitch;
+struct NodeContext;
 
 /// Returns the part of a MemberProfile that concerns the store.
-MemberProfile profile_store(const SharedState& node);
+MemberProfile profile_store(const NodeContext& node);
 /// Fills in all but the protocol and the libraries. `done` may run before this returns.
-void profile_ring(RangeParts& parts, base::Callback<void(RingProfile&&)> done);
+void profile_ring(NodeContext& node, const LogDirectory& directory, const ProtocolSwitch& protocol,
+                  base::Callback<void(RingProfile&&)> done);
 
 }  // namespace kvferry::convergence

@@ -5,8 +5,13 @@
 #include <utility>
 
 #include "core/protocol/resp/request_writer.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/range_logs.h"
+#include "ring/engine/ranges/routes.h"
+#include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/repair/local_replica.h"
 #include "ring/engine/state/join.h"
+#include "ring/engine/state/node_context.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {
@@ -14,22 +19,25 @@ namespace {
 
 constexpr base::Millis kCatchUpPollInterval{1};
 
+}  // namespace
+
 /// Waits until this node has applied all that a log had committed when the wait began.
-class LogWait final : public log::PendingSubmission, public std::enable_shared_from_this<LogWait> {
+class BrowseService::LogWait final : public log::PendingSubmission,
+                                     public std::enable_shared_from_this<LogWait> {
  public:
-  LogWait(RangeParts& parts, const LogRange& range, StepDone done)
-      : parts_(parts),
-        node_(parts.node),
-        route_(parts.dispatcher.route_of(range)),
+  LogWait(BrowseService& service, const LogRange& range, StepDone done)
+      : service_(service),
+        node_(service.node_),
+        route_(service.routes_.route_of(range)),
         ballot_(route_.ballot),
-        deadline_(parts.node.environment.now() + parts.node.settings.retry_window),
+        deadline_(node_.environment.now() + node_.settings.retry_window),
         done_(std::move(done)) {}
 
   void run() {
     const LogRequest ping{.keys = {""}, .command = resp::kPingRequest};
     route_.submitter.submit({.is_read = true, .home = node_.self(), .requests = encode(ping)},
                             shared_from_this(), node_.environment.now());
-    parts_.dispatcher.touch(route_);
+    service_.routes_.touch(route_);
   }
 
  private:
@@ -45,7 +53,7 @@ class LogWait final : public log::PendingSubmission, public std::enable_shared_f
   }
 
   void await(const log::Position& wanted) {
-    const RangeReplica* const replica = parts_.logs.find(ballot_);
+    const RangeReplica* const replica = service_.logs_.find(ballot_);
     if (replica == nullptr || replica->log().hard_state().standing != log::Standing::Current ||
         is_late()) {
       done_(false);
@@ -57,8 +65,8 @@ class LogWait final : public log::PendingSubmission, public std::enable_shared_f
     }
   }
 
-  RangeParts& parts_;
-  SharedState& node_;
+  BrowseService& service_;
+  NodeContext& node_;
   Route& route_;  // Valid until finish() returns.
   const Stamp ballot_;
   const base::SteadyTime deadline_;
@@ -67,15 +75,15 @@ class LogWait final : public log::PendingSubmission, public std::enable_shared_f
 
 /// No log brings the unordered writes from the time when this node was away, but any majority
 /// has them.
-bool may_lack_unordered_writes(RangeParts& parts, const Range& range) {
-  const std::uint32_t racks = parts.node.layout().rack_count(range.local_datacenter());
+bool BrowseService::may_lack_unordered_writes(const Range& range) const {
+  const std::uint32_t racks = node_.layout().rack_count(range.local_datacenter());
   std::uint32_t compared = 1;
   bool has_doubt = false;
   for (const Owner& owner : std::span(range.owners).subspan(1, racks - 1)) {
-    const Status* const status = parts.node.peers.in_step(owner.id);
+    const Status* const status = node_.peers.in_step(owner.id);
     if (status != nullptr && status->log && status->state.complete.contains(range.places)) {
-      const bool is_known = parts.repair.anti_entropy.has_compared(owner.id) ||
-                            status->log->latest_unordered <= parts.node.state.get().synced.time;
+      const bool is_known = anti_entropy_.has_compared(owner.id) ||
+                            status->log->latest_unordered <= node_.state.get().synced.time;
       compared += is_known ? 1U : 0U;
       has_doubt = has_doubt || !is_known;
     }
@@ -83,22 +91,22 @@ bool may_lack_unordered_writes(RangeParts& parts, const Range& range) {
   return has_doubt && 2 * compared <= racks;
 }
 
-class PageReading final : public std::enable_shared_from_this<PageReading> {
+class BrowseService::PageReading final : public std::enable_shared_from_this<PageReading> {
  public:
-  PageReading(RangeParts& parts, Browse request, Respond<BrowseReply> respond)
-      : parts_(parts),
-        node_(parts.node),
+  PageReading(BrowseService& service, Browse request, Respond<BrowseReply> respond)
+      : service_(service),
+        node_(service.node_),
         request_(std::move(request)),
         respond_(std::move(respond)),
-        generation_(parts.node.state.generation()),
-        reply_{.incarnation = parts.node.state.get().incarnation} {}
+        generation_(node_.state.generation()),
+        reply_{.incarnation = node_.state.get().incarnation} {}
 
   void run() {
     if (!is_complete() ||
         (request_.query.cursor != 0 && request_.source.incarnation != reply_.incarnation)) {
       respond_(nullptr);
     } else if (request_.awaits_logs) {
-      await_completeness(parts_, request_.places, [this, self = shared_from_this()](bool has_all) {
+      service_.await_completeness(request_.places, [this, self = shared_from_this()](bool has_all) {
         has_all ? read(first_kind()) : respond_(nullptr);
       });
     } else {
@@ -115,14 +123,15 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
 
   bool is_complete() const {
     const auto is_behind = [this](const LogRange& range) {
-      const RangeStatus* const status = parts_.logs.status_of(node_.self(), range);
+      const RangeStatus* const status = service_.directory_.status_of(node_.self(), range);
       return is_wanted(*range.range) && (status == nullptr || !status->is_current);
     };
     return node_.state.is_current(generation_) &&
            node_.layout().hash() == request_.source.ring_hash &&
            node_.state.get().complete.contains(request_.places) &&
            request_.query.database < node_.state.opening().databases.count &&
-           !(parts_.logs.is_on() && std::ranges::any_of(parts_.logs.layout()->ranges, is_behind));
+           !(service_.directory_.is_on() &&
+             std::ranges::any_of(service_.directory_.layout()->ranges, is_behind));
   }
 
   Kind first_kind() const {
@@ -171,7 +180,7 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
       if (node_.is_versioned(key)) {
         reply_.page.words.push_back(std::move(key));
       } else {
-        parts_.repair.replica.erase_if(
+        service_.replica_.erase_if(
             key_name(request_.query.database, key), [](const KeyState&) { return true; },
             join->branch());
       }
@@ -179,39 +188,37 @@ class PageReading final : public std::enable_shared_from_this<PageReading> {
     join->close();
   }
 
-  RangeParts& parts_;
-  SharedState& node_;
+  BrowseService& service_;
+  NodeContext& node_;
   const Browse request_;
   Respond<BrowseReply> respond_;
   const std::uint64_t generation_;
   BrowseReply reply_;
 };
 
-}  // namespace
-
-void await_completeness(RangeParts& parts, const PlaceSet& places, StepDone done) {
+void BrowseService::await_completeness(const PlaceSet& places, StepDone done) {
   const auto is_wanted = [&](const Range& range) {
     return places.contains(range.places.front().last);
   };
   const auto is_doubtful = [&](const Range& range) {
-    return is_wanted(range) && may_lack_unordered_writes(parts, range);
+    return is_wanted(range) && may_lack_unordered_writes(range);
   };
-  if (!parts.node.state.get().complete.contains(places) ||
-      std::ranges::any_of(parts.node.layout().ranges(), is_doubtful)) {
+  if (!node_.state.get().complete.contains(places) ||
+      std::ranges::any_of(node_.layout().ranges(), is_doubtful)) {
     done(false);
     return;
   }
   const auto join = Join::start(std::move(done));
-  for (const LogRange& range : parts.logs.layout()->ranges) {
-    if (parts.logs.is_on() && is_wanted(*range.range)) {
-      std::make_shared<LogWait>(parts, range, join->branch())->run();
+  for (const LogRange& range : directory_.layout()->ranges) {
+    if (directory_.is_on() && is_wanted(*range.range)) {
+      std::make_shared<LogWait>(*this, range, join->branch())->run();
     }
   }
   join->close();
 }
 
-void serve_browse(RangeParts& parts, Browse request, Respond<BrowseReply> respond) {
-  std::make_shared<PageReading>(parts, std::move(request), std::move(respond))->run();
+void BrowseService::serve(Browse request, Respond<BrowseReply> respond) {
+  std::make_shared<PageReading>(*this, std::move(request), std::move(respond))->run();
 }
 
 }  // namespace kvferry::convergence

@@ -8,17 +8,24 @@
 
 #include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/paxos/client_request.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/dispatcher.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/protocol_switch.h"
+#include "ring/engine/ranges/routes.h"
 #include "ring/engine/state/join.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
 
 class RingFlush final : public ClientRequest {
  public:
-  RingFlush(RangeParts& parts, Operation operation, OperationHandler done)
-      : ClientRequest(parts.paxos, ring::Consistency::DcEachSafeQuorum, std::move(done)),
-        ranges_(parts),
+  RingFlush(NodeContext& node, const LogDirectory& directory, const ProtocolSwitch& protocol,
+            Dispatcher& dispatcher, Operation operation, OperationHandler done)
+      : ClientRequest(node, ring::Consistency::DcEachSafeQuorum, std::move(done)),
+        directory_(directory),
+        protocol_(protocol),
+        dispatcher_(dispatcher),
         operation_(std::move(operation)) {}
 
  private:
@@ -39,7 +46,7 @@ class RingFlush final : public ClientRequest {
   bool must_spare_databases() const {
     KeyQuery query;
     return decode(operation_.command, query) &&
-           (query.database != 0 || common_databases(ranges_).count > 1);
+           (query.database != 0 || protocol_.common_databases().count > 1);
   }
 
   void check() {
@@ -47,7 +54,7 @@ class RingFlush final : public ClientRequest {
       if (!refusal_.empty()) {
         answer(OperationResult::Outcome::Done, std::move(refusal_));
       } else if (is_selective_ || must_spare_databases()) {
-        walk_ring(ranges_, operation_, std::move(done_));
+        walk_ring(node_, directory_, dispatcher_, operation_, std::move(done_));
       } else if (is_answered) {
         hold_requests();
       } else if (!retry()) {
@@ -103,7 +110,9 @@ class RingFlush final : public ClientRequest {
                          : OperationResult::Outcome::NotExecuted);
   }
 
-  RangeParts& ranges_;
+  const LogDirectory& directory_;
+  const ProtocolSwitch& protocol_;
+  Dispatcher& dispatcher_;
   const Operation operation_;
   std::vector<NodeId> members_;
   std::string refusal_;
@@ -113,20 +122,23 @@ class RingFlush final : public ClientRequest {
 
 }  // namespace
 
-void coordinate_flush(RangeParts& parts, Operation operation, OperationHandler done) {
-  std::make_shared<RingFlush>(parts, std::move(operation), std::move(done))->run();
+void coordinate_flush(NodeContext& node, const LogDirectory& directory,
+                      const ProtocolSwitch& protocol, Dispatcher& dispatcher, Operation operation,
+                      OperationHandler done) {
+  std::make_shared<RingFlush>(node, directory, protocol, dispatcher, std::move(operation),
+                              std::move(done))
+      ->run();
 }
 
-void serve_flush(RangeParts& parts, NodeId sender, const Flush& request,
+void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& request,
                  Respond<FlushReply> respond) {
   if (request.holds_requests) {
-    parts.dispatcher.hold([finish = std::move(respond)]() mutable {
+    routes.hold([finish = std::move(respond)]() mutable {
       FlushReply reply;
       finish(&reply);
     });
     return;
   }
-  SharedState& node = parts.node;
   auto proceed = [&node, sender, epoch = request.epoch,
                   respond = std::move(respond)](FlushRefusals&& refusals) mutable {
     if (epoch.is_zero()) {

@@ -4,7 +4,7 @@
 // empties its store.
 //
 // Threads: one.
-// Lifetime: Each callback runs once, possibly before its function returns, or never if `parts` is
+// Lifetime: Each callback runs once, possibly before its function returns, or never if `node` is
 //           destroyed first.
 #pragma once
 
@@ -13,12 +13,18 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
+class Dispatcher;
+class LogDirectory;
+class ProtocolSwitch;
+class Routes;
+struct NodeContext;
 
 /// Refuses unless every member is up. In a ring with several databases, FLUSHDB instead asks the
 /// members that are up, and then deletes the keys (../keyspace/).
-void coordinate_flush(RangeParts& parts, Operation operation, OperationHandler done);
-void serve_flush(RangeParts& parts, NodeId sender, const Flush& request,
+void coordinate_flush(NodeContext& node, const LogDirectory& directory,
+                      const ProtocolSwitch& protocol, Dispatcher& dispatcher, Operation operation,
+                      OperationHandler done);
+void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& request,
                  Respond<FlushReply> respond);
 
 }  // namespace kvferry::convergence

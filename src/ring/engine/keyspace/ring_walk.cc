@@ -10,9 +10,10 @@
 #include "core/protocol/resp/request_writer.h"
 #include "ring/engine/keyspace/walk_plan.h"
 #include "ring/engine/paxos/client_request.h"
-#include "ring/engine/ranges/pending_batch.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/dispatcher.h"
+#include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/state/join.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -34,13 +35,15 @@ std::string array_reply(const std::vector<std::string>& words) {
 
 class RingWalk final : public std::enable_shared_from_this<RingWalk> {
  public:
-  RingWalk(RangeParts& parts, KeyQuery query, ring::Consistency level, OperationHandler done)
-      : parts_(parts),
-        node_(parts.node),
+  RingWalk(NodeContext& node, const LogDirectory& directory, Dispatcher& dispatcher, KeyQuery query,
+           ring::Consistency level, OperationHandler done)
+      : node_(node),
+        directory_(directory),
+        dispatcher_(dispatcher),
         query_(std::move(query)),
         level_(level),
         done_(std::move(done)),
-        layout_(parts.node.roster.layout()),
+        layout_(node.roster.layout()),
         plan_(make_plan()) {}
 
   void run() {
@@ -85,7 +88,8 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
 
   void attempt() {
     if (layout_->hash() != node_.layout().hash()) {
-      const auto anew = std::make_shared<RingWalk>(parts_, query_, level_, std::move(done_));
+      const auto anew = std::make_shared<RingWalk>(node_, directory_, dispatcher_, query_, level_,
+                                                   std::move(done_));
       anew->has_deleted_ = has_deleted_;
       anew->run();
       return;
@@ -108,14 +112,14 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
   /// The levels and datacenters that do without a leader for other requests do so here too.
   bool awaits_logs(const Range& range) const {
     const bool is_dc_one = level_ == ring::Consistency::DcOne;
-    if (!parts_.logs.is_on()) {
+    if (!directory_.is_on()) {
       return true;
     }
-    const LogLayout& logs = *parts_.logs.layout();
+    const LogLayout& logs = *directory_.layout();
     if (query_.kind == Kind::Elements) {
       return needs_log(Operation::Kind::Read, level_, logs.is_local);
     }
-    return !is_dc_one || parts_.dispatcher.has_majority(logs.ranges[range.index].voters) ||
+    return !is_dc_one || directory_.has_majority(logs.ranges[range.index].voters) ||
            node_.peers.is_settling();
   }
 
@@ -199,7 +203,7 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
       resp::append_request(std::array<std::string_view, 2>{"UNLINK", key}, command);
       add_request(batch, {LogRequest::Kind::Overwrite, {key_name(query_.database, key)}, command});
     }
-    parts_.dispatcher.submit(
+    dispatcher_.submit(
         std::move(batch), [this, self = shared_from_this()](const BatchResult& result) {
           are_removals(unpack_results(result)) ? go_on()
                                                : fail(failure_.outcome, std::move(failure_.reply));
@@ -242,8 +246,9 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
            std::move(reply)});
   }
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const LogDirectory& directory_;
+  Dispatcher& dispatcher_;
   const KeyQuery query_;
   const ring::Consistency level_;
   OperationHandler done_;
@@ -265,24 +270,13 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
 
 }  // namespace
 
-void walk_ring(RangeParts& parts, const Operation& operation, OperationHandler done) {
+void walk_ring(NodeContext& node, const LogDirectory& directory, Dispatcher& dispatcher,
+               const Operation& operation, OperationHandler done) {
   KeyQuery query;
   KVF_CHECK(decode(operation.command, query));
-  std::make_shared<RingWalk>(parts, std::move(query), operation.level, std::move(done))->run();
-}
-
-DatabaseLimits common_databases(const RangeParts& parts) {
-  if (parts.node.state.get().phase < Phase::Switched || parts.logs.layout()->ranges.empty() ||
-      !(parts.logs.is_on() || parts.protocol.is_offered_by_all())) {
-    return {};
-  }
-  DatabaseLimits limits = parts.node.state.opening().databases;
-  for (const NodeId id : parts.node.roster.others()) {
-    if (const Peer* const peer = parts.node.peers.find(id)) {
-      limits.intersect(peer->databases);
-    }
-  }
-  return limits;
+  std::make_shared<RingWalk>(node, directory, dispatcher, std::move(query), operation.level,
+                             std::move(done))
+      ->run();
 }
 
 }  // namespace kvferry::convergence

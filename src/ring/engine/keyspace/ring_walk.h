@@ -11,17 +11,16 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
+class Dispatcher;
+class LogDirectory;
+struct NodeContext;
 
 /// KEYS fails if the matching keys take more memory than this.
 inline constexpr std::size_t kRingKeysBytesMax = std::size_t{256} << 20;
 
 /// The command of `operation` is an encoded KeyQuery. `done` runs once, possibly before this
 /// returns.
-void walk_ring(RangeParts& parts, const Operation& operation, OperationHandler done);
-
-/// Returns the databases that all members, as last heard, can hold. The count is 0 if the
-/// ring cannot use protocol 2.
-DatabaseLimits common_databases(const RangeParts& parts);
+void walk_ring(NodeContext& node, const LogDirectory& directory, Dispatcher& dispatcher,
+               const Operation& operation, OperationHandler done);
 
 }  // namespace kvferry::convergence

@@ -4,24 +4,26 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/recovery.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-Acceptor::Acceptor(PaxosParts& parts) : parts_(parts), node_(parts.node) {}
+Acceptor::Acceptor(NodeContext& node, const LocalReplica& replica, Recovery& recovery)
+    : node_(node), replica_(replica), recovery_(recovery) {}
 
 void Acceptor::admit(std::span<const std::string> keys, base::Callback<void(Admission)> done) {
   const Range* const range = node_.layout().common_range(keys);
   if (!node_.state.is_ready() || range == nullptr || !range->is_own) {
     done(Admission::None);
-  } else if (std::ranges::all_of(keys, [&](const std::string& key) {
-               return parts_.repair.replica.is_complete(key);
-             })) {
+  } else if (std::ranges::all_of(
+                 keys, [&](const std::string& key) { return replica_.is_complete(key); })) {
     done(Admission::Complete);
   } else if (!node_.settings.has(Safeguard::NoVoteInRecovery)) {
     done(Admission::Pulled);
   } else {
-    parts_.repair.recovery.pull_before_use(keys, [done = std::move(done)](bool is_pulled) mutable {
+    recovery_.pull_before_use(keys, [done = std::move(done)](bool is_pulled) mutable {
       done(is_pulled ? Admission::Pulled : Admission::Recovering);
     });
   }
@@ -33,9 +35,8 @@ Vote Acceptor::vote(std::span<const std::string> keys, Admission admission,
                     std::uint64_t generation, bool is_granted, const Stamp& bound) {
   const Range* const range = node_.layout().common_range(keys);
   const auto is_fit = [&](const std::string& key) {
-    return (admission == Admission::Pulled || parts_.repair.replica.is_complete(key)) &&
-           (!parts_.repair.replica.is_suspect(key) ||
-            !node_.settings.has(Safeguard::NoVoteWhenSuspect));
+    return (admission == Admission::Pulled || replica_.is_complete(key)) &&
+           (!replica_.is_suspect(key) || !node_.settings.has(Safeguard::NoVoteWhenSuspect));
   };
   if (admission < Admission::Pulled || !node_.state.is_current(generation) || range == nullptr ||
       !range->is_own || !std::ranges::all_of(keys, is_fit)) {
@@ -67,8 +68,8 @@ Stamp Acceptor::bound(std::span<const std::string> keys, std::span<const KeyStat
 
 bool Acceptor::permits_ballot(const Stamp& ballot, const Stamp& bound) const {
   // A ballot that equals the horizon may be that of a tombstone which is about to be purged.
-  const bool is_fresh = parts_.repair.replica.is_above_horizon(ballot) ||
-                        !node_.settings.has(Safeguard::BallotAboveHorizon);
+  const bool is_fresh =
+      replica_.is_above_horizon(ballot) || !node_.settings.has(Safeguard::BallotAboveHorizon);
   return (ballot >= bound && is_fresh) || !node_.settings.has(Safeguard::VoteBound);
 }
 

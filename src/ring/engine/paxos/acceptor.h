@@ -3,7 +3,7 @@
 // ballot, and the floor stands for the promises that it has forgotten.
 //
 // Threads:  one.
-// Lifetime: PaxosParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +17,9 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
-struct SharedState;
+class LocalReplica;
+class Recovery;
+struct NodeContext;
 
 /// A promise that no update has followed is folded into the floor after this time.
 inline constexpr base::Millis kPromiseAgeMax{10'000};
@@ -33,7 +34,7 @@ enum class Admission : std::uint8_t {
 
 class Acceptor {
  public:
-  explicit Acceptor(PaxosParts& parts);
+  Acceptor(NodeContext& node, const LocalReplica& replica, Recovery& recovery);
 
   /// Calls `done`, usually before this returns. `keys` must stay valid until then.
   void admit(std::span<const std::string> keys, base::Callback<void(Admission)> done);
@@ -64,8 +65,9 @@ class Acceptor {
     Stamp rival{};  // The highest earlier ballot of another leader.
   };
 
-  PaxosParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const LocalReplica& replica_;
+  Recovery& recovery_;
   /// A key's version stands for the promises up to its stamp, unless it is that of an overwrite.
   std::unordered_map<std::string, Promise> promises_;
 };

@@ -5,24 +5,32 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "ring/engine/paxos/acceptor.h"
 #include "ring/engine/paxos/client_request.h"
 #include "ring/engine/paxos/follower.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/paxos/update_sender.h"
+#include "ring/engine/repair/hint_sender.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
 static_assert(kBallotAgeMax < kPromiseAgeMax);
 
-Batch::Batch(PaxosParts& parts, RecentKeys<HeldBallot>& ballots, const Submit& first,
-             const Demand& demand)
-    : parts_(parts),
-      node_(parts.node),
+Batch::Batch(NodeContext& node, const Collaborators& collaborators, RecentKeys<HeldBallot>& ballots,
+             const Submit& first, const Demand& demand)
+    : node_(node),
+      replica_(collaborators.replica),
+      puller_(collaborators.puller),
+      hint_sender_(collaborators.hint_sender),
+      acceptor_(collaborators.acceptor),
       ballots_(ballots),
-      layout_(parts.node.roster.layout()),
+      layout_(node.roster.layout()),
       range_(&layout_->range_of(first.keys.front())),
       demand_(demand),
       keys_(first.keys),
-      created_at_(parts.node.environment.now()),
+      created_at_(node.environment.now()),
       runs_alone_(first.runs_alone || first.commands.empty() || first.keys.size() > 1),
       wants_digests_(first.commands.empty()) {}
 
@@ -105,8 +113,9 @@ void Batch::prepare_anew() {
              .generation = ballot_.generation,
              .prepared_at = node_.environment.now()};
   prepare(
-      parts_, *range_, demand_,
-      {.patience = patience(Poll::Patience::None),
+      node_, puller_, *range_,
+      {.demand = demand_,
+       .patience = patience(Poll::Patience::None),
        .needs_all_contents = prepares_ <= kPreparesForAllContentsMax},
       {.ballot = ballot_.version.stamp, .keys = keys_, .wants_digests = wants_digests_},
       [self = shared_from_this()](Prepared&& prepared) { self->on_prepared(std::move(prepared)); });
@@ -164,7 +173,7 @@ void Batch::execute(bool runs_commands) {
   if (is_overwrite && prepares_ != 0) {
     ballot_.version.count = 0;
   }
-  execute_locally(parts_,
+  execute_locally(node_, replica_, acceptor_,
                   {.keys = keys_,
                    .expected = base_,
                    .version = ballot_.version,
@@ -254,7 +263,7 @@ void Batch::replicate(const Accept& request, const Vote& own) {
         range_->owners[i].id, request,
         [this, self = shared_from_this(), poll, i, version](const AcceptReply* reply) {
           if (reply == nullptr || !reply->is_stored) {
-            parts_.repair.hint_sender.add(range_->owners[i].id, keys_, version);
+            hint_sender_.add(range_->owners[i].id, keys_, version);
           }
           poll->record(i, reply == nullptr ? Vote{} : reply->vote);
         });

@@ -25,12 +25,16 @@
 
 #include "ring/engine/paxos/execution.h"
 #include "ring/engine/paxos/preparation.h"
-#include "ring/engine/paxos/proposer.h"
+#include "ring/engine/paxos/recent_keys.h"
+#include "ring/engine/state/ports.h"
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
-struct SharedState;
+class Acceptor;
+class HintSender;
+class LocalReplica;
+class Puller;
+struct NodeContext;
 
 inline constexpr unsigned kPreparesPerBatchMax = 8;
 /// The later prepares choose a key's content among the replicas that answer, because a connected
@@ -38,12 +42,31 @@ inline constexpr unsigned kPreparesPerBatchMax = 8;
 inline constexpr unsigned kPreparesForAllContentsMax = 6;
 inline constexpr base::Millis kContentPauseMax{100};  // Between those first prepares.
 
+/// A ballot is used for this long. It must be less than kPromiseAgeMax.
+inline constexpr base::Millis kBallotAgeMax{5'000};
+
+/// What the leader remembers of a key after an acknowledged batch.
+struct HeldBallot {
+  Version version{};
+  Demand demand{};  // Whose promises it has.
+  View view = 0;
+  std::uint64_t generation = 0;
+  base::SteadyTime prepared_at{};
+};
+
 class Batch : public std::enable_shared_from_this<Batch> {
  public:
-  /// A shared_ptr must own the batch. `parts` and `ballots` must be valid whenever it runs. The
+  struct Collaborators {
+    LocalReplica& replica;
+    Puller& puller;
+    HintSender& hint_sender;
+    Acceptor& acceptor;
+  };
+
+  /// A shared_ptr must own the batch. All references must be valid whenever it runs. The
   /// caller must still pass `first` to take().
-  Batch(PaxosParts& parts, RecentKeys<HeldBallot>& ballots, const Submit& first,
-        const Demand& demand);
+  Batch(NodeContext& node, const Collaborators& collaborators, RecentKeys<HeldBallot>& ballots,
+        const Submit& first, const Demand& demand);
 
   bool can_take(const Submit& request, const Demand& demand) const;
   /// Adds a submission before start(). Except for the first one, can_take() must hold for it.
@@ -73,8 +96,11 @@ class Batch : public std::enable_shared_from_this<Batch> {
   void finish(SubmitReply::Outcome outcome);
   std::vector<Poll::Patience> patience(Poll::Patience for_homes) const;
 
-  PaxosParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  LocalReplica& replica_;
+  Puller& puller_;
+  HintSender& hint_sender_;
+  Acceptor& acceptor_;
   RecentKeys<HeldBallot>& ballots_;
   std::shared_ptr<const Layout> layout_;
   const Range* range_;

@@ -3,22 +3,18 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-base::Millis retry_delay(SharedState& node, unsigned attempt) {
+base::Millis retry_delay(NodeContext& node, unsigned attempt) {
   constexpr unsigned kDoublingsMax = 6;  // At most 64 ms.
   const std::uint64_t limit_ms = std::uint64_t{1} << std::min(attempt, kDoublingsMax);
   return base::Millis((limit_ms / 2) + (node.environment.random() % ((limit_ms / 2) + 1)));
 }
 
-ClientRequest::ClientRequest(PaxosParts& parts, ring::Consistency level, OperationHandler done)
-    : parts_(parts),
-      node_(parts.node),
-      level_(level),
-      done_(std::move(done)),
-      began_(parts.node.environment.now()) {}
+ClientRequest::ClientRequest(NodeContext& node, ring::Consistency level, OperationHandler done)
+    : node_(node), level_(level), done_(std::move(done)), began_(node.environment.now()) {}
 
 void ClientRequest::run() {
   layout_ = node_.roster.layout();

@@ -13,11 +13,10 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
-struct SharedState;
+struct NodeContext;
 
 /// Returns a random pause before repeating something for the `attempt`-th time.
-base::Millis retry_delay(SharedState& node, unsigned attempt);
+base::Millis retry_delay(NodeContext& node, unsigned attempt);
 
 class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
  public:
@@ -27,8 +26,8 @@ class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
   void run();
 
  protected:
-  /// A shared_ptr must own the request before run(). `parts` must be valid whenever it runs.
-  ClientRequest(PaxosParts& parts, ring::Consistency level, OperationHandler done);
+  /// A shared_ptr must own the request before run(). `node` must be valid whenever it runs.
+  ClientRequest(NodeContext& node, ring::Consistency level, OperationHandler done);
 
   virtual void attempt() = 0;
   /// Calls run() after a pause. Returns false if the retry window has closed.
@@ -41,8 +40,7 @@ class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
   /// What a quorum at this request's level consists of.
   Demand demand(const Range& range) const;
 
-  PaxosParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
   ring::Consistency level_;
   std::shared_ptr<const Layout> layout_;
   OperationHandler done_;

@@ -4,8 +4,10 @@
 #include <memory>
 #include <utility>
 
+#include "ring/engine/paxos/acceptor.h"
 #include "ring/engine/paxos/locked_operation.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -19,9 +21,9 @@ bool is_as_expected(const KeyState& found, const KeyState& expected) {
 
 class ExecuteOperation final : public LockedOperation {
  public:
-  ExecuteOperation(PaxosParts& parts, const Execution& execution,
-                   base::Callback<void(Executed&&)> done)
-      : LockedOperation(parts), execution_(execution), done_(std::move(done)) {}
+  ExecuteOperation(NodeContext& node, LocalReplica& replica, Acceptor& acceptor,
+                   const Execution& execution, base::Callback<void(Executed&&)> done)
+      : LockedOperation(node, replica, acceptor), execution_(execution), done_(std::move(done)) {}
 
   void run() {
     const bool has_digest = std::ranges::any_of(
@@ -31,13 +33,13 @@ class ExecuteOperation final : public LockedOperation {
 
  private:
   void proceed() override {
-    const Vote own = vote(parts_.acceptor.permits_ballot(execution_.version.stamp, bound()));
+    const Vote own = vote(acceptor_.permits_ballot(execution_.version.stamp, bound()));
     if (!own.is_granted() || !std::ranges::equal(states_, execution_.expected, is_as_expected)) {
       unlock();
       done_({.vote = own});
       return;
     }
-    parts_.repair.replica.write(
+    replica_.write(
         {.keys = keys_,
          .version = execution_.version,
          .commands = execution_.commands,
@@ -71,9 +73,9 @@ class ExecuteOperation final : public LockedOperation {
 
 }  // namespace
 
-void execute_locally(PaxosParts& parts, const Execution& execution,
-                     base::Callback<void(Executed&&)> done) {
-  std::make_shared<ExecuteOperation>(parts, execution, std::move(done))->run();
+void execute_locally(NodeContext& node, LocalReplica& replica, Acceptor& acceptor,
+                     const Execution& execution, base::Callback<void(Executed&&)> done) {
+  std::make_shared<ExecuteOperation>(node, replica, acceptor, execution, std::move(done))->run();
 }
 
 }  // namespace kvferry::convergence

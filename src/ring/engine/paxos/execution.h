@@ -14,7 +14,9 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
+class Acceptor;
+class LocalReplica;
+struct NodeContext;
 
 /// The spans stay valid until the execution has ended.
 struct Execution {
@@ -40,7 +42,7 @@ struct Executed {
 };
 
 /// `done` may run before this returns.
-void execute_locally(PaxosParts& parts, const Execution& execution,
-                     base::Callback<void(Executed&&)> done);
+void execute_locally(NodeContext& node, LocalReplica& replica, Acceptor& acceptor,
+                     const Execution& execution, base::Callback<void(Executed&&)> done);
 
 }  // namespace kvferry::convergence

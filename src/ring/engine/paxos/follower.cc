@@ -4,16 +4,19 @@
 #include <memory>
 #include <utility>
 
+#include "ring/engine/paxos/acceptor.h"
 #include "ring/engine/paxos/locked_operation.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
-namespace {
-
-class PutOperation final : public LockedOperation {
+class PaxosFollower::PutOperation final : public LockedOperation {
  public:
-  PutOperation(PaxosParts& parts, Put request, Respond<PutReply> respond)
-      : LockedOperation(parts), request_(std::move(request)), respond_(std::move(respond)) {}
+  PutOperation(PaxosFollower& follower, Put request, Respond<PutReply> respond)
+      : LockedOperation(follower.node_, follower.replica_, follower.acceptor_),
+        request_(std::move(request)),
+        respond_(std::move(respond)) {}
 
   void run() {
     node_.clock.observe(request_.stamp);
@@ -24,7 +27,7 @@ class PutOperation final : public LockedOperation {
   /// A stamp that is known to be the key's highest saves a round trip to the store.
   void on_locked(Detail detail) override {
     if (is_current() && node_.records.is_below(request_.key, request_.stamp) &&
-        parts_.repair.replica.is_above_horizon(request_.stamp)) {
+        replica_.is_above_horizon(request_.stamp)) {
       write();
     } else {
       inspect(detail);
@@ -34,7 +37,7 @@ class PutOperation final : public LockedOperation {
   void proceed() override {
     const Version version{.stamp = request_.stamp};
     reply_.previous = states_.front().version;
-    if (version <= reply_.previous || !parts_.repair.replica.is_above_horizon(request_.stamp)) {
+    if (version <= reply_.previous || !replica_.is_above_horizon(request_.stamp)) {
       reply_.is_stored = version <= reply_.previous;
       node_.counters.conflicts += version < reply_.previous ? 1U : 0U;
       finish(vote(!node_.settings.has(Safeguard::VoteBound)));
@@ -43,25 +46,24 @@ class PutOperation final : public LockedOperation {
     write();
   }
 
-  Stamp key_bound() const { return parts_.acceptor.bound(request_.key, reply_.previous); }
+  Stamp key_bound() const { return acceptor_.bound(request_.key, reply_.previous); }
 
   void write() {
     const bool is_granted =
         request_.stamp > key_bound() || !node_.settings.has(Safeguard::VoteBound);
-    parts_.repair.replica.write({.keys = keys_,
-                                 .version = {.stamp = request_.stamp},
-                                 .commands = {&request_.command, 1},
-                                 .is_overwrite = true,
-                                 .before = states_},
-                                [this, self = shared_from_this(), is_granted](Written&& written) {
-                                  reply_.is_stored = written.outcome == StoreOutcome::Done;
-                                  if (!written.replies.empty()) {
-                                    reply_.reply = std::move(written.replies.front());
-                                  }
-                                  reply_.previous =
-                                      reply_.is_stored ? written.previous : reply_.previous;
-                                  finish(reply_.is_stored ? vote(is_granted, key_bound()) : Vote{});
-                                });
+    replica_.write({.keys = keys_,
+                    .version = {.stamp = request_.stamp},
+                    .commands = {&request_.command, 1},
+                    .is_overwrite = true,
+                    .before = states_},
+                   [this, self = shared_from_this(), is_granted](Written&& written) {
+                     reply_.is_stored = written.outcome == StoreOutcome::Done;
+                     if (!written.replies.empty()) {
+                       reply_.reply = std::move(written.replies.front());
+                     }
+                     reply_.previous = reply_.is_stored ? written.previous : reply_.previous;
+                     finish(reply_.is_stored ? vote(is_granted, key_bound()) : Vote{});
+                   });
   }
 
   void finish(const Vote& vote) {
@@ -78,14 +80,15 @@ class PutOperation final : public LockedOperation {
 };
 
 /// A read takes no lock, because the store reads record and value atomically.
-class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
+class PaxosFollower::ReadOperation : public std::enable_shared_from_this<ReadOperation> {
  public:
-  ReadOperation(PaxosParts& parts, Read request, Respond<ReadReply> respond)
-      : parts_(parts),
-        node_(parts.node),
+  ReadOperation(PaxosFollower& follower, Read request, Respond<ReadReply> respond)
+      : node_(follower.node_),
+        puller_(follower.puller_),
+        acceptor_(follower.acceptor_),
         request_(std::move(request)),
         respond_(std::move(respond)),
-        generation_(parts.node.state.generation()) {}
+        generation_(node_.state.generation()) {}
 
   void run() {
     if (request_.at_least.empty()) {
@@ -97,13 +100,13 @@ class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
     for (std::size_t i = 0; i < request_.keys.size(); ++i) {
       wanted.push_back({request_.keys[i], request_.at_least[i]});
     }
-    parts_.repair.puller.catch_up(std::move(wanted), node_.self(), RepairCause::Read,
-                                  [self = shared_from_this()](bool /*has_all*/) { self->admit(); });
+    puller_.catch_up(std::move(wanted), node_.self(), RepairCause::Read,
+                     [self = shared_from_this()](bool /*has_all*/) { self->admit(); });
   }
 
  private:
   void admit() {
-    parts_.acceptor.admit(request_.keys, [this, self = shared_from_this()](Admission admission) {
+    acceptor_.admit(request_.keys, [this, self = shared_from_this()](Admission admission) {
       if (admission == Admission::None) {
         respond_(nullptr);
         return;
@@ -122,7 +125,7 @@ class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
   void finish(Admission admission, Inspection found) {
     ReadReply reply{.reply = std::move(found.reply)};
     if (found.outcome == StoreOutcome::Done && node_.state.is_current(generation_)) {
-      reply.vote = parts_.acceptor.vote(request_.keys, admission, generation_, true, {});
+      reply.vote = acceptor_.vote(request_.keys, admission, generation_, true, {});
       reply.keys = std::move(found.keys);
     } else if (found.outcome != StoreOutcome::Rejected) {
       reply.reply.clear();
@@ -130,17 +133,20 @@ class ReadOperation : public std::enable_shared_from_this<ReadOperation> {
     respond_(&reply);
   }
 
-  PaxosParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  Puller& puller_;
+  Acceptor& acceptor_;
   Read request_;
   Respond<ReadReply> respond_;
   std::uint64_t generation_;
 };
 
-class PrepareOperation final : public LockedOperation {
+class PaxosFollower::PrepareOperation final : public LockedOperation {
  public:
-  PrepareOperation(PaxosParts& parts, Prepare request, Respond<PrepareReply> respond)
-      : LockedOperation(parts), request_(std::move(request)), respond_(std::move(respond)) {}
+  PrepareOperation(PaxosFollower& follower, Prepare request, Respond<PrepareReply> respond)
+      : LockedOperation(follower.node_, follower.replica_, follower.acceptor_),
+        request_(std::move(request)),
+        respond_(std::move(respond)) {}
 
   void run() {
     node_.clock.observe(request_.ballot);
@@ -155,13 +161,13 @@ class PrepareOperation final : public LockedOperation {
     };
     // A recovering replica promises nothing, but its content counts when the leader has to choose.
     const bool is_witness = request_.wants_digests && !vote(true).is_granted();
-    if (is_witness || !parts_.acceptor.permits_ballot(request_.ballot, bound())) {
+    if (is_witness || !acceptor_.permits_ballot(request_.ballot, bound())) {
       finish(vote(false));
     } else if (detail_ != Detail::WithDigest && std::ranges::any_of(states_, is_unversioned)) {
       inspect(Detail::WithDigest);
     } else {
       // The promise must survive a restart before the leader learns of it.
-      const Stamp rival = parts_.acceptor.promise(keys_, states_, request_.ballot);
+      const Stamp rival = acceptor_.promise(keys_, states_, request_.ballot);
       node_.state.secure_promise(request_.ballot,
                                  [this, self = shared_from_this(), rival](bool is_safe) {
                                    finish(is_safe ? vote(true, rival) : Vote{});
@@ -181,10 +187,12 @@ class PrepareOperation final : public LockedOperation {
   Respond<PrepareReply> respond_;
 };
 
-class AcceptOperation final : public LockedOperation {
+class PaxosFollower::AcceptOperation final : public LockedOperation {
  public:
-  AcceptOperation(PaxosParts& parts, NodeId leader, Accept request, Respond<AcceptReply> respond)
-      : LockedOperation(parts),
+  AcceptOperation(PaxosFollower& follower, NodeId leader, Accept request,
+                  Respond<AcceptReply> respond)
+      : LockedOperation(follower.node_, follower.replica_, follower.acceptor_),
+        puller_(follower.puller_),
         leader_(leader),
         request_(std::move(request)),
         respond_(std::move(respond)) {}
@@ -200,12 +208,12 @@ class AcceptOperation final : public LockedOperation {
  private:
   void proceed() override {
     const Stamp& ballot = request_.version.stamp;
-    const bool is_wanted = !is_stored() && parts_.repair.replica.is_above_horizon(ballot);
+    const bool is_wanted = !is_stored() && replica_.is_above_horizon(ballot);
     const auto is_from_rival = [&](const KeyState& state) { return state.version.stamp > ballot; };
     node_.counters.conflicts += std::ranges::any_of(states_, is_from_rival) ? 1U : 0U;
     if (is_wanted && can_replay()) {
       replay();
-    } else if (is_wanted && parts_.acceptor.permits_ballot(ballot, bound())) {
+    } else if (is_wanted && acceptor_.permits_ballot(ballot, bound())) {
       pull();
     } else {
       finish();
@@ -214,7 +222,7 @@ class AcceptOperation final : public LockedOperation {
 
   bool is_stored() const {
     for (std::size_t i = 0; i < keys_.size(); ++i) {
-      if (states_[i].version < request_.version || parts_.repair.replica.is_suspect(keys_[i])) {
+      if (states_[i].version < request_.version || replica_.is_suspect(keys_[i])) {
         return false;
       }
     }
@@ -234,8 +242,7 @@ class AcceptOperation final : public LockedOperation {
       const bool is_same = own.version == theirs.version && own.version < request_.version &&
                            own.is_present() == theirs.is_present() &&
                            (theirs.digest == 0 || own.digest == theirs.digest);
-      if (!is_same || (own.expiry >= 0 && own.expiry < soon) ||
-          parts_.repair.replica.is_suspect(keys_[i])) {
+      if (!is_same || (own.expiry >= 0 && own.expiry < soon) || replica_.is_suspect(keys_[i])) {
         return false;
       }
     }
@@ -248,14 +255,13 @@ class AcceptOperation final : public LockedOperation {
     for (std::size_t i = 0; i < expiry.size(); ++i) {
       expiry[i] = expiry[i] == kPersistent && states_[i].expiry < 0 ? kAbsent : expiry[i];
     }
-    parts_.repair.replica.write(
-        {.keys = keys_,
-         .version = request_.version,
-         .commands = request_.commands,
-         .is_overwrite = request_.is_overwrite,
-         .before = states_,
-         .set_expiry = expiry},
-        [this, self = shared_from_this()](Written&& written) { on_replayed(written); });
+    replica_.write({.keys = keys_,
+                    .version = request_.version,
+                    .commands = request_.commands,
+                    .is_overwrite = request_.is_overwrite,
+                    .before = states_,
+                    .set_expiry = expiry},
+                   [this, self = shared_from_this()](Written&& written) { on_replayed(written); });
   }
 
   void on_replayed(const Written& written) {
@@ -272,7 +278,7 @@ class AcceptOperation final : public LockedOperation {
         finish();
         return;
       }
-      parts_.repair.replica.mark_suspect(keys_);
+      replica_.mark_suspect(keys_);
     }
     pull();
   }
@@ -298,18 +304,17 @@ class AcceptOperation final : public LockedOperation {
       finish();
       return;
     }
-    parts_.repair.puller.pull(
-        leader_, std::move(wanted), {.cause = RepairCause::Write, .has_locks = true},
-        [this, self = shared_from_this()](PullResult&& result) {
-          for (std::size_t i = 0; i < states_.size(); ++i) {
-            states_[i].version = std::max(states_[i].version, result.versions[i]);
-          }
-          finish();
-        });
+    puller_.pull(leader_, std::move(wanted), {.cause = RepairCause::Write, .has_locks = true},
+                 [this, self = shared_from_this()](PullResult&& result) {
+                   for (std::size_t i = 0; i < states_.size(); ++i) {
+                     states_[i].version = std::max(states_[i].version, result.versions[i]);
+                   }
+                   finish();
+                 });
   }
 
   void finish() {
-    const bool is_permitted = parts_.acceptor.permits_ballot(request_.version.stamp, bound());
+    const bool is_permitted = acceptor_.permits_ballot(request_.version.stamp, bound());
     AcceptReply reply{.is_stored = is_stored()};
     if (reply.is_stored || !is_permitted) {
       reply.vote = vote(is_permitted);
@@ -320,27 +325,26 @@ class AcceptOperation final : public LockedOperation {
 
   void abstain() override { respond_(nullptr); }
 
+  Puller& puller_;
   NodeId leader_;
   Accept request_;
   Respond<AcceptReply> respond_;
 };
 
-}  // namespace
-
-void serve_put(PaxosParts& parts, Put request, Respond<PutReply> respond) {
-  std::make_shared<PutOperation>(parts, std::move(request), std::move(respond))->run();
+void PaxosFollower::serve(Put request, Respond<PutReply> respond) {
+  std::make_shared<PutOperation>(*this, std::move(request), std::move(respond))->run();
 }
 
-void serve_read(PaxosParts& parts, Read request, Respond<ReadReply> respond) {
-  std::make_shared<ReadOperation>(parts, std::move(request), std::move(respond))->run();
+void PaxosFollower::serve(Read request, Respond<ReadReply> respond) {
+  std::make_shared<ReadOperation>(*this, std::move(request), std::move(respond))->run();
 }
 
-void serve_prepare(PaxosParts& parts, Prepare request, Respond<PrepareReply> respond) {
-  std::make_shared<PrepareOperation>(parts, std::move(request), std::move(respond))->run();
+void PaxosFollower::serve(Prepare request, Respond<PrepareReply> respond) {
+  std::make_shared<PrepareOperation>(*this, std::move(request), std::move(respond))->run();
 }
 
-void serve_accept(PaxosParts& parts, NodeId leader, Accept request, Respond<AcceptReply> respond) {
-  std::make_shared<AcceptOperation>(parts, leader, std::move(request), std::move(respond))->run();
+void PaxosFollower::serve(NodeId leader, Accept request, Respond<AcceptReply> respond) {
+  std::make_shared<AcceptOperation>(*this, leader, std::move(request), std::move(respond))->run();
 }
 
 }  // namespace kvferry::convergence

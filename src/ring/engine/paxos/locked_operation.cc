@@ -2,24 +2,24 @@
 
 #include <utility>
 
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-LockedOperation::LockedOperation(PaxosParts& parts)
-    : parts_(parts), node_(parts.node), generation_(parts.node.state.generation()) {}
+LockedOperation::LockedOperation(NodeContext& node, LocalReplica& replica, Acceptor& acceptor)
+    : node_(node), replica_(replica), acceptor_(acceptor), generation_(node.state.generation()) {}
 
 void LockedOperation::start(std::span<const std::string> keys, Detail detail, Admission least) {
   keys_ = keys;
-  parts_.acceptor.admit(
-      keys, [this, self = shared_from_this(), detail, least](Admission admission) {
-        admission_ = admission;
-        if (admission < least) {
-          abstain();
-        } else {
-          parts_.repair.replica.locks().acquire(keys_, [this, self, detail] { on_locked(detail); });
-        }
-      });
+  acceptor_.admit(keys, [this, self = shared_from_this(), detail, least](Admission admission) {
+    admission_ = admission;
+    if (admission < least) {
+      abstain();
+    } else {
+      replica_.locks().acquire(keys_, [this, self, detail] { on_locked(detail); });
+    }
+  });
 }
 
 void LockedOperation::inspect(Detail detail) {
@@ -36,15 +36,15 @@ void LockedOperation::inspect(Detail detail) {
 }
 
 void LockedOperation::unlock() {
-  parts_.repair.replica.locks().release(keys_);
+  replica_.locks().release(keys_);
 }
 
 Vote LockedOperation::vote(bool is_granted, const Stamp& bound) const {
-  return parts_.acceptor.vote(keys_, admission_, generation_, is_granted, bound);
+  return acceptor_.vote(keys_, admission_, generation_, is_granted, bound);
 }
 
 Stamp LockedOperation::bound() const {
-  return parts_.acceptor.bound(keys_, states_);
+  return acceptor_.bound(keys_, states_);
 }
 
 bool LockedOperation::is_current() const {

@@ -18,16 +18,16 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
-struct SharedState;
+class LocalReplica;
+struct NodeContext;
 
 class LockedOperation : public std::enable_shared_from_this<LockedOperation> {
  public:
   virtual ~LockedOperation() = default;
 
  protected:
-  /// A shared_ptr must own the operation before start(). `parts` must be valid whenever it runs.
-  explicit LockedOperation(PaxosParts& parts);
+  /// A shared_ptr must own the operation before start(). `node` must be valid whenever it runs.
+  LockedOperation(NodeContext& node, LocalReplica& replica, Acceptor& acceptor);
 
   /// `keys` belong to the operation. It abstains if its admission is lower than `least`.
   void start(std::span<const std::string> keys, Detail detail, Admission least);
@@ -48,8 +48,9 @@ class LockedOperation : public std::enable_shared_from_this<LockedOperation> {
   /// Whether the store is ready, and what the operation has read from it still holds.
   bool is_current() const;
 
-  PaxosParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  LocalReplica& replica_;
+  Acceptor& acceptor_;
   std::span<const std::string> keys_;
   std::vector<KeyState> states_;
   Detail detail_ = Detail::VersionOnly;

@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "ring/engine/paxos/client_request.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/paxos/update_sender.h"
+#include "ring/engine/repair/hint_sender.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -14,8 +16,11 @@ using Outcome = OperationResult::Outcome;
 
 class Overwrite final : public ClientRequest {
  public:
-  Overwrite(PaxosParts& parts, Operation operation, OperationHandler done)
-      : ClientRequest(parts, operation.level, std::move(done)),
+  Overwrite(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,
+            Operation operation, OperationHandler done)
+      : ClientRequest(node, operation.level, std::move(done)),
+        update_sender_(update_sender),
+        hint_sender_(hint_sender),
         request_{.key = std::move(operation.keys.front()),
                  .command = std::move(operation.command)} {}
 
@@ -34,7 +39,7 @@ class Overwrite final : public ClientRequest {
       node_.counters.direct_overwrites += is_answered() ? 1U : 0U;
       return;
     }
-    if (!is_dc_one() && parts_.update_sender.is_contended(request_.key)) {
+    if (!is_dc_one() && update_sender_.is_contended(request_.key)) {
       submit();
       return;
     }
@@ -77,7 +82,7 @@ class Overwrite final : public ClientRequest {
       node_.clock.observe(reply->vote.bound);
     }
     if (reply == nullptr || !reply->is_stored) {
-      parts_.repair.hint_sender.add(owner, {&request_.key, 1}, {.stamp = stamp});
+      hint_sender_.add(owner, {&request_.key, 1}, {.stamp = stamp});
     }
   }
 
@@ -146,7 +151,7 @@ class Overwrite final : public ClientRequest {
     // Overwrites that bypass a busy leader make it start over.
     if (best_.previous.count != 0 &&
         request_.stamp.unix_ms() - best_.previous.stamp.unix_ms() < kLedRecently.count()) {
-      parts_.update_sender.note_leader_activity(*range_, request_.key);
+      update_sender_.note_leader_activity(*range_, request_.key);
     }
     finish(Outcome::Done, std::move(best_.reply));
   }
@@ -154,7 +159,7 @@ class Overwrite final : public ClientRequest {
   void fall_back(const QuorumTally& tally) {
     is_decided_ = true;
     if (tally.has_refusal()) {
-      parts_.update_sender.mark_contended(request_.key);
+      update_sender_.mark_contended(request_.key);
     } else if (!best_.is_stored && !best_.reply.empty()) {
       ++node_.counters.direct_overwrites;
       finish(Outcome::Done, std::move(best_.reply));  // The store's own error.
@@ -168,7 +173,7 @@ class Overwrite final : public ClientRequest {
 
   void submit() {
     ++node_.counters.leader_overwrites;
-    parts_.update_sender.submit(
+    update_sender_.submit(
         {.kind = Operation::Kind::Overwrite,
          .level = level_,
          .keys = {request_.key},
@@ -180,6 +185,8 @@ class Overwrite final : public ClientRequest {
         });
   }
 
+  UpdateSender& update_sender_;
+  HintSender& hint_sender_;
   Put request_;
   const Range* range_ = nullptr;
   std::optional<QuorumTally> tally_;
@@ -193,8 +200,11 @@ class Overwrite final : public ClientRequest {
 
 }  // namespace
 
-void coordinate_overwrite(PaxosParts& parts, Operation operation, OperationHandler done) {
-  std::make_shared<Overwrite>(parts, std::move(operation), std::move(done))->run();
+void coordinate_overwrite(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,
+                          Operation operation, OperationHandler done) {
+  std::make_shared<Overwrite>(node, update_sender, hint_sender, std::move(operation),
+                              std::move(done))
+      ->run();
 }
 
 }  // namespace kvferry::convergence

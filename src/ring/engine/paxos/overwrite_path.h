@@ -13,7 +13,9 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
+class HintSender;
+class UpdateSender;
+struct NodeContext;
 
 /// At DC_ONE, a refused overwrite takes a higher stamp this often before it turns to the leader.
 inline constexpr unsigned kRestampsMax = 3;
@@ -21,7 +23,8 @@ inline constexpr unsigned kRestampsMax = 3;
 inline constexpr base::Millis kLedRecently{1'000};
 
 /// `operation` must be an Overwrite with one key. `done` runs once, possibly before this returns,
-/// or never if `parts` is destroyed first.
-void coordinate_overwrite(PaxosParts& parts, Operation operation, OperationHandler done);
+/// or never if `node` is destroyed first.
+void coordinate_overwrite(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,
+                          Operation operation, OperationHandler done);
 
 }  // namespace kvferry::convergence

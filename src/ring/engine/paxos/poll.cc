@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-Poll::Poll(SharedState& node, const Range& range, const Demand& demand,
+Poll::Poll(NodeContext& node, const Range& range, const Demand& demand,
            std::vector<Patience> patience, StepDone done)
     : node_(node),
       range_(range),

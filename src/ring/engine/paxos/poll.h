@@ -15,7 +15,7 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+struct NodeContext;
 
 class Poll : public std::enable_shared_from_this<Poll> {
  public:
@@ -28,7 +28,7 @@ class Poll : public std::enable_shared_from_this<Poll> {
   };
 
   /// `done` runs once, and tells whether there is a quorum. `patience` has one entry per owner.
-  Poll(SharedState& node, const Range& range, const Demand& demand, std::vector<Patience> patience,
+  Poll(NodeContext& node, const Range& range, const Demand& demand, std::vector<Patience> patience,
        StepDone done);
 
   /// Owner 0 is the leader itself, without whose vote the poll fails.
@@ -41,7 +41,7 @@ class Poll : public std::enable_shared_from_this<Poll> {
   Patience longest_wait() const;
   void end(bool has_quorum);
 
-  SharedState& node_;
+  NodeContext& node_;
   const Range& range_;
   QuorumTally tally_;
   std::vector<Patience> patience_;

@@ -6,17 +6,18 @@
 #include <tuple>
 #include <utility>
 
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
 
 class Preparation : public std::enable_shared_from_this<Preparation> {
  public:
-  Preparation(PaxosParts& parts, const Range& range, Prepare request,
+  Preparation(NodeContext& node, Puller& puller, const Range& range, Prepare request,
               base::Callback<void(Prepared&&)> done)
-      : parts_(parts),
-        node_(parts.node),
+      : node_(node),
+        puller_(puller),
         range_(range),
         request_(std::move(request)),
         done_(std::move(done)),
@@ -24,12 +25,13 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
         witnessed_(range.owners.size()) {
     if (request_.wants_digests) {
       for (const Owner& owner : range.owners) {
-        incarnations_[owner.id] = parts.node.peers.incarnation(owner.id);
+        incarnations_[owner.id] = node.peers.incarnation(owner.id);
       }
     }
   }
 
-  void start(const Demand& demand, PrepareOptions options) {
+  void start(PrepareOptions options) {
+    const Demand& demand = options.demand;
     needs_all_contents_ = request_.wants_digests && options.needs_all_contents;
     std::vector<Poll::Patience>& patience = options.patience;
     std::vector<bool> is_asked(patience.size());
@@ -168,23 +170,23 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
     }
     const PullOptions options{
         .cause = RepairCause::Write, .trusts_wanted = true, .replaces_equal = true};
-    parts_.repair.puller.pull(
-        source, std::move(wanted), options,
-        [this, keys, done = std::move(done)](PullResult&& pulled) mutable {
-          // The source may have lost the version since it promised.
-          bool has_all = pulled.is_settled;
-          for (std::size_t i = 0; i < keys.size(); ++i) {
-            KeyState& base = result_.base[keys[i]];
-            has_all = has_all && pulled.versions[i] >= base.version;
-            base =
-                pulled.versions[i] == base.version ? base : KeyState{.version = pulled.versions[i]};
-          }
-          done(has_all || !node_.settings.has(Safeguard::VersionCheckAfterPull));
-        });
+    puller_.pull(source, std::move(wanted), options,
+                 [this, keys, done = std::move(done)](PullResult&& pulled) mutable {
+                   // The source may have lost the version since it promised.
+                   bool has_all = pulled.is_settled;
+                   for (std::size_t i = 0; i < keys.size(); ++i) {
+                     KeyState& base = result_.base[keys[i]];
+                     has_all = has_all && pulled.versions[i] >= base.version;
+                     base = pulled.versions[i] == base.version
+                                ? base
+                                : KeyState{.version = pulled.versions[i]};
+                   }
+                   done(has_all || !node_.settings.has(Safeguard::VersionCheckAfterPull));
+                 });
   }
 
-  PaxosParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  Puller& puller_;
   const Range& range_;
   Prepare request_;
   base::Callback<void(Prepared&&)> done_;
@@ -198,11 +200,11 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
 
 }  // namespace
 
-void prepare(PaxosParts& parts, const Range& range, const Demand& demand, PrepareOptions options,
+void prepare(NodeContext& node, Puller& puller, const Range& range, PrepareOptions options,
              const Prepare& request, base::Callback<void(Prepared&&)> done) {
-  ++parts.node.counters.prepares;
-  std::make_shared<Preparation>(parts, range, request, std::move(done))
-      ->start(demand, std::move(options));
+  ++node.counters.prepares;
+  std::make_shared<Preparation>(node, puller, range, request, std::move(done))
+      ->start(std::move(options));
 }
 
 }  // namespace kvferry::convergence

@@ -14,7 +14,8 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
+class Puller;
+struct NodeContext;
 
 struct Prepared {
   /// The leader's state of each key, on which the batch may build; empty if the phase has failed.
@@ -29,13 +30,14 @@ struct Prepared {
 };
 
 struct PrepareOptions {
+  Demand demand{};
   std::vector<Poll::Patience> patience;  // By owner.
   /// Whether the phase fails rather than choose a key's content without a connected replica.
   bool needs_all_contents = false;
 };
 
 /// `range` stays valid until `done` has run, which may be before this returns.
-void prepare(PaxosParts& parts, const Range& range, const Demand& demand, PrepareOptions options,
+void prepare(NodeContext& node, Puller& puller, const Range& range, PrepareOptions options,
              const Prepare& request, base::Callback<void(Prepared&&)> done);
 
 }  // namespace kvferry::convergence

@@ -2,48 +2,52 @@
 
 #include <utility>
 
-#include "ring/engine/paxos/batch.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/paxos/ports.h"
+#include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
-namespace {
+
+Proposer::Proposer(NodeContext& node, const Batch::Collaborators& for_batches,
+                   const AntiEntropy& anti_entropy, LogFacts& logs)
+    : node_(node), for_batches_(for_batches), anti_entropy_(anti_entropy), logs_(logs) {}
 
 /// Whether every half of the racks has all the data that the promises cover.
-bool is_half_safe(const PaxosParts& parts, const Range& range) {
+bool Proposer::is_half_safe(const Range& range) const {
   // The horizon moves once adoption has ended. Until then, a replica that has recovered may lack
   // keys without a version.
-  const bool has_adopted = !parts.node.state.get().horizon.is_zero();
+  const bool has_adopted = !node_.state.get().horizon.is_zero();
   // A majority that included a former rack may have no replica in common with half of the others.
   // A comparison leaves out the versions that a log has given, so those need the range's new log.
   const bool has_all_writes =
-      parts.repair.anti_entropy.has_compared_datacenter() && !parts.host.lags_behind_log(range);
-  return has_adopted && (has_all_writes || !parts.node.roster.has_lost_rack());
+      anti_entropy_.has_compared_datacenter() && !logs_.lags_behind_log(range);
+  return has_adopted && (has_all_writes || !node_.roster.has_lost_rack());
 }
 
-}  // namespace
-
-Proposer::Proposer(PaxosParts& parts) : parts_(parts), node_(parts.node) {}
+const Range* Proposer::leadable_range(const Submit& request) const {
+  const Range* const range = node_.layout().common_range(request.keys);
+  if (range == nullptr || !range->is_own || !node_.state.is_ready()) {
+    return nullptr;
+  }
+  return range->find(request.home) == nullptr ? nullptr : range;
+}
 
 void Proposer::submit(Submit request, Respond<SubmitReply> respond) {
-  const Range* const range = node_.layout().common_range(request.keys);
-  const Owner* const home = range == nullptr ? nullptr : range->find(request.home);
-  if (home == nullptr || !range->is_own || !node_.state.is_ready()) {
+  const Range* const range = leadable_range(request);
+  if (range == nullptr) {
     respond(nullptr);
     return;
   }
-  if (parts_.host.belongs_in_log(request, *range)) {
-    parts_.host.pass_to_log(request, std::move(respond));
-    return;
-  }
+  const Owner* const home = range->find(request.home);
   Demand demand =
       demand_of(node_.layout(), request.level, range->local_datacenter(), home->datacenter);
-  demand.takes_half = demand.takes_half && is_half_safe(parts_, *range);
+  demand.takes_half = demand.takes_half && is_half_safe(*range);
   const auto open = open_.find(request.keys.front());
   if (open != open_.end() && open->second->can_take(request, demand)) {
     open->second->take(std::move(request), std::move(respond));
     return;
   }
-  const auto batch = std::make_shared<Batch>(parts_, ballots_, request, demand);
+  const auto batch = std::make_shared<Batch>(node_, for_batches_, ballots_, request, demand);
   batch->take(std::move(request), std::move(respond));
   turns_.acquire(batch->keys(), [this, batch] {
     const auto waiting = open_.find(batch->keys().front());

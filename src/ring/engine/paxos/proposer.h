@@ -9,7 +9,7 @@
 // leaders of one key are safe, only slower.
 //
 // Threads: one.
-// Lifetime: PaxosParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,7 @@
 #include <string>
 #include <unordered_map>
 
+#include "ring/engine/paxos/batch.h"
 #include "ring/engine/paxos/recent_keys.h"
 #include "ring/engine/state/key_locks.h"
 #include "ring/engine/state/messenger.h"
@@ -24,36 +25,32 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
-struct SharedState;
-
-/// A ballot is used for this long. It must be less than kPromiseAgeMax.
-inline constexpr base::Millis kBallotAgeMax{5'000};
-
-/// What the leader remembers of a key after an acknowledged batch.
-struct HeldBallot {
-  Version version{};
-  Demand demand{};  // Whose promises it has.
-  View view = 0;
-  std::uint64_t generation = 0;
-  base::SteadyTime prepared_at{};
-};
-
-class Batch;
+class AntiEntropy;
+class LogFacts;
+struct NodeContext;
 
 class Proposer {
  public:
-  explicit Proposer(PaxosParts& parts);
+  Proposer(NodeContext& node, const Batch::Collaborators& for_batches,
+           const AntiEntropy& anti_entropy, LogFacts& logs);
+
+  /// Returns the range of the keys, or null if this node cannot lead their update, because it does
+  /// not own them or its store is not ready.
+  const Range* leadable_range(const Submit& request) const;
 
   /// Queues an update, whose keys must not be empty. `respond` runs once, possibly before this
-  /// returns. It receives null if this node does not own the keys or its store is not ready.
+  /// returns. It receives null if there is no leadable_range().
   void submit(Submit request, Respond<SubmitReply> respond);
   void tick() { ballots_.age(); }
   bool is_idle() const noexcept { return turns_.empty(); }
 
  private:
-  PaxosParts& parts_;
-  SharedState& node_;
+  bool is_half_safe(const Range& range) const;
+
+  NodeContext& node_;
+  const Batch::Collaborators for_batches_;
+  const AntiEntropy& anti_entropy_;
+  LogFacts& logs_;
   KeyLocks turns_;
   /// For each key, a batch that waits for its turn and can take more commands.
   std::unordered_map<std::string, std::shared_ptr<Batch>> open_;

@@ -5,7 +5,10 @@
 #include <utility>
 
 #include "ring/engine/paxos/client_request.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/paxos/ports.h"
+#include "ring/engine/paxos/update_sender.h"
+#include "ring/engine/repair/hint_sender.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -19,8 +22,9 @@ std::pair<Version, bool> rank_of(const KeyState& state) {
 
 class NearestRead final : public ClientRequest {
  public:
-  NearestRead(PaxosParts& parts, Operation operation, OperationHandler done)
-      : ClientRequest(parts, operation.level, std::move(done)),
+  NearestRead(NodeContext& node, const LogFacts& logs, Operation operation, OperationHandler done)
+      : ClientRequest(node, operation.level, std::move(done)),
+        logs_(logs),
         request_{.keys = std::move(operation.keys), .command = std::move(operation.command)} {}
 
  private:
@@ -31,7 +35,7 @@ class NearestRead final : public ClientRequest {
     }
     // A replica that refuses writes or is copying may be far behind, so it is asked last.
     std::ranges::stable_partition(owners_, [this](NodeId id) {
-      return !node_.peers.refuses_writes(id) && !parts_.host.is_copying(id);
+      return !node_.peers.refuses_writes(id) && !logs_.is_copying(id);
     });
     next_ = 0;
     is_anyone_down_ = false;
@@ -73,6 +77,7 @@ class NearestRead final : public ClientRequest {
     ask_next();
   }
 
+  const LogFacts& logs_;
   Read request_;
   std::vector<NodeId> owners_;
   std::size_t next_ = 0;
@@ -83,8 +88,11 @@ class NearestRead final : public ClientRequest {
 
 class QuorumRead final : public ClientRequest {
  public:
-  QuorumRead(PaxosParts& parts, Operation operation, OperationHandler done)
-      : ClientRequest(parts, operation.level, std::move(done)),
+  QuorumRead(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,
+             Operation operation, OperationHandler done)
+      : ClientRequest(node, operation.level, std::move(done)),
+        update_sender_(update_sender),
+        hint_sender_(hint_sender),
         request_{.keys = std::move(operation.keys), .command = std::move(operation.command)} {}
 
  private:
@@ -135,7 +143,7 @@ class QuorumRead final : public ClientRequest {
       }
       fail();
     }
-    if (tally.is_complete() && parts_.repair.hint_sender.repairs_reads()) {
+    if (tally.is_complete() && hint_sender_.repairs_reads()) {
       repair();
     }
     // A Read to a silent replica keeps this object alive until it times out.
@@ -209,7 +217,7 @@ class QuorumRead final : public ClientRequest {
 
   void adopt() {
     has_tried_adoption_ = true;
-    parts_.update_sender.submit(
+    update_sender_.submit(
         {.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = request_.keys}, {},
         [this, self = shared_from_this()](OperationResult&& /*result*/) {
           node_.environment.after(base::Millis(0), [self] { self->run(); });
@@ -242,13 +250,14 @@ class QuorumRead final : public ClientRequest {
       for (std::size_t key = 0; key < replies_[owner].keys.size(); ++key) {
         const Version& best = best_state(key).version;
         if (replies_[owner].keys[key].version < best && !best.is_logged()) {
-          parts_.repair.hint_sender.add_read_repair(range_->owners[owner].id,
-                                                    {request_.keys[key], best});
+          hint_sender_.add_read_repair(range_->owners[owner].id, {request_.keys[key], best});
         }
       }
     }
   }
 
+  UpdateSender& update_sender_;
+  HintSender& hint_sender_;
   Read request_;
   const Range* range_ = nullptr;
   std::optional<QuorumTally> tally_;
@@ -261,11 +270,14 @@ class QuorumRead final : public ClientRequest {
 
 }  // namespace
 
-void coordinate_read(PaxosParts& parts, Operation operation, OperationHandler done) {
+void coordinate_read(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,
+                     const LogFacts& logs, Operation operation, OperationHandler done) {
   if (operation.level == ring::Consistency::DcOne) {
-    std::make_shared<NearestRead>(parts, std::move(operation), std::move(done))->run();
+    std::make_shared<NearestRead>(node, logs, std::move(operation), std::move(done))->run();
   } else {
-    std::make_shared<QuorumRead>(parts, std::move(operation), std::move(done))->run();
+    std::make_shared<QuorumRead>(node, update_sender, hint_sender, std::move(operation),
+                                 std::move(done))
+        ->run();
   }
 }
 

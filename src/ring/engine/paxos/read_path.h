@@ -10,10 +10,14 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
+class HintSender;
+class LogFacts;
+class UpdateSender;
+struct NodeContext;
 
-/// `operation` must be a Read. `done` runs once, possibly before this returns, or never if `parts`
+/// `operation` must be a Read. `done` runs once, possibly before this returns, or never if `node`
 /// is destroyed first.
-void coordinate_read(PaxosParts& parts, Operation operation, OperationHandler done);
+void coordinate_read(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,
+                     const LogFacts& logs, Operation operation, OperationHandler done);
 
 }  // namespace kvferry::convergence

@@ -6,8 +6,12 @@
 #include <set>
 #include <utility>
 
+#include "ring/engine/paxos/acceptor.h"
 #include "ring/engine/paxos/locked_operation.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/paxos/update_sender.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/recovery.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -16,8 +20,9 @@ namespace {
 /// it. No leader can adopt the key, because its owners may not have it.
 class OutgoingAdoption final : public LockedOperation {
  public:
-  OutgoingAdoption(PaxosParts& parts, std::string key, StepDone done)
-      : LockedOperation(parts), key_(std::move(key)), done_(std::move(done)) {}
+  OutgoingAdoption(NodeContext& node, LocalReplica& replica, Acceptor& acceptor, std::string key,
+                   StepDone done)
+      : LockedOperation(node, replica, acceptor), key_(std::move(key)), done_(std::move(done)) {}
 
   void run() { start({&key_, 1}, Detail::WithExpiry, Admission::None); }
 
@@ -31,11 +36,11 @@ class OutgoingAdoption final : public LockedOperation {
       finish(StoreOutcome::Done);
     } else if (!node_.state.get().horizon.is_zero()) {
       // Every live key had a version before the horizon moved, so this one is stale.
-      parts_.repair.replica.erase(key_, {}, finish);
+      replica_.erase(key_, {}, finish);
     } else {
       const Version lowest{.stamp = {.origin = node_.clock.next().origin}};
-      parts_.repair.replica.write({.keys = keys_, .version = lowest, .before = states_},
-                                  [finish](Written&& written) { finish(written.outcome); });
+      replica_.write({.keys = keys_, .version = lowest, .before = states_},
+                     [finish](Written&& written) { finish(written.outcome); });
     }
   }
 
@@ -47,10 +52,14 @@ class OutgoingAdoption final : public LockedOperation {
 
 }  // namespace
 
-Scrubber::Scrubber(PaxosParts& parts)
-    : parts_(parts),
-      node_(parts.node),
-      due_(parts.node.environment.now() + parts.node.settings.options.scrub_interval) {}
+Scrubber::Scrubber(NodeContext& node, LocalReplica& replica, const Recovery& recovery,
+                   Acceptor& acceptor, UpdateSender& update_sender)
+    : node_(node),
+      replica_(replica),
+      recovery_(recovery),
+      acceptor_(acceptor),
+      update_sender_(update_sender),
+      due_(node.environment.now() + node.settings.options.scrub_interval) {}
 
 void Scrubber::request() {
   is_requested_ = true;
@@ -85,13 +94,13 @@ void Scrubber::scan_next() {
     if (page.outcome != StoreOutcome::Done) {
       // A store that forbids the walk needs none to be adopted, if all its keys have a version.
       end(is_valid() && !node_.state.figures().scan_refusal.empty() &&
-          !node_.state.get().has_adopted && !parts_.repair.recovery.may_have_unversioned_keys());
+          !node_.state.get().has_adopted && !recovery_.may_have_unversioned_keys());
       return;
     }
     page_ = std::move(page.keys);
     std::erase_if(page_, [this](const std::string& key) {
-      const bool is_held = parts_.repair.replica.owns(key) ||
-                           node_.state.get().outgoing.contains(node_.layout().place_of(key));
+      const bool is_held =
+          replica_.owns(key) || node_.state.get().outgoing.contains(node_.layout().place_of(key));
       return !is_held || !node_.is_versioned(key);
     });
     cursor_ = std::move(page.cursor);
@@ -139,9 +148,10 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
   });
   std::map<NodeId, std::pair<Inspect, std::vector<KeyState>>> questions;
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (!parts_.repair.replica.owns(keys[i])) {
+    if (!replica_.owns(keys[i])) {
       if (own[i].version.is_zero()) {
-        std::make_shared<OutgoingAdoption>(parts_, keys[i], compared->branch())->run();
+        std::make_shared<OutgoingAdoption>(node_, replica_, acceptor_, keys[i], compared->branch())
+            ->run();
       }
       continue;
     }
@@ -190,11 +200,10 @@ bool Scrubber::differs(const KeyState& own, const KeyState& theirs) const {
 }
 
 void Scrubber::reconcile(const std::string& key, StepDone done) {
-  parts_.update_sender.submit(
-      {.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = {key}}, {},
-      [done = std::move(done)](OperationResult&& result) mutable {
-        done(result.outcome == OperationResult::Outcome::Done);
-      });
+  update_sender_.submit({.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = {key}},
+                        {}, [done = std::move(done)](OperationResult&& result) mutable {
+                          done(result.outcome == OperationResult::Outcome::Done);
+                        });
 }
 
 void Scrubber::adopt(const std::string& key, StepDone done) {

@@ -5,7 +5,7 @@
 // version. The first scrub thereby adopts the data that was written before convergence was on.
 //
 // Threads: one.
-// Lifetime: PaxosParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -20,8 +20,11 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
-struct SharedState;
+class Acceptor;
+class LocalReplica;
+class Recovery;
+class UpdateSender;
+struct NodeContext;
 
 inline constexpr std::size_t kKeysPerScrubStep = 64;
 /// What one key counts toward `repair_rate`, since a scrub costs the stores far more than it sends.
@@ -29,7 +32,8 @@ inline constexpr std::size_t kScrubBytesPerKey = 1024;
 
 class Scrubber {
  public:
-  explicit Scrubber(PaxosParts& parts);
+  Scrubber(NodeContext& node, LocalReplica& replica, const Recovery& recovery, Acceptor& acceptor,
+           UpdateSender& update_sender);
 
   /// Starts a scrub if one is due and the replica has recovered. The Node calls it whenever it
   /// wakes.
@@ -54,8 +58,11 @@ class Scrubber {
   void adopt(const std::string& key, StepDone done);
   void end(bool is_done);
 
-  PaxosParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  LocalReplica& replica_;
+  const Recovery& recovery_;
+  Acceptor& acceptor_;
+  UpdateSender& update_sender_;
   base::SteadyTime due_;
   RetryTimer retry_;
   Progress progress_;

@@ -5,7 +5,9 @@
 #include <vector>
 
 #include "ring/engine/paxos/client_request.h"
-#include "ring/engine/paxos/paxos_parts.h"
+#include "ring/engine/paxos/ports.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/engine/state/status_exchange.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -83,7 +85,7 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
       const NodeState& state = status == nullptr ? node_.state.get() : status->state;
       return std::pair(!state.complete.contains(place),
                        status == nullptr
-                           ? node_.status_exchange.avoids_leading() || node_.state.is_full()
+                           ? home_.status_exchange_.avoids_leading() || node_.state.is_full()
                            : status->is_stopping || status->is_full);
     };
     std::vector<NodeId> candidates;
@@ -160,7 +162,7 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
   }
 
   UpdateSender& home_;
-  SharedState& node_;
+  NodeContext& node_;
   Submit request_;
   std::vector<OperationHandler> handlers_;
   base::SteadyTime began_;
@@ -170,7 +172,8 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
   bool is_started_ = false;
 };
 
-UpdateSender::UpdateSender(PaxosParts& parts) : parts_(parts), node_(parts.node) {}
+UpdateSender::UpdateSender(NodeContext& node, const StatusExchange& status_exchange, LogFacts& logs)
+    : node_(node), status_exchange_(status_exchange), logs_(logs) {}
 
 void UpdateSender::submit(Operation operation, const Stamp& abandoned, OperationHandler done) {
   const auto open = open_.find(operation.keys.front());
@@ -197,7 +200,7 @@ std::optional<std::uint32_t> UpdateSender::ordering_datacenter(const Range& rang
   const ring::BucketType* const bucket = node_.buckets.find(plain_key_of(key));
   const std::string& name = bucket != nullptr && !bucket->ordering_datacenter.empty()
                                 ? bucket->ordering_datacenter
-                                : parts_.host.ordering_datacenter();
+                                : logs_.ordering_datacenter();
   const auto datacenters = node_.layout().datacenters();
   if (name == ring::kLocalOrdering || (name.empty() && datacenters.size() == 1)) {
     return range.local_datacenter();

@@ -7,7 +7,7 @@
 // received is never sent again.
 //
 // Threads: one.
-// Lifetime: PaxosParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -23,8 +23,9 @@
 
 namespace kvferry::convergence {
 
-struct PaxosParts;
-struct SharedState;
+class LogFacts;
+class StatusExchange;
+struct NodeContext;
 
 /// A batch takes no more commands once it has reached either limit.
 inline constexpr std::size_t kBatchCommandsMax = 256;
@@ -36,7 +37,7 @@ inline constexpr ring::Consistency kReconcileLevel = ring::Consistency::DcEachSa
 
 class UpdateSender {
  public:
-  explicit UpdateSender(PaxosParts& parts);
+  UpdateSender(NodeContext& node, const StatusExchange& status_exchange, LogFacts& logs);
 
   /// An update without a command makes the replicas' content equal. `abandoned` is the stamp under
   /// which an overwrite has already reached some replicas.
@@ -57,8 +58,9 @@ class UpdateSender {
  private:
   class Submission;
 
-  PaxosParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const StatusExchange& status_exchange_;
+  LogFacts& logs_;
   KeyLocks turns_;
   /// For each key, the last submission in its queue, as long as that can take more commands.
   std::unordered_map<std::string, std::shared_ptr<Submission>> open_;

@@ -5,18 +5,22 @@
 
 #include "core/base/check.h"
 #include "ring/engine/paxos/follower.h"
-#include "ring/engine/ranges/range_parts.h"
 #include "ring/engine/repair/fetcher.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-Applier::Applier(RangeParts& parts, const Stamp& ballot, std::uint64_t slot,
-                 std::function<void()> on_fetched)
-    : parts_(parts),
-      node_(parts.node),
+Applier::Applier(NodeContext& node, LocalReplica& replica, UnrepairableKeys& unrepairable,
+                 const Stamp& ballot, std::uint64_t slot, std::function<void()> on_fetched)
+    : node_(node),
+      replica_(replica),
+      unrepairable_(unrepairable),
       ballot_(ballot),
       slot_(slot),
-      generation_(parts.node.state.generation()),
+      generation_(node.state.generation()),
       on_fetched_(std::move(on_fetched)) {}
 
 void Applier::forget_fetched() {
@@ -176,7 +180,7 @@ void Applier::on_fetch_reply(const Fetch& request, FetchReply* reply, log::Seque
       discard_staged(node_, request.wanted[i].key, known.item);
       known = {std::move(fetched.item), covers};
     } else if (fetched.outcome == Fetched::Outcome::TooLarge) {
-      parts_.repair.puller.note_unrepairable({request.wanted[i].key, fetched.item.version}, true);
+      unrepairable_.note({request.wanted[i].key, fetched.item.version}, true);
     }
     has_failed = has_failed || (fetched.outcome != Fetched::Outcome::Found &&
                                 fetched.outcome != Fetched::Outcome::Deferred);
@@ -198,9 +202,9 @@ void Applier::install(const LogApplied& /*marked*/) {
   });
   for (const auto& [local, item] : installs_) {
     ++node_.counters.repaired_keys.at(static_cast<std::size_t>(RepairCause::Write));
-    parts_.repair.replica.install(
-        local.key, local.version, item,
-        [step = join->branch()](StoreOutcome outcome) { step(outcome == StoreOutcome::Done); });
+    replica_.install(local.key, local.version, item, [step = join->branch()](StoreOutcome outcome) {
+      step(outcome == StoreOutcome::Done);
+    });
   }
   join->close();
 }
@@ -258,8 +262,8 @@ void Applier::note_versions(const LogApplied& applied) {
       if (key.is_written) {
         const bool had_record = index < applied.had_record.size() && applied.had_record[index];
         ++index;
-        parts_.repair.replica.note_logged(
-            key.name, had_record ? std::max(key.version, kSomeVersion) : Version{}, version);
+        replica_.note_logged(key.name, had_record ? std::max(key.version, kSomeVersion) : Version{},
+                             version);
       }
     }
   };
@@ -283,8 +287,8 @@ void Applier::repair(const Damage& damage) {
     const auto join =
         Join::start([self = share()](bool /*is_done*/) { self->finish(Outcome::Done); });
     for (const auto& [key, version] : damage.keys) {
-      parts_.repair.replica.install(key, version, {.version = version},
-                                    [step = join->branch()](StoreOutcome) { step(true); });
+      replica_.install(key, version, {.version = version},
+                       [step = join->branch()](StoreOutcome) { step(true); });
     }
     join->close();
     return;

@@ -23,8 +23,9 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class LocalReplica;
+class UnrepairableKeys;
+struct NodeContext;
 
 /// A current replica that needs more fetches in a row than this starts to copy.
 inline constexpr unsigned kFetchesWhileCurrentMax = 4;
@@ -32,8 +33,8 @@ inline constexpr unsigned kFetchesWhileCurrentMax = 4;
 class Applier {
  public:
   /// `on_fetched` runs when entries that were put off may succeed.
-  Applier(RangeParts& parts, const Stamp& ballot, std::uint64_t slot,
-          std::function<void()> on_fetched);
+  Applier(NodeContext& node, LocalReplica& replica, UnrepairableKeys& unrepairable,
+          const Stamp& ballot, std::uint64_t slot, std::function<void()> on_fetched);
 
   /// Sets the outcome of `work`, which has no jobs, and calls `done` after this has returned. The
   /// outcome means nothing if the store has closed. The caller holds the SideLock.
@@ -70,8 +71,9 @@ class Applier {
   void on_rejected();
   void finish(Outcome outcome);
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  LocalReplica& replica_;
+  UnrepairableKeys& unrepairable_;
   Stamp ballot_;
   std::uint64_t slot_;
   std::uint64_t generation_;

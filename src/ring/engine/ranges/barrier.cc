@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
@@ -40,7 +40,7 @@ struct Barrier {
 
 }  // namespace
 
-void find_unordered_writes(SharedState& node, std::vector<std::string> keys,
+void find_unordered_writes(NodeContext& node, std::vector<std::string> keys,
                            ring::Consistency level, DatacenterSet datacenters,
                            base::Callback<void(std::optional<std::vector<Record>>&&)> done) {
   const Range& range = node.layout().range_of(keys.front());

@@ -13,12 +13,12 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+struct NodeContext;
 
 /// Asks a majority in each of `datacenters`, or at DC_ONE the nearest replica if it is up. `keys`
 /// are distinct, and in one range. `done` receives nothing if too few have answered, and may run
 /// before this returns.
-void find_unordered_writes(SharedState& node, std::vector<std::string> keys,
+void find_unordered_writes(NodeContext& node, std::vector<std::string> keys,
                            ring::Consistency level, DatacenterSet datacenters,
                            base::Callback<void(std::optional<std::vector<Record>>&&)> done);
 

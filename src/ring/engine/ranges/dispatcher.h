@@ -1,99 +1,74 @@
-// Dispatcher: the coordinator's side of the logs. It keeps one Submitter for each log that this
-// node's clients use.
+// Dispatcher: the entrance to the coordinator's side. It receives the batches of this node's
+// clients and those that other nodes forward, and the leaders' messages about them.
 //
-// Lifetime: RangeParts owns it.
+// Lifetime: The Node owns it.
 // Threads:  one.
 #pragma once
 
-#include <map>
-#include <memory>
-#include <optional>
-#include <span>
+#include <cstdint>
 #include <string_view>
-#include <vector>
+#include <utility>
 
-#include "ring/engine/ranges/log_layout.h"
+#include "ring/engine/ranges/ports.h"
+#include "ring/engine/ranges/routes.h"
 #include "ring/engine/ranges/waits.h"
 #include "ring/engine/state/operation.h"
-#include "ring/log/submitter.h"
-#include "ring/topology/bucket_types.h"
+#include "ring/engine/state/ports.h"
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class BatchRunner;
+class LogDirectory;
+class LogTransport;
+struct NodeContext;
 
-/// The way to one log. While a range has none, its requests wait in a route with the zero ballot.
-class Route final : private log::Outbox {
+class Dispatcher final : public CoordinatorSide {
  public:
-  Route(RangeParts& parts, const LogRange& range, const Stamp& ballot_in);
-  virtual ~Route() = default;
-
-  const Stamp ballot;
-  log::Submitter submitter;
-  std::optional<base::SteadyTime> retired_at;  // Since when the range has had another log.
-  bool is_touched = false;
-
- private:
-  void send(NodeId to, const log::Message& message) override;
-  void send_ahead(NodeId to, const log::Message& message) override;
-  const Grace& grace() const override;
-
-  RangeParts& parts_;
-};
-
-class Dispatcher {
- public:
-  explicit Dispatcher(RangeParts& parts);
+  Dispatcher(NodeContext& node, const LogDirectory& directory, LogTransport& transport,
+             Routes& routes, BatchRunner& batches, Waits& waits)
+      : node_(node),
+        directory_(directory),
+        transport_(transport),
+        routes_(routes),
+        batches_(batches),
+        waits_(waits) {}
+  virtual ~Dispatcher() = default;
 
   /// Works like Engine::submit(), but counts nothing.
   void submit(RequestBatch batch, BatchHandler done);
+  /// Coordinates a batch for a node to which the leaders cannot send their answers.
+  void serve_forward(const Forward& request, Respond<ForwardReply> respond);
 
-  Waits& waits() noexcept { return waits_; }
+  /// Whether a peer has submitted this update to Paxos only because it reaches too few voters,
+  /// whereas this node reaches enough. Beside a working log it could replace an acknowledged write.
+  bool belongs_in_log(const Submit& request, const Range& range) const;
+  /// Serves such an update through the log.
+  void pass_to_log(const Submit& request, Respond<SubmitReply> respond);
 
-  /// `range` belongs to the present layout. The route lives as long as it has submissions.
-  Route& route_of(const LogRange& range);
-  /// Makes the next pump() send the route's submissions.
-  void touch(Route& route);
-  /// Whether a majority of `voters` is up and answers promptly.
-  bool has_majority(std::span<const NodeId> voters) const;
-  /// Whether another datacenter than that of the logs orders the bucket's keys.
-  bool is_unlogged(const ring::BucketType& bucket) const;
-  /// Whether one of `keys` is in such a bucket.
-  bool has_unlogged(std::span<const std::string_view> keys) const;
-
-  /// Holds new batches back until the next epoch, or for a moment if none begins. `done` runs when
-  /// the open ones have ended, or have had their time.
-  void hold(base::Callback<void()> done);
-  bool is_holding() const;
-
-  /// As log::Submitter::requests_of().
-  std::string_view requests_of(const Stamp& ballot, std::uint64_t number) const;
-  /// `message` is an Answer or LeaderNews.
-  void on_message(const Stamp& ballot, log::Message message);
   /// Follows the logs that the owners have announced. The Node calls it whenever it wakes.
   void step();
-  void tick();
-  void pump();
-  void resend();
-  bool is_idle() const noexcept { return routes_.empty() && retired_.empty(); }
+
+  // CoordinatorSide
+  void on_message(const Stamp& ballot, log::Message message) override {
+    routes_.on_message(ballot, std::move(message));
+  }
+  bool on_turn(std::uint64_t ticket) override { return waits_.call(ticket); }
+  void on_withdrawal(std::uint64_t ticket) override { waits_.abandon(ticket); }
+  std::string_view requests_of(const Stamp& ballot, std::uint64_t number) const override {
+    return routes_.requests_of(ballot, number);
+  }
+  void pump() override { routes_.pump(); }
+  void resend() override { routes_.resend(); }
+  void tick() override;
+  bool is_idle() const override { return routes_.is_idle(); }
 
  private:
-  Stamp latest_ballot(const LogRange& range) const;
-  void review(Route& route);
-  void await_open_batches(base::SteadyTime end, base::Callback<void()> done);
-
-  RangeParts& parts_;
-  SharedState& node_;
-  std::map<std::uint64_t, std::unique_ptr<Route>> routes_;  // By shape.
-  std::vector<std::unique_ptr<Route>> retired_;
-  std::multimap<Stamp, Route*> by_ballot_;
-  std::vector<Route*> touched_;
-  Stamp epoch_;
-  base::SteadyTime probe_at_{};
-  Stamp held_epoch_;
-  base::SteadyTime held_until_{};
-  Waits waits_;
+  NodeContext& node_;
+  const LogDirectory& directory_;
+  LogTransport& transport_;
+  Routes& routes_;
+  BatchRunner& batches_;
+  Waits& waits_;
 };
 
 }  // namespace kvferry::convergence

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/replay_plan.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
@@ -26,12 +28,13 @@ void for_each_watched(const log::Submission& submission, Visit visit) {
 
 }  // namespace
 
-Executor::Executor(RangeParts& parts, const Stamp& ballot, std::uint64_t slot, Waitlist& waitlist)
-    : parts_(parts),
-      node_(parts.node),
+Executor::Executor(NodeContext& node, LocalReplica& replica, const Stamp& ballot,
+                   std::uint64_t slot, Waitlist& waitlist)
+    : node_(node),
+      replica_(replica),
       ballot_(ballot),
       slot_(slot),
-      generation_(parts.node.state.generation()),
+      generation_(node.state.generation()),
       waitlist_(waitlist) {}
 
 void Executor::run(log::Work& work, bool is_forced, base::Callback<void()> done) {
@@ -228,7 +231,7 @@ void Executor::on_executed(LogExecuted executed) {
   const auto note = [this](const Version& version) {
     for (const EffectKey& key : effect_.keys) {
       if (key.is_written) {
-        parts_.repair.replica.note_logged(key.name, key.version, version);
+        replica_.note_logged(key.name, key.version, version);
         waitlist_.on_written(key.name, effect_.command);
         absent_.on_written(effect_, key, version);
       }

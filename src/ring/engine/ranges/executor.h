@@ -20,8 +20,8 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class LocalReplica;
+struct NodeContext;
 
 /// A watched key that expires within this time counts as changed, because it may be gone when the
 /// transaction runs.
@@ -29,7 +29,8 @@ inline constexpr base::Millis kWatchExpiryMargin{5};
 
 class Executor {
  public:
-  Executor(RangeParts& parts, const Stamp& ballot, std::uint64_t slot, Waitlist& waitlist);
+  Executor(NodeContext& node, LocalReplica& replica, const Stamp& ballot, std::uint64_t slot,
+           Waitlist& waitlist);
 
   /// Fills in the entries and the outcome of `work`, and calls `done` after this has returned. The
   /// outcome means nothing if the store has closed.
@@ -49,8 +50,8 @@ class Executor {
   void execute(base::Callback<void()> done);
   void on_executed(LogExecuted executed);
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  LocalReplica& replica_;
   Stamp ballot_;
   std::uint64_t slot_;
   std::uint64_t generation_;

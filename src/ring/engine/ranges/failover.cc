@@ -6,8 +6,9 @@
 #include <ranges>
 #include <utility>
 
-#include "ring/engine/ranges/log_report.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/ordering_fence.h"
+#include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
@@ -32,19 +33,21 @@ bool has_abandoned_logs(const Ordering& stored, const Ordering& next, const std:
 
 }  // namespace
 
-Failover::Failover(RangeParts& parts, std::uint64_t other_rules_hash)
-    : parts_(parts),
-      node_(parts.node),
+Failover::Failover(NodeContext& node, LogDirectory& directory, const OrderingFence& fence,
+                   const AntiEntropy& anti_entropy, std::uint64_t other_rules_hash)
+    : node_(node),
+      directory_(directory),
+      fence_(fence),
+      anti_entropy_(anti_entropy),
       other_rules_hash_(
-          names_datacenter(parts.node.settings.options.ordering_datacenter) ? other_rules_hash : 0),
-      ordering_{.datacenter = parts.node.settings.options.ordering_datacenter},
-      adopted_at_(parts.node.environment.now()) {}
+          names_datacenter(node.settings.options.ordering_datacenter) ? other_rules_hash : 0),
+      adopted_at_(node.environment.now()) {}
 
 bool Failover::has_ordering(NodeId id) const {
   const Status* const status = node_.peers.status(id);
   return node_.peers.is_responsive(id) &&
          (status == nullptr ||
-          (status->log && status->log->failover.ordering.stamp == ordering_.stamp));
+          (status->log && status->log->failover.ordering.stamp == ordering().stamp));
 }
 
 std::vector<std::string> Failover::find_unreached() const {
@@ -66,7 +69,7 @@ std::vector<std::string> Failover::find_unreached() const {
 
 std::vector<std::string> Failover::find_awaited() const {
   std::vector<std::string> names = find_unreached();
-  std::erase_if(names, [this](const std::string& name) { return ordering_.omits(name); });
+  std::erase_if(names, [this](const std::string& name) { return ordering().omits(name); });
   return names;
 }
 
@@ -84,7 +87,7 @@ base::Result<Ordering> Failover::plan(const std::string& datacenter) const {
   if (node_.state.get().log.phase != LogPhase::On) {
     return failover_refusal("a failover needs protocol 2; upgrade all members first");
   }
-  Ordering next{.generation = ordering_.generation + 1,
+  Ordering next{.generation = ordering().generation + 1,
                 .stamp = node_.clock.next(),
                 .stage = Ordering::Stage::Moving,
                 .datacenter = datacenter,
@@ -103,7 +106,7 @@ base::Result<void> Failover::start(const std::string& datacenter, bool is_forced
   if (!next) {
     return next.error();
   }
-  if (datacenter == ordering_.datacenter && find_awaited().empty()) {
+  if (datacenter == ordering().datacenter && find_awaited().empty()) {
     return {};
   }
   if (!next->abandoned.empty() && !is_forced) {
@@ -112,8 +115,8 @@ base::Result<void> Failover::start(const std::string& datacenter, bool is_forced
         "which loses the writes that {0} has ordered and not yet sent here",
         fmt::join(next->abandoned, " and ")));
   }
-  if (next->abandoned.empty() && ordering_.stage == Ordering::Stage::Moving) {
-    return failover_refusal("the failover to " + ordering_.datacenter +
+  if (next->abandoned.empty() && ordering().stage == Ordering::Stage::Moving) {
+    return failover_refusal("the failover to " + ordering().datacenter +
                             " is still running; wait for it");
   }
   next->is_commanded = true;
@@ -125,19 +128,19 @@ void Failover::on_store_opened() {
   const NodeState& state = node_.state.get();
   const std::string& in_file = node_.settings.options.ordering_datacenter;
   if (other_rules_hash_ != 0 && names_datacenter(state.ordering.datacenter) &&
-      state.ordering.rank() >= ordering_.rank()) {
-    ordering_ = state.ordering;
-    follows_file_ = !ordering_.is_commanded && in_file != state.ordering_in_file &&
-                    in_file != ordering_.datacenter;
+      state.ordering.rank() >= ordering().rank()) {
+    directory_.set_ordering(state.ordering);
+    follows_file_ = !ordering().is_commanded && in_file != state.ordering_in_file &&
+                    in_file != ordering().datacenter;
   }
   store();
 }
 
 OrderingStatus Failover::status() const {
-  return {.ordering = ordering_,
+  return {.ordering = ordering(),
           .other_rules_hash = other_rules_hash_,
           .overrides_file = overrides_file(),
-          .is_confirmed = parts_.fence.is_confirmed(),
+          .is_confirmed = fence_.is_confirmed(),
           .awaits_unordered = awaits_unordered_};
 }
 
@@ -148,24 +151,24 @@ bool Failover::tolerates(const Status& peer) const {
 }
 
 void Failover::absorb(const Ordering& theirs) {
-  if (theirs.rank() > ordering_.rank() && theirs.stage <= Ordering::Stage::Complete &&
+  if (theirs.rank() > ordering().rank() && theirs.stage <= Ordering::Stage::Complete &&
       other_rules_hash_ != 0 && names_datacenter(theirs.datacenter)) {
     adopt(theirs);
   }
 }
 
-void Failover::adopt(Ordering ordering) {
-  if (ordering.stamp != ordering_.stamp) {
+void Failover::adopt(Ordering next) {
+  if (next.stamp != ordering().stamp) {
     adopted_at_ = node_.environment.now();
     known_since_.reset();
     follows_file_ = false;
     awaits_unordered_ = true;
-    node_.log(ordering.abandoned.empty() ? base::LogLevel::Notice : base::LogLevel::Warning,
+    node_.log(next.abandoned.empty() ? base::LogLevel::Notice : base::LogLevel::Warning,
               "a failover has chosen the ordering datacenter",
-              {{"datacenter", ordering.datacenter},
-               {"without", fmt::format("{}", fmt::join(ordering.abandoned, ","))}});
+              {{"datacenter", next.datacenter},
+               {"without", fmt::format("{}", fmt::join(next.abandoned, ","))}});
   }
-  ordering_ = std::move(ordering);
+  directory_.set_ordering(std::move(next));
   store();
   node_.announce();
 }
@@ -173,13 +176,13 @@ void Failover::adopt(Ordering ordering) {
 void Failover::store() {
   NodeState& state = node_.state.edit();
   if ((!state.log.tenures.empty() || !state.log.fences.empty()) &&
-      has_abandoned_logs(state.ordering, ordering_, node_.roster.own().entry.datacenter)) {
+      has_abandoned_logs(state.ordering, ordering(), node_.roster.own().entry.datacenter)) {
     node_.log(
         base::LogLevel::Warning,
         "this node has missed a failover, so it replaces its keys by those of the new leaders");
     node_.state.discard_logs();
   }
-  state.ordering = ordering_;
+  state.ordering = ordering();
   if (!follows_file_) {
     state.ordering_in_file = node_.settings.options.ordering_datacenter;
   }
@@ -189,7 +192,7 @@ void Failover::step() {
   if (follows_file_ && !node_.peers.is_settling()) {
     follow_file();
   }
-  if (ordering_.stage != Ordering::Stage::Complete && parts_.logs.is_on()) {
+  if (ordering().stage != Ordering::Stage::Complete && directory_.is_on()) {
     advance();
   }
   if (std::exchange(awaits_unordered_, awaits_unordered()) != awaits_unordered_) {
@@ -201,7 +204,7 @@ void Failover::step() {
 void Failover::follow_file() {
   base::Result<Ordering> next = plan(node_.settings.options.ordering_datacenter);
   if (next &&
-      (next->abandoned.empty() || node_.environment.now() - adopted_at_ >= parts_.fence.period())) {
+      (next->abandoned.empty() || node_.environment.now() - adopted_at_ >= fence_.period())) {
     adopt(std::move(*next));
   }
 }
@@ -210,8 +213,8 @@ void Failover::advance() {
   if (!known_since_ && find_awaited().empty()) {
     known_since_ = node_.environment.now();
   }
-  Ordering next = ordering_;
-  if (next.stage == Ordering::Stage::Moving && has_all_leaders(parts_)) {
+  Ordering next = ordering();
+  if (next.stage == Ordering::Stage::Moving && directory_.has_all_leaders()) {
     next.stage = Ordering::Stage::Moved;
   }
   if (next.stage == Ordering::Stage::Moved &&
@@ -222,13 +225,13 @@ void Failover::advance() {
 }
 
 bool Failover::allows_founding() const {
-  if (ordering_.stage != Ordering::Stage::Moving) {
+  if (ordering().stage != Ordering::Stage::Moving) {
     return true;
   }
   // One more interval covers clocks that run at different rates.
-  const base::Millis delay = parts_.fence.period() + node_.settings.status_interval;
+  const base::Millis delay = fence_.period() + node_.settings.status_interval;
   return known_since_ &&
-         (ordering_.abandoned.empty() || node_.environment.now() - *known_since_ >= delay);
+         (ordering().abandoned.empty() || node_.environment.now() - *known_since_ >= delay);
 }
 
 /// A round that began after the last of those overwrites had ended has found them all.
@@ -236,10 +239,10 @@ bool Failover::awaits_unordered() const {
   const Settings& settings = node_.settings;
   const auto is_awaited = [&](NodeId id) {
     return node_.peers.at(id).is_local && node_.peers.is_up(id) &&
-           parts_.repair.anti_entropy.synced_at(id) < adopted_at_ + settings.local_timeout;
+           anti_entropy_.synced_at(id) < adopted_at_ + settings.local_timeout;
   };
-  return ordering_.generation != 0 && node_.state.get().horizon < ordering_.stamp &&
-         ordering_.datacenter == node_.roster.own().entry.datacenter &&
+  return ordering().generation != 0 && node_.state.get().horizon < ordering().stamp &&
+         ordering().datacenter == node_.roster.own().entry.datacenter &&
          std::ranges::any_of(node_.layout().partners(), is_awaited);
 }
 
@@ -250,9 +253,9 @@ bool Failover::may_lack_unordered_writes(const LogRange& range) const {
       return id == node_.self() && awaits_unordered_;
     }
     const OrderingStatus& theirs = status->log->failover;
-    return theirs.awaits_unordered || theirs.ordering.stamp != ordering_.stamp;
+    return theirs.awaits_unordered || theirs.ordering.stamp != ordering().stamp;
   };
-  return ordering_.generation != 0 && std::ranges::any_of(range.voters, awaits);
+  return ordering().generation != 0 && std::ranges::any_of(range.voters, awaits);
 }
 
 std::string Failover::obstacle() const {
@@ -261,7 +264,7 @@ std::string Failover::obstacle() const {
     return "this node's file names another ordering_datacenter than before" +
            (next ? "; wait for the failover" : ", but " + next.error().text());
   }
-  if (ordering_.stage != Ordering::Stage::Moving) {
+  if (ordering().stage != Ordering::Stage::Moving) {
     return {};
   }
   const std::vector<std::string> awaited = find_awaited();
@@ -270,7 +273,7 @@ std::string Failover::obstacle() const {
   }
   return fmt::format(
       "the failover to {} needs a majority in {}; bring it back, or run `failover` with --force",
-      ordering_.datacenter, fmt::join(awaited, " and "));
+      ordering().datacenter, fmt::join(awaited, " and "));
 }
 
 }  // namespace kvferry::convergence

@@ -1,10 +1,10 @@
-// Failover: keeps the ring's Ordering, and moves the logs to another datacenter.
+// Failover: changes the ring's Ordering, and thereby moves the logs to another datacenter.
 //
 // A new ordering changes the shape of every range, so its voters found new logs, which fences the
 // old ones (founder.h). A datacenter that cannot be reached is abandoned instead: OrderingFence
 // keeps it from serving, and its nodes discard their logs when they learn of the failover.
 //
-// Lifetime: RangeParts owns it.
+// Lifetime: The Node owns it.
 // Threads:  one.
 #pragma once
 
@@ -15,20 +15,22 @@
 
 #include "core/base/clock.h"
 #include "core/base/result.h"
+#include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/ranges/log_layout.h"
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class AntiEntropy;
+class OrderingFence;
+struct NodeContext;
 
 class Failover {
  public:
   /// `other_rules_hash` is as in OrderingStatus.
-  Failover(RangeParts& parts, std::uint64_t other_rules_hash);
+  Failover(NodeContext& node, LogDirectory& directory, const OrderingFence& fence,
+           const AntiEntropy& anti_entropy, std::uint64_t other_rules_hash);
 
-  const Ordering& ordering() const noexcept { return ordering_; }
   /// Runs the operator's command. The error explains a refusal.
   base::Result<void> start(const std::string& datacenter, bool is_forced);
 
@@ -49,23 +51,25 @@ class Failover {
   std::string obstacle() const;
 
  private:
-  bool overrides_file() const noexcept { return ordering_.generation != 0 || follows_file_; }
+  const Ordering& ordering() const noexcept { return directory_.ordering(); }
+  bool overrides_file() const noexcept { return ordering().generation != 0 || follows_file_; }
   bool has_ordering(NodeId id) const;
   /// Lists the datacenters in which no majority of some range is up and has this node's ordering.
   std::vector<std::string> find_unreached() const;
   /// The same, without those that the ring goes without.
   std::vector<std::string> find_awaited() const;
   base::Result<Ordering> plan(const std::string& datacenter) const;
-  void adopt(Ordering ordering);
+  void adopt(Ordering next);
   void store();
   void follow_file();
   void advance();
   bool awaits_unordered() const;
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  LogDirectory& directory_;
+  const OrderingFence& fence_;
+  const AntiEntropy& anti_entropy_;
   const std::uint64_t other_rules_hash_;
-  Ordering ordering_;
   base::SteadyTime adopted_at_;
   std::optional<base::SteadyTime> known_since_;  // To a majority in each datacenter.
   bool follows_file_ = false;                    // The file has changed, and a failover is due.

@@ -4,9 +4,13 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/failover.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/ordering_fence.h"
+#include "ring/engine/ranges/protocol_switch.h"
 #include "ring/engine/ranges/tenures.h"
 #include "ring/engine/repair/round.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
@@ -21,12 +25,19 @@ bool holds(const Status& status, const PlaceSet& places) {
 
 }  // namespace
 
-Founder::Founder(RangeParts& parts, std::shared_ptr<const LogLayout> layout, const LogRange& range)
-    : parts_(parts),
-      node_(parts.node),
+Founder::Founder(NodeContext& node, const Collaborators& collaborators,
+                 std::shared_ptr<const LogLayout> layout, const LogRange& range,
+                 OnFounded on_founded)
+    : node_(node),
+      puller_(collaborators.puller),
+      directory_(collaborators.directory),
+      fence_(collaborators.fence),
+      failover_(collaborators.failover),
+      protocol_(collaborators.protocol),
+      on_founded_(std::move(on_founded)),
       layout_(std::move(layout)),
       range_(range),
-      generation_(parts.node.state.generation()) {}
+      generation_(node.state.generation()) {}
 
 void Founder::force() {
   is_forced_ = true;
@@ -41,7 +52,7 @@ void Founder::cancel() {
 }
 
 bool Founder::is_valid() const {
-  return !is_cancelled_ && node_.state.is_current(generation_) && parts_.logs.layout() == layout_;
+  return !is_cancelled_ && node_.state.is_current(generation_) && directory_.layout() == layout_;
 }
 
 std::optional<base::Millis> Founder::patience() const {
@@ -52,7 +63,7 @@ std::optional<base::Millis> Founder::patience() const {
   bool is_earlier = true;
   for (const Owner& owner : range_.seats) {
     is_earlier = is_earlier && owner.id != node_.self();
-    const RangeStatus* const status = parts_.logs.status_of(owner.id, range_);
+    const RangeStatus* const status = directory_.status_of(owner.id, range_);
     if (status == nullptr || !node_.peers.is_responsive(owner.id)) {
       continue;
     }
@@ -89,8 +100,7 @@ void Founder::step() {
   }
   const base::SteadyTime now = node_.environment.now();
   if (!node_.state.get().complete.contains(range_.range->places) ||
-      !parts_.protocol.has_ring_switched() || parts_.fence.is_fenced() ||
-      !parts_.failover.allows_founding()) {
+      !protocol_.has_ring_switched() || fence_.is_fenced() || !failover_.allows_founding()) {
     return;
   }
   if (!needed_since_) {
@@ -116,7 +126,7 @@ std::vector<NodeId> Founder::find_holders() const {
 }
 
 void Founder::complete(Census& census) const {
-  const Ordering& ordering = parts_.failover.ordering();
+  const Ordering& ordering = directory_.ordering();
   const bool is_moving = ordering.stage == Ordering::Stage::Moving;
   for (const NodeId id : node_.roster.others()) {
     const Status* const status = node_.peers.in_step(id);
@@ -242,7 +252,7 @@ void Founder::copy_from(std::size_t index) {
   }
   const FoundingPlan::Source& source = plan_.sources[index];
   copy_ = std::make_shared<LogCopy>(LogCopy{.ballot = ballot_, .is_exact = source.is_exact});
-  run_log_copy(parts_.repair, source.node, source.places, copy_,
+  run_log_copy(node_, puller_, source.node, source.places, copy_,
                [this, self = shared_from_this(), index](bool is_done) {
                  if (is_done || is_forced_) {
                    copy_from(index + 1);
@@ -266,11 +276,11 @@ void Founder::on_checked(const Census& census) {
 void Founder::finish() {
   // A log that begins without a voter's acknowledged writes would lose them.
   KVF_CHECK(plan_.awaited == 0 && !ballot_.is_zero());
-  parts_.logs.found(range_, {.ballot = std::exchange(ballot_, {}),
-                             .shape = range_.shape,
-                             .voters = range_.voters,
-                             .heirs = std::move(plan_.heirs),
-                             .is_merged = plan_.is_merged});
+  on_founded_(range_, {.ballot = std::exchange(ballot_, {}),
+                       .shape = range_.shape,
+                       .voters = range_.voters,
+                       .heirs = std::move(plan_.heirs),
+                       .is_merged = plan_.is_merged});
   obstacle_.clear();
   has_awaited_election_ = false;
   is_forced_ = false;

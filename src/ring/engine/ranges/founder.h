@@ -10,6 +10,7 @@
 // Threads:  one.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,13 +22,28 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class Failover;
+class LogDirectory;
+class OrderingFence;
+class ProtocolSwitch;
+struct NodeContext;
 
 class Founder : public std::enable_shared_from_this<Founder> {
  public:
+  struct Collaborators {
+    Puller& puller;
+    const LogDirectory& directory;
+    const OrderingFence& fence;
+    const Failover& failover;
+    const ProtocolSwitch& protocol;
+  };
+
+  /// Receives the charter of the new log, which this node must then join.
+  using OnFounded = std::function<void(const LogRange&, const Charter&)>;
+
   /// `range` is part of `layout`.
-  Founder(RangeParts& parts, std::shared_ptr<const LogLayout> layout, const LogRange& range);
+  Founder(NodeContext& node, const Collaborators& collaborators,
+          std::shared_ptr<const LogLayout> layout, const LogRange& range, OnFounded on_founded);
 
   /// Starts an attempt if one is needed, and it is this node's turn.
   void step();
@@ -58,8 +74,13 @@ class Founder : public std::enable_shared_from_this<Founder> {
   void retry_after(base::Millis delay);
   void fail();
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  Puller& puller_;
+  const LogDirectory& directory_;
+  const OrderingFence& fence_;
+  const Failover& failover_;
+  const ProtocolSwitch& protocol_;
+  OnFounded on_founded_;
   std::shared_ptr<const LogLayout> layout_;
   const LogRange& range_;
   std::uint64_t generation_;

@@ -1,6 +1,6 @@
 // What the logs of a ring look like to operators and workers, by the members' last statuses.
 //
-// Threads: the one that runs `parts`.
+// Threads: the one that runs `node`.
 #pragma once
 
 #include <string>
@@ -11,13 +11,15 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
+class LogDirectory;
+class ProtocolSwitch;
+class RangeLogs;
+struct NodeContext;
 
-std::vector<RangeReport> report_ranges(const RangeParts& parts);
-bool has_all_leaders(const RangeParts& parts);
-/// Whether the member, or this node, is copying one of its ranges from a leader.
-bool is_copying(const RangeParts& parts, NodeId id);
+std::vector<RangeReport> report_ranges(const NodeContext& node, const LogDirectory& directory,
+                                       const RangeLogs& logs);
 /// Explains why the logs could not lose a further member or have not settled, or is empty.
-std::string log_obstacle(const RangeParts& parts);
+std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
+                         const RangeLogs& logs, const ProtocolSwitch& protocol);
 
 }  // namespace kvferry::convergence

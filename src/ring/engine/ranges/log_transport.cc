@@ -5,7 +5,10 @@
 
 #include "core/base/arrivals.h"
 #include "ring/engine/ranges/excerpts.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/ports.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/engine/state/status_exchange.h"
 #include "ring/engine/state/validation.h"
 
 namespace kvferry::convergence {
@@ -63,7 +66,14 @@ std::optional<LogFrame> parse_log_frame(std::string_view payload) {
   return LogFrame{header, std::move(*message)};
 }
 
-LogTransport::LogTransport(RangeParts& parts) : parts_(parts), node_(parts.node) {}
+LogTransport::LogTransport(NodeContext& node, const StatusExchange& status_exchange,
+                           const LogDirectory& directory, ReplicaSide& replicas,
+                           CoordinatorSide& coordinator)
+    : node_(node),
+      status_exchange_(status_exchange),
+      directory_(directory),
+      replicas_(replicas),
+      coordinator_(coordinator) {}
 
 bool LogTransport::is_prompt(NodeId id) const {
   const Peer* const peer = node_.peers.find(id);
@@ -151,7 +161,7 @@ void LogTransport::on_post(std::string_view payload) {
       node_.network.post(header.receiver,
                          is_data(frame->message) ? Channel::Requests : Channel::Control, payload);
     }
-  } else if (parts_.logs.is_on() && node_.roster.find(header.sender) != nullptr) {
+  } else if (directory_.is_on() && node_.roster.find(header.sender) != nullptr) {
     if (header.suspects_link) {
       suspected_until_[header.sender] =
           node_.environment.now() + node_.settings.log.election_timeout;
@@ -177,7 +187,7 @@ bool LogTransport::complete(LogFrame& frame) {
   std::optional<log::Append> append =
       complete_append(std::move(*shortened), [&](const log::SubmissionId& id) {
         return id.coordinator == node_.self()
-                   ? parts_.dispatcher.requests_of(frame.header.ballot, id.number)
+                   ? coordinator_.requests_of(frame.header.ballot, id.number)
                    : std::string_view();
       });
   if (!append || !has_sound_content(*append)) {
@@ -192,22 +202,22 @@ void LogTransport::deliver(LogFrame frame) {
   const Stamp& ballot = frame.header.ballot;
   if (std::holds_alternative<log::Answer>(frame.message) ||
       std::holds_alternative<log::LeaderNews>(frame.message)) {
-    parts_.dispatcher.on_message(ballot, std::move(frame.message));
+    coordinator_.on_message(ballot, std::move(frame.message));
   } else if (const auto* const busy = std::get_if<log::Busy>(&frame.message)) {
     node_.grace.on_busy(frame.header.sender, base::Millis(busy->pause_ms), node_.environment.now());
   } else if (const auto* const turn = std::get_if<log::Turn>(&frame.message)) {
-    if (!parts_.dispatcher.waits().call(turn->ticket)) {
+    if (!coordinator_.on_turn(turn->ticket)) {
       send(ballot, frame.header.sender, log::Withdrawal{turn->ticket});
     }
   } else if (const auto* const withdrawal = std::get_if<log::Withdrawal>(&frame.message);
              withdrawal != nullptr && ballot == Stamp{}) {
     // It belongs to no log, so it concerns an attempt that the sender has forwarded to this node.
-    parts_.dispatcher.waits().abandon(withdrawal->ticket);
-  } else if (RangeReplica* const replica = parts_.logs.find(ballot)) {
-    replica->on_message(frame.header.sender, std::move(frame.message));
-  } else if (const auto* const submission = std::get_if<log::Submission>(&frame.message)) {
-    send(ballot, submission->id.coordinator,
-         log::Answer{.number = submission->id.number, .kind = log::Answer::Kind::Refused});
+    coordinator_.on_withdrawal(withdrawal->ticket);
+  } else if (!replicas_.deliver(ballot, frame.header.sender, frame.message)) {
+    if (const auto* const submission = std::get_if<log::Submission>(&frame.message)) {
+      send(ballot, submission->id.coordinator,
+           log::Answer{.number = submission->id.number, .kind = log::Answer::Kind::Refused});
+    }
   }
 }
 
@@ -219,14 +229,14 @@ void LogTransport::wake() {
 
 void LogTransport::pump() {
   do {
-    parts_.dispatcher.pump();
+    coordinator_.pump();
     delivering_.swap(local_);
     for (LogFrame& frame : delivering_) {
       deliver(std::move(frame));
     }
     delivering_.clear();
-    parts_.logs.pump();
-    parts_.dispatcher.pump();
+    replicas_.pump();
+    coordinator_.pump();
   } while (!local_.empty());
   is_awake_ = false;
 }
@@ -239,14 +249,14 @@ void LogTransport::step() {
 void LogTransport::review_links() {
   if (std::vector<NodeId> ids = find_unreached(); ids != unreached_) {
     unreached_ = std::move(ids);
-    parts_.dispatcher.resend();
+    coordinator_.resend();
     node_.status_schedule.on_reach_changed();
   }
 }
 
 void LogTransport::keep_ticking() {
   if (!is_ticking_ &&
-      (parts_.logs.is_on() || node_.status_schedule.is_sparse() || !parts_.dispatcher.is_idle())) {
+      (directory_.is_on() || node_.status_schedule.is_sparse() || !coordinator_.is_idle())) {
     is_ticking_ = true;
     node_.environment.after(node_.settings.log.repeat_interval, [this] { tick(); });
   }
@@ -274,10 +284,10 @@ void LogTransport::tick() {
   announce_busy(node_.network.take_arriving_bytes());
   std::erase_if(suspected_until_,
                 [this](const auto& one) { return one.second <= node_.environment.now(); });
-  parts_.logs.tick();
-  parts_.dispatcher.tick();
+  replicas_.tick();
+  coordinator_.tick();
   // Time alone changes a link only while a reply is late. All other changes wake the node.
-  if (!node_.status_schedule.is_sparse() || node_.status_exchange.has_late_exchange()) {
+  if (!node_.status_schedule.is_sparse() || status_exchange_.has_late_exchange()) {
     review_links();
   }
   keep_ticking();

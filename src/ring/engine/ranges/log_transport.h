@@ -4,7 +4,7 @@
 // If a node does not answer, its messages go through a third one, so a range keeps serving every
 // node that reaches a majority.
 //
-// Lifetime: RangeParts owns it.
+// Lifetime: The Node owns it.
 // Threads:  one.
 #pragma once
 
@@ -20,8 +20,11 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class CoordinatorSide;
+class LogDirectory;
+class ReplicaSide;
+class StatusExchange;
+struct NodeContext;
 
 struct LogFrame {
   LogHeader header{};
@@ -33,7 +36,8 @@ std::optional<LogFrame> parse_log_frame(std::string_view payload);
 
 class LogTransport {
  public:
-  explicit LogTransport(RangeParts& parts);
+  LogTransport(NodeContext& node, const StatusExchange& status_exchange,
+               const LogDirectory& directory, ReplicaSide& replicas, CoordinatorSide& coordinator);
 
   /// `to` may be this node, which receives the message later.
   void send(const Stamp& ballot, NodeId to, const log::Message& message,
@@ -65,8 +69,11 @@ class LogTransport {
   void pump();
   void tick();
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const StatusExchange& status_exchange_;
+  const LogDirectory& directory_;
+  ReplicaSide& replicas_;
+  CoordinatorSide& coordinator_;
   std::vector<LogFrame> local_;
   std::vector<LogFrame> delivering_;
   std::string bytes_;

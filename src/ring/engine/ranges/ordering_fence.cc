@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
@@ -15,7 +16,8 @@ constexpr int kIntervalsPerStop = 5;
 
 }  // namespace
 
-OrderingFence::OrderingFence(RangeParts& parts) : parts_(parts), node_(parts.node) {}
+OrderingFence::OrderingFence(NodeContext& node, const LogDirectory& directory)
+    : node_(node), directory_(directory) {}
 
 bool OrderingFence::is_confirmed() const {
   return node_.environment.now() < confirmed_until_;
@@ -69,14 +71,14 @@ void OrderingFence::on_reply(NodeId id, base::SteadyTime asked_at) {
 void OrderingFence::step() {
   const std::string& own = node_.roster.own().entry.datacenter;
   const bool is_alone = std::ranges::all_of(node_.layout().datacenters(), [&](const auto& other) {
-    return other.name == own || parts_.failover.ordering().omits(other.name);
+    return other.name == own || directory_.ordering().omits(other.name);
   });
-  const bool has_logs = parts_.logs.is_on() && !node_.state.get().is_solo;
+  const bool has_logs = directory_.is_on() && !node_.state.get().is_solo;
   if ((is_alone && has_logs) || (!has_lease() && is_confirmed())) {
     confirmed_until_ = node_.environment.now() + period();
   }
   needs_confirmation_ =
-      has_logs && !is_alone && parts_.logs.layout()->is_local && !node_.layout().owned().empty();
+      has_logs && !is_alone && directory_.layout()->is_local && !node_.layout().owned().empty();
   if (std::exchange(was_fenced_, is_fenced()) != was_fenced_) {
     node_.log(base::LogLevel::Notice,
               was_fenced_ ? "the node orders no writes until it knows that there was no failover"
@@ -91,7 +93,7 @@ std::string OrderingFence::obstacle() const {
   }
   return "this node is fenced, because the ring may have failed over; connect it to another "
          "datacenter, or if they are all lost, run `kvferry ring failover --force ADDRESS " +
-         parts_.failover.ordering().datacenter + "`";
+         directory_.ordering().datacenter + "`";
 }
 
 }  // namespace kvferry::convergence

@@ -8,7 +8,7 @@
 // Without `ordering_lease`, a node extends its confirmation by itself for as long as it runs, and
 // passes it on within its datacenter. Only a datacenter that has stopped as a whole is then fenced.
 //
-// Lifetime: RangeParts owns it.
+// Lifetime: The Node owns it.
 // Threads:  one.
 #pragma once
 
@@ -20,12 +20,12 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class LogDirectory;
+struct NodeContext;
 
 class OrderingFence {
  public:
-  explicit OrderingFence(RangeParts& parts);
+  OrderingFence(NodeContext& node, const LogDirectory& directory);
 
   bool is_fenced() const { return needs_confirmation_ && !is_confirmed(); }
   bool is_confirmed() const;
@@ -41,8 +41,8 @@ class OrderingFence {
   bool has_lease() const;
   base::SteadyTime confirmation_of(const Range& range) const;
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const LogDirectory& directory_;
   std::map<NodeId, base::SteadyTime> confirmations_;  // By remote peer: the end of its latest one.
   base::SteadyTime confirmed_until_{};
   bool needs_confirmation_ = false;

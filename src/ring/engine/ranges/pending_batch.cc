@@ -8,8 +8,14 @@
 
 #include "core/base/check.h"
 #include "ring/engine/ranges/barrier.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/failover.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/log_transport.h"
+#include "ring/engine/ranges/ordering_fence.h"
+#include "ring/engine/ranges/routes.h"
 #include "ring/engine/ranges/unordered_batch.h"
+#include "ring/engine/state/join.h"
+#include "ring/engine/state/node_context.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
@@ -20,29 +26,25 @@ namespace {
 constexpr int kTimeoutsPerFailover = 2;
 /// A request that no leader has received fails after this many of them.
 constexpr int kTimeoutsWithoutLeaderMax = 10;
-/// Converts between the outcomes of the engine and those of the peer protocol.
-template <typename To, typename From>
-To convert(From outcome) {
-  const To failure = outcome == From::NotExecuted ? To::NotExecuted : To::Unknown;
-  return outcome == From::Done ? To::Done : failure;
-}
 
-class PendingBatch final : public log::PendingSubmission,
-                           public std::enable_shared_from_this<PendingBatch> {
+}  // namespace
+
+class BatchRunner::PendingBatch final : public log::PendingSubmission,
+                                        public std::enable_shared_from_this<PendingBatch> {
  public:
-  PendingBatch(RangeParts& parts, RequestBatch batch, BatchHandler done)
-      : parts_(parts),
-        node_(parts.node),
+  PendingBatch(BatchRunner& runner, RequestBatch batch, BatchHandler done)
+      : runner_(runner),
+        node_(runner.node_),
         batch_(std::move(batch)),
         done_(std::move(done)),
-        began_(parts.node.environment.now()) {}
+        began_(node_.environment.now()) {}
 
   void run() {
     // Only a log recognizes a retry, so a batch that may have run never starts anew, unless that is
     // harmless.
     KVF_CHECK(!may_have_run_ || may_repeat());
     range_ = nullptr;
-    layout_ = parts_.logs.layout();
+    layout_ = runner_.directory_.layout();
     if (node_.members.is_excluded()) {
       results_.assign(batch_.size(),
                       {Outcome::NotExecuted, "this node is not a member of its ring"});
@@ -53,7 +55,7 @@ class PendingBatch final : public log::PendingSubmission,
       fail(Outcome::NotExecuted, "the client has disconnected");
       return;
     }
-    if (batch_.is_compound && !parts_.logs.is_on()) {
+    if (batch_.is_compound && !runner_.directory_.is_on()) {
       await_logs();
       return;
     }
@@ -74,14 +76,14 @@ class PendingBatch final : public log::PendingSubmission,
                          range_->range->local_datacenter())
                    .datacenters};
     DatacenterSet others = demand_.datacenters | only_datacenter(range_->range->local_datacenter());
-    if (!parts_.failover.may_lack_unordered_writes(*range_)) {
+    if (!runner_.failover_.may_lack_unordered_writes(*range_)) {
       others &= ~only_datacenter(layout_->datacenter);
     }
-    if (does_without_log(parts_.dispatcher.route_of(*range_))) {
+    if (does_without_log(runner_.routes_.route_of(*range_))) {
       run_without_log();
     } else if (is_hopeless(false)) {
       fail(Outcome::NotExecuted);
-    } else if (is_fenced() || parts_.dispatcher.is_holding()) {
+    } else if (is_fenced() || runner_.routes_.is_holding()) {
       run_later();
     } else if (const NodeId proxy = find_proxy(); proxy != 0) {
       forward(proxy);
@@ -111,7 +113,7 @@ class PendingBatch final : public log::PendingSubmission,
     return node_.settings.log.election_timeout * kTimeoutsPerFailover;
   }
   bool is_dc_one() const { return batch_.level == ring::Consistency::DcOne; }
-  bool is_fenced() const { return !batch_.is_read() && parts_.fence.is_fenced(); }
+  bool is_fenced() const { return !batch_.is_read() && runner_.fence_.is_fenced(); }
 
   /// Counts the requests that the logs do not serve, even when they have leaders.
   std::size_t count_unlogged() const {
@@ -120,7 +122,7 @@ class PendingBatch final : public log::PendingSubmission,
     if (batch_.is_compound) {
       return 0;
     }
-    if (!parts_.logs.is_on() ||
+    if (!runner_.directory_.is_on() ||
         !needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local)) {
       return batch_.size();
     }
@@ -133,7 +135,7 @@ class PendingBatch final : public log::PendingSubmission,
   }
 
   bool is_unlogged(const LogRequest& request) const {
-    return !batch_.is_compound && parts_.dispatcher.has_unlogged(request.keys);
+    return !batch_.is_compound && runner_.directory_.has_unlogged(request.keys);
   }
 
   /// A new ring needs a moment to switch to its logs.
@@ -184,9 +186,9 @@ class PendingBatch final : public log::PendingSubmission,
     }
     const std::vector<NodeId>& voters = range_->voters;
     if (voters.size() == 1 && !is_fenced() &&
-        parts_.failover.ordering().stage != Ordering::Stage::Moving) {
+        runner_.directory_.ordering().stage != Ordering::Stage::Moving) {
       // A sole replica that is recovering fetches each key before it uses it.
-      const RangeStatus* const status = parts_.logs.status_of(voters.front(), *range_);
+      const RangeStatus* const status = runner_.directory_.status_of(voters.front(), *range_);
       if (status != nullptr && !status->is_current) {
         return true;
       }
@@ -194,7 +196,7 @@ class PendingBatch final : public log::PendingSubmission,
 
     if (is_dc_one()) {
       return (is_stuck(route) && batch_.updates == 0) ||
-             (!parts_.dispatcher.has_majority(voters) && !node_.peers.is_settling());
+             (!runner_.directory_.has_majority(voters) && !node_.peers.is_settling());
     }
     return batch_.is_read() && is_stuck(route) && lacks_writable_stores();
   }
@@ -220,7 +222,7 @@ class PendingBatch final : public log::PendingSubmission,
     const bool is_local = demand_.datacenters == only_datacenter(range_->range->local_datacenter());
     const base::Millis timeout = std::max(
         is_local ? settings.local_timeout : settings.remote_timeout, settings.retry_window);
-    const bool is_moving = parts_.failover.ordering().stage == Ordering::Stage::Moving;
+    const bool is_moving = runner_.directory_.ordering().stage == Ordering::Stage::Moving;
     return age() >= timeout || (!is_sent && age() > failover_time() && lacks_writable_stores()) ||
            (!is_sent && !is_moving &&
             age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
@@ -229,7 +231,7 @@ class PendingBatch final : public log::PendingSubmission,
 
   /// Returns the member that should coordinate the batch instead of this node, or 0.
   NodeId find_proxy() const {
-    if (parts_.transport.is_reachable()) {
+    if (runner_.transport_.is_reachable()) {
       return 0;
     }
     for (const Owner& owner : range_->range->owners) {
@@ -244,10 +246,8 @@ class PendingBatch final : public log::PendingSubmission,
   }
 
   void forward(NodeId proxy) {
-    LogRequest request;
-    Attempt attempt;
-    if (batch_.waiter != nullptr && decode_attempt(batch_.requests, request, attempt)) {
-      parts_.dispatcher.waits().on_forwarded(attempt.ticket, proxy);
+    if (batch_.waiter != nullptr) {
+      batch_.waiter->proxy = proxy;
     }
     const auto has_one_reply = [](const SubmitReply& one) { return one.replies.size() == 1; };
     node_.messenger.call(
@@ -260,7 +260,7 @@ class PendingBatch final : public log::PendingSubmission,
           }
           for (SubmitReply& result : reply->results) {
             results_.push_back(
-                {convert<Outcome>(result.outcome), std::move(result.replies.front())});
+                {convert_outcome<Outcome>(result.outcome), std::move(result.replies.front())});
           }
           answer();
         });
@@ -274,7 +274,7 @@ class PendingBatch final : public log::PendingSubmission,
     find_unordered_writes(
         node_, {keys.begin(), keys.end()}, batch_.level, datacenters,
         [this, self = shared_from_this()](std::optional<std::vector<Record>> needs) {
-          if (needs && layout_ == parts_.logs.layout() && !parts_.dispatcher.is_holding()) {
+          if (needs && layout_ == runner_.directory_.layout() && !runner_.routes_.is_holding()) {
             submit(std::move(*needs));
           } else {
             run_later();
@@ -304,9 +304,9 @@ class PendingBatch final : public log::PendingSubmission,
         submission.datacenters |= only_datacenter(range_->group.members[seat].datacenter);
       }
     }
-    route_ = &parts_.dispatcher.route_of(*range_);
+    route_ = &runner_.routes_.route_of(*range_);
     route_->submitter.submit(std::move(submission), shared_from_this(), node_.environment.now());
-    parts_.dispatcher.touch(*route_);
+    runner_.routes_.touch(*route_);
   }
 
   /// At DC_ONE an overwrite may run twice, as it may without a log.
@@ -378,11 +378,11 @@ class PendingBatch final : public log::PendingSubmission,
   void run_without_log() {
     std::vector<Operation> operations = operations_of(batch_);
     std::string().swap(batch_.requests);
-    run_unordered(parts_, std::move(operations),
-                  [self = shared_from_this()](std::vector<OperationResult>&& results) {
-                    self->results_ = std::move(results);
-                    self->answer();
-                  });
+    runner_.unordered_.run(std::move(operations),
+                           [self = shared_from_this()](std::vector<OperationResult>&& results) {
+                             self->results_ = std::move(results);
+                             self->answer();
+                           });
   }
 
   /// Makes one batch for each range, and another for its keys that no log serves. The batch stops
@@ -406,21 +406,20 @@ class PendingBatch final : public log::PendingSubmission,
     results_.resize(batch_.size());
     const auto join = Join::start([self = shared_from_this()](bool) { self->answer(); });
     for (auto& [place, part] : pieces) {
-      start_batch(
-          parts_, std::move(part.first),
-          [this, indexes = std::move(part.second), step = join->branch()](BatchResult&& result) {
-            std::vector<OperationResult> results = unpack_results(result);
-            for (std::size_t i = 0; i < indexes.size(); ++i) {
-              results_[indexes[i]] = std::move(results[i]);
-            }
-            step(true);
-          });
+      runner_.start(std::move(part.first), [this, indexes = std::move(part.second),
+                                            step = join->branch()](BatchResult&& result) {
+        std::vector<OperationResult> results = unpack_results(result);
+        for (std::size_t i = 0; i < indexes.size(); ++i) {
+          results_[indexes[i]] = std::move(results[i]);
+        }
+        step(true);
+      });
     }
     join->close();
   }
 
-  RangeParts& parts_;
-  SharedState& node_;
+  BatchRunner& runner_;
+  NodeContext& node_;
   RequestBatch batch_;
   BatchHandler done_;
   base::SteadyTime began_;
@@ -435,74 +434,8 @@ class PendingBatch final : public log::PendingSubmission,
   bool may_have_run_ = false;
 };
 
-}  // namespace
-
-void add_request(RequestBatch& batch, const LogRequest& request) {
-  Encoder(batch.requests).put(request);
-  const RequestTraits traits = examine(request).value_or(RequestTraits{});
-  std::uint32_t& writes =
-      request.kind == LogRequest::Kind::Overwrite ? batch.overwrites : batch.updates;
-  ++(traits.is_read ? batch.reads : writes);
-  batch.is_compound = batch.is_compound || traits.is_compound;
-}
-
-std::vector<OperationResult> unpack_results(const BatchResult& result) {
-  std::vector<OperationResult> results;
-  std::string reply;
-  for_each_in(result.replies, reply, [&] {
-    results.push_back(
-        {result.outcomes.empty() ? OperationResult::Outcome::Done : result.outcomes[results.size()],
-         reply});
-  });
-  return results;
-}
-
-void start_batch(RangeParts& parts, RequestBatch batch, BatchHandler done) {
-  std::make_shared<PendingBatch>(parts, std::move(batch), std::move(done))->run();
-}
-
-void serve_forward(RangeParts& parts, const Forward& request, Respond<ForwardReply> respond) {
-  if (!parts.transport.is_reachable() && !parts.node.roster.others().empty()) {
-    respond(nullptr);  // The batch must not travel in a circle.
-    return;
-  }
-  RequestBatch batch{.level = request.level};
-  LogRequest one;
-  for_each_in(request.requests, one, [&] { add_request(batch, one); });
-  BatchHandler done = [respond = std::move(respond)](BatchResult&& result) mutable {
-    ForwardReply reply;
-    for (OperationResult& each : unpack_results(result)) {
-      reply.results.push_back(
-          {convert<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
-    }
-    respond(&reply);
-  };
-  if (Attempt attempt; batch.is_compound && decode_attempt(request.requests, one, attempt)) {
-    parts.dispatcher.waits().start_forwarded(attempt, std::move(batch), std::move(done));
-  } else {
-    start_batch(parts, std::move(batch), std::move(done));
-  }
-}
-
-bool belongs_in_log(const RangeParts& parts, const Submit& request, const Range& range) {
-  if (!parts.logs.is_on() || request.level != ring::Consistency::DcOne || request.is_overwrite ||
-      request.commands.size() != 1 || request.home == parts.node.self()) {
-    return false;
-  }
-  const std::string_view key = request.keys.front();
-  const std::vector<NodeId>& voters = parts.logs.layout()->ranges[range.index].voters;
-  return !parts.dispatcher.has_unlogged({&key, 1}) && voters.size() > 1 &&
-         parts.dispatcher.has_majority(voters);
-}
-
-void pass_to_log(RangeParts& parts, const Submit& request, Respond<SubmitReply> respond) {
-  const LogRequest update{.kind = LogRequest::Kind::Update,
-                          .keys = {request.keys.begin(), request.keys.end()},
-                          .command = request.commands.front()};
-  serve_forward(parts, {.level = request.level, .requests = encode(update)},
-                [respond = std::move(respond)](ForwardReply* reply) mutable {
-                  respond(reply == nullptr ? nullptr : &reply->results.front());
-                });
+void BatchRunner::start(RequestBatch batch, BatchHandler done) {
+  std::make_shared<PendingBatch>(*this, std::move(batch), std::move(done))->run();
 }
 
 }  // namespace kvferry::convergence

@@ -3,11 +3,25 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/failover.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/engine/state/ports.h"
 
 namespace kvferry::convergence {
 
-ProtocolSwitch::ProtocolSwitch(RangeParts& parts) : parts_(parts), node_(parts.node) {}
+ProtocolSwitch::ProtocolSwitch(NodeContext& node, StatusSender& status_sender,
+                               const UnrepairableKeys& unrepairable,
+                               const AntiEntropy& anti_entropy, const LogDirectory& directory,
+                               Failover& failover)
+    : node_(node),
+      status_sender_(status_sender),
+      unrepairable_(unrepairable),
+      anti_entropy_(anti_entropy),
+      directory_(directory),
+      failover_(failover) {}
 
 LogPhase ProtocolSwitch::phase() const {
   return node_.state.get().log.phase;
@@ -23,12 +37,10 @@ bool ProtocolSwitch::can_switch() const {
   const NodeState& state = node_.state.get();
   const auto is_compared = [this](NodeId id) {
     const Status* const status = node_.peers.status(id);
-    return parts_.repair.anti_entropy.has_compared(id) ||
-           (status != nullptr && status->records == 0);
+    return anti_entropy_.has_compared(id) || (status != nullptr && status->records == 0);
   };
   return state.phase == Phase::Enforced && state.has_adopted && node_.state.is_whole() &&
-         node_.records.is_valid() && !node_.state.is_full() &&
-         parts_.repair.puller.unrepairable_count() == 0 &&
+         node_.records.is_valid() && !node_.state.is_full() && unrepairable_.count() == 0 &&
          std::ranges::all_of(node_.layout().partners(), is_compared);
 }
 
@@ -43,11 +55,9 @@ void ProtocolSwitch::extend(NodeId receiver, Status& status) const {
   if (const Peer* const peer = node_.peers.find(receiver); peer != nullptr && peer->offers_logs) {
     status.log = {.can_switch = could_switch_,
                   .latest_unordered = node_.records.latest_unordered(),
-                  .unreached = parts_.transport.unreached(),
-                  .ranges = parts_.logs.statuses(),
                   .databases = node_.state.opening().databases,
                   .incarnations_hash = node_.peers.incarnations_hash(),
-                  .failover = parts_.failover.status()};
+                  .failover = failover_.status()};
   }
 }
 
@@ -70,20 +80,19 @@ void ProtocolSwitch::absorb(NodeId sender, Status& status) {
       static_cast<LogPhase>(std::min(offer->stamp.time, static_cast<std::uint64_t>(LogPhase::On)));
   if (!status.log && node_.status_schedule.is_sparse()) {
     // Every new link gets here, so a status for all would grow with the cube of the ring's size.
-    node_.environment.after(base::Millis(0),
-                            [this, sender] { node_.status_exchange.exchange(sender); });
+    node_.environment.after(base::Millis(0), [this, sender] { status_sender_.exchange(sender); });
   } else if (!status.log) {
     node_.announce();
   }
   const bool has_switched = status.state.log.phase != LogPhase::Off;
   status.rules_hash ^= has_switched ? 1U : 0U;
-  if (parts_.failover.tolerates(status)) {
+  if (failover_.tolerates(status)) {
     status.rules_hash = node_.rules_hash;
   }
   if (has_switched && status.rules_hash == node_.rules_hash) {
     enter(std::max(phase(), LogPhase::Draining));
     if (status.log) {
-      parts_.failover.absorb(status.log->failover.ordering);
+      failover_.absorb(status.log->failover.ordering);
     }
   }
 }
@@ -104,7 +113,7 @@ void ProtocolSwitch::step() {
       const Status* const status = node_.peers.in_step(id);
       return status != nullptr && status->log && status->log->can_switch;
     };
-    if (could_switch_ && !parts_.logs.layout()->ranges.empty() &&
+    if (could_switch_ && !directory_.layout()->ranges.empty() &&
         std::ranges::all_of(node_.roster.others(), is_ready)) {
       enter(LogPhase::Draining);
     }
@@ -117,7 +126,7 @@ void ProtocolSwitch::step() {
 }
 
 OperationHandler ProtocolSwitch::await(OperationHandler done) {
-  if (parts_.logs.is_on()) {
+  if (directory_.is_on()) {
     return done;
   }
   ++awaited_;
@@ -135,6 +144,20 @@ bool ProtocolSwitch::has_ring_switched() const {
            return status != nullptr && status->state.log.phase != LogPhase::On &&
                   node_.peers.is_responsive(id);
          });
+}
+
+DatabaseLimits ProtocolSwitch::common_databases() const {
+  if (node_.state.get().phase < Phase::Switched || directory_.layout()->ranges.empty() ||
+      !(directory_.is_on() || is_offered_by_all())) {
+    return {};
+  }
+  DatabaseLimits limits = node_.state.opening().databases;
+  for (const NodeId id : node_.roster.others()) {
+    if (const Peer* const peer = node_.peers.find(id)) {
+      limits.intersect(peer->databases);
+    }
+  }
+  return limits;
 }
 
 bool ProtocolSwitch::is_offered_by_all() const {

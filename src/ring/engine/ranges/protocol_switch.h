@@ -4,7 +4,7 @@
 // unknown nodes. The offer of protocol 2 therefore travels as the incarnation of a node that does
 // not exist.
 //
-// Lifetime: RangeParts owns it.
+// Lifetime: The Node owns it.
 // Threads:  one.
 #pragma once
 
@@ -15,14 +15,20 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class AntiEntropy;
+class Failover;
+class LogDirectory;
+class StatusSender;
+class UnrepairableKeys;
+struct NodeContext;
 
 class ProtocolSwitch {
  public:
-  explicit ProtocolSwitch(RangeParts& parts);
+  ProtocolSwitch(NodeContext& node, StatusSender& status_sender,
+                 const UnrepairableKeys& unrepairable, const AntiEntropy& anti_entropy,
+                 const LogDirectory& directory, Failover& failover);
 
-  /// Adds the offer, and the LogStatus if the receiver understands it.
+  /// Adds the offer, and a LogStatus without ranges and links if the receiver understands it.
   void extend(NodeId receiver, Status& status) const;
   /// Takes the offer out of a peer's status. After the switch, a peer without one counts as down.
   void absorb(NodeId sender, Status& status);
@@ -35,6 +41,9 @@ class ProtocolSwitch {
   bool has_ring_switched() const;
   /// Whether all members offer protocol 2, so that the switch will happen by itself.
   bool is_offered_by_all() const;
+  /// Returns the databases that all members, as last heard, can hold. The count is 0 if the
+  /// ring cannot use protocol 2.
+  DatabaseLimits common_databases() const;
 
  private:
   LogPhase phase() const;
@@ -42,8 +51,12 @@ class ProtocolSwitch {
   bool can_switch() const;
   void enter(LogPhase phase);
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  StatusSender& status_sender_;
+  const UnrepairableKeys& unrepairable_;
+  const AntiEntropy& anti_entropy_;
+  const LogDirectory& directory_;
+  Failover& failover_;
   std::size_t awaited_ = 0;
   bool could_switch_ = false;
 };

@@ -1,18 +1,21 @@
 #include "ring/engine/ranges/range_logs.h"
 
 #include <algorithm>
+#include <functional>
 #include <limits>
 #include <utility>
 
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/ports.h"
 #include "ring/engine/ranges/tenures.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
 namespace {
 
 /// Passing the other side first lets the last write of an abandoned replica end.
-void remove_slot(SharedState& node, std::uint64_t slot) {
+void remove_slot(NodeContext& node, std::uint64_t slot) {
   node.side_lock.enter(SideLock::Side::Keys, [&node, slot] {
     node.side_lock.enter(SideLock::Side::Logs, [&node, slot] {
       node.store.apply({.slot = slot},
@@ -24,7 +27,13 @@ void remove_slot(SharedState& node, std::uint64_t slot) {
 
 }  // namespace
 
-RangeLogs::RangeLogs(RangeParts& parts) : parts_(parts), node_(parts.node) {}
+RangeLogs::RangeLogs(NodeContext& node, LogDirectory& directory,
+                     const Founder::Collaborators& for_founders,
+                     const RangeReplica::Collaborators& for_replicas)
+    : node_(node),
+      directory_(directory),
+      for_founders_(for_founders),
+      for_replicas_(for_replicas) {}
 
 const LogState& RangeLogs::state() const {
   return node_.state.get().log;
@@ -34,29 +43,6 @@ LogState& RangeLogs::edit() {
   ++edits_;
   node_.wake();
   return node_.state.edit().log;
-}
-
-const std::shared_ptr<const LogLayout>& RangeLogs::layout() const {
-  const Ordering& ordering = parts_.failover.ordering();
-  if (layout_ == nullptr || layout_->layout != node_.roster.layout() ||
-      layout_->stamp != ordering.stamp || layout_->ordering_datacenter != ordering.datacenter) {
-    layout_ =
-        std::make_shared<LogLayout>(node_.roster.layout(), ordering.datacenter, ordering.stamp);
-  }
-  return layout_;
-}
-
-bool RangeLogs::is_on() const {
-  return state().phase != LogPhase::Off && !layout()->ranges.empty();
-}
-
-log::Tuning RangeLogs::tuning() const {
-  const Settings& settings = node_.settings;
-  log::Tuning tuning{settings.log, std::max(settings.remote_timeout, settings.retry_window),
-                     settings.own_rack_grace, settings.removed_for_test};
-  const auto own = std::ranges::count(node_.layout().ranges(), true, &Range::is_own);
-  tuning.tail_bytes_max /= static_cast<std::size_t>(std::max<std::ptrdiff_t>(own, 1));
-  return tuning;
 }
 
 RangeReplica* RangeLogs::find(const Stamp& ballot) const {
@@ -78,8 +64,8 @@ void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states,
 }
 
 void RangeLogs::follow_changes() {
-  const bool is_new_store = std::exchange(generation_, node_.state.generation()) != generation_;
-  if (is_new_store || !is_on()) {
+  const bool is_new_store = directory_.follow_store();
+  if (is_new_store || !has_logs()) {
     for (const auto& [ballot, replica] : std::exchange(replicas_, {})) {
       replica->stop();
       if (replica->log().is_reading()) {
@@ -90,7 +76,7 @@ void RangeLogs::follow_changes() {
       respond(nullptr);
     }
   }
-  if (std::exchange(followed_, layout()) != layout() || is_new_store || !is_on()) {
+  if (std::exchange(followed_, layout()) != layout() || is_new_store || !has_logs()) {
     for (const auto& [shape, founder] : std::exchange(founders_, {})) {
       founder->cancel();
     }
@@ -98,7 +84,7 @@ void RangeLogs::follow_changes() {
       replica->log().set_closed(layout()->find(replica->charter().shape) == nullptr);
     }
   }
-  while (!is_on() && !state().tenures.empty()) {
+  while (!has_logs() && !state().tenures.empty()) {
     drop_tenures(edit(), PlaceSet(state().tenures.front().places));
   }
 }
@@ -106,7 +92,7 @@ void RangeLogs::follow_changes() {
 void RangeLogs::step() {
   follow_changes();
   std::vector<RangeStatus> statuses;
-  if (is_on() && node_.state.is_ready()) {
+  if (has_logs() && node_.state.is_ready()) {
     resume_replicas();
     answer_surveys();
     start_replicas();
@@ -116,14 +102,15 @@ void RangeLogs::step() {
       }
       join_announced(range);
       if (layout()->is_local && !founders_.contains(range.shape)) {
-        founders_[range.shape] = std::make_shared<Founder>(parts_, layout(), range);
+        founders_[range.shape] = std::make_shared<Founder>(
+            node_, for_founders_, layout(), range, std::bind_front(&RangeLogs::join_founded, this));
       }
       statuses.push_back(compose_status(range));
     }
     save();
   }
-  if (statuses != statuses_) {
-    statuses_ = std::move(statuses);
+  if (statuses != directory_.own_statuses()) {
+    directory_.set_own_statuses(std::move(statuses));
     node_.announce();
   }
   tick();
@@ -143,15 +130,15 @@ void RangeLogs::tick() {
 void RangeLogs::check_catching_up() {
   const auto is_behind = [this](const LogRange& range) {
     const RangeStatus* const status =
-        range.range->is_own ? status_of(node_.self(), range) : nullptr;
+        range.range->is_own ? directory_.status_of(node_.self(), range) : nullptr;
     const RangeReplica* const replica = status == nullptr ? nullptr : find(status->charter.ballot);
     return range.range->is_own && (replica == nullptr || !replica->log().is_up_to_date()) &&
-           (parts_.dispatcher.has_majority(range.voters) || node_.peers.is_settling());
+           (directory_.has_majority(range.voters) || node_.peers.is_settling());
   };
   if (node_.state.get().complete != node_.state.get().owned) {
     is_catching_up_ = true;
   } else if (is_catching_up_ && node_.state.is_ready() &&
-             (!is_on() || node_.state.is_full() || !obstacle().empty() ||
+             (!has_logs() || node_.state.is_full() || !obstacle().empty() ||
               std::ranges::none_of(layout()->ranges, is_behind))) {
     is_catching_up_ = false;
     node_.announce();
@@ -161,6 +148,21 @@ void RangeLogs::check_catching_up() {
 void RangeLogs::pump() {
   for (const auto& [ballot, replica] : replicas_) {
     replica->step();
+  }
+}
+
+bool RangeLogs::deliver(const Stamp& ballot, NodeId from, log::Message& message) {
+  RangeReplica* const replica = find(ballot);
+  if (replica != nullptr) {
+    replica->on_message(from, std::move(message));
+  }
+  return replica != nullptr;
+}
+
+void RangeLogs::on_fetched(const Stamp& ballot) const {
+  if (RangeReplica* const replica = find(ballot)) {
+    replica->log().on_fetched();
+    replica->touch();
   }
 }
 
@@ -221,7 +223,7 @@ void RangeLogs::join(const LogRange& range, const Charter& charter) {
 void RangeLogs::join_announced(const LogRange& range) {
   const Charter* latest = nullptr;
   for (const Owner& owner : std::span(range.range->owners).subspan(1)) {
-    const RangeStatus* const status = status_of(owner.id, range);
+    const RangeStatus* const status = directory_.status_of(owner.id, range);
     if (status != nullptr && status->charter.voters == range.voters &&
         (latest == nullptr || status->charter.ballot > latest->ballot)) {
       latest = &status->charter;
@@ -232,7 +234,7 @@ void RangeLogs::join_announced(const LogRange& range) {
   }
 }
 
-void RangeLogs::found(const LogRange& range, const Charter& charter) {
+void RangeLogs::join_founded(const LogRange& range, const Charter& charter) {
   if (may_join(state(), charter, range.range->places)) {
     ++node_.counters.logs_founded;
     founded_.insert(charter.ballot);
@@ -271,7 +273,8 @@ void RangeLogs::start_replicas() {
     if (range != nullptr && fence_at(state(), tenure.places) <= ballot) {
       slots_.insert(tenure.slot);
       const auto replica = replicas_[ballot] =
-          std::make_shared<RangeReplica>(parts_, tenure, *range, tuning());
+          std::make_shared<RangeReplica>(node_, for_replicas_, tenure, *range, directory_.tuning(),
+                                         std::bind_front(&RangeLogs::on_fetched, this, ballot));
       if (founded_.erase(ballot) != 0) {
         replica->log().campaign_now();
       }
@@ -282,7 +285,8 @@ void RangeLogs::start_replicas() {
 void RangeLogs::serve(Survey request, Respond<SurveyReply> respond) {
   follow_changes();
   const bool is_trial = request.ballot.is_zero();
-  if (!is_on() || !node_.state.is_ready() || (!is_trial && request.ring_hash != layout()->hash)) {
+  if (!has_logs() || !node_.state.is_ready() ||
+      (!is_trial && request.ring_hash != layout()->hash)) {
     respond(nullptr);
   } else if (is_trial || request.ballot <= fence_at(state(), request.places)) {
     SurveyReply reply = describe(request);
@@ -311,7 +315,7 @@ void RangeLogs::answer_surveys() {
 
 log::HardState RangeLogs::hard_state_of(const Tenure& tenure) const {
   const auto replica = replicas_.find(tenure.charter.ballot);
-  const bool is_live = replica != replicas_.end() && generation_ == node_.state.generation();
+  const bool is_live = replica != replicas_.end() && directory_.has_followed_store();
   return is_live ? replica->second->log().hard_state() : parse_hard_state(tenure.hard_state);
 }
 
@@ -346,8 +350,8 @@ bool RangeLogs::release(const PlaceSet& places) {
   return have_ended;
 }
 
-bool RangeLogs::admits(std::string_view key, RepairCause cause, bool is_recovery) {
-  if (!is_on() || !node_.settings.has(Safeguard::LoggedOnlyFromLeader)) {
+bool RangeLogs::may_install_logged(std::string_view key, RepairCause cause, bool is_recovery) {
+  if (!has_logs() || !node_.settings.has(Safeguard::LoggedOnlyFromLeader)) {
     return true;
   }
   const bool is_for_request = cause == RepairCause::Write || cause == RepairCause::Read;
@@ -379,7 +383,7 @@ bool RangeLogs::admits(std::string_view key, RepairCause cause, bool is_recovery
   // Without a leader, a request that needs no log cannot wait for the entry. Its next attempt gets
   // it.
   if (!is_recovery && replica->log().news().leader == 0 && !replica->takes_logged_versions() &&
-      !parts_.dispatcher.has_majority(tenure->charter.voters)) {
+      !directory_.has_majority(tenure->charter.voters)) {
     replica->log().start_copying();
     replica->touch();
   }
@@ -414,7 +418,7 @@ RangeStatus RangeLogs::compose_status(const LogRange& range) const {
 
 std::vector<RangeStatus> RangeLogs::statuses() const {
   std::vector<RangeStatus> statuses =
-      generation_ == node_.state.generation() ? statuses_ : std::vector<RangeStatus>();
+      directory_.has_followed_store() ? directory_.own_statuses() : std::vector<RangeStatus>();
   for (RangeStatus& status : statuses) {
     if (const RangeReplica* const replica = find(status.charter.ballot)) {
       status.lags = replica->log().lags();
@@ -423,27 +427,25 @@ std::vector<RangeStatus> RangeLogs::statuses() const {
   return statuses;
 }
 
-const RangeStatus* RangeLogs::status_of(NodeId id, const LogRange& range) const {
-  const std::vector<RangeStatus>* statuses =
-      generation_ == node_.state.generation() ? &statuses_ : nullptr;
-  if (id != node_.self()) {
-    const Status* const status = node_.peers.status(id);
-    const bool is_known = status != nullptr && status->state.epoch == node_.state.epoch();
-    statuses = is_known && status->log ? &status->log->ranges : nullptr;
-  }
-  for (std::size_t i = 0; statuses != nullptr && i < statuses->size(); ++i) {
-    if ((*statuses)[i].charter.shape == range.shape) {
-      return &(*statuses)[i];
-    }
-  }
-  return nullptr;
-}
-
-bool RangeLogs::is_up_to_date() const {
-  return std::ranges::all_of(statuses_, [this](const RangeStatus& status) {
+bool RangeLogs::are_up_to_date() const {
+  return std::ranges::all_of(directory_.own_statuses(), [this](const RangeStatus& status) {
     const RangeReplica* const replica = find(status.charter.ballot);
     return replica != nullptr && replica->log().is_up_to_date();
   });
+}
+
+bool RangeLogs::leads(const LeaderTerm& term) const {
+  const RangeReplica* const replica = find(term.ballot);
+  return replica != nullptr && replica->log().is_leader() &&
+         replica->log().hard_state().term == term.term;
+}
+
+bool RangeLogs::is_followed_by(NodeId owner, const Range& range) const {
+  if (!has_logs()) {
+    return true;
+  }
+  const RangeStatus* const status = directory_.status_of(owner, layout()->ranges[range.index]);
+  return status != nullptr && status->is_current && status->leader != 0;
 }
 
 bool RangeLogs::has_range_to_hand_over() const {

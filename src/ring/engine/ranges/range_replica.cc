@@ -3,15 +3,21 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/tenures.h"
+#include "ring/engine/ranges/work_observer.h"
+#include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/round.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/engine/state/status_exchange.h"
 
 namespace kvferry::convergence {
 
 namespace {
 
-bool is_past_deadline(const SharedState& node, const log::Submission& submission) {
+bool is_past_deadline(const NodeContext& node, const log::Submission& submission) {
   if (submission.deadline_unix_ms <= 0 || submission.id.coordinator == node.self()) {
     return false;
   }
@@ -23,27 +29,27 @@ bool is_past_deadline(const SharedState& node, const log::Submission& submission
 
 }  // namespace
 
-RangeReplica::RangeReplica(RangeParts& parts, const Tenure& tenure, const LogRange& range,
-                           const log::Tuning& tuning)
-    : parts_(parts),
-      node_(parts.node),
+RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators,
+                           const Tenure& tenure, const LogRange& range, const log::Tuning& tuning,
+                           std::function<void()> on_fetched)
+    : node_(node),
+      status_exchange_(collaborators.status_exchange),
+      puller_(collaborators.puller),
+      anti_entropy_(collaborators.anti_entropy),
+      transport_(collaborators.transport),
+      work_observer_(collaborators.work_observer),
       charter_(tenure.charter),
       places_(tenure.places),
       slot_(tenure.slot),
-      generation_(parts.node.state.generation()),
+      generation_(node.state.generation()),
       log_({.group = range.group,
-            .self = range.group.find(parts.node.self()).value_or(0),
+            .self = range.group.find(node.self()).value_or(0),
             .tuning = tuning,
             .hard_state = parse_hard_state(tenure.hard_state),
-            .seed = parts.node.environment.random()},
-           *this, *this, parts.node.counters, parts.node.environment.now()),
-      applier_(parts, charter_.ballot, slot_,
-               [&parts, ballot = charter_.ballot] {
-                 if (RangeReplica* const replica = parts.logs.find(ballot)) {
-                   replica->log().on_fetched();
-                   replica->touch();
-                 }
-               }),
+            .seed = node.environment.random()},
+           *this, *this, node.counters, node.environment.now()),
+      applier_(node, collaborators.replica, collaborators.unrepairable, charter_.ballot, slot_,
+               std::move(on_fetched)),
       waitlist_(
           [this](NodeId coordinator, std::uint64_t ticket) {
             send(coordinator, log::Turn{ticket});
@@ -53,7 +59,7 @@ RangeReplica::RangeReplica(RangeParts& parts, const Tenure& tenure, const LogRan
             const NodeId from = submission.id.coordinator;
             log_.on_message(from, std::move(submission), node_.environment.now());
           }),
-      executor_(parts, charter_.ballot, slot_, waitlist_) {}
+      executor_(node, collaborators.replica, charter_.ballot, slot_, waitlist_) {}
 
 bool RangeReplica::is_running() const {
   return !is_stopped_ && node_.state.is_current(generation_);
@@ -72,18 +78,18 @@ void RangeReplica::send(NodeId to, const log::Message& message) {
   const auto* const append = excerpts_.is_empty() ? nullptr : std::get_if<log::Append>(&message);
   if (std::optional<log::ShortAppend> shortened =
           append == nullptr ? std::nullopt : excerpts_.shorten(*append, to)) {
-    parts_.transport.send(charter_.ballot, to, std::move(*shortened));
+    transport_.send(charter_.ballot, to, std::move(*shortened));
     return;
   }
   if (const auto* const answer = std::get_if<log::Answer>(&message)) {
     excerpts_.forget({to, answer->number});
   }
-  parts_.transport.send(charter_.ballot, to, message);
+  transport_.send(charter_.ballot, to, message);
 }
 
 void RangeReplica::send_ahead(NodeId to, const log::Message& message) {
   if (is_running()) {
-    parts_.transport.send(charter_.ballot, to, message, Channel::Control);
+    transport_.send(charter_.ballot, to, message, Channel::Control);
   }
 }
 
@@ -93,7 +99,7 @@ const Grace& RangeReplica::grace() const {
 
 void RangeReplica::touch() {
   is_touched_ = true;
-  parts_.transport.wake();
+  transport_.wake();
 }
 
 void RangeReplica::on_message(NodeId from, log::Message message) {
@@ -117,7 +123,7 @@ void RangeReplica::on_message(NodeId from, log::Message message) {
 void RangeReplica::fetch_needs(NodeId from, log::Submission submission) {
   std::vector<Record> needs = std::exchange(submission.needs, {});
   const NodeId home = submission.home;
-  parts_.repair.puller.catch_up(
+  puller_.catch_up(
       std::move(needs), home, RepairCause::Write,
       [self = shared_from_this(), from, held = std::move(submission)](bool has_all) mutable {
         held.term = has_all ? held.term : 0;
@@ -165,15 +171,15 @@ bool RangeReplica::needs_full_stores() const {
 bool RangeReplica::may_miss_unordered_writes() const {
   return !log_.is_leader() && std::ranges::any_of(charter_.voters, [this](NodeId voter) {
     const Status* const status = node_.peers.status(voter);
-    return status != nullptr && status->log && !parts_.repair.anti_entropy.has_compared(voter) &&
+    return status != nullptr && status->log && !anti_entropy_.has_compared(voter) &&
            status->log->latest_unordered > node_.state.get().synced.time;
   });
 }
 
 void RangeReplica::review() {
   is_forced_ = needs_full_stores();
-  log_.set_may_lead(!node_.status_exchange.avoids_leading() &&
-                    node_.state.is_full() == is_forced_ && !may_miss_unordered_writes());
+  log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&
+                    !may_miss_unordered_writes());
   continue_copy();
   touch();
 }
@@ -205,11 +211,10 @@ void RangeReplica::begin(log::Work& work) {
     return;
   }
   node_.side_lock.enter(SideLock::Side::Logs, [this, self = shared_from_this(), &work] {
-    if (parts_.work_observer.is_idle()) {
+    if (work_observer_.is_idle()) {
       store(work);
     } else {
-      parts_.work_observer.before_work(charter_.ballot, work,
-                                       [self, &work](bool) { self->store(work); });
+      work_observer_.before_work(charter_.ballot, work, [self, &work](bool) { self->store(work); });
     }
   });
 }
@@ -263,7 +268,7 @@ void RangeReplica::end(const log::Work& work) {
   slow_work_.reset();
   const bool is_inside = work.saves_hard_state;
   if (is_inside) {
-    parts_.work_observer.after_work(charter_.ballot, work);
+    work_observer_.after_work(charter_.ballot, work);
   }
   if (node_.state.is_current(generation_)) {
     log_.on_stored(node_.environment.now());
@@ -319,7 +324,7 @@ void RangeReplica::continue_copy() {
                         [this, on_round, round = copy_, source = copy_source_] {
                           round->time_max = applied_time_;
                           node_.side_lock.leave();
-                          run_log_copy(parts_.repair, source, places_, round, on_round);
+                          run_log_copy(node_, puller_, source, places_, round, on_round);
                         });
 }
 

@@ -5,6 +5,7 @@
 // Threads:  one.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,15 +20,31 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
-struct SharedState;
+class AntiEntropy;
+class LocalReplica;
+class LogTransport;
+class StatusExchange;
+class UnrepairableKeys;
+class WorkObserver;
+struct NodeContext;
 
 class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
                            private log::Storage,
                            private log::Outbox {
  public:
-  RangeReplica(RangeParts& parts, const Tenure& tenure, const LogRange& range,
-               const log::Tuning& tuning);
+  struct Collaborators {
+    const StatusExchange& status_exchange;
+    LocalReplica& replica;
+    UnrepairableKeys& unrepairable;
+    Puller& puller;
+    const AntiEntropy& anti_entropy;
+    LogTransport& transport;
+    WorkObserver& work_observer;
+  };
+
+  /// `on_fetched` is as in Applier.
+  RangeReplica(NodeContext& node, const Collaborators& collaborators, const Tenure& tenure,
+               const LogRange& range, const log::Tuning& tuning, std::function<void()> on_fetched);
   virtual ~RangeReplica() = default;
 
   const Charter& charter() const noexcept { return charter_; }
@@ -75,8 +92,12 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void end(const log::Work& work);
   void continue_copy();
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const StatusExchange& status_exchange_;
+  Puller& puller_;
+  const AntiEntropy& anti_entropy_;
+  LogTransport& transport_;
+  WorkObserver& work_observer_;
   Charter charter_;
   PlaceSet places_;
   std::uint64_t slot_;

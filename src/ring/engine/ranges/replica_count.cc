@@ -7,8 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/ranges/tenures.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -20,24 +21,25 @@ constexpr base::Millis kCountGrace{50};
 
 class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
  public:
-  ReplicaCounter(RangeParts& parts, std::shared_ptr<ReplicaCount> count)
-      : parts_(parts),
-        node_(parts.node),
+  ReplicaCounter(NodeContext& node, const LogDirectory& directory,
+                 std::shared_ptr<ReplicaCount> count)
+      : node_(node),
+        directory_(directory),
         count_(std::move(count)),
-        grace_end_(parts.node.environment.now() + kCountGrace) {}
+        grace_end_(node.environment.now() + kCountGrace) {}
 
   void tick(base::Millis pause) {
     if (count_->is_over) {
       return;
     }
-    if (layout_ != parts_.logs.layout()) {
-      layout_ = parts_.logs.layout();
+    if (layout_ != directory_.layout()) {
+      layout_ = directory_.layout();
       ranges_.clear();
       for (const LogRange& range : layout_->ranges) {
         ranges_.push_back({.seats = std::vector<Seen>(range.seats.size())});
       }
     }
-    for (std::size_t range = 0; parts_.logs.is_on() && range < ranges_.size(); ++range) {
+    for (std::size_t range = 0; directory_.is_on() && range < ranges_.size(); ++range) {
       for (std::size_t seat = 0; seat < ranges_[range].seats.size(); ++seat) {
         survey(range, seat);
       }
@@ -138,8 +140,8 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
     }
   }
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const LogDirectory& directory_;
   std::shared_ptr<ReplicaCount> count_;
   base::SteadyTime grace_end_;
   std::shared_ptr<const LogLayout> layout_;
@@ -148,8 +150,9 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
 
 }  // namespace
 
-void start_count(RangeParts& parts, std::shared_ptr<ReplicaCount> count) {
-  std::make_shared<ReplicaCounter>(parts, std::move(count))->tick(base::Millis(1));
+void start_count(NodeContext& node, const LogDirectory& directory,
+                 std::shared_ptr<ReplicaCount> count) {
+  std::make_shared<ReplicaCounter>(node, directory, std::move(count))->tick(base::Millis(1));
 }
 
 }  // namespace kvferry::convergence

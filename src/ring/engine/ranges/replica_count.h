@@ -14,7 +14,8 @@
 
 namespace kvferry::convergence {
 
-struct RangeParts;
+class LogDirectory;
+struct NodeContext;
 
 struct ReplicaCount {
   std::int64_t wanted = 0;
@@ -25,6 +26,7 @@ struct ReplicaCount {
 };
 
 /// Updates `count` until it is over.
-void start_count(RangeParts& parts, std::shared_ptr<ReplicaCount> count);
+void start_count(NodeContext& node, const LogDirectory& directory,
+                 std::shared_ptr<ReplicaCount> count);
 
 }  // namespace kvferry::convergence

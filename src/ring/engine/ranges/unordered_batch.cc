@@ -10,7 +10,11 @@
 #include "core/base/check.h"
 #include "ring/engine/paxos/overwrite_path.h"
 #include "ring/engine/paxos/read_path.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/paxos/update_sender.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/protocol_switch.h"
+#include "ring/engine/repair/hint_sender.h"
+#include "ring/engine/state/node_context.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {
@@ -34,10 +38,12 @@ KeyAccess access_of(const Operation& operation) {
   return is_queued ? KeyAccess::Update : KeyAccess::Exclusive;
 }
 
-class UnorderedBatch : public std::enable_shared_from_this<UnorderedBatch> {
+}  // namespace
+
+class UnorderedRunner::UnorderedBatch : public std::enable_shared_from_this<UnorderedBatch> {
  public:
-  UnorderedBatch(RangeParts& parts, std::vector<Operation> operations, ResultsHandler done)
-      : parts_(parts),
+  UnorderedBatch(UnorderedRunner& runner, std::vector<Operation> operations, ResultsHandler done)
+      : runner_(runner),
         operations_(std::move(operations)),
         waves_(plan_waves(operations_)),
         results_(operations_.size()),
@@ -61,20 +67,10 @@ class UnorderedBatch : public std::enable_shared_from_this<UnorderedBatch> {
 
  private:
   void start(std::size_t position) {
-    OperationHandler done =
-        parts_.protocol.await([self = shared_from_this(), position](OperationResult&& result) {
-          self->finish(position, std::move(result));
-        });
-    Operation& operation = operations_[position];
-    if (parts_.node.state.get().phase < Phase::Switched) {
-      done({.outcome = OperationResult::Outcome::NotExecuted});
-    } else if (operation.kind == Operation::Kind::Read) {
-      coordinate_read(parts_.paxos, std::move(operation), std::move(done));
-    } else if (operation.kind == Operation::Kind::Overwrite) {
-      coordinate_overwrite(parts_.paxos, std::move(operation), std::move(done));
-    } else {
-      parts_.paxos.update_sender.submit(std::move(operation), {}, std::move(done));
-    }
+    runner_.start(std::move(operations_[position]),
+                  [self = shared_from_this(), position](OperationResult&& result) {
+                    self->finish(position, std::move(result));
+                  });
   }
 
   void finish(std::size_t position, OperationResult&& result) {
@@ -85,7 +81,7 @@ class UnorderedBatch : public std::enable_shared_from_this<UnorderedBatch> {
     }
   }
 
-  RangeParts& parts_;
+  UnorderedRunner& runner_;
   std::vector<Operation> operations_;
   std::vector<std::vector<std::size_t>> waves_;
   std::vector<OperationResult> results_;
@@ -95,7 +91,20 @@ class UnorderedBatch : public std::enable_shared_from_this<UnorderedBatch> {
   bool is_starting_ = false;
 };
 
-}  // namespace
+void UnorderedRunner::start(Operation operation, OperationHandler done) {
+  done = protocol_.await(std::move(done));
+  if (node_.state.get().phase < Phase::Switched) {
+    done({.outcome = OperationResult::Outcome::NotExecuted});
+  } else if (operation.kind == Operation::Kind::Read) {
+    coordinate_read(node_, update_sender_, hint_sender_, directory_, std::move(operation),
+                    std::move(done));
+  } else if (operation.kind == Operation::Kind::Overwrite) {
+    coordinate_overwrite(node_, update_sender_, hint_sender_, std::move(operation),
+                         std::move(done));
+  } else {
+    update_sender_.submit(std::move(operation), {}, std::move(done));
+  }
+}
 
 std::vector<Operation> operations_of(const RequestBatch& batch) {
   KVF_CHECK(!batch.is_compound);
@@ -144,8 +153,8 @@ std::vector<std::vector<std::size_t>> plan_waves(const std::vector<Operation>& o
   return waves;
 }
 
-void run_unordered(RangeParts& parts, std::vector<Operation> operations, ResultsHandler done) {
-  std::make_shared<UnorderedBatch>(parts, std::move(operations), std::move(done))->run();
+void UnorderedRunner::run(std::vector<Operation> operations, ResultsHandler done) {
+  std::make_shared<UnorderedBatch>(*this, std::move(operations), std::move(done))->run();
 }
 
 }  // namespace kvferry::convergence

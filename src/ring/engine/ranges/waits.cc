@@ -5,13 +5,17 @@
 #include <set>
 #include <utility>
 
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/pending_batch.h"
-#include "ring/engine/ranges/range_parts.h"
+#include "ring/engine/state/node_context.h"
 #include "ring/model/compound.h"
 
 namespace kvferry::convergence {
 
-Waits::Waits(RangeParts& parts) : parts_(parts), node_(parts.node) {}
+Waits::Waits(NodeContext& node, const LogDirectory& directory, LogTransport& transport,
+             BatchRunner& batches)
+    : node_(node), directory_(directory), transport_(transport), batches_(batches) {}
 
 void Waits::start(std::uint64_t ticket, RequestBatch batch, BatchHandler done) {
   KVF_CHECK(!waits_.contains(ticket));
@@ -66,23 +70,23 @@ void Waits::submit_attempt(std::uint64_t ticket, Wait& wait) {
   LogRequest request;
   Attempt attempt;
   decode_attempt(wait.batch.requests, request, attempt);
-  const std::vector<LogRange>& ranges = parts_.logs.layout()->ranges;
+  const std::vector<LogRange>& ranges = directory_.layout()->ranges;
   if (!ranges.empty()) {
     const LogRange& range = ranges[node_.layout().range_of(request.keys.front()).index];
     wait.shape = range.shape;
     leaders_.try_emplace(range.shape, leadership_of(range));
   }
-  wait.proxy = 0;
   attempt.since = wait.since;
   attempt.is_repeated = attempt.is_repeated || !wait.miss.empty();
   if (wait.batch.waiter != nullptr) {
     wait.batch.waiter->has_waited = attempt.is_repeated;
+    wait.batch.waiter->proxy = 0;
   }
   const std::string command = encode(attempt);
   request.command = command;
   wait.batch.requests = encode(request);
-  start_batch(parts_, wait.batch,
-              [this, ticket](BatchResult&& result) { on_result(ticket, std::move(result)); });
+  batches_.start(wait.batch,
+                 [this, ticket](BatchResult&& result) { on_result(ticket, std::move(result)); });
 }
 
 void Waits::on_result(std::uint64_t ticket, BatchResult result) {
@@ -128,11 +132,11 @@ void Waits::end(std::uint64_t ticket) {
   // The leader drops an attempt that it still holds, so only one without a client is withdrawn.
   const bool is_abandoned = wait.batch.waiter != nullptr && wait.batch.waiter->is_abandoned;
   const auto known = leaders_.find(wait.shape);
-  if (wait.is_attempting && is_abandoned && wait.proxy != 0) {
-    parts_.transport.send({}, wait.proxy, log::Withdrawal{ticket});
+  if (wait.is_attempting && is_abandoned && wait.batch.waiter->proxy != 0) {
+    transport_.send({}, wait.batch.waiter->proxy, log::Withdrawal{ticket});
   } else if ((!wait.is_attempting || is_abandoned) && known != leaders_.end() &&
              known->second.leader != 0) {
-    parts_.transport.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
+    transport_.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
   }
   if (!wait.is_attempting) {
     Wait ended = std::move(waits_.extract(found).mapped());
@@ -143,7 +147,7 @@ void Waits::end(std::uint64_t ticket) {
 Waits::Leadership Waits::leadership_of(const LogRange& range) const {
   Leadership latest;
   for (const Owner& owner : range.range->owners) {
-    const RangeStatus* const status = parts_.logs.status_of(owner.id, range);
+    const RangeStatus* const status = directory_.status_of(owner.id, range);
     if (status != nullptr && status->leader != 0) {
       latest = std::max(latest, Leadership{status->charter.ballot, status->term, status->leader});
     }
@@ -154,7 +158,7 @@ Waits::Leadership Waits::leadership_of(const LogRange& range) const {
 void Waits::step() {
   std::set<std::uint64_t> changed;
   for (const auto& [shape, known] : leaders_) {
-    const LogRange* const range = parts_.logs.layout()->find(shape);
+    const LogRange* const range = directory_.layout()->find(shape);
     const Leadership present = range == nullptr ? Leadership{} : leadership_of(*range);
     if (range == nullptr || (present.leader != 0 && present != known)) {
       changed.insert(shape);

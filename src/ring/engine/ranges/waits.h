@@ -2,7 +2,7 @@
 // calls it (waitlist.h), or when its range has a new leader. In between it costs nothing. An
 // attempt that another node forwards is a wait which ends after that one attempt.
 //
-// Lifetime: The Dispatcher owns it.
+// Lifetime: The Node owns it.
 // Threads:  one.
 #pragma once
 
@@ -14,23 +14,24 @@
 
 namespace kvferry::convergence {
 
+class BatchRunner;
+class LogDirectory;
+class LogTransport;
 struct Attempt;
-struct RangeParts;
-struct SharedState;
+struct NodeContext;
 
 /// A request that no leader can call makes an attempt at this interval.
 inline constexpr base::Millis kWaitPollInterval{200};
 
 class Waits {
  public:
-  explicit Waits(RangeParts& parts);
+  Waits(NodeContext& node, const LogDirectory& directory, LogTransport& transport,
+        BatchRunner& batches);
 
   /// `batch` holds one Attempt with this ticket.
   void start(std::uint64_t ticket, RequestBatch batch, BatchHandler done);
   /// As Engine::end_wait().
   void end(std::uint64_t ticket);
-  /// Records that `proxy` coordinates the open attempt with this ticket.
-  void on_forwarded(std::uint64_t ticket, NodeId proxy) { waits_.at(ticket).proxy = proxy; }
   /// `batch` holds this Attempt, whose client is connected to another node.
   void start_forwarded(const Attempt& attempt, RequestBatch batch, BatchHandler done);
   /// The client of a forwarded attempt has disconnected.
@@ -54,7 +55,6 @@ class Waits {
     std::uint64_t since = 0;
     std::uint64_t shape = 0;  // Of the range of the last attempt.
     std::string miss{};       // The replies of the first attempt.
-    NodeId proxy = 0;         // The node that the last attempt was forwarded to, if any.
     bool is_attempting = false;
     bool is_called = false;  // It was called during its attempt.
     bool is_ending = false;
@@ -65,8 +65,10 @@ class Waits {
   void submit_attempt(std::uint64_t ticket, Wait& wait);
   void on_result(std::uint64_t ticket, BatchResult result);
 
-  RangeParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const LogDirectory& directory_;
+  LogTransport& transport_;
+  BatchRunner& batches_;
   std::map<std::uint64_t, Wait> waits_;          // By ticket.
   std::map<std::uint64_t, Leadership> leaders_;  // By shape, from before the attempts.
 };

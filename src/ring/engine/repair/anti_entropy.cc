@@ -4,13 +4,23 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "ring/engine/repair/repair_parts.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/repair/recovery.h"
 #include "ring/engine/repair/round.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-AntiEntropy::AntiEntropy(RepairParts& parts)
-    : parts_(parts), node_(parts.node), started_at_(parts.node.environment.now()) {}
+AntiEntropy::AntiEntropy(NodeContext& node, UnrepairableKeys& unrepairable, Puller& puller,
+                         const Recovery& recovery, LocalLogs& logs)
+    : node_(node),
+      unrepairable_(unrepairable),
+      puller_(puller),
+      recovery_(recovery),
+      logs_(logs),
+      started_at_(node.environment.now()) {}
 
 void AntiEntropy::schedule_now(NodeId peer) {
   schedules_[peer].due = {};
@@ -49,7 +59,7 @@ void AntiEntropy::step() {
   advance_synced();
   advance_horizon();
   // A recovery runs its own rounds, and ordinary ones would only copy the same keys again.
-  if (parts_.recovery.is_running()) {
+  if (recovery_.is_running()) {
     return;
   }
   const base::SteadyTime now = node_.environment.now();
@@ -78,7 +88,7 @@ void AntiEntropy::start_round(NodeId peer) {
   options.places = node_.layout().owned();
   options.looks_twice = true;
   options.progress = &round_;
-  run_round(parts_, peer, std::move(options),
+  run_round(node_, puller_, peer, std::move(options),
             [this, &schedule, began, stamp = node_.clock.next(),
              was_requested = schedule.is_requested](bool is_complete) {
               is_in_round_ = false;
@@ -88,7 +98,7 @@ void AntiEntropy::start_round(NodeId peer) {
                 schedule.synced_at = began;
                 schedule.is_compared = true;
                 schedule.retry.reset();
-              } else if (parts_.puller.unrepairable_count() == 0) {
+              } else if (unrepairable_.count() == 0) {
                 schedule.due = began;
                 node_.wake_after(schedule.retry.on_failure(node_.environment.now()));
               }
@@ -120,7 +130,7 @@ void AntiEntropy::advance_synced() {
   const NodeState& state = node_.state.get();
   // Keys that wait for a handover miss new tombstones, so the horizon must not pass them.
   // A round leaves out the versions that a log has given.
-  if (!node_.state.is_whole() || !state.outgoing.empty() || !parts_.host.are_logs_up_to_date()) {
+  if (!node_.state.is_whole() || !state.outgoing.empty() || !logs_.are_up_to_date()) {
     return;
   }
   Stamp synced = node_.clock.next();
@@ -131,7 +141,7 @@ void AntiEntropy::advance_synced() {
   const base::Millis least = node_.settings.options.repair_interval / 2;
   if (synced.unix_ms() - state.synced.unix_ms() >= least.count() && synced > state.synced) {
     node_.state.edit().synced = synced;
-    parts_.puller.on_synced(synced);
+    unrepairable_.on_synced(synced);
   }
 }
 

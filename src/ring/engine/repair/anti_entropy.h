@@ -5,7 +5,7 @@
 // purged.
 //
 // Threads: one.
-// Lifetime: RepairParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
@@ -18,12 +18,16 @@
 
 namespace kvferry::convergence {
 
-struct RepairParts;
-struct SharedState;
+class LocalLogs;
+class Puller;
+class Recovery;
+class UnrepairableKeys;
+struct NodeContext;
 
 class AntiEntropy {
  public:
-  explicit AntiEntropy(RepairParts& parts);
+  AntiEntropy(NodeContext& node, UnrepairableKeys& unrepairable, Puller& puller,
+              const Recovery& recovery, LocalLogs& logs);
 
   /// Starts a round if one is due. The Node calls it whenever it wakes.
   void step();
@@ -55,8 +59,11 @@ class AntiEntropy {
   void advance_synced();
   void advance_horizon();
 
-  RepairParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  UnrepairableKeys& unrepairable_;
+  Puller& puller_;
+  const Recovery& recovery_;
+  LocalLogs& logs_;
   base::SteadyTime started_at_;
   std::map<NodeId, Schedule> schedules_;
   std::uint64_t ring_hash_ = 0;

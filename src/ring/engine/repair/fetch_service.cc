@@ -4,8 +4,10 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/repair/repair_parts.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/ports.h"
 #include "ring/engine/state/join.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -16,12 +18,14 @@ constexpr std::size_t kWaveGrowth = 8;
 
 class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
  public:
-  FetchOperation(RepairParts& parts, Fetch request, Respond<FetchReply> respond)
-      : parts_(parts),
-        node_(parts.node),
+  FetchOperation(NodeContext& node, const LocalReplica& replica, const LocalLogs& logs,
+                 Fetch request, Respond<FetchReply> respond)
+      : node_(node),
+        replica_(replica),
+        logs_(logs),
         request_(std::move(request)),
         respond_(std::move(respond)),
-        generation_(parts.node.state.generation()) {
+        generation_(node.state.generation()) {
     reply_.items.assign(request_.wanted.size(), {.outcome = Fetched::Outcome::Deferred});
     if (request_.cursor) {
       reply_.cursors.emplace(request_.wanted.size());
@@ -67,17 +71,17 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     if (wanted.term == 0) {
       return std::ranges::count(node_.state.get().log.fences, wanted.ballot, &Fence::ballot) != 0;
     }
-    return parts_.host.leads(wanted);
+    return logs_.leads(wanted);
   }
 
   void take(std::size_t index, Loaded loaded) {
     const Record& wanted = request_.wanted[index];
     Fetched& fetched = reply_.items[index];
-    if (loaded.outcome == StoreOutcome::Failed || parts_.replica.is_suspect(wanted.key)) {
+    if (loaded.outcome == StoreOutcome::Failed || replica_.is_suspect(wanted.key)) {
       fetched.outcome = Fetched::Outcome::Unavailable;
       return;
     }
-    fetched.is_complete = parts_.replica.is_complete(wanted.key);
+    fetched.is_complete = replica_.is_complete(wanted.key);
     if (loaded.item.version < wanted.version) {
       fetched.outcome = Fetched::Outcome::Older;
       const Expiry expiry = loaded.outcome == StoreOutcome::Done ? loaded.item.expiry : kPersistent;
@@ -95,8 +99,9 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     }
   }
 
-  RepairParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const LocalReplica& replica_;
+  const LocalLogs& logs_;
   Fetch request_;
   FetchReply reply_;
   Respond<FetchReply> respond_;
@@ -108,8 +113,9 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
 
 }  // namespace
 
-void serve_fetch(RepairParts& parts, Fetch request, Respond<FetchReply> respond) {
-  std::make_shared<FetchOperation>(parts, std::move(request), std::move(respond))
+void serve_fetch(NodeContext& node, const LocalReplica& replica, const LocalLogs& logs,
+                 Fetch request, Respond<FetchReply> respond) {
+  std::make_shared<FetchOperation>(node, replica, logs, std::move(request), std::move(respond))
       ->load_wave(kFirstWaveKeys);
 }
 

@@ -12,12 +12,15 @@
 
 namespace kvferry::convergence {
 
-struct RepairParts;
+class LocalLogs;
+class LocalReplica;
+struct NodeContext;
 
 /// A reply takes no further value once it has this many bytes.
 inline constexpr std::size_t kFetchReplyBytes = std::size_t{4} << 20;
 
-/// `respond` runs once, possibly before this returns, or never if `parts` is destroyed first.
-void serve_fetch(RepairParts& parts, Fetch request, Respond<FetchReply> respond);
+/// `respond` runs once, possibly before this returns, or never if `node` is destroyed first.
+void serve_fetch(NodeContext& node, const LocalReplica& replica, const LocalLogs& logs,
+                 Fetch request, Respond<FetchReply> respond);
 
 }  // namespace kvferry::convergence

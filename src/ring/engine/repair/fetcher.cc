@@ -4,12 +4,12 @@
 #include <utility>
 #include <vector>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
 
-void discard_pieces(SharedState& node, const std::string& key, std::uint64_t id,
+void discard_pieces(NodeContext& node, const std::string& key, std::uint64_t id,
                     std::uint32_t count) {
   node.store.stage(key, {.id = id, .index = count, .kind = Piece::Kind::Discard},
                    [](StoreOutcome /*outcome*/) {});
@@ -31,7 +31,7 @@ bool is_sound(const FetchReply* reply, const Fetch& request) {
 /// value.
 class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
  public:
-  PieceFetch(SharedState& node, NodeId source, Fetch request, bool is_background,
+  PieceFetch(NodeContext& node, NodeId source, Fetch request, bool is_background,
              Respond<FetchReply> done)
       : node_(node),
         source_(source),
@@ -132,7 +132,7 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
     begin_next_value();
   }
 
-  SharedState& node_;
+  NodeContext& node_;
   NodeId source_;
   Fetch request_;
   bool is_background_;
@@ -148,7 +148,7 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
 
 }  // namespace
 
-void fetch_items(SharedState& node, NodeId source, Fetch request, bool is_background,
+void fetch_items(NodeContext& node, NodeId source, Fetch request, bool is_background,
                  Respond<FetchReply> done) {
   if (node.state.opening().takes_pieces && node.members.is_of_this_release(source)) {
     request.leader = request.leader.value_or(LeaderTerm{});
@@ -158,7 +158,7 @@ void fetch_items(SharedState& node, NodeId source, Fetch request, bool is_backgr
       ->start();
 }
 
-void stage_piece(SharedState& node, const std::string& key, const Piece& piece,
+void stage_piece(NodeContext& node, const std::string& key, const Piece& piece,
                  Store::Done<StoreOutcome> done) {
   // The last piece of a DUMP makes the server build the whole value.
   Grace::Work work = piece.kind == Piece::Kind::Last
@@ -171,7 +171,7 @@ void stage_piece(SharedState& node, const std::string& key, const Piece& piece,
                    });
 }
 
-void discard_staged(SharedState& node, const std::string& key, const Item& item) {
+void discard_staged(NodeContext& node, const std::string& key, const Item& item) {
   if (std::uint64_t id = 0;
       item.value.encoding == kStagedEncoding && decode(item.value.bytes, id)) {
     discard_pieces(node, key, id, 0);

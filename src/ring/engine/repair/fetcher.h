@@ -16,19 +16,19 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+struct NodeContext;
 
 /// A copy in the background keeps to `repair_rate`. Any other one makes the node busy, because
 /// requests wait for it. `done` receives null or one item for each key, possibly before this
 /// returns.
-void fetch_items(SharedState& node, NodeId source, Fetch request, bool is_background,
+void fetch_items(NodeContext& node, NodeId source, Fetch request, bool is_background,
                  Respond<FetchReply> done);
 
 /// Works like Store::stage().
-void stage_piece(SharedState& node, const std::string& key, const Piece& piece,
+void stage_piece(NodeContext& node, const std::string& key, const Piece& piece,
                  Store::Done<StoreOutcome> done);
 
 /// Frees the value of `item` if it is staged. That does no harm once it has been installed.
-void discard_staged(SharedState& node, const std::string& key, const Item& item);
+void discard_staged(NodeContext& node, const std::string& key, const Item& item);
 
 }  // namespace kvferry::convergence

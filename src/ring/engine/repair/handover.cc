@@ -5,11 +5,18 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "ring/engine/repair/repair_parts.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-Handover::Handover(RepairParts& parts) : parts_(parts), node_(parts.node) {}
+Handover::Handover(NodeContext& node, LocalReplica& replica, LocalLogs& logs,
+                   DepartureRequest request_departure)
+    : node_(node),
+      replica_(replica),
+      logs_(logs),
+      request_departure_(std::move(request_departure)) {}
 
 void Handover::step() {
   const Standing standing = node_.roster.own().entry.standing;
@@ -19,20 +26,20 @@ void Handover::step() {
     return;
   }
   if (node_.state.get().outgoing.empty() && standing == Standing::Leaving) {
-    const base::Result<void> requested = parts_.host.request_departure();
+    const base::Result<void> requested = request_departure_();
     obstacle_ = requested ? "" : requested.error().text();
   }
   if (node_.state.get().outgoing.empty()) {
     return;
   }
   // Only adoption finds the keys that have no record yet.
-  if (node_.state.get().has_adopted && parts_.replica.take_unversioned()) {
+  if (node_.state.get().has_adopted && replica_.take_unversioned()) {
     node_.state.edit().has_adopted = false;
     node_.announce();
   }
   if (node_.state.get().has_adopted && node_.state.get().phase == Phase::Enforced &&
       are_owners_ready() && retry_.is_due(node_.environment.now()) &&
-      parts_.host.release_logs(node_.state.get().outgoing)) {
+      logs_.release(node_.state.get().outgoing)) {
     is_running_ = true;
     generation_ = node_.state.generation();
     ring_hash_ = node_.layout().hash();
@@ -50,7 +57,7 @@ bool Handover::are_owners_ready() {
       const Status* const status = node_.peers.in_step(owner.id);
       if (owner.datacenter == range.local_datacenter() &&
           (status == nullptr || !status->state.complete.contains(range.places) ||
-           !parts_.host.follows_log(owner.id, range))) {
+           !logs_.is_followed_by(owner.id, range))) {
         obstacle_ = "the handover waits until " + node_.name(owner.id) + " is up and has recovered";
         return false;
       }
@@ -75,8 +82,7 @@ void Handover::hand_over_from(std::uint32_t first) {
       return;
     }
     const auto records = std::make_shared<std::vector<Record>>(std::move(*listed));
-    std::erase_if(*records,
-                  [this](const Record& record) { return parts_.replica.owns(record.key); });
+    std::erase_if(*records, [this](const Record& record) { return replica_.owns(record.key); });
     const auto go_on = [this, first](bool is_done) {
       if (is_done) {
         hand_over_from(first + kSegmentsPerStep);
@@ -97,7 +103,7 @@ void Handover::hand_over_from(std::uint32_t first) {
 void Handover::offer(const std::vector<Record>& records, StepDone done) {
   std::map<NodeId, std::vector<Hint>> hints;
   for (const Record& record : records) {
-    if (record.version.is_logged() && parts_.host.has_logs()) {
+    if (record.version.is_logged() && logs_.has_logs()) {
       continue;  // The range's new log has it, unless it was rolled back.
     }
     const Range& range = node_.layout().range_of(record.key);
@@ -128,8 +134,8 @@ void Handover::erase(const std::vector<Record>& records, StepDone done) {
   });
   for (const Record& record : records) {
     // The new owners have confirmed exactly this version, so a key that has changed since stays.
-    KVF_CHECK(!parts_.replica.owns(record.key));
-    parts_.replica.erase_if(
+    KVF_CHECK(!replica_.owns(record.key));
+    replica_.erase_if(
         record.key,
         [this, is_unchanged, version = record.version](const KeyState& state) {
           *is_unchanged = *is_unchanged && state.version == version && is_valid();

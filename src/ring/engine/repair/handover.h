@@ -4,14 +4,16 @@
 // this replica alone has is deleted with it.
 //
 // Threads: one.
-// Lifetime: RepairParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "core/base/result.h"
 #include "ring/engine/repair/retry_timer.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/layout.h"
@@ -19,13 +21,18 @@
 
 namespace kvferry::convergence {
 
-struct RepairParts;
-struct SharedState;
+class LocalLogs;
+class LocalReplica;
+struct NodeContext;
 struct Range;
 
 class Handover {
  public:
-  explicit Handover(RepairParts& parts);
+  /// Asks the members to take this node out, because it has handed over all its keys.
+  using DepartureRequest = std::function<base::Result<void>()>;
+
+  Handover(NodeContext& node, LocalReplica& replica, LocalLogs& logs,
+           DepartureRequest request_departure);
 
   /// Starts a handover if one is needed and possible. The Node calls it whenever it wakes.
   void step();
@@ -41,8 +48,10 @@ class Handover {
   void erase(const std::vector<Record>& records, StepDone done);
   void end(bool is_done);
 
-  RepairParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  LocalReplica& replica_;
+  LocalLogs& logs_;
+  DepartureRequest request_departure_;
   RetryTimer retry_;
   std::string obstacle_;
   Progress progress_;

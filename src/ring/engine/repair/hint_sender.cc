@@ -2,11 +2,11 @@
 
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-HintSender::HintSender(SharedState& node)
+HintSender::HintSender(NodeContext& node)
     : node_(node), repairs_reads_(node.settings.options.repairs_reads) {}
 
 void HintSender::add(NodeId replica, std::span<const std::string> keys, const Version& version) {

@@ -3,7 +3,7 @@
 // periodic comparison of all keys with one peer.
 //
 // Threads: one.
-// Lifetime: RepairParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -20,7 +20,7 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+struct NodeContext;
 
 inline constexpr std::size_t kHintsPerMessage = 1024;
 /// A write that a read has overtaken usually arrives within this time.
@@ -28,7 +28,7 @@ inline constexpr base::Millis kReadRepairDelay{100};
 
 class HintSender {
  public:
-  explicit HintSender(SharedState& node);
+  explicit HintSender(NodeContext& node);
 
   /// Remembers a write that `replica` has not confirmed.
   void add(NodeId replica, std::span<const std::string> keys, const Version& version);
@@ -52,7 +52,7 @@ class HintSender {
   void deliver(NodeId replica, const std::string& name);
   void send_read_repairs();
 
-  SharedState& node_;
+  NodeContext& node_;
   std::optional<std::uint64_t> empty_at_;  // HintCounters::stored when all queues were empty.
   std::set<NodeId> busy_;                  // A message is on its way to these.
   std::set<NodeId> resting_;               // These have refused one, and get the next after tick().

@@ -4,12 +4,15 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/repair/repair_parts.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 
-LocalReplica::LocalReplica(RepairParts& parts)
-    : parts_(parts), node_(parts.node), locks_(&node_.side_lock) {}
+LocalReplica::LocalReplica(NodeContext& node, UnrepairableKeys& unrepairable,
+                           WriteObserver& observer)
+    : node_(node), unrepairable_(unrepairable), observer_(observer), locks_(&node.side_lock) {}
 
 bool LocalReplica::owns(const std::string& key) const {
   return node_.layout().range_of(key).is_own;
@@ -32,8 +35,8 @@ void LocalReplica::mark_suspect(std::span<const std::string> keys) {
 void LocalReplica::note_change(const std::string& key, const Version& before,
                                const Version& after) {
   node_.records.note(key, before, after);
-  parts_.puller.on_written(key, after);
-  parts_.host.on_unordered_write(key, before, after);
+  unrepairable_.on_written(key, after);
+  observer_.on_unordered_write(key, before, after);
   if (!suspects_.empty()) {
     suspects_.erase(key);
   }
@@ -44,8 +47,8 @@ void LocalReplica::note_change(const std::string& key, const Version& before,
 
 void LocalReplica::note_logged(std::string_view key, const Version& before, const Version& after) {
   node_.records.note(key, before, after);
-  if (parts_.puller.unrepairable_count() != 0) {
-    parts_.puller.on_written(std::string(key), after);
+  if (unrepairable_.count() != 0) {
+    unrepairable_.on_written(std::string(key), after);
   }
 }
 
@@ -173,19 +176,6 @@ void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
       node_.store.inspect(purging->keys, Detail::WithPresence, decide);
     });
   }
-}
-
-void LocalReplica::tick() {
-  if (suspects_.empty() || !node_.state.is_ready() || std::exchange(is_repairing_suspects_, true)) {
-    return;
-  }
-  std::vector<Record> wanted;
-  for (auto key = suspects_.begin(); key != suspects_.end() && wanted.size() < kRepairBatchMax;
-       ++key) {
-    wanted.push_back({.key = *key});
-  }
-  parts_.puller.catch_up(std::move(wanted), node_.self(), RepairCause::Write,
-                         [this](bool /*has_all*/) { is_repairing_suspects_ = false; });
 }
 
 }  // namespace kvferry::convergence

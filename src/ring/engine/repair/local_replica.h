@@ -5,7 +5,7 @@
 // key's lock held.
 //
 // Threads: one.
-// Lifetime: RepairParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -23,12 +23,13 @@
 
 namespace kvferry::convergence {
 
-struct RepairParts;
-struct SharedState;
+class UnrepairableKeys;
+class WriteObserver;
+struct NodeContext;
 
 class LocalReplica {
  public:
-  explicit LocalReplica(RepairParts& parts);
+  LocalReplica(NodeContext& node, UnrepairableKeys& unrepairable, WriteObserver& observer);
 
   KeyLocks& locks() noexcept { return locks_; }
 
@@ -39,6 +40,7 @@ class LocalReplica {
   /// A suspect key's content may differ from what its version stands for, because a command had
   /// another effect here than at the leader. The replica neither votes for it nor serves it.
   bool is_suspect(const std::string& key) const { return suspects_.contains(key); }
+  const std::unordered_set<std::string>& suspects() const noexcept { return suspects_; }
   void mark_suspect(std::span<const std::string> keys);
 
   /// The caller holds the keys' locks, and keeps the keys and `write.before` valid until `done`.
@@ -63,18 +65,16 @@ class LocalReplica {
   /// happens if this node begins to adopt another replica's key, and fails.
   bool take_unversioned() { return !std::exchange(unversioned_, {}).empty(); }
   void on_wiped() { suspects_.clear(); }
-  /// Tries to repair suspect keys. It runs once a second.
-  void tick();
 
  private:
   void note_change(const std::string& key, const Version& before, const Version& after);
 
-  RepairParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  UnrepairableKeys& unrepairable_;
+  WriteObserver& observer_;
   KeyLocks locks_;
   std::unordered_set<std::string> suspects_;
   std::unordered_set<std::string> unversioned_;
-  bool is_repairing_suspects_ = false;
 };
 
 }  // namespace kvferry::convergence

@@ -6,23 +6,24 @@
 #include <utility>
 
 #include "ring/engine/repair/fetcher.h"
-#include "ring/engine/repair/repair_parts.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
-namespace {
-
-class Pull : public std::enable_shared_from_this<Pull> {
+class Puller::Pull : public std::enable_shared_from_this<Pull> {
  public:
-  Pull(RepairParts& parts, NodeId source, std::vector<Record> wanted, PullOptions options,
+  Pull(Puller& puller, NodeId source, std::vector<Record> wanted, PullOptions options,
        base::Callback<void(PullResult&&)> done)
-      : parts_(parts),
-        node_(parts.node),
+      : puller_(puller),
+        node_(puller.node_),
         source_(source),
         wanted_(std::move(wanted)),
         options_(std::move(options)),
         done_(std::move(done)),
-        generation_(parts.node.state.generation()),
-        incarnation_(parts.node.peers.incarnation(source)),
+        generation_(node_.state.generation()),
+        incarnation_(node_.peers.incarnation(source)),
         remaining_(wanted_.size()) {
     std::iota(remaining_.begin(), remaining_.end(), 0);
     result_.versions.resize(wanted_.size());
@@ -49,7 +50,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
                   [self = shared_from_this()](FetchReply* reply) { self->on_reply(reply); });
       return;
     }
-    // The logs must not wait for another node. The keys are inspected again afterwards.
+    // The logs must not wait for another node_. The keys are inspected again afterwards.
     node_.side_lock.leave();
     fetch_items(node_, source_, std::move(request), is_background(),
                 [this, self = shared_from_this()](FetchReply* reply) {
@@ -133,13 +134,13 @@ class Pull : public std::enable_shared_from_this<Pull> {
     if (options_.has_locks) {
       inspect();
     } else {
-      parts_.replica.locks().acquire(key_at(at), std::move(inspect));
+      puller_.replica_.locks().acquire(key_at(at), std::move(inspect));
     }
   }
 
   void unlock(std::size_t at) {
     if (!options_.has_locks) {
-      parts_.replica.locks().release(key_at(at));
+      puller_.replica_.locks().release(key_at(at));
     }
   }
 
@@ -150,7 +151,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
     const bool is_from_new_store =
         options_.replaces_equal && wanted.version.is_zero() && reply_.incarnation != incarnation_;
     if (found.outcome != StoreOutcome::Done || is_from_new_store ||
-        !node_.state.is_current(generation_) || !parts_.replica.owns(wanted.key) ||
+        !node_.state.is_current(generation_) || !puller_.replica_.owns(wanted.key) ||
         is_obsolete(wanted.key)) {
       done(StoreOutcome::Failed);
       return;
@@ -162,7 +163,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
       if (local.is_present()) {
         warn_of_erasing("the replica is recovering, and the peer has purged these deleted keys");
       }
-      parts_.replica.erase(
+      puller_.replica_.erase(
           wanted.key, local.version, [this, done = std::move(done)](StoreOutcome outcome) mutable {
             result_.is_settled = result_.is_settled && outcome == StoreOutcome::Done;
             done(StoreOutcome{outcome});
@@ -189,7 +190,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
     }
     const auto absent = std::ranges::count_if(
         reply_.items, [](const Fetched& fetched) { return !fetched.item.is_present(); });
-    parts_.puller.note_erasing(source_, reason, static_cast<std::size_t>(absent));
+    puller_.note_erasing(source_, reason, static_cast<std::size_t>(absent));
   }
 
   bool is_obsolete(const std::string& key) const {
@@ -210,7 +211,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
            local.version.stamp <= reply_.horizon &&
            (local.is_present() || !local.version.is_zero()) &&
            options_.rights->erases.contains(node_.layout().place_of(key)) &&
-           !parts_.replica.is_complete(key) && node_.settings.has(Safeguard::EraseInRecovery);
+           !puller_.replica_.is_complete(key) && node_.settings.has(Safeguard::EraseInRecovery);
   }
 
   bool is_better(const std::string& key, const KeyState& local, const Fetched& fetched) const {
@@ -223,21 +224,20 @@ class Pull : public std::enable_shared_from_this<Pull> {
     }
     if (theirs != local.version) {
       return theirs > local.version &&
-             (!theirs.is_logged() ||
-              parts_.host.may_install_logged(key, options_.cause, options_.rights != nullptr));
+             (!theirs.is_logged() || puller_.may_install_logged(key, options_));
     }
     const bool has_value =
         fetched.item.is_present() ||
         (fetched.outcome == Fetched::Outcome::TooLarge && options_.cause == RepairCause::Recovery);
     const bool fills_gap =
         has_value && !local.is_present() && options_.cause != RepairCause::AntiEntropy;
-    return fills_gap || options_.replaces_equal || parts_.replica.is_suspect(key);
+    return fills_gap || options_.replaces_equal || puller_.replica_.is_suspect(key);
   }
 
   /// A version below the horizon may be one whose tombstone was purged, unless its source has kept
   /// up with the ring.
   bool is_trusted(const Record& wanted, const Fetched& fetched) {
-    if (parts_.replica.is_above_horizon(fetched.item.version.stamp) || options_.trusts_wanted) {
+    if (puller_.replica_.is_above_horizon(fetched.item.version.stamp) || options_.trusts_wanted) {
       return true;
     }
     const bool is_behind = reply_.synced < node_.state.get().horizon;
@@ -254,7 +254,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
     const Item& item = reply_.items[at].item;
     const bool is_conflict =
         !before.is_zero() && before.stamp > reply_.synced && before.stamp != item.version.stamp;
-    parts_.replica.install(
+    puller_.replica_.install(
         key_at(at).front(), before, item,
         [this, at, is_conflict, done = std::move(done)](StoreOutcome outcome) mutable {
           if (outcome == StoreOutcome::Done) {
@@ -270,12 +270,11 @@ class Pull : public std::enable_shared_from_this<Pull> {
 
   void give_up(std::size_t at, bool is_too_large) {
     result_.is_settled = false;
-    parts_.puller.note_unrepairable({key_at(at).front(), reply_.items[at].item.version},
-                                    is_too_large);
+    puller_.unrepairable_.note({key_at(at).front(), reply_.items[at].item.version}, is_too_large);
   }
 
-  RepairParts& parts_;
-  SharedState& node_;
+  Puller& puller_;
+  NodeContext& node_;
   NodeId source_;
   std::vector<Record> wanted_;
   PullOptions options_;
@@ -289,15 +288,15 @@ class Pull : public std::enable_shared_from_this<Pull> {
   bool has_warned_ = false;  // About the keys of `reply_`.
 };
 
-class CatchUp : public std::enable_shared_from_this<CatchUp> {
+class Puller::CatchUp : public std::enable_shared_from_this<CatchUp> {
  public:
-  CatchUp(RepairParts& parts, NodeId first_source, RepairCause cause, StepDone done)
-      : parts_(parts),
-        node_(parts.node),
+  CatchUp(Puller& puller, NodeId first_source, RepairCause cause, StepDone done)
+      : puller_(puller),
+        node_(puller.node_),
         cause_(cause),
         done_(std::move(done)),
         sources_{first_source} {
-    for (const NodeId partner : parts.node.layout().partners()) {
+    for (const NodeId partner : node_.layout().partners()) {
       if (partner != first_source) {
         sources_.push_back(partner);
       }
@@ -312,8 +311,8 @@ class CatchUp : public std::enable_shared_from_this<CatchUp> {
     for (Record& record : wanted) {
       // Every complete replica has the versions below the horizon, or has purged them.
       const bool is_obsolete = (cause_ == RepairCause::Hint || cause_ == RepairCause::Handover) &&
-                               !parts_.replica.is_above_horizon(record.version.stamp);
-      if (!parts_.replica.owns(record.key)) {
+                               !puller_.replica_.is_above_horizon(record.version.stamp);
+      if (!puller_.replica_.owns(record.key)) {
         has_foreign_key_ = true;
       } else if (!is_obsolete && (keys.empty() || keys.back() != record.key)) {
         keys.push_back(record.key);
@@ -343,7 +342,7 @@ class CatchUp : public std::enable_shared_from_this<CatchUp> {
   }
 
   void keep_if_behind(Record record, const Version& local) {
-    if (local < record.version || parts_.replica.is_suspect(record.key)) {
+    if (local < record.version || puller_.replica_.is_suspect(record.key)) {
       record.version = std::max(record.version, local);
       behind_.push_back(std::move(record));
     }
@@ -372,17 +371,17 @@ class CatchUp : public std::enable_shared_from_this<CatchUp> {
 
   void pull_from(NodeId source, std::vector<Record> wanted) {
     asked_ = wanted;
-    parts_.puller.pull(source, std::move(wanted), {.cause = cause_},
-                       [this, self = shared_from_this()](PullResult&& result) {
-                         for (std::size_t i = 0; i < asked_.size(); ++i) {
-                           keep_if_behind(std::move(asked_[i]), result.versions[i]);
-                         }
-                         try_next_source();
-                       });
+    puller_.pull(source, std::move(wanted), {.cause = cause_},
+                 [this, self = shared_from_this()](PullResult&& result) {
+                   for (std::size_t i = 0; i < asked_.size(); ++i) {
+                     keep_if_behind(std::move(asked_[i]), result.versions[i]);
+                   }
+                   try_next_source();
+                 });
   }
 
-  RepairParts& parts_;
-  SharedState& node_;
+  Puller& puller_;
+  NodeContext& node_;
   RepairCause cause_;
   StepDone done_;
   std::deque<NodeId> sources_;
@@ -391,39 +390,41 @@ class CatchUp : public std::enable_shared_from_this<CatchUp> {
   bool has_foreign_key_ = false;
 };
 
-}  // namespace
-
-Puller::Puller(RepairParts& parts) : parts_(parts), node_(parts.node) {}
+Puller::Puller(NodeContext& node, LocalReplica& replica, UnrepairableKeys& unrepairable,
+               LocalLogs& logs)
+    : node_(node), replica_(replica), unrepairable_(unrepairable), logs_(logs) {}
 
 void Puller::pull(NodeId source, std::vector<Record> wanted, PullOptions options,
                   base::Callback<void(PullResult&&)> done) {
-  std::make_shared<Pull>(parts_, source, std::move(wanted), std::move(options), std::move(done))
+  std::make_shared<Pull>(*this, source, std::move(wanted), std::move(options), std::move(done))
       ->fetch();
 }
 
 void Puller::catch_up(std::vector<Record> wanted, NodeId first_source, RepairCause cause,
                       StepDone done) {
-  std::make_shared<CatchUp>(parts_, first_source, cause, std::move(done))->start(std::move(wanted));
+  std::make_shared<CatchUp>(*this, first_source, cause, std::move(done))->start(std::move(wanted));
+}
+
+void Puller::repair_suspects() {
+  const auto& suspects = replica_.suspects();
+  if (suspects.empty() || !node_.state.is_ready() || std::exchange(is_repairing_suspects_, true)) {
+    return;
+  }
+  std::vector<Record> wanted;
+  for (auto key = suspects.begin(); key != suspects.end() && wanted.size() < kRepairBatchMax;
+       ++key) {
+    wanted.push_back({.key = *key});
+  }
+  catch_up(std::move(wanted), node_.self(), RepairCause::Write,
+           [this](bool /*has_all*/) { is_repairing_suspects_ = false; });
 }
 
 bool Puller::is_too_large(const Record& record) const {
-  const auto known = unrepairable_.find(record.key);
-  return known != unrepairable_.end() && known->second.is_too_large &&
-         known->second.version == record.version;
+  return unrepairable_.is_too_large(record);
 }
 
-void Puller::note_unrepairable(const Record& record, bool is_too_large) {
-  if (unrepairable_.size() < kUnrepairableKeysMax || unrepairable_.contains(record.key)) {
-    unrepairable_[record.key] = {.version = record.version, .is_too_large = is_too_large};
-  }
-  if (throttle_.allows(node_.environment.now())) {
-    node_.log(base::LogLevel::Warning,
-              is_too_large ? "a value above 512 MiB cannot be copied whole; upgrade all nodes, and "
-                             "let them run the commands that copy in pieces"
-                           : "the store rejected a copied value; check its memory limit, and that "
-                             "all stores have the same server version",
-              {{"key", record.key}, {"suppressed", std::to_string(throttle_.suppressed())}});
-  }
+bool Puller::may_install_logged(std::string_view key, const PullOptions& options) const {
+  return logs_.may_install_logged(key, options.cause, options.rights != nullptr);
 }
 
 void Puller::note_erasing(NodeId source, std::string_view reason, std::size_t keys) {
@@ -433,17 +434,6 @@ void Puller::note_erasing(NodeId source, std::string_view reason, std::size_t ke
               {{"peer", node_.name(source)},
                {"reason", reason},
                {"keys_max", std::to_string(std::exchange(unreported_erasures_, 0))}});
-  }
-}
-
-void Puller::on_synced(const Stamp& synced) {
-  std::erase_if(unrepairable_, [&](const auto& one) { return one.second.version.stamp < synced; });
-}
-
-void Puller::on_written(const std::string& key, const Version& version) {
-  const auto known = unrepairable_.find(key);
-  if (known != unrepairable_.end() && (version >= known->second.version || version.is_zero())) {
-    unrepairable_.erase(known);
   }
 }
 

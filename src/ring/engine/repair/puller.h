@@ -6,7 +6,7 @@
 // safe at any time.
 //
 // Threads: one.
-// Lifetime: RepairParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -23,12 +23,12 @@
 
 namespace kvferry::convergence {
 
-struct RepairParts;
-struct SharedState;
+class LocalLogs;
+class LocalReplica;
+class UnrepairableKeys;
+struct NodeContext;
 
 inline constexpr std::size_t kKeysPerFetch = 512;
-/// More keys than this that cannot be copied are not counted.
-inline constexpr std::size_t kUnrepairableKeysMax = 10'000;
 
 /// What a recovery may do with one of its sources, beyond an ordinary pull.
 struct RecoveryRights {
@@ -84,7 +84,7 @@ struct PullResult {
 
 class Puller {
  public:
-  explicit Puller(RepairParts& parts);
+  Puller(NodeContext& node, LocalReplica& replica, UnrepairableKeys& unrepairable, LocalLogs& logs);
 
   /// `wanted` names each key once, with the lowest version that is of use. `done` may run before
   /// this returns.
@@ -94,30 +94,28 @@ class Puller {
   /// `first_source`. `done` tells whether all of them have caught up.
   void catch_up(std::vector<Record> wanted, NodeId first_source, RepairCause cause, StepDone done);
 
+  /// Pulls some of the keys that LocalReplica suspects. It runs once a second.
+  void repair_suspects();
+
   /// Whether an earlier pull found this very version too large to copy.
   bool is_too_large(const Record& record) const;
-  std::size_t unrepairable_count() const noexcept { return unrepairable_.size(); }
-  /// Remembers and logs a key that is too large to copy, or that the store has rejected.
-  void note_unrepairable(const Record& record, bool is_too_large);
-  /// Logs that the node is about to erase at most that many keys on the word of `source`.
-  void note_erasing(NodeId source, std::string_view reason, std::size_t keys);
-  /// Forgets that `key` was unrepairable, if it is now erased or has at least the missing version.
-  void on_written(const std::string& key, const Version& version);
-  /// The replica has all versions before `synced`, so a missing one was rolled back or lost.
-  void on_synced(const Stamp& synced);
+  /// Whether a pull with these options may install a version that a log has given to `key`.
+  bool may_install_logged(std::string_view key, const PullOptions& options) const;
 
  private:
-  struct Unrepairable {
-    Version version{};
-    bool is_too_large = false;
-  };
+  class Pull;
+  class CatchUp;
 
-  RepairParts& parts_;
-  SharedState& node_;
-  std::map<std::string, Unrepairable> unrepairable_;
-  base::LogThrottle throttle_;
+  /// Logs that the node is about to erase at most that many keys, because `source` lacks them.
+  void note_erasing(NodeId source, std::string_view reason, std::size_t keys);
+
+  NodeContext& node_;
+  LocalReplica& replica_;
+  UnrepairableKeys& unrepairable_;
+  LocalLogs& logs_;
   base::LogThrottle erasure_throttle_;
   std::size_t unreported_erasures_ = 0;
+  bool is_repairing_suspects_ = false;
 };
 
 }  // namespace kvferry::convergence

@@ -4,12 +4,16 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "ring/engine/repair/repair_parts.h"
+#include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/round.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/engine/state/phases.h"
 
 namespace kvferry::convergence {
 
-Recovery::Recovery(RepairParts& parts) : parts_(parts), node_(parts.node) {}
+Recovery::Recovery(NodeContext& node, const Phases& phases, const LocalReplica& replica,
+                   Puller& puller)
+    : node_(node), phases_(phases), replica_(replica), puller_(puller) {}
 
 void Recovery::force() {
   is_forced_ = true;
@@ -84,7 +88,7 @@ void Recovery::run_step(const RunPtr& run) {
   options.places = step.places;
   options.uses_digests = source->state.owned.contains(step.places);
   options.progress = &round_;
-  run_round(parts_, step.source, std::move(options), [this, run](bool is_complete) {
+  run_round(node_, puller_, step.source, std::move(options), [this, run](bool is_complete) {
     if (is_complete || run->is_forced) {
       ++run->step;
       run_step(run);
@@ -95,7 +99,7 @@ void Recovery::run_step(const RunPtr& run) {
 }
 
 bool Recovery::may_have_unversioned_keys() const {
-  return node_.state.opening().has_data || node_.phases.has_waited();
+  return node_.state.opening().has_data || phases_.has_waited();
 }
 
 /// A flush that has left no trace makes every record look like a tombstone. A round cannot notice
@@ -164,7 +168,7 @@ void Recovery::scan_from(const RunPtr& run, const std::string& cursor) {
 
 void Recovery::pull_before_use(std::span<const std::string> keys, StepDone done) {
   const auto is_covered = [&](const std::string& key) {
-    return parts_.replica.is_complete(key) ||
+    return replica_.is_complete(key) ||
            last_run_->plan.places.contains(node_.layout().place_of(key));
   };
   if (last_run_ == nullptr || !is_valid(*last_run_) ||
@@ -218,7 +222,7 @@ void Recovery::pull_from_steps(const RunPtr& run, std::size_t step,
   std::ranges::copy_if(*wanted, std::back_inserter(part), [&](const Record& record) {
     return source.places.contains(node_.layout().place_of(record.key));
   });
-  parts_.puller.pull(
+  puller_.pull(
       source.source, std::move(part), {.cause = cause, .rights = run->rights[step]},
       [this, run, step, wanted, cause, done = std::move(done)](PullResult&& result) mutable {
         if (result.is_settled && result.is_from(run->plan.steps[step].incarnation)) {

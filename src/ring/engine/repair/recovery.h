@@ -7,7 +7,7 @@
 //        --> erase stale keys without a version --> vote again
 //
 // Threads: one.
-// Lifetime: RepairParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -24,8 +24,9 @@
 
 namespace kvferry::convergence {
 
-struct RepairParts;
-struct SharedState;
+class LocalReplica;
+class Phases;
+struct NodeContext;
 
 /// With so few racks in a datacenter, the others form no majority. A recovering replica then votes
 /// on a key after it has pulled that key from all its sources.
@@ -33,7 +34,7 @@ inline constexpr std::uint32_t kPullBeforeUseRacksMax = 2;
 
 class Recovery {
  public:
-  explicit Recovery(RepairParts& parts);
+  Recovery(NodeContext& node, const Phases& phases, const LocalReplica& replica, Puller& puller);
 
   /// Starts a recovery if one is needed and possible. The Node calls it whenever it wakes.
   void step();
@@ -78,8 +79,10 @@ class Recovery {
   void finish(const RunPtr& run);
   void fail();
 
-  RepairParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  const Phases& phases_;
+  const LocalReplica& replica_;
+  Puller& puller_;
   RunPtr run_;
   RunPtr last_run_;  // Its plan serves pull_before_use() between a failed run and the next.
   Progress round_;

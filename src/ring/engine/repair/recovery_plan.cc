@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -15,7 +15,7 @@ Stamp attained_horizon(const NodeState& state) {
 
 class RecoveryPlanner {
  public:
-  RecoveryPlanner(const SharedState& node, bool is_forced) : node_(node), is_forced_(is_forced) {}
+  RecoveryPlanner(const NodeContext& node, bool is_forced) : node_(node), is_forced_(is_forced) {}
 
   RecoveryPlan plan() && {
     for (const Range& range : node_.layout().ranges()) {
@@ -154,7 +154,7 @@ class RecoveryPlanner {
     return plan_.steps.back();
   }
 
-  const SharedState& node_;
+  const NodeContext& node_;
   bool is_forced_;
   RecoveryPlan plan_;
   // Of the range that is being planned.
@@ -164,7 +164,7 @@ class RecoveryPlanner {
 
 }  // namespace
 
-RecoveryPlan plan_recovery(const SharedState& node, bool is_forced) {
+RecoveryPlan plan_recovery(const NodeContext& node, bool is_forced) {
   return RecoveryPlanner(node, is_forced).plan();
 }
 

@@ -17,7 +17,7 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+struct NodeContext;
 
 struct RecoveryPlan {
   struct Step {
@@ -39,6 +39,6 @@ struct RecoveryPlan {
 };
 
 /// With `is_forced`, ranges are planned with whatever sources can be reached.
-RecoveryPlan plan_recovery(const SharedState& node, bool is_forced);
+RecoveryPlan plan_recovery(const NodeContext& node, bool is_forced);
 
 }  // namespace kvferry::convergence

@@ -4,29 +4,28 @@
 #include <numeric>
 #include <utility>
 
-#include "ring/engine/repair/repair_parts.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
 
 using Segments = std::vector<std::uint16_t>;
 
-SourceIdentity own_identity(const SharedState& node) {
+SourceIdentity own_identity(const NodeContext& node) {
   return {.ring_hash = node.layout().hash(), .incarnation = node.state.get().incarnation};
 }
 
 class Round : public std::enable_shared_from_this<Round> {
  public:
-  Round(RepairParts& parts, NodeId peer, RoundOptions options, StepDone done)
-      : parts_(parts),
-        node_(parts.node),
+  Round(NodeContext& node, Puller& puller, NodeId peer, RoundOptions options, StepDone done)
+      : node_(node),
+        puller_(puller),
         peer_(peer),
         options_(std::move(options)),
         done_(std::move(done)),
-        generation_(parts.node.state.generation()),
-        source_{.ring_hash = parts.node.layout().hash(),
-                .incarnation = parts.node.peers.incarnation(peer)},
-        leaf_depth_(parts.node.settings.segment_bits / kFanOutBits) {}
+        generation_(node.state.generation()),
+        source_{.ring_hash = node.layout().hash(), .incarnation = node.peers.incarnation(peer)},
+        leaf_depth_(node.settings.segment_bits / kFanOutBits) {}
 
   void start() {
     if (options_.uses_digests) {
@@ -162,7 +161,7 @@ class Round : public std::enable_shared_from_this<Round> {
       if (!is_wanted(is_known ? local->version : Version{}, record)) {
         continue;
       }
-      if (options_.pull.log == nullptr && parts_.puller.is_too_large(record)) {
+      if (options_.pull.log == nullptr && puller_.is_too_large(record)) {
         is_settled_ = false;
       } else {
         // A copy for a log takes whatever the source has by now, even if that has been purged.
@@ -180,15 +179,15 @@ class Round : public std::enable_shared_from_this<Round> {
         wanted.push_back({.key = std::move(own[i].key)});
       }
     }
-    parts_.puller.pull(
-        peer_, std::move(wanted), options_.pull,
-        [this, listed_bytes, done = std::move(done)](PullResult&& result) mutable {
-          is_settled_ = is_settled_ && result.is_settled && result.is_from(source_.incarnation);
-          node_.pace(listed_bytes,
-                     [done = std::move(done), is_answered = result.is_answered]() mutable {
-                       done(is_answered);
-                     });
-        });
+    puller_.pull(peer_, std::move(wanted), options_.pull,
+                 [this, listed_bytes, done = std::move(done)](PullResult&& result) mutable {
+                   is_settled_ =
+                       is_settled_ && result.is_settled && result.is_from(source_.incarnation);
+                   node_.pace(listed_bytes,
+                              [done = std::move(done), is_answered = result.is_answered]() mutable {
+                                done(is_answered);
+                              });
+                 });
   }
 
   bool is_wanted(const Version& local, const Record& theirs) const {
@@ -200,8 +199,7 @@ class Round : public std::enable_shared_from_this<Round> {
       return pull.log->replaces(local, version) && !comes_later && is_considered(theirs.key);
     }
     return local < version && is_considered(theirs.key) &&
-           (!version.is_logged() ||
-            parts_.host.may_install_logged(theirs.key, pull.cause, pull.rights != nullptr));
+           (!version.is_logged() || puller_.may_install_logged(theirs.key, pull));
   }
 
   bool is_considered(const std::string& key) const {
@@ -215,8 +213,8 @@ class Round : public std::enable_shared_from_this<Round> {
     }
   }
 
-  RepairParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  Puller& puller_;
   NodeId peer_;
   RoundOptions options_;
   StepDone done_;
@@ -232,25 +230,25 @@ class Round : public std::enable_shared_from_this<Round> {
 
 }  // namespace
 
-void run_round(RepairParts& parts, NodeId peer, RoundOptions options, StepDone done) {
-  std::make_shared<Round>(parts, peer, std::move(options), std::move(done))->start();
+void run_round(NodeContext& node, Puller& puller, NodeId peer, RoundOptions options,
+               StepDone done) {
+  std::make_shared<Round>(node, puller, peer, std::move(options), std::move(done))->start();
 }
 
-void run_log_copy(RepairParts& parts, NodeId peer, const PlaceSet& places,
+void run_log_copy(NodeContext& node, Puller& puller, NodeId peer, const PlaceSet& places,
                   std::shared_ptr<const LogCopy> copy, StepDone done) {
   // The round fails unless the peer has this layout, whereas its last status may be older.
   const auto is_shared = [&](const Range& range) {
     return range.find(peer) != nullptr && range.places.contains(places);
   };
-  RoundOptions options{
-      .places = places,
-      .uses_digests = std::ranges::any_of(parts.node.layout().ranges(), is_shared)};
+  RoundOptions options{.places = places,
+                       .uses_digests = std::ranges::any_of(node.layout().ranges(), is_shared)};
   options.pull = {
       .cause = RepairCause::Recovery, .trusts_wanted = copy->is_exact, .log = std::move(copy)};
-  run_round(parts, peer, std::move(options), std::move(done));
+  run_round(node, puller, peer, std::move(options), std::move(done));
 }
 
-void serve_digests(SharedState& node, NodeId sender, const Digests& request,
+void serve_digests(NodeContext& node, NodeId sender, const Digests& request,
                    Respond<DigestsReply> respond) {
   if (!node.records.is_valid()) {
     respond(nullptr);
@@ -261,7 +259,7 @@ void serve_digests(SharedState& node, NodeId sender, const Digests& request,
   respond(&reply);
 }
 
-void serve_list(SharedState& node, NodeId sender, const List& request, Respond<ListReply> respond) {
+void serve_list(NodeContext& node, NodeId sender, const List& request, Respond<ListReply> respond) {
   if (!node.state.is_ready()) {
     respond(nullptr);
     return;

@@ -7,7 +7,7 @@
 // When a round succeeds, this replica has every version that the peer had when it began.
 //
 // Threads: one.
-// Lifetime: Destroying `parts` drops outstanding callbacks without calling them.
+// Lifetime: Destroying `node` drops outstanding callbacks without calling them.
 #pragma once
 
 #include <memory>
@@ -18,8 +18,7 @@
 
 namespace kvferry::convergence {
 
-struct RepairParts;
-struct SharedState;
+struct NodeContext;
 
 /// Writes in flight make segments differ for a moment, so anti-entropy looks twice, this far apart.
 inline constexpr base::Millis kSecondLookDelay{200};
@@ -38,15 +37,15 @@ struct RoundOptions {
 
 /// The round fails if the ring, this store or the peer's incarnation changes meanwhile. `done` may
 /// run before this returns.
-void run_round(RepairParts& parts, NodeId peer, RoundOptions options, StepDone done);
+void run_round(NodeContext& node, Puller& puller, NodeId peer, RoundOptions options, StepDone done);
 
 /// Runs a round on behalf of a log.
-void run_log_copy(RepairParts& parts, NodeId peer, const PlaceSet& places,
+void run_log_copy(NodeContext& node, Puller& puller, NodeId peer, const PlaceSet& places,
                   std::shared_ptr<const LogCopy> copy, StepDone done);
 
 /// These two answer the requests of a peer's round. `respond` may run before they return.
-void serve_digests(SharedState& node, NodeId sender, const Digests& request,
+void serve_digests(NodeContext& node, NodeId sender, const Digests& request,
                    Respond<DigestsReply> respond);
-void serve_list(SharedState& node, NodeId sender, const List& request, Respond<ListReply> respond);
+void serve_list(NodeContext& node, NodeId sender, const List& request, Respond<ListReply> respond);
 
 }  // namespace kvferry::convergence

@@ -5,7 +5,10 @@
 #include <memory>
 #include <utility>
 
-#include "ring/engine/repair/repair_parts.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -21,7 +24,7 @@ std::vector<std::string> keys_of(const std::vector<Record>& records) {
 
 /// Deals with records that would otherwise stay for ever: a write that was in flight during a
 /// handover needs another one, and the horizon must be able to reach a stamp from a wrong clock.
-void note_leftovers(SharedState& node, const std::vector<Record>& records) {
+void note_leftovers(NodeContext& node, const std::vector<Record>& records) {
   for (const Record& record : records) {
     node.clock.observe(record.version.stamp);
     const std::uint64_t place = node.layout().place_of(record.key);
@@ -52,12 +55,13 @@ struct PurgeVotes {
 };
 
 /// A store that does not evict can only have lost a key that other replicas have by accident.
-void refill(RepairParts& parts, std::map<NodeId, std::vector<Record>> by_source, StepDone done) {
+void refill(NodeContext& node, Puller& puller, std::map<NodeId, std::vector<Record>> by_source,
+            StepDone done) {
   const auto join = Join::start(std::move(done));
   for (auto& [source, records] : by_source) {
-    if (!parts.node.state.opening().evicts && source != parts.node.self()) {
-      parts.puller.pull(source, std::move(records), {.cause = RepairCause::Scrub},
-                        [step = join->branch()](PullResult&& /*result*/) { step(true); });
+    if (!node.state.opening().evicts && source != node.self()) {
+      puller.pull(source, std::move(records), {.cause = RepairCause::Scrub},
+                  [step = join->branch()](PullResult&& /*result*/) { step(true); });
     }
   }
   join->close();
@@ -65,11 +69,13 @@ void refill(RepairParts& parts, std::map<NodeId, std::vector<Record>> by_source,
 
 }  // namespace
 
-Sweeper::Sweeper(RepairParts& parts)
-    : parts_(parts),
-      node_(parts.node),
-      due_(parts.node.environment.now() + parts.node.settings.options.sweep_interval),
-      blocks_((parts.node.records.segment_count() + kSegmentsPerStep - 1) / kSegmentsPerStep) {}
+Sweeper::Sweeper(NodeContext& node, LocalReplica& replica, Puller& puller, LocalLogs& logs)
+    : node_(node),
+      replica_(replica),
+      puller_(puller),
+      logs_(logs),
+      due_(node.environment.now() + node.settings.options.sweep_interval),
+      blocks_((node.records.segment_count() + kSegmentsPerStep - 1) / kSegmentsPerStep) {}
 
 void Sweeper::step() {
   if (is_running_ || node_.environment.now() < due_ || !node_.state.is_whole()) {
@@ -166,7 +172,7 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
     if (!confirmed.empty()) {
       commit_later(range, std::move(confirmed));
     }
-    refill(parts_, std::move(votes->with_data), std::move(done));
+    refill(node_, puller_, std::move(votes->with_data), std::move(done));
   });
   for (const Owner& owner : range.owners) {
     node_.messenger.call(owner.id, votes->purge,
@@ -250,13 +256,13 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
         Stamp horizon = node_.state.get().horizon;
         // A replica that has copied a tombstone may still have to replay older entries of the key.
         // Only the tombstone's version makes it skip them, so it must keep that until it is done.
-        const bool may_replay = !parts_.host.are_logs_up_to_date();
+        const bool may_replay = !logs_.are_up_to_date();
         for (std::size_t i = 0; i < found.keys.size(); ++i) {
           const auto& [key, version] = request.tombstones[i];
           const KeyState& state = found.keys[i];
           const bool was_purged = state.version.is_zero() && !state.is_present() &&
                                   version.stamp <= node_.state.get().horizon;
-          if (may_replay || !parts_.replica.is_complete(key) || parts_.replica.is_suspect(key) ||
+          if (may_replay || !replica_.is_complete(key) || replica_.is_suspect(key) ||
               (state.version != version && !was_purged)) {
             reply.answers.push_back(PurgeReply::Answer::Declines);
           } else if (state.is_present()) {
@@ -283,11 +289,10 @@ void Sweeper::commit(const Purge& request, Respond<PurgeReply> respond) {
   std::ranges::copy_if(
       request.tombstones, std::back_inserter(tombstones),
       [this](const Record& one) { return one.version.stamp <= node_.state.get().horizon; });
-  parts_.replica.purge(std::move(tombstones),
-                       [respond = std::move(respond)](bool /*is_done*/) mutable {
-                         PurgeReply reply;
-                         respond(&reply);
-                       });
+  replica_.purge(std::move(tombstones), [respond = std::move(respond)](bool /*is_done*/) mutable {
+    PurgeReply reply;
+    respond(&reply);
+  });
 }
 
 }  // namespace kvferry::convergence

@@ -11,7 +11,7 @@
 // the segments whose tombstones it has just confirmed.
 //
 // Threads: one.
-// Lifetime: RepairParts owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstddef>
@@ -25,8 +25,10 @@
 
 namespace kvferry::convergence {
 
-struct RepairParts;
-struct SharedState;
+class LocalLogs;
+class LocalReplica;
+class Puller;
+struct NodeContext;
 
 /// Confirmed tombstones that wait for the purge delay. Further ones wait for the next sweep.
 inline constexpr std::size_t kPendingPurgesMax = 2'000'000;
@@ -39,7 +41,7 @@ inline constexpr std::size_t kSweepBytesPerRecord = 256;
 
 class Sweeper {
  public:
-  explicit Sweeper(RepairParts& parts);
+  Sweeper(NodeContext& node, LocalReplica& replica, Puller& puller, LocalLogs& logs);
 
   /// Starts a sweep if one is due. The Node calls it whenever it wakes.
   void step();
@@ -74,8 +76,10 @@ class Sweeper {
   void confirm(Purge request, Respond<PurgeReply> respond);
   void commit(const Purge& request, Respond<PurgeReply> respond);
 
-  RepairParts& parts_;
-  SharedState& node_;
+  NodeContext& node_;
+  LocalReplica& replica_;
+  Puller& puller_;
+  LocalLogs& logs_;
   base::SteadyTime due_;
   std::uint64_t generation_ = 0;
   std::uint64_t ring_hash_ = 0;

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_runtime.h"
+#include "ring/engine/state/ports.h"
+#include "ring/members/members.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -14,7 +16,7 @@ bool has_kept_all_writes(const NodeState& stored, const StoreOpening& opening) {
   return stored.syncs_writes && opening.syncs_writes && opening.has_reloaded;
 }
 
-void report_unusable_state(const SharedState& node, bool is_of_another_node) {
+void report_unusable_state(const NodeRuntime& node, bool is_of_another_node) {
   node.log(base::LogLevel::Warning, is_of_another_node
                                         ? "the store was used by another node, or with another hash"
                                         : "the node's state in the store is damaged");
@@ -22,8 +24,11 @@ void report_unusable_state(const SharedState& node, bool is_of_another_node) {
 
 }  // namespace
 
-LocalState::LocalState(SharedState& node, std::uint64_t owner)
-    : node_(node), state_{.owner = owner} {}
+LocalState::LocalState(NodeRuntime& node, members::Members& members, LocalStateHost& host)
+    : node_(node),
+      members_(members),
+      host_(host),
+      state_{.owner = hash_bytes(encode(node.self()), node.placement_hash)} {}
 
 namespace {
 
@@ -42,15 +47,15 @@ void LocalState::on_store_opened(StoreOpening opening) {
     return;
   }
   const bool is_own = stored && stored->owner == state_.owner;
-  const bool had_id = node_.members.list().version.ring_id != 0;
+  const bool had_id = members_.list().version.ring_id != 0;
   opening.is_intact = opening.is_intact || (is_own && has_kept_all_writes(*stored, opening));
   const bool is_intact = is_own && opening.is_intact;
-  if (!node_.members.on_store_opened(stored ? &*stored : nullptr, is_own, is_intact,
-                                     opening.has_records)) {
+  if (!members_.on_store_opened(stored ? &*stored : nullptr, is_own, is_intact,
+                                opening.has_records)) {
     on_store_closed("it belongs to another ring");
     return;
   }
-  if (is_own && !had_id && node_.members.list().exists()) {
+  if (is_own && !had_id && members_.list().exists()) {
     epoch_ = stored->epoch;  // A flush that the node has heard of meanwhile may be a stranger's.
   }
   is_borrowed_ = stored && !is_own;
@@ -77,7 +82,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
   state_.syncs_writes = opening_.syncs_writes;
-  node_.observer.on_store_opened(opening_.hard_states, reloaded_tenures(stored, is_own, opening_));
+  host_.on_store_opened(opening_.hard_states, reloaded_tenures(stored, is_own, opening_));
   if (state_.epoch == epoch_) {
     become_ready();
   } else {
@@ -105,7 +110,7 @@ void LocalState::load(const NodeState& stored) {
   epoch_ = opening_.is_intact ? std::max(epoch_, stored.epoch) : stored.epoch;
   knows_store_epoch_ = true;
   was_told_to_flush_ = false;
-  node_.status_exchange.on_state_loaded(stored);
+  host_.on_state_loaded(stored);
 }
 
 void LocalState::become_ready() {
@@ -114,8 +119,7 @@ void LocalState::become_ready() {
   stage_ = Stage::Ready;
   saved_ceiling_ = {};
   follow_layout(node_.layout(), {});
-  node_.records.rebuild(opening_.has_records);
-  node_.status_exchange.review_peers();
+  host_.on_store_ready();
   node_.announce();
   if (is_ready()) {
     finish(flush_waiters_, true);
@@ -184,14 +188,14 @@ void LocalState::save(Done done) {
 NodeState LocalState::stored_form() const {
   NodeState stored = state_;
   stored.roster = node_.roster.entries();
-  stored.members = node_.members.state();
+  stored.members = members_.state();
   return stored;
 }
 
 void LocalState::write_state() {
   // The state of another node stays in the store until this one has found that they share a ring.
-  is_borrowed_ = is_borrowed_ &&
-                 (state_.phase < Phase::Switched || node_.members.role() != members::Role::Member);
+  is_borrowed_ =
+      is_borrowed_ && (state_.phase < Phase::Switched || members_.role() != members::Role::Member);
   if (!is_dirty_ || is_saving_ || !is_ready() || is_borrowed_) {
     return;
   }
@@ -225,7 +229,7 @@ void LocalState::lose_data(std::string_view reason) {
   state.synced = state.is_solo ? Stamp{} : state.synced;
   state.has_adopted = false;
   state.is_solo = false;
-  node_.peers.learn({node_.self(), state.incarnation, opening_.is_volatile});
+  host_.on_new_incarnation({node_.self(), state.incarnation, opening_.is_volatile});
   node_.announce();
 }
 
@@ -269,14 +273,14 @@ void LocalState::review_epoch(NodeId id, const Status& peer) {
   if (theirs > epoch_ && (!is_voter || (is_peer_voter && !peer.state.is_solo))) {
     enter_epoch(theirs, id);
   } else if (theirs < epoch_ && is_peer_voter && !is_voter && !was_told_to_flush_ &&
-             !node_.peers.has_voter_in(epoch_)) {
+             !host_.has_voter_in(epoch_)) {
     enter_epoch(theirs, id);
   }
 }
 
 bool LocalState::must_repeat_flush(const Status& peer) const {
   return was_told_to_flush_ && state_.complete.empty() && peer.state.epoch < epoch_ &&
-         !node_.peers.has_voter_in(epoch_);
+         !host_.has_voter_in(epoch_);
 }
 
 void LocalState::flush(const Stamp& epoch, NodeId coordinator, Done done) {
@@ -304,7 +308,7 @@ void LocalState::enter_epoch(const Stamp& epoch, NodeId peer) {
   if (!is_ready()) {
     return;
   }
-  if (knows_store_epoch_ || !state_.complete.empty() || node_.records.count() != 0) {
+  if (knows_store_epoch_ || !state_.complete.empty() || host_.record_count() != 0) {
     wipe();
     return;
   }
@@ -319,7 +323,7 @@ void LocalState::enter_epoch(const Stamp& epoch, NodeId peer) {
 void LocalState::wipe() {
   node_.log(base::LogLevel::Warning, "the ring was flushed, so the node empties its store",
             {{"peer", flushed_by_ == 0 ? "none" : node_.name(flushed_by_)},
-             {"records", std::to_string(node_.records.count())}});
+             {"records", std::to_string(host_.record_count())}});
   stage_ = Stage::Wiping;
   ++generation_;
   // The state keeps its old epoch until the store has confirmed.
@@ -348,7 +352,7 @@ void LocalState::on_wiped(const Stamp& epoch, StoreOutcome outcome) {
   }
   opening_.has_records = false;
   opening_.has_data = false;
-  node_.observer.on_store_wiped();
+  host_.on_store_wiped();
   become_ready();
 }
 

@@ -8,7 +8,7 @@
 //      \--failed--> Closed <--lost; opens again by itself
 //
 // Threads: one.
-// Lifetime: SharedState owns it.
+// Lifetime: NodeContext owns it.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,12 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+class LocalStateHost;
+struct NodeRuntime;
+
+namespace members {
+class Members;
+}  // namespace members
 
 /// The stored ceiling runs this far ahead of the promises, so that few promises wait for a write.
 inline constexpr base::Millis kCeilingLead{1'000};
@@ -36,8 +41,7 @@ class LocalState final : public StoreListener {
  public:
   using Done = base::Callback<void(bool)>;
 
-  /// `owner` is NodeState::owner.
-  LocalState(SharedState& node, std::uint64_t owner);
+  LocalState(NodeRuntime& node, members::Members& members, LocalStateHost& host);
 
   void on_store_opened(StoreOpening opening) override;
   void on_store_closed(std::string_view reason) override;
@@ -104,7 +108,9 @@ class LocalState final : public StoreListener {
   void write_state();
   static void finish(std::vector<Done>& waiters, bool is_done);
 
-  SharedState& node_;
+  NodeRuntime& node_;
+  members::Members& members_;
+  LocalStateHost& host_;
   NodeState state_;
   StoreOpening opening_;
   StoreFigures figures_;

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <array>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/local_state.h"
+#include "ring/engine/state/peers.h"
+#include "ring/engine/state/silence_watch.h"
+#include "ring/engine/state/status_schedule.h"
 #include "ring/engine/state/validation.h"
 
 namespace kvferry::convergence {
@@ -15,7 +18,7 @@ constexpr std::size_t kMessageBytesKept = std::size_t{256} << 10;
 }  // namespace
 
 bool Messenger::may_send(NodeId peer, MessageType type) const {
-  return type == MessageType::Status || node_.peers.is_up(peer);
+  return type == MessageType::Status || peers_.is_up(peer);
 }
 
 base::Millis Messenger::timeout_of(NodeId peer, MessageType type) const {
@@ -23,7 +26,7 @@ base::Millis Messenger::timeout_of(NodeId peer, MessageType type) const {
   if (channel_of(type) == Channel::Repair || type == MessageType::Flush) {
     return settings.repair_timeout;
   }
-  const Peer* const known = node_.peers.find(peer);
+  const Peer* const known = peers_.find(peer);
   const base::Millis timeout =
       known != nullptr && known->is_local ? settings.local_timeout : settings.remote_timeout;
   return type == MessageType::Status ? std::max(timeout, settings.status_interval) : timeout;
@@ -34,16 +37,16 @@ void Messenger::begin_message(std::string& bytes) const {
     std::string().swap(bytes);
   }
   bytes.clear();
-  Encoder(bytes).put(Envelope{.sender = self_, .epoch = node_.state.epoch()});
+  Encoder(bytes).put(Envelope{.sender = self_, .epoch = state_.epoch()});
 }
 
 void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload,
                          Network::ReplyHandler on_reply) {
   if (channel_of(type) != Channel::Repair) {
-    node_.silence.on_sent(peer);
+    silence_.on_sent(peer);
   }
   if (type != MessageType::Status) {
-    node_.status_schedule.watch(peer);
+    schedule_.watch(peer);
   }
   const base::Millis timeout =
       std::min(timeout_of(peer, type) + transfer_time(payload.size()) +
@@ -58,7 +61,7 @@ void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload
 
 void Messenger::note_end(NodeId peer, MessageType type, bool has_replied) {
   if (channel_of(type) != Channel::Repair) {
-    node_.silence.on_ended(peer, has_replied);
+    silence_.on_ended(peer, has_replied);
   }
 }
 
@@ -90,7 +93,7 @@ bool Messenger::accepts_epoch(MessageType type, const Envelope& envelope) {
   if (type == MessageType::Flush) {
     node_.clock.observe(envelope.epoch);
   }
-  if (envelope.epoch == node_.state.epoch() || type == MessageType::Status ||
+  if (envelope.epoch == state_.epoch() || type == MessageType::Status ||
       type == MessageType::Flush) {
     return true;
   }
@@ -177,7 +180,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Responder
     // A simulated earlier release refuses, as a real one does.
     const std::optional<members::Hello> hello =
         node_.settings.protocol < kListProtocol ? std::nullopt : take_hello(decoder.rest());
-    respond(hello ? compose_hello(node_.members.on_hello(*hello)) : std::string());
+    respond(hello ? compose_hello(handler_.greet(*hello)) : std::string());
     return;
   }
   const bool is_known = type >= MessageType::Status && type <= MessageType::Stage &&

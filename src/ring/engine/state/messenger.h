@@ -1,7 +1,7 @@
 // Messenger: sends typed requests to ring members, this node included, and decodes theirs.
 //
 // Threads: one.
-// Lifetime: SharedState owns it. Destroying the engine drops outstanding callbacks without calling
+// Lifetime: NodeContext owns it. Destroying the engine drops outstanding callbacks without calling
 //           them.
 #pragma once
 
@@ -14,6 +14,7 @@
 
 #include "core/base/callback.h"
 #include "core/base/log.h"
+#include "ring/engine/state/node_runtime.h"
 #include "ring/engine/state/ports.h"
 #include "ring/engine/state/surroundings.h"
 #include "ring/members/ports.h"
@@ -23,12 +24,22 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+class LocalState;
+class Peers;
+class SilenceWatch;
+class StatusSchedule;
 
 class Messenger {
  public:
-  Messenger(SharedState& node, RequestHandler& handler, NodeId self)
-      : node_(node), handler_(handler), self_(self) {}
+  Messenger(NodeRuntime& node, const LocalState& state, const Peers& peers, SilenceWatch& silence,
+            StatusSchedule& schedule, RequestHandler& handler)
+      : node_(node),
+        state_(state),
+        peers_(peers),
+        silence_(silence),
+        schedule_(schedule),
+        handler_(handler),
+        self_(node.self()) {}
 
   /// Calls `on_reply(Reply*)` exactly once, possibly before this returns, with null if there is no
   /// reply. A second parameter, if it has one, tells whether the request may have been executed.
@@ -109,7 +120,11 @@ class Messenger {
   bool accepts_epoch(MessageType type, const Envelope& envelope);
   void count_bytes(MessageType type, std::size_t bytes);
 
-  SharedState& node_;
+  NodeRuntime& node_;
+  const LocalState& state_;
+  const Peers& peers_;
+  SilenceWatch& silence_;
+  StatusSchedule& schedule_;
   RequestHandler& handler_;
   NodeId self_;
   std::string request_bytes_;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "core/base/callback.h"
+#include "ring/model/environment.h"
 #include "ring/topology/consistency.h"
 
 namespace kvferry::convergence {
@@ -61,8 +62,9 @@ struct RequestBatch {
     /// Its thread sets this when it closes the connection. No attempt is sent afterwards.
     std::atomic<bool> is_abandoned = false;
     bool polls = false;  // Time alone may let the request succeed.
-    /// Whether the request has found nothing before. Only the engine uses it until the result.
-    bool has_waited = false;
+    // Only the engine uses the rest until the result.
+    bool has_waited = false;  // The request has found nothing before.
+    NodeId proxy = 0;         // The node that its last attempt was forwarded to, if any.
   };
   /// How a request runs if the batch needs no log.
   struct Unordered {
@@ -94,6 +96,20 @@ struct BatchResult {
 };
 
 using BatchHandler = base::Callback<void(BatchResult&&)>;
+
+struct LogRequest;
+
+/// Appends `request` to the batch, and counts it.
+void add_request(RequestBatch& batch, const LogRequest& request);
+/// Returns one result for each request of the batch.
+std::vector<OperationResult> unpack_results(const BatchResult& result);
+
+/// Converts between the outcomes of the engine and those of the peer protocol.
+template <typename To, typename From>
+To convert_outcome(From outcome) {
+  const To failure = outcome == From::NotExecuted ? To::NotExecuted : To::Unknown;
+  return outcome == From::Done ? To::Done : failure;
+}
 
 /// Whether a range's log serves such a request. The others need no leader.
 constexpr bool needs_log(Operation::Kind kind, ring::Consistency level,

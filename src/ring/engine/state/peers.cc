@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/local_state.h"
+#include "ring/engine/state/node_runtime.h"
+#include "ring/members/members.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -42,7 +44,7 @@ const Status* Peers::in_step(NodeId id) const {
   const Status* const known = status(id);
   const bool is_in_step = known != nullptr && known->is_store_ready &&
                           known->ring_hash == node_.layout().hash() &&
-                          known->state.epoch == node_.state.epoch();
+                          known->state.epoch == state_.epoch();
   return is_in_step ? known : nullptr;
 }
 
@@ -52,7 +54,7 @@ bool Peers::is_up(NodeId id) const {
 
 bool Peers::has_store(NodeId id) const {
   if (id == node_.self()) {
-    return !node_.state.is_closed();
+    return !state_.is_closed();
   }
   const Status* const known = status(id);
   return known != nullptr && known->condition != Condition::StoreDown;
@@ -69,7 +71,7 @@ bool Peers::is_responsive(NodeId id) const {
 
 bool Peers::refuses_writes(NodeId id) const {
   const Status* const known = status(id);
-  return id == node_.self() ? node_.state.is_full() : known != nullptr && known->is_full;
+  return id == node_.self() ? state_.is_full() : known != nullptr && known->is_full;
 }
 
 bool Peers::can_reach(const Range& range, const Demand& demand) const {
@@ -100,14 +102,14 @@ bool Peers::is_settling() const {
       return !node_.roster.find(id)->address.empty();
     }
     return peer->link == LinkState::Up && !peer->is_greeted &&
-           (node_.members.is_open(id) || node_.members.is_opening(id));
+           (members_.is_open(id) || members_.is_opening(id));
   });
 }
 
 bool Peers::is_stopped(NodeId id) const {
   // A refusal at the address of a replaced host says nothing about the member.
   const Peer* const peer = find(id);
-  return peer != nullptr && peer->link == LinkState::Refused && node_.members.is_dialing(id);
+  return peer != nullptr && peer->link == LinkState::Refused && members_.is_dialing(id);
 }
 
 bool Peers::has_lost_records(NodeId id) const {
@@ -144,7 +146,7 @@ void Peers::take_item_limit(NodeId sender, const Status& status) {
   const auto announced = std::ranges::find(status.incarnations, kItemLimitId, &Incarnation::node);
   const std::uint64_t limit = announced != status.incarnations.end()
                                   ? announced->stamp.time
-                                  : node_.state.figures().earlier_item_bytes_max;
+                                  : state_.figures().earlier_item_bytes_max;
   if (std::exchange(at(sender).item_bytes_max, limit) != limit) {
     limited_roster_.reset();
   }
@@ -184,7 +186,7 @@ bool Peers::take_incarnations(NodeId sender, Status& status) {
 std::vector<Incarnation> Peers::incarnations_for(NodeId receiver) {
   const Peer* const peer = find(receiver);
   std::vector<Incarnation> listed = {
-      {.node = kItemLimitId, .stamp = {.time = node_.state.figures().item_bytes_max}}};
+      {.node = kItemLimitId, .stamp = {.time = state_.figures().item_bytes_max}}};
   if (peer != nullptr && peer->status && peer->status->log &&
       peer->status->log->incarnations_hash == incarnations_hash()) {
     for (const NodeId id : {node_.self(), receiver}) {

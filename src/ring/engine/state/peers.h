@@ -3,7 +3,7 @@
 // lost data. A view is a hash of a key's owners in one datacenter and of their incarnations.
 //
 // Threads: one.
-// Lifetime: SharedState owns it. A returned Status is valid until that peer's link or status
+// Lifetime: NodeContext owns it. A returned Status is valid until that peer's link or status
 // changes.
 #pragma once
 
@@ -19,7 +19,12 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+class LocalState;
+struct NodeRuntime;
+
+namespace members {
+class Members;
+}  // namespace members
 
 struct Peer {
   LinkState link = LinkState::Untried;
@@ -46,7 +51,8 @@ struct Peer {
 
 class Peers {
  public:
-  explicit Peers(SharedState& node) : node_(node) {}
+  Peers(NodeRuntime& node, const members::Members& members, const LocalState& state)
+      : node_(node), members_(members), state_(state) {}
 
   /// at() adds an entry for an unknown peer, for which find() returns null.
   Peer& at(NodeId id);
@@ -94,7 +100,9 @@ class Peers {
   bool has_store(NodeId id) const;
   void take_item_limit(NodeId sender, const Status& status);
 
-  SharedState& node_;
+  NodeRuntime& node_;
+  const members::Members& members_;
+  const LocalState& state_;
   std::map<NodeId, Peer> peers_;
   std::unordered_map<NodeId, Peer*> index_;  // Into `peers_`, which gives a repeatable order.
   std::uint64_t item_bytes_max_ = 0;

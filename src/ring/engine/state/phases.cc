@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/local_state.h"
+#include "ring/engine/state/node_runtime.h"
+#include "ring/engine/state/peers.h"
+#include "ring/members/members.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -18,45 +21,45 @@ bool has_persistent_store(NodeId id, const Status& status) {
 }  // namespace
 
 void Phases::advance() {
-  const NodeState& state = node_.state.get();
+  const NodeState& state = state_.get();
   if (state.phase == Phase::Enforced && !state.is_solo) {
     return;
   }
   if (state.is_solo && has_link_in(LinkState::Incapable)) {
     // A gossip seed starts without knowing any member, and must not switch the ring by itself.
-    node_.state.lose_data("");
-    node_.state.edit().phase = Phase::Starting;
-    node_.state.edit().horizon = state.epoch;
+    state_.lose_data("");
+    state_.edit().phase = Phase::Starting;
+    state_.edit().horizon = state.epoch;
     has_announced_switch_ = false;
     enter(Phase::Waiting);
   }
-  if (is_ring_known_ && !node_.state.is_unknown() && are_all_peers_in(Phase::Starting)) {
+  if (is_ring_known_ && !state_.is_unknown() && are_all_peers_in(Phase::Starting)) {
     enter(Phase::Switched);
   }
   if (has_announced_switch_ && are_all_peers_in(Phase::Switched)) {
     enter(Phase::Enforced);
     if (state.is_solo && !node_.roster.others().empty()) {
-      node_.state.edit().is_solo = false;
+      state_.edit().is_solo = false;
       node_.announce();
     }
   }
 }
 
 void Phases::end_start() {
-  if (node_.state.get().phase != Phase::Starting) {
+  if (state_.get().phase != Phase::Starting) {
     return;
   }
   const bool has_no_hope =
       !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
-  const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
-  if (!node_.status_exchange.is_overdue() && !(is_settled && has_no_hope)) {
+  const bool is_settled = !state_.is_unknown() && !peers_.is_settling();
+  if (!node_.is_overdue() && !(is_settled && has_no_hope)) {
     return;
   }
   if (may_serve_without_versions()) {
     enter(Phase::Waiting);
   } else if (!std::exchange(was_undecided_, true)) {
-    const std::string cause = node_.state.is_ready() ? "finds no record of the ring in its store"
-                                                     : "cannot read its store";
+    const std::string cause =
+        state_.is_ready() ? "finds no record of the ring in its store" : "cannot read its store";
     node_.log(base::LogLevel::Notice,
               "the node " + cause +
                   ", and refuses requests until it has reached a serving member or all members",
@@ -65,7 +68,7 @@ void Phases::end_start() {
 }
 
 Phase Phases::announced() const {
-  const Phase phase = node_.state.get().phase;
+  const Phase phase = state_.get().phase;
   return phase == Phase::Switched && !has_announced_switch_ ? Phase::Waiting : phase;
 }
 
@@ -74,15 +77,15 @@ Phase Phases::announced() const {
 /// lost. A volatile store is empty at every start, so a ring of caches needs no sign; otherwise it
 /// could not restart without one of its members.
 bool Phases::may_serve_without_versions() const {
-  if (node_.members.knows_of_ring_id()) {
+  if (members_.knows_of_ring_id()) {
     return false;
   }
   if (was_waiting_ || has_link_in(LinkState::Incapable)) {
     return true;
   }
-  bool is_ring_of_caches = node_.state.opening().is_volatile;
+  bool is_ring_of_caches = state_.opening().is_volatile;
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.status(id);
+    const Status* const status = peers_.status(id);
     if (status != nullptr && has_persistent_store(id, *status)) {
       if (status->state.phase == Phase::Waiting) {
         return true;
@@ -94,13 +97,13 @@ bool Phases::may_serve_without_versions() const {
 }
 
 bool Phases::is_undecided() const {
-  return was_undecided_ && node_.state.get().phase == Phase::Starting;
+  return was_undecided_ && state_.get().phase == Phase::Starting;
 }
 
 /// Whether all other members are up, have this node's ring, and have reached `phase`.
 bool Phases::are_all_peers_in(Phase phase) const {
   return std::ranges::all_of(node_.roster.others(), [&](NodeId id) {
-    const Status* const status = node_.peers.status(id);
+    const Status* const status = peers_.status(id);
     return status != nullptr && status->ring_hash == node_.layout().hash() &&
            status->state.phase >= phase;
   });
@@ -108,23 +111,23 @@ bool Phases::are_all_peers_in(Phase phase) const {
 
 bool Phases::has_link_in(LinkState link) const {
   return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
-    const LinkState state = node_.peers.at(id).link;
+    const LinkState state = peers_.at(id).link;
     const bool is_down = state == LinkState::Refused || state == LinkState::TlsFailed;
     return (is_down ? LinkState::Down : state) == link;
   });
 }
 
 void Phases::enter(Phase phase) {
-  if (phase <= node_.state.get().phase) {
+  if (phase <= state_.get().phase) {
     return;
   }
-  node_.state.edit().phase = phase;
+  state_.edit().phase = phase;
   node_.announce();
   if (phase == Phase::Waiting) {
     has_waited_ = true;
   } else if (phase == Phase::Switched) {
     node_.environment.after(has_waited_ ? node_.settings.switch_delay : base::Millis(0), [this] {
-      has_announced_switch_ = node_.state.get().phase >= Phase::Switched;
+      has_announced_switch_ = state_.get().phase >= Phase::Switched;
       node_.announce();
     });
   } else {
@@ -134,12 +137,12 @@ void Phases::enter(Phase phase) {
 }
 
 std::string Phases::disagreement() const {
-  const bool has_list = node_.members.list().exists();
+  const bool has_list = members_.list().exists();
   if (!is_ring_known_ && !has_list) {
     return "the seed provider has not named the ring's members yet";
   }
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.status(id);
+    const Status* const status = peers_.status(id);
     if (status != nullptr && has_list && status->roster_hash != node_.roster.hash()) {
       return node_.name(id) +
              " has another list of members than this node; wait a moment, and if "
@@ -159,8 +162,8 @@ std::string Phases::obstacle() const {
     return cause;
   }
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.status(id);
-    if (node_.peers.at(id).link == LinkState::Incapable) {
+    const Status* const status = peers_.status(id);
+    if (peers_.at(id).link == LinkState::Incapable) {
       return node_.name(id) + " does not have convergence: on";
     }
     if (status == nullptr) {

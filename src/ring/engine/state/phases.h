@@ -3,7 +3,7 @@
 //   Starting --> Waiting --> Switched --> Enforced      (a node may skip Waiting)
 //
 // Threads:  one.
-// Lifetime: SharedState owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <string>
@@ -13,11 +13,18 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+class LocalState;
+class Peers;
+struct NodeRuntime;
+
+namespace members {
+class Members;
+}  // namespace members
 
 class Phases {
  public:
-  explicit Phases(SharedState& node) noexcept : node_(node) {}
+  Phases(NodeRuntime& node, const members::Members& members, LocalState& state, Peers& peers)
+      : node_(node), members_(members), state_(state), peers_(peers) {}
 
   /// The ring is unknown until a seed provider has answered.
   void set_ring_known(bool is_known) noexcept { is_ring_known_ = is_known; }
@@ -49,7 +56,10 @@ class Phases {
   bool has_link_in(LinkState link) const;
   bool may_serve_without_versions() const;
 
-  SharedState& node_;
+  NodeRuntime& node_;
+  const members::Members& members_;
+  LocalState& state_;
+  Peers& peers_;
   bool is_ring_known_ = true;
   bool has_waited_ = false;
   bool was_waiting_ = false;  // The stored state has the phase Waiting.

@@ -1,4 +1,4 @@
-// StateObserver and RequestHandler: all that the shared state needs from the parts above it.
+// The interfaces through which the classes of this module call the parts above them.
 //
 // Threads: one.
 #pragma once
@@ -14,16 +14,53 @@
 
 namespace kvferry::convergence {
 
-class StateObserver {
+/// Does the work that NodeRuntime schedules.
+class JobRunner {
  public:
-  /// Lets the background jobs look for work. `is_full` is false if the members have not changed.
-  virtual void run_jobs(bool is_full) = 0;
+  /// Lets the background jobs look for work. `has_news` is false if the members have not changed.
+  virtual void run_jobs(bool has_news) = 0;
+  /// Sends this node's status to every peer that is connected.
+  virtual void send_statuses() = 0;
+
+ protected:
+  ~JobRunner() = default;
+};
+
+/// Follows the life cycle of the store, for LocalState.
+class LocalStateHost {
+ public:
+  /// The node has taken over the state that its store had saved.
+  virtual void on_state_loaded(const NodeState& stored) = 0;
   /// `reloaded` has the tenures of a store that has restarted from files, which may be out of date.
   virtual void on_store_opened(std::span<const StoredHardState> hard_states,
                                std::vector<Tenure> reloaded) = 0;
   /// A flush has emptied the store.
   virtual void on_store_wiped() = 0;
+  virtual void on_store_ready() = 0;
+  /// The store may have lost data, so the node has taken this incarnation.
+  virtual void on_new_incarnation(const Incarnation& incarnation) = 0;
 
+  /// These two work like RecordIndex::count() and Peers::has_voter_in().
+  virtual std::uint64_t record_count() const = 0;
+  virtual bool has_voter_in(const Stamp& epoch) const = 0;
+
+ protected:
+  ~LocalStateHost() = default;
+};
+
+/// Sends the statuses that StatusSchedule finds due.
+class StatusSender {
+ public:
+  /// Sends this node's status to a connected peer, as soon as no earlier one is outstanding.
+  virtual void exchange(NodeId id) = 0;
+
+ protected:
+  ~StatusSender() = default;
+};
+
+/// Takes part in the exchanges of StatusExchange.
+class StatusObserver {
+ public:
   /// The peer has answered a Status for the first time on its present link.
   virtual void on_peer_greeted(NodeId id) = 0;
   /// The peer has answered a Status that this node sent at `asked_at`.
@@ -37,7 +74,7 @@ class StateObserver {
   virtual void absorb_status(NodeId sender, Status& status) = 0;
 
  protected:
-  ~StateObserver() = default;
+  ~StatusObserver() = default;
 };
 
 /// Receives a reply, which it may move from, or null for a refusal.
@@ -49,6 +86,8 @@ using Respond = base::Callback<void(Reply*)>;
 class RequestHandler {
  public:
   virtual ~RequestHandler() = default;
+
+  virtual members::Hello greet(const members::Hello& hello) = 0;
 
   virtual void serve(NodeId sender, Status request, Respond<Status> respond) = 0;
   virtual void serve(NodeId sender, Put request, Respond<PutReply> respond) = 0;

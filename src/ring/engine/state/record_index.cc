@@ -6,7 +6,8 @@
 #include <utility>
 
 #include "ring/engine/state/join.h"
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/local_state.h"
+#include "ring/engine/state/node_runtime.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -21,11 +22,11 @@ std::uint64_t record_hash(std::uint64_t key_hash, const Version& version) {
 
 }  // namespace
 
-RecordIndex::RecordIndex(SharedState& node)
-    : node_(node), counts_(std::size_t{1} << node.settings.segment_bits) {}
+RecordIndex::RecordIndex(NodeRuntime& node, const LocalState& state)
+    : node_(node), state_(state), counts_(std::size_t{1} << node.settings.segment_bits) {}
 
 bool RecordIndex::is_valid() const noexcept {
-  return is_built_ && node_.state.is_ready();
+  return is_built_ && state_.is_ready();
 }
 
 void RecordIndex::rebuild(bool may_have_records) {
@@ -52,7 +53,7 @@ void RecordIndex::follow_layout() {
   }
   ++rebuild_;
   is_built_ = are_counts_exact_ && count_ == 0;
-  if (!is_built_ && node_.state.is_ready()) {
+  if (!is_built_ && state_.is_ready()) {
     rebuild_from(0, rebuild_);
   }
 }
@@ -132,7 +133,7 @@ void RecordIndex::list(std::span<const std::uint16_t> segments, Listed done) {
     done(is_listed ? all.get() : nullptr);
   });
   for (const std::uint16_t segment : segments) {
-    if (are_counts_exact_ && counts_[segment] == 0 && node_.state.is_ready()) {
+    if (are_counts_exact_ && counts_[segment] == 0 && state_.is_ready()) {
       continue;
     }
     const auto overlay = overlays_.emplace(segment, std::vector<Record>());

@@ -6,7 +6,7 @@
 // nodes own. A write updates the digests, and every listing recomputes those of its segment.
 //
 // Threads: one.
-// Lifetime: SharedState owns it. The vector that a Listed callback receives is valid only during
+// Lifetime: NodeContext owns it. The vector that a Listed callback receives is valid only during
 // the
 //           call.
 #pragma once
@@ -26,7 +26,8 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+class LocalState;
+struct NodeRuntime;
 
 /// Background jobs list this many segments in one step.
 inline constexpr std::uint32_t kSegmentsPerStep = 64;
@@ -36,7 +37,7 @@ class RecordIndex {
   /// Receives null if the store has failed.
   using Listed = base::Callback<void(std::vector<Record>*)>;
 
-  explicit RecordIndex(SharedState& node);
+  RecordIndex(NodeRuntime& node, const LocalState& state);
 
   /// Reads all records of a store that has just opened, in the background.
   void rebuild(bool may_have_records);
@@ -96,7 +97,8 @@ class RecordIndex {
   void finish_listing(Overlays::iterator overlay, std::vector<Record>& records);
   void toggle(std::uint32_t segment, std::string_view key, std::uint64_t hash);
 
-  SharedState& node_;
+  NodeRuntime& node_;
+  const LocalState& state_;
   std::shared_ptr<const Layout> layout_;
   std::map<NodeId, std::vector<std::uint64_t>> digests_;
   std::vector<std::vector<std::uint64_t*>> digests_by_range_;

@@ -2,7 +2,8 @@
 
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_runtime.h"
+#include "ring/engine/state/peers.h"
 
 namespace kvferry::convergence {
 
@@ -35,7 +36,7 @@ bool SilenceWatch::is_long(NodeId peer, const Silence& silence) const {
   if (!silence.since || node_.environment.now() - *silence.since <= kSilenceMax) {
     return false;
   }
-  const Peer* const known = node_.peers.find(peer);
+  const Peer* const known = peers_.find(peer);
   return known != nullptr && known->is_local;
 }
 

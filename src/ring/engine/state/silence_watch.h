@@ -6,7 +6,7 @@
 // that a quorum has answered without it, or for kSilenceMax after any request in the datacenter.
 //
 // Threads: one.
-// Lifetime: SharedState owns it.
+// Lifetime: NodeContext owns it.
 #pragma once
 
 #include <map>
@@ -20,7 +20,8 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+class Peers;
+struct NodeRuntime;
 
 inline constexpr base::Millis kSilenceMax{50};
 
@@ -28,7 +29,7 @@ class SilenceWatch {
  public:
   using Waiter = base::Callback<void(bool has_replied)>;
 
-  explicit SilenceWatch(SharedState& node) : node_(node) {}
+  SilenceWatch(NodeRuntime& node, const Peers& peers) : node_(node), peers_(peers) {}
 
   /// Call this for each request to `peer`, and on_ended() when that request ends.
   void on_sent(NodeId peer);
@@ -52,7 +53,8 @@ class SilenceWatch {
   bool is_long(NodeId peer, const Silence& silence) const;
   void release(Silence& silence, bool has_replied);
 
-  SharedState& node_;
+  NodeRuntime& node_;
+  const Peers& peers_;
   std::map<NodeId, Silence> silences_;
 };
 

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/local_state.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/engine/state/phases.h"
+#include "ring/engine/state/ports.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -17,7 +20,7 @@ bool is_well_formed(const Status& status) {
          state.outgoing.is_well_formed() && is_well_formed(state.roster);
 }
 
-void report_mismatch(const SharedState& node, NodeId sender, bool has_same_rules) {
+void report_mismatch(const NodeContext& node, NodeId sender, bool has_same_rules) {
   node.log(base::LogLevel::Error,
            has_same_rules
                ? "this node counts as down: the ring has switched to protocol 2, which its release "
@@ -29,11 +32,11 @@ void report_mismatch(const SharedState& node, NodeId sender, bool has_same_rules
 
 }  // namespace
 
-StatusExchange::StatusExchange(SharedState& node)
-    : node_(node), started_at_(node.environment.now()) {}
+StatusExchange::StatusExchange(NodeContext& node, Phases& phases, StatusObserver& observer)
+    : node_(node), phases_(phases), observer_(observer) {}
 
 void StatusExchange::configure(const RingDescription& description) {
-  node_.phases.set_ring_known(description.is_known);
+  phases_.set_ring_known(description.is_known);
   std::vector<Destination> discovered;
   for (const ring::RingNode& node : description.ring->nodes()) {
     if (id_of(node) != node_.self()) {
@@ -58,7 +61,7 @@ void StatusExchange::review_addresses() {
 }
 
 void StatusExchange::on_state_loaded(const NodeState& stored) {
-  node_.phases.note_stored(stored.phase);
+  phases_.note_stored(stored.phase);
   const MemberList& list = node_.members.list();
   if (stored.phase < Phase::Switched) {
     if (list.exists()) {
@@ -84,7 +87,7 @@ void StatusExchange::on_state_loaded(const NodeState& stored) {
     *change = {.is_changed = true};
   }
   apply(change);
-  node_.phases.enter(stored.phase);
+  phases_.enter(stored.phase);
 }
 
 void StatusExchange::follow_list() {
@@ -168,7 +171,7 @@ void StatusExchange::start_over(NodeId id) {
   peer.knows_of_drain = false;
   peer.offers_logs = false;
   if (!node_.members.is_open(id) && !node_.members.is_opening(id)) {
-    node_.observer.on_peer_down(id);
+    observer_.on_peer_down(id);
   }
   peer.clock_base_ms.reset();
   peer.status.reset();
@@ -235,9 +238,9 @@ void StatusExchange::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   absorb(id, std::move(*reply));
   peer.knows_of_drain = was_stopping;
   if (!std::exchange(peer.is_greeted, true)) {
-    node_.observer.on_peer_greeted(id);
+    observer_.on_peer_greeted(id);
   }
-  node_.observer.on_peer_replied(id, asked_at);
+  observer_.on_peer_replied(id, asked_at);
   if (peer.must_ask_again) {
     exchange(id);
   }
@@ -278,7 +281,7 @@ Status StatusExchange::compose(NodeId receiver) {
                 .rules_hash = node_.rules_hash,
                 .roster_hash = unsaved_lists_ == 0 ? node_.roster.hash() : saved_roster_hash_,
                 .ring_hash = node_.layout().hash(),
-                .condition = node_.observer.condition(),
+                .condition = observer_.condition(),
                 .is_store_ready = local.is_ready(),
                 .is_stopping = avoids_leading(),
                 .is_full = node_.state.is_full(),
@@ -290,14 +293,14 @@ Status StatusExchange::compose(NodeId receiver) {
   }
   status.state.epoch = local.epoch();
   status.state.ceiling = local.promised();
-  status.state.phase = node_.phases.announced();
+  status.state.phase = phases_.announced();
   const Peer* const peer = node_.peers.find(receiver);
   const bool has_roster = peer != nullptr && peer->status.has_value() &&
                           peer->status->roster_hash == status.roster_hash;
   if (!has_roster && status.state.phase >= Phase::Switched && !node_.members.list().exists()) {
     status.state.roster = node_.roster.entries();
   }
-  node_.observer.extend_status(receiver, status);
+  observer_.extend_status(receiver, status);
   node_.status_schedule.on_composed(receiver, status);
   return status;
 }
@@ -313,7 +316,7 @@ void StatusExchange::absorb(NodeId sender, Status status) {
     on_peer_changed();
   }
   const bool has_same_rules = status.rules_hash == node_.rules_hash;
-  node_.observer.absorb_status(sender, status);
+  observer_.absorb_status(sender, status);
   if (status.rules_hash != node_.rules_hash) {
     if (peer.offers_logs && !status.log) {
       return;  // Its next status shows whether a failover explains the difference.
@@ -326,7 +329,7 @@ void StatusExchange::absorb(NodeId sender, Status status) {
   }
   node_.clock.observe(status.clock);
   if (status.state.phase >= Phase::Switched && !status.state.is_solo) {
-    node_.phases.enter(status.state.phase);
+    phases_.enter(status.state.phase);
   }
   if (status.state.phase >= Phase::Switched && !status.state.roster.empty() &&
       status.roster_hash != node_.roster.hash() && !node_.members.list().exists()) {
@@ -384,15 +387,11 @@ void StatusExchange::review_peers() {
   }
 }
 
-bool StatusExchange::is_overdue() const {
-  return node_.environment.now() - started_at_ >= kStartingTimeMax;
-}
-
 void StatusExchange::step() {
   if (addressed_ != node_.members.directory()) {
     review_addresses();
   }
-  has_checked_clock_ = has_checked_clock_ || is_overdue() || !node_.peers.is_settling();
+  has_checked_clock_ = has_checked_clock_ || node_.is_overdue() || !node_.peers.is_settling();
   if (has_checked_clock_) {
     std::vector<std::int64_t> bases;
     for (const auto& [id, peer] : node_.peers.all()) {
@@ -402,10 +401,10 @@ void StatusExchange::step() {
     }
     node_.clock.check(std::move(bases));
   }
-  node_.phases.advance();
+  phases_.advance();
   step_arrival();
   step_departure();
-  node_.phases.end_start();
+  phases_.end_start();
 }
 
 /// Peers reconnect to a returning leader at different times, and the late ones would meanwhile use
@@ -415,7 +414,8 @@ void StatusExchange::step_arrival() {
     const Peer& peer = node_.peers.at(id);
     return !peer.has_connected && (peer.link == LinkState::Untried || peer.link == LinkState::Up);
   };
-  if (is_arriving_ && (is_overdue() || std::ranges::none_of(node_.roster.others(), is_awaited))) {
+  if (is_arriving_ &&
+      (node_.is_overdue() || std::ranges::none_of(node_.roster.others(), is_awaited))) {
     is_arriving_ = false;
     node_.announce();
   }

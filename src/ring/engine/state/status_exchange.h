@@ -2,7 +2,7 @@
 // present and former members of the ring.
 //
 // Threads: one.
-// Lifetime: SharedState owns it.
+// Lifetime: The Node owns it.
 #pragma once
 
 #include <cstdint>
@@ -13,20 +13,21 @@
 
 #include "core/base/result.h"
 #include "ring/engine/state/peers.h"
+#include "ring/engine/state/ports.h"
 #include "ring/engine/state/roster.h"
 #include "ring/engine/state/surroundings.h"
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {
 
-/// A node that has not learned the ring's phase after this time no longer holds requests back.
-inline constexpr base::Millis kStartingTimeMax{2'000};
+class Phases;
+struct NodeContext;
 
-struct SharedState;
-
-class StatusExchange {
+class StatusExchange final : public StatusSender {
  public:
-  explicit StatusExchange(SharedState& node);
+  StatusExchange(NodeContext& node, Phases& phases, StatusObserver& observer);
+
+  virtual ~StatusExchange() = default;
 
   void configure(const RingDescription& description);
   void on_state_loaded(const NodeState& stored);
@@ -41,8 +42,7 @@ class StatusExchange {
   /// so sends no other message.
   std::optional<Status> on_status(NodeId sender, Status status);
 
-  /// Sends this node's status to a connected peer, as soon as no earlier one is outstanding.
-  void exchange(NodeId id);
+  void exchange(NodeId id) override;
   /// Whether some Status has been outstanding for longer than an election timeout.
   bool has_late_exchange() const;
   /// It grows whenever a peer's link, process or membership may have changed.
@@ -51,8 +51,6 @@ class StatusExchange {
   void step();
   /// Applies the peers' last statuses to a store that has just become ready.
   void review_peers();
-  /// Whether the node has run for kStartingTimeMax.
-  bool is_overdue() const;
 
   /// Reports to the peers whether this node is stopping and should lead no more updates.
   void set_stopping(bool is_stopping);
@@ -75,8 +73,9 @@ class StatusExchange {
   void step_arrival();
   void step_departure();
 
-  SharedState& node_;
-  base::SteadyTime started_at_;
+  NodeContext& node_;
+  Phases& phases_;
+  StatusObserver& observer_;
   std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
   std::shared_ptr<const Directory> addressed_;      // The source of the roster's addresses.
   std::multiset<base::SteadyTime> open_exchanges_;  // When each began.

@@ -4,7 +4,9 @@
 #include <cstdlib>
 #include <utility>
 
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_runtime.h"
+#include "ring/engine/state/peers.h"
+#include "ring/engine/state/ports.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -86,14 +88,14 @@ void StatusSchedule::exchange_due() {
     due_.insert(distant_[rotation_++ % distant_.size()]);
   }
   for (const NodeId id : std::exchange(due_, {})) {
-    node_.status_exchange.exchange(id);
+    sender_.exchange(id);
   }
 }
 
 void StatusSchedule::exchange_all() {
   due_.clear();
-  for (const auto& [id, peer] : node_.peers.all()) {
-    node_.status_exchange.exchange(id);
+  for (const auto& [id, peer] : peers_.all()) {
+    sender_.exchange(id);
   }
   if (std::exchange(are_all_due_, false) && is_sparse()) {
     node_.wake();
@@ -104,11 +106,11 @@ void StatusSchedule::watch(NodeId id) {
   if (!is_distant(id) || !due_.insert(id).second) {
     return;
   }
-  const Peer& peer = node_.peers.at(id);
+  const Peer& peer = peers_.at(id);
   if (peer.link == LinkState::Up &&
       node_.environment.now() - peer.last_asked_at > node_.settings.status_interval) {
     // The caller may be in the middle of sending a message.
-    node_.environment.after(base::Millis(0), [this, id] { node_.status_exchange.exchange(id); });
+    node_.environment.after(base::Millis(0), [this, id] { sender_.exchange(id); });
   }
 }
 
@@ -126,7 +128,7 @@ void StatusSchedule::follow_up(const std::vector<NodeId>& unreached) {
   for (const NodeId id : unreached) {
     if (id == node_.self()) {
       are_all_due_ = true;  // Some member's news does not arrive by itself.
-    } else if (node_.peers.is_up(id)) {
+    } else if (peers_.is_up(id)) {
       missed_.insert(id);
       watch(id);
     }
@@ -137,14 +139,14 @@ bool StatusSchedule::review(NodeId id) {
   if (!is_sparse()) {
     return false;
   }
-  Peer& peer = node_.peers.at(id);
-  const Status* const status = node_.peers.status(id);
+  Peer& peer = peers_.at(id);
+  const Status* const status = peers_.status(id);
   // A node that is starting has yet to connect to most members.
   if (status != nullptr && status->log && !status->is_stopping) {
     follow_up(status->log->unreached);
   }
-  if (status == nullptr || !status->log || node_.peers.in_step(id) == nullptr ||
-      !is_steady(*status) || status->roster_hash != node_.roster.hash()) {
+  if (status == nullptr || !status->log || peers_.in_step(id) == nullptr || !is_steady(*status) ||
+      status->roster_hash != node_.roster.hash()) {
     due_.insert(id);
     peer.news_hash = 0;
     return true;

@@ -11,7 +11,7 @@
 // `synced` holds the horizon back, which is safe.
 //
 // Threads: one.
-// Lifetime: SharedState owns it.
+// Lifetime: NodeContext owns it.
 #pragma once
 
 #include <cstddef>
@@ -24,14 +24,17 @@
 
 namespace kvferry::convergence {
 
-struct SharedState;
+class Peers;
+class StatusSender;
+struct NodeRuntime;
 
 /// A slower exchange says too little about the peer's clock.
 inline constexpr base::Millis kClockSampleTimeMax{500};
 
 class StatusSchedule {
  public:
-  explicit StatusSchedule(SharedState& node) : node_(node) {}
+  StatusSchedule(NodeRuntime& node, Peers& peers, StatusSender& sender)
+      : node_(node), peers_(peers), sender_(sender) {}
 
   void follow_roster();
   /// Whether the ring has more members than one interval covers. Otherwise none counts as distant.
@@ -58,7 +61,9 @@ class StatusSchedule {
   void exchange_due();
   void follow_up(const std::vector<NodeId>& unreached);
 
-  SharedState& node_;
+  NodeRuntime& node_;
+  Peers& peers_;
+  StatusSender& sender_;
   std::vector<NodeId> distant_;  // Sorted.
   std::size_t rotation_ = 0;     // The next index into `distant_`, modulo its size.
   std::set<NodeId> due_;

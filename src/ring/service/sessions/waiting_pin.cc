@@ -7,7 +7,7 @@
 #include "core/protocol/redis_commands/reply_lifter.h"
 #include "core/protocol/resp/words.h"
 #include "ring/dynomite/failure.h"
-#include "ring/engine/ranges/pending_batch.h"
+#include "ring/engine/state/operation.h"
 #include "ring/model/compound.h"
 #include "ring/model/key_name.h"
 #include "ring/service/sessions/blocking_form.h"

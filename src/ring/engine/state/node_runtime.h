@@ -1,5 +1,5 @@
-// SharedState: what every part of an engine may use. It has the node's surroundings, its clock, the
-// members and what is known of each, the state of its store, and the means to send messages.
+// NodeRuntime: the base of the engine. It has the node's surroundings, settings, clock and roster,
+// and schedules the background jobs. It knows no other part of the engine.
 //
 // Threads:  one.
 // Lifetime: Everything that the constructor receives by reference must outlive it.
@@ -12,36 +12,25 @@
 #include <string_view>
 
 #include "core/base/check.h"
-#include "ring/engine/state/local_state.h"
-#include "ring/engine/state/messenger.h"
 #include "ring/engine/state/node_clock.h"
-#include "ring/engine/state/peers.h"
-#include "ring/engine/state/phases.h"
 #include "ring/engine/state/ports.h"
-#include "ring/engine/state/record_index.h"
 #include "ring/engine/state/roster.h"
 #include "ring/engine/state/side_lock.h"
-#include "ring/engine/state/silence_watch.h"
-#include "ring/engine/state/status_exchange.h"
-#include "ring/engine/state/status_schedule.h"
 #include "ring/engine/state/surroundings.h"
-#include "ring/members/members.h"
 #include "ring/model/grace.h"
+#include "ring/model/report.h"
+#include "ring/model/settings.h"
 
 namespace kvferry::convergence {
 
 /// Announcements are sent at most this often, however many requests call for one.
 inline constexpr base::Millis kAnnounceIntervalMin{8};
 
-/// The constructor of SharedState calls none of these.
-struct StatePorts {
-  StateObserver& observer;
-  RequestHandler& handler;
-  members::Host& members_host;
-};
+/// A node that has not learned the ring's phase after this time no longer holds requests back.
+inline constexpr base::Millis kStartingTimeMax{2'000};
 
-struct SharedState {
-  SharedState(const Surroundings& surroundings, const StatePorts& ports, Settings settings_in,
+struct NodeRuntime {
+  NodeRuntime(const Surroundings& surroundings, JobRunner& jobs, Settings settings_in,
               const RingDescription& ring);
 
   NodeId self() const noexcept { return roster.self(); }
@@ -56,6 +45,9 @@ struct SharedState {
     environment.log(level, message, fields);
   }
 
+  /// Whether the node has run for kStartingTimeMax.
+  bool is_overdue() const { return environment.now() - started_at_ >= kStartingTimeMax; }
+
   /// Lets every background job look for work at the end of this event-loop iteration.
   void wake();
   void wake_after(base::Millis delay);
@@ -67,7 +59,6 @@ struct SharedState {
   /// Counts `bytes` toward `repair_rate`, and runs `next` as soon as that allows, possibly at once.
   void pace(std::size_t bytes, base::Callback<void()> next);
 
-  StateObserver& observer;
   Environment& environment;
   Network& network;
   Store& store;
@@ -80,19 +71,12 @@ struct SharedState {
 
   NodeClock clock;
   Roster roster;
-  LocalState state;
   Grace grace{self()};
-  Peers peers{*this};
-  SilenceWatch silence{*this};
-  Messenger messenger;
-  members::Members members;
-  StatusExchange status_exchange{*this};
-  Phases phases{*this};
-  StatusSchedule status_schedule{*this};
   SideLock side_lock;
-  RecordIndex records{*this};
 
  private:
+  JobRunner& jobs_;
+  const base::SteadyTime started_at_;
   base::SteadyTime announced_at_{};
   base::SteadyTime paced_until_{};
   bool is_awake_ = false;

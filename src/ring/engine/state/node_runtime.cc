@@ -1,4 +1,4 @@
-#include "ring/engine/state/shared_state.h"
+#include "ring/engine/state/node_runtime.h"
 
 #include <algorithm>
 #include <utility>
@@ -19,10 +19,9 @@ NodeId id_of(const ring::RingNode& node) {
   return id_of(entry_of(node));
 }
 
-SharedState::SharedState(const Surroundings& surroundings, const StatePorts& ports,
-                         Settings settings_in, const RingDescription& ring)
-    : observer(ports.observer),
-      environment(surroundings.environment),
+NodeRuntime::NodeRuntime(const Surroundings& surroundings, JobRunner& jobs, Settings settings_in,
+                         const RingDescription& ring)
+    : environment(surroundings.environment),
       network(surroundings.network),
       store(surroundings.store),
       hints(surroundings.hints),
@@ -33,16 +32,15 @@ SharedState::SharedState(const Surroundings& surroundings, const StatePorts& por
       buckets(ring.buckets),
       clock(environment),
       roster(ring.ring->options(), ring.ring->nodes()[ring.self]),
-      state(*this, hash_bytes(encode(self()), placement_hash)),
-      messenger(*this, ports.handler, self()),
-      members(ports.members_host, environment, settings, roster.own().entry) {}
+      jobs_(jobs),
+      started_at_(environment.now()) {}
 
-bool SharedState::is_versioned(std::string_view key) const {
+bool NodeRuntime::is_versioned(std::string_view key) const {
   const ring::BucketType* const bucket = buckets.find(plain_key_of(key));
   return bucket == nullptr || bucket->copies_max == 0;
 }
 
-std::string SharedState::name(NodeId id) const {
+std::string NodeRuntime::name(NodeId id) const {
   const Roster::Member* const member = roster.find(id);
   if (member == nullptr) {
     return "an unknown node";
@@ -50,25 +48,25 @@ std::string SharedState::name(NodeId id) const {
   return member->address.empty() ? member->name : member->name + " (" + member->address + ")";
 }
 
-void SharedState::wake() {
+void NodeRuntime::wake() {
   has_news_ = true;
   wake_for_routine();
 }
 
-void SharedState::wake_for_routine() {
+void NodeRuntime::wake_for_routine() {
   if (!std::exchange(is_awake_, true)) {
     environment.after(base::Millis(0), [this] {
       is_awake_ = false;
-      observer.run_jobs(std::exchange(has_news_, false) || !status_schedule.is_sparse());
+      jobs_.run_jobs(std::exchange(has_news_, false));
     });
   }
 }
 
-void SharedState::wake_after(base::Millis delay) {
+void NodeRuntime::wake_after(base::Millis delay) {
   environment.after(delay, [this] { wake(); });
 }
 
-void SharedState::announce() {
+void NodeRuntime::announce() {
   wake();
   if (std::exchange(is_announcing_, true)) {
     return;
@@ -77,11 +75,11 @@ void SharedState::announce() {
   environment.after(is_early ? kAnnounceIntervalMin : base::Millis(0), [this] {
     is_announcing_ = false;
     announced_at_ = environment.now();
-    status_schedule.exchange_all();
+    jobs_.send_statuses();
   });
 }
 
-void SharedState::pace(std::size_t bytes, base::Callback<void()> next) {
+void NodeRuntime::pace(std::size_t bytes, base::Callback<void()> next) {
   constexpr double kMicrosPerSecond = 1e6;
   const base::SteadyTime now = environment.now();
   const auto rate = static_cast<double>(settings.options.repair_bytes_per_second);

@@ -1,0 +1,131 @@
+#include "ring/engine/ranges/log_directory.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "ring/engine/state/node_context.h"
+#include "ring/model/key_name.h"
+
+namespace kvferry::convergence {
+
+LogDirectory::LogDirectory(const NodeContext& node)
+    : node_(node), ordering_{.datacenter = node.settings.options.ordering_datacenter} {}
+
+bool LogDirectory::has_followed_store() const {
+  return generation_ == node_.state.generation();
+}
+
+bool LogDirectory::follow_store() {
+  return std::exchange(generation_, node_.state.generation()) != generation_;
+}
+
+const std::shared_ptr<const LogLayout>& LogDirectory::layout() const {
+  if (layout_ == nullptr || layout_->layout != node_.roster.layout() ||
+      layout_->stamp != ordering_.stamp || layout_->ordering_datacenter != ordering_.datacenter) {
+    layout_ =
+        std::make_shared<LogLayout>(node_.roster.layout(), ordering_.datacenter, ordering_.stamp);
+  }
+  return layout_;
+}
+
+bool LogDirectory::is_on() const {
+  return node_.state.get().log.phase != LogPhase::Off && !layout()->ranges.empty();
+}
+
+log::Tuning LogDirectory::tuning() const {
+  const Settings& settings = node_.settings;
+  log::Tuning tuning{settings.log, std::max(settings.remote_timeout, settings.retry_window),
+                     settings.own_rack_grace, settings.removed_for_test};
+  const auto own = std::ranges::count(node_.layout().ranges(), true, &Range::is_own);
+  tuning.tail_bytes_max /= static_cast<std::size_t>(std::max<std::ptrdiff_t>(own, 1));
+  return tuning;
+}
+
+const RangeStatus* LogDirectory::status_of(NodeId id, const LogRange& range) const {
+  const std::vector<RangeStatus>* statuses = has_followed_store() ? &own_statuses_ : nullptr;
+  if (id != node_.self()) {
+    const Status* const status = node_.peers.status(id);
+    const bool is_known = status != nullptr && status->state.epoch == node_.state.epoch();
+    statuses = is_known && status->log ? &status->log->ranges : nullptr;
+  }
+  for (std::size_t i = 0; statuses != nullptr && i < statuses->size(); ++i) {
+    if ((*statuses)[i].charter.shape == range.shape) {
+      return &(*statuses)[i];
+    }
+  }
+  return nullptr;
+}
+
+bool LogDirectory::has_majority(std::span<const NodeId> voters) const {
+  return 2 * std::ranges::count_if(voters,
+                                   [this](NodeId id) { return node_.peers.is_responsive(id); }) >
+         std::ssize(voters);
+}
+
+bool LogDirectory::is_unlogged(const ring::BucketType& bucket) const {
+  const auto datacenters = node_.layout().datacenters();
+  const std::string& name = bucket.ordering_datacenter;
+  return !name.empty() && name != datacenters[layout()->datacenter].name &&
+         !(name == ring::kLocalOrdering && datacenters.size() == 1);
+}
+
+bool LogDirectory::has_unlogged(std::span<const std::string_view> keys) const {
+  return std::ranges::any_of(keys, [this](std::string_view key) {
+    const ring::BucketType* const bucket = node_.buckets.find(plain_key_of(key));
+    return bucket != nullptr && is_unlogged(*bucket);
+  });
+}
+
+Stamp LogDirectory::latest_ballot(const LogRange& range) const {
+  Stamp latest;
+  for (const Owner& owner : range.range->owners) {
+    if (const RangeStatus* const status = status_of(owner.id, range)) {
+      latest = std::max(latest, status->charter.ballot);
+    }
+  }
+  return latest;
+}
+
+const RangeStatus* LogDirectory::leader_status_of(const LogRange& range) const {
+  const RangeStatus* found = nullptr;
+  std::pair<Stamp, log::Term> latest;
+  for (const NodeId voter : range.voters) {
+    const RangeStatus* const status = status_of(voter, range);
+    if (status != nullptr && status->leader != 0 && node_.peers.is_responsive(voter)) {
+      const std::pair rank(status->charter.ballot, status->term);
+      found = rank > latest || (rank == latest && status->leader == voter) ? status : found;
+      latest = std::max(latest, rank);
+    }
+  }
+  return found;
+}
+
+bool LogDirectory::has_all_leaders() const {
+  return std::ranges::all_of(
+      layout()->ranges, [&](const LogRange& range) { return leader_status_of(range) != nullptr; });
+}
+
+bool LogDirectory::is_copying(NodeId id) const {
+  // This spares a search of all ranges for each member.
+  const Status* const peer = node_.peers.status(id);
+  if (id != node_.self() && (peer == nullptr || !peer->log ||
+                             std::ranges::all_of(peer->log->ranges, &RangeStatus::is_current))) {
+    return false;
+  }
+  return is_on() && std::ranges::any_of(layout()->ranges, [&](const LogRange& range) {
+           const RangeStatus* const status =
+               range.range->find(id) == nullptr ? nullptr : status_of(id, range);
+           return status != nullptr && !status->is_current && status->leader != 0;
+         });
+}
+
+bool LogDirectory::lags_behind_log(const Range& range) const {
+  if (!is_on()) {
+    return false;
+  }
+  const RangeStatus* const status = status_of(node_.self(), layout()->ranges[range.index]);
+  return status == nullptr || !status->is_current;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,54 @@
+// NodeContext: what the modules above this one need for nearly every step. It adds the list of
+// members, the state of the store, the peers and the messenger to the runtime.
+//
+// Each member names the ones before it that it uses, and none of them receives the context.
+//
+// Threads:  one.
+// Lifetime: Everything that the constructor receives by reference must outlive it.
+#pragma once
+
+#include <utility>
+
+#include "ring/engine/state/local_state.h"
+#include "ring/engine/state/messenger.h"
+#include "ring/engine/state/node_runtime.h"
+#include "ring/engine/state/peers.h"
+#include "ring/engine/state/ports.h"
+#include "ring/engine/state/record_index.h"
+#include "ring/engine/state/silence_watch.h"
+#include "ring/engine/state/status_schedule.h"
+#include "ring/members/members.h"
+
+namespace kvferry::convergence {
+
+struct NodeContext : NodeRuntime {
+  /// The constructor calls none of these, so they may still be under construction.
+  struct Ports {
+    JobRunner& jobs;
+    members::Host& members_host;
+    LocalStateHost& state_host;
+    StatusSender& status_sender;
+    RequestHandler& handler;
+  };
+
+  NodeContext(const Surroundings& surroundings, const Ports& ports, Settings settings_in,
+              const RingDescription& ring)
+      : NodeRuntime(surroundings, ports.jobs, std::move(settings_in), ring),
+        members(ports.members_host, environment, settings, roster.own().entry),
+        state(*this, members, ports.state_host),
+        records(*this, state),
+        peers(*this, members, state),
+        silence(*this, peers),
+        status_schedule(*this, peers, ports.status_sender),
+        messenger(*this, state, peers, silence, status_schedule, ports.handler) {}
+
+  members::Members members;
+  LocalState state;
+  RecordIndex records;
+  Peers peers;
+  SilenceWatch silence;
+  StatusSchedule status_schedule;
+  Messenger messenger;
+};
+
+}  // namespace kvferry::convergence
