@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "fuzz/fuzz_support.h"
-#include "ring/engine/ranges/founding_plan.h"
+#include "ring/engine/ranges/founding/founding_plan.h"
+#include "ring/engine/ranges/founding/tenures.h"
 #include "ring/engine/ranges/log_transport.h"
-#include "ring/engine/ranges/replay_plan.h"
-#include "ring/engine/ranges/tenures.h"
-#include "ring/engine/ranges/waitlist.h"
+#include "ring/engine/ranges/replica/replay_plan.h"
+#include "ring/engine/ranges/replica/waitlist.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -10,7 +10,7 @@
 #include "ring/engine/members_host.h"
 #include "ring/engine/node.h"
 #include "ring/engine/peer_requests.h"
-#include "ring/engine/ranges/replica_count.h"
+#include "ring/engine/ranges/coordinator/replica_count.h"
 #include "ring/engine/reporting.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "ring/engine/node.h"
-#include "ring/engine/ranges/log_report.h"
+#include "ring/engine/ranges/replica/log_report.h"
 
 namespace kvferry::convergence {
 namespace {

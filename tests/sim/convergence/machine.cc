@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "ring/engine/ranges/tenures.h"
+#include "ring/engine/ranges/founding/tenures.h"
 #include "ring/engine/state/layout.h"
 #include "ring/hints/open_hints.h"
 #include "tests/sim/convergence/describe.h"

@@ -5,7 +5,7 @@
 #include "ring/engine/backup/range_export.h"
 #include "ring/engine/keyspace/browse_service.h"
 #include "ring/engine/ranges/log_directory.h"
-#include "ring/engine/ranges/range_logs.h"
+#include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {

@@ -9,7 +9,7 @@
 #include <map>
 #include <memory>
 
-#include "ring/engine/ranges/work_observer.h"
+#include "ring/engine/ranges/replica/work_observer.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/messenger.h"
 #include "ring/log/ports.h"

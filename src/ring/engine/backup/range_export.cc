@@ -4,7 +4,7 @@
 #include <numeric>
 
 #include "ring/engine/keyspace/browse_service.h"
-#include "ring/engine/ranges/range_logs.h"
+#include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/model/batch.h"
 

@@ -4,8 +4,8 @@
 #include <memory>
 #include <utility>
 
+#include "ring/engine/ranges/founding/protocol_switch.h"
 #include "ring/engine/ranges/log_directory.h"
-#include "ring/engine/ranges/protocol_switch.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "core/protocol/resp/request_writer.h"
+#include "ring/engine/ranges/coordinator/routes.h"
 #include "ring/engine/ranges/log_directory.h"
-#include "ring/engine/ranges/range_logs.h"
-#include "ring/engine/ranges/routes.h"
+#include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/repair/anti_entropy.h"
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/state/join.h"

@@ -8,10 +8,10 @@
 
 #include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/paxos/client_request.h"
-#include "ring/engine/ranges/dispatcher.h"
+#include "ring/engine/ranges/coordinator/dispatcher.h"
+#include "ring/engine/ranges/coordinator/routes.h"
+#include "ring/engine/ranges/founding/protocol_switch.h"
 #include "ring/engine/ranges/log_directory.h"
-#include "ring/engine/ranges/protocol_switch.h"
-#include "ring/engine/ranges/routes.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"
 

@@ -10,7 +10,7 @@
 #include "core/protocol/resp/request_writer.h"
 #include "ring/engine/keyspace/walk_plan.h"
 #include "ring/engine/paxos/client_request.h"
-#include "ring/engine/ranges/dispatcher.h"
+#include "ring/engine/ranges/coordinator/dispatcher.h"
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"

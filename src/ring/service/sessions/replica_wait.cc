@@ -10,7 +10,7 @@
 #include "core/protocol/resp/integer.h"
 #include "core/request/redis_answers.h"
 #include "core/request/wait_probe.h"
-#include "ring/engine/ranges/replica_count.h"
+#include "ring/engine/ranges/coordinator/replica_count.h"
 #include "ring/service/engine_runner.h"
 
 namespace kvferry::convergence {

@@ -1,0 +1,441 @@
+#include "ring/engine/ranges/coordinator/pending_batch.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "core/base/check.h"
+#include "ring/engine/ranges/coordinator/barrier.h"
+#include "ring/engine/ranges/coordinator/routes.h"
+#include "ring/engine/ranges/coordinator/unordered_batch.h"
+#include "ring/engine/ranges/founding/failover.h"
+#include "ring/engine/ranges/founding/ordering_fence.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/log_transport.h"
+#include "ring/engine/state/join.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/model/compound.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+/// A change of leader takes less than this many election timeouts.
+constexpr int kTimeoutsPerFailover = 2;
+/// A request that no leader has received fails after this many of them.
+constexpr int kTimeoutsWithoutLeaderMax = 10;
+
+}  // namespace
+
+class BatchRunner::PendingBatch final : public log::PendingSubmission,
+                                        public std::enable_shared_from_this<PendingBatch> {
+ public:
+  PendingBatch(BatchRunner& runner, RequestBatch batch, BatchHandler done)
+      : runner_(runner),
+        node_(runner.node_),
+        batch_(std::move(batch)),
+        done_(std::move(done)),
+        began_(node_.environment.now()) {}
+
+  void run() {
+    // Only a log recognizes a retry, so a batch that may have run never starts anew, unless that is
+    // harmless.
+    KVF_CHECK(!may_have_run_ || may_repeat());
+    range_ = nullptr;
+    layout_ = runner_.directory_.layout();
+    if (node_.members.is_excluded()) {
+      results_.assign(batch_.size(),
+                      {Outcome::NotExecuted, "this node is not a member of its ring"});
+      answer();
+      return;
+    }
+    if (is_abandoned()) {
+      fail(Outcome::NotExecuted, "the client has disconnected");
+      return;
+    }
+    if (batch_.is_compound && !runner_.directory_.is_on()) {
+      await_logs();
+      return;
+    }
+    const std::size_t unlogged = count_unlogged();
+    if (unlogged == batch_.size()) {
+      run_without_log();
+      return;
+    }
+    range_ = find_common_range();
+    if (range_ == nullptr || unlogged != 0) {
+      split();
+      return;
+    }
+    // If these requests leave the log, each update runs alone. Only then can a replica that still
+    // reaches the log pass it back there; see belongs_in_log().
+    batch_.unordered.clear();
+    demand_ = {demand_of(*layout_->layout, batch_.level, layout_->datacenter,
+                         range_->range->local_datacenter())
+                   .datacenters};
+    DatacenterSet others = demand_.datacenters | only_datacenter(range_->range->local_datacenter());
+    if (!runner_.failover_.may_lack_unordered_writes(*range_)) {
+      others &= ~only_datacenter(layout_->datacenter);
+    }
+    if (does_without_log(runner_.routes_.route_of(*range_))) {
+      run_without_log();
+    } else if (is_hopeless(false)) {
+      fail(Outcome::NotExecuted);
+    } else if (is_fenced() || runner_.routes_.is_holding()) {
+      run_later();
+    } else if (const NodeId proxy = find_proxy(); proxy != 0) {
+      forward(proxy);
+    } else if (others != 0 && node_.settings.has(Safeguard::UnorderedBarrier)) {
+      pass_barrier(others);
+    } else {
+      submit({});
+    }
+  }
+
+ private:
+  using Outcome = OperationResult::Outcome;
+
+  /// Returns the time without progress, which a busy owner of the range is making.
+  base::SteadyTime::duration age() const {
+    const base::SteadyTime now = node_.environment.now();
+    base::SteadyTime since = began_;
+    if (range_ != nullptr && now - began_ >= node_.settings.log.heartbeat_interval &&
+        now - began_ < log::kBusyWaitMax) {
+      for (const Owner& owner : range_->range->owners) {
+        since = std::max(since, node_.grace.busy_until(owner.id));
+      }
+    }
+    return now - std::min(since, now);
+  }
+  base::Millis failover_time() const {
+    return node_.settings.log.election_timeout * kTimeoutsPerFailover;
+  }
+  bool is_dc_one() const { return batch_.level == ring::Consistency::DcOne; }
+  bool is_fenced() const { return !batch_.is_read() && runner_.fence_.is_fenced(); }
+
+  /// Counts the requests that the logs do not serve, even when they have leaders.
+  std::size_t count_unlogged() const {
+    using Kind = Operation::Kind;
+    const Kind write = batch_.updates != 0 ? Kind::Update : Kind::Overwrite;
+    if (batch_.is_compound) {
+      return 0;
+    }
+    if (!runner_.directory_.is_on() ||
+        !needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local)) {
+      return batch_.size();
+    }
+    std::size_t count = 0;
+    if (!node_.buckets.all().empty()) {
+      LogRequest request;
+      for_each_in(batch_.requests, request, [&] { count += is_unlogged(request) ? 1U : 0U; });
+    }
+    return count;
+  }
+
+  bool is_unlogged(const LogRequest& request) const {
+    return !batch_.is_compound && runner_.directory_.has_unlogged(request.keys);
+  }
+
+  /// A new ring needs a moment to switch to its logs.
+  void await_logs() {
+    if (layout_->ranges.empty()) {
+      fail(Outcome::NotExecuted,
+           "transactions and blocking commands need an `ordering_datacenter` other than `local`");
+    } else if (age() >= node_.settings.log.election_timeout * kTimeoutsWithoutLeaderMax) {
+      fail(Outcome::NotExecuted,
+           "the ring has no logs yet; `kvferry ring status` shows what it is waiting for");
+    } else {
+      run_later();
+    }
+  }
+
+  void run_later() {
+    node_.environment.after(node_.settings.log.repeat_interval,
+                            [self = shared_from_this()] { self->run(); });
+  }
+
+  /// Returns null if the keys are in several ranges.
+  const LogRange* range_of(const LogRequest& request) const {
+    const Layout& layout = *layout_->layout;
+    const Range& range = layout.range_of(request.keys.front());
+    const bool is_common =
+        std::ranges::all_of(std::span(request.keys).subspan(1),
+                            [&](std::string_view key) { return &layout.range_of(key) == &range; });
+    return is_common ? &layout_->ranges[range.index] : nullptr;
+  }
+
+  const LogRange* find_common_range() const {
+    if (layout_->ranges.size() == 1) {
+      return layout_->ranges.data();
+    }
+    std::optional<const LogRange*> common;
+    LogRequest request;
+    for_each_in(batch_.requests, request, [&] {
+      const LogRange* const range = range_of(request);
+      common = common.value_or(range) == range ? range : nullptr;
+    });
+    return common.value_or(nullptr);
+  }
+
+  /// Whether protocol 1 can serve the requests, and the log cannot.
+  bool does_without_log(const Route& route) const {
+    if (batch_.is_compound) {
+      return false;
+    }
+    const std::vector<NodeId>& voters = range_->voters;
+    if (voters.size() == 1 && !is_fenced() &&
+        runner_.directory_.ordering().stage != Ordering::Stage::Moving) {
+      // A sole replica that is recovering fetches each key before it uses it.
+      const RangeStatus* const status = runner_.directory_.status_of(voters.front(), *range_);
+      if (status != nullptr && !status->is_current) {
+        return true;
+      }
+    }
+
+    if (is_dc_one()) {
+      return (is_stuck(route) && batch_.updates == 0) ||
+             (!runner_.directory_.has_majority(voters) && !node_.peers.is_settling());
+    }
+    return batch_.is_read() && is_stuck(route) && lacks_writable_stores();
+  }
+
+  bool is_stuck(const Route& route) const {
+    return route.submitter.is_leaderless() ||
+           (deadline_ ? node_.environment.now() > *deadline_ : age() > failover_time());
+  }
+
+  /// Stores that take no writes cannot record an election, but they still answer reads.
+  bool lacks_writable_stores() const {
+    const std::vector<NodeId>& voters = range_->voters;
+    const auto is_read_only = [this](NodeId id) { return node_.peers.refuses_writes(id); };
+    const auto is_writable = [&](NodeId id) {
+      return node_.peers.is_responsive(id) && !is_read_only(id);
+    };
+    return std::ranges::any_of(voters, is_read_only) &&
+           2 * std::ranges::count_if(voters, is_writable) <= std::ssize(voters);
+  }
+
+  bool is_hopeless(bool is_sent) const {
+    const Settings& settings = node_.settings;
+    const bool is_local = demand_.datacenters == only_datacenter(range_->range->local_datacenter());
+    const base::Millis timeout = std::max(
+        is_local ? settings.local_timeout : settings.remote_timeout, settings.retry_window);
+    const bool is_moving = runner_.directory_.ordering().stage == Ordering::Stage::Moving;
+    return age() >= timeout || (!is_sent && age() > failover_time() && lacks_writable_stores()) ||
+           (!is_sent && !is_moving &&
+            age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
+           (!node_.peers.can_reach(*range_->range, demand_) && !node_.peers.is_settling());
+  }
+
+  /// Returns the member that should coordinate the batch instead of this node, or 0.
+  NodeId find_proxy() const {
+    if (runner_.transport_.is_reachable()) {
+      return 0;
+    }
+    for (const Owner& owner : range_->range->owners) {
+      const Status* const status = node_.peers.status(owner.id);
+      if (status != nullptr && !status->is_stopping &&
+          owner.datacenter == range_->range->local_datacenter() &&
+          node_.peers.is_responsive(owner.id)) {
+        return owner.id;
+      }
+    }
+    return 0;
+  }
+
+  void forward(NodeId proxy) {
+    if (batch_.waiter != nullptr) {
+      batch_.waiter->proxy = proxy;
+    }
+    const auto has_one_reply = [](const SubmitReply& one) { return one.replies.size() == 1; };
+    node_.messenger.call(
+        proxy, Forward{batch_.level, std::move(batch_.requests)},
+        [this, self = shared_from_this(), has_one_reply](ForwardReply* reply, bool may_have_run) {
+          if (reply == nullptr || reply->results.size() != batch_.size() ||
+              !std::ranges::all_of(reply->results, has_one_reply)) {
+            fail(may_have_run && !batch_.is_read() ? Outcome::Unknown : Outcome::NotExecuted);
+            return;
+          }
+          for (SubmitReply& result : reply->results) {
+            results_.push_back(
+                {convert_outcome<Outcome>(result.outcome), std::move(result.replies.front())});
+          }
+          answer();
+        });
+  }
+
+  void pass_barrier(DatacenterSet datacenters) {
+    std::set<std::string_view> keys;
+    LogRequest request;
+    for_each_in(batch_.requests, request,
+                [&] { keys.insert(request.keys.begin(), request.keys.end()); });
+    find_unordered_writes(
+        node_, {keys.begin(), keys.end()}, batch_.level, datacenters,
+        [this, self = shared_from_this()](std::optional<std::vector<Record>> needs) {
+          if (needs && layout_ == runner_.directory_.layout() && !runner_.routes_.is_holding()) {
+            submit(std::move(*needs));
+          } else {
+            run_later();
+          }
+        });
+  }
+
+  void submit(std::vector<Record> needs) {
+    log::Submission submission{.is_read = batch_.is_read(),
+                               .is_bulk = !is_dc_one(),
+                               .home = range_->range->owners.front().id,
+                               .needs = std::move(needs),
+                               .requests = std::move(batch_.requests),
+                               .is_compound = batch_.is_compound};
+    submission.has_watched_keys =
+        batch_.is_compound &&
+        examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;
+    if (may_repeat()) {
+      // A large batch stays with the log for longer, so that it can arrive in time.
+      deadline_ = began_ + failover_time() + transfer_time(submission.requests.size());
+      submission.deadline_unix_ms =
+          node_.environment.unix_ms() +
+          std::chrono::floor<base::Millis>(*deadline_ - node_.environment.now()).count();
+    }
+    for (std::size_t seat = 0; seat < range_->group.members.size(); ++seat) {
+      if (demand_.includes(range_->seats[seat].datacenter)) {
+        submission.datacenters |= only_datacenter(range_->group.members[seat].datacenter);
+      }
+    }
+    route_ = &runner_.routes_.route_of(*range_);
+    route_->submitter.submit(std::move(submission), shared_from_this(), node_.environment.now());
+    runner_.routes_.touch(*route_);
+  }
+
+  /// At DC_ONE an overwrite may run twice, as it may without a log.
+  bool may_repeat() const { return is_dc_one() && batch_.updates == 0 && !batch_.is_compound; }
+
+  /// An attempt of a blocking pop would take an element that nobody receives.
+  bool is_abandoned() const override {
+    return batch_.waiter != nullptr && batch_.waiter->is_abandoned;
+  }
+
+  bool gives_up(bool is_sent) override {
+    const bool may_have_run = is_sent && !batch_.is_read();
+    if (route_->retired_at) {
+      return !may_have_run || node_.environment.now() - *route_->retired_at > failover_time();
+    }
+    if ((!may_have_run || may_repeat()) && does_without_log(*route_)) {
+      route_->submitter.forget_leader();
+      return true;
+    }
+    return (is_abandoned() && (!is_sent || age() > failover_time())) || is_hopeless(is_sent);
+  }
+
+  void finish(log::Outcome outcome) override {
+    batch_.requests = std::move(outcome.requests);
+    if (outcome.kind != log::Outcome::Kind::Done) {
+      may_have_run_ = may_have_run_ || outcome.kind == log::Outcome::Kind::Unknown;
+      may_have_run_ && !may_repeat() ? fail(Outcome::Unknown) : run();
+      return;
+    }
+    if (is_fenced()) {
+      fail(Outcome::Unknown);
+      return;
+    }
+    std::size_t count = 0;
+    std::string_view reply;
+    const bool is_sound = for_each_in(outcome.replies, reply, [&] { ++count; });
+    if (!is_sound || count != batch_.size()) {
+      node_.messenger.report_malformed(MessageType::Log);
+      fail(Outcome::Unknown);
+      return;
+    }
+    node_.counters.leader_overwrites += batch_.overwrites;
+    done_({.replies = std::move(outcome.replies)});
+  }
+
+  void fail(Outcome outcome, std::string cause = {}) {
+    node_.counters.leader_overwrites += batch_.overwrites;
+    if (cause.empty() && range_ != nullptr && lacks_writable_stores()) {
+      const std::string& own = node_.state.figures().write_refusal;
+      cause = "too many stores refuse writes" + (own.empty() ? "" : ": " + own);
+    }
+    if (cause.empty() && is_fenced()) {
+      cause = "this datacenter is fenced until it reaches another one";
+    }
+    results_.assign(batch_.size(), {outcome, cause});
+    answer();
+  }
+
+  void answer() {
+    BatchResult result{.stopped_at = stopped_at_};
+    for (const auto& [outcome, reply] : results_) {
+      Encoder(result.replies).put(reply);
+      result.outcomes.push_back(outcome == Outcome::NotExecuted && may_have_run_ ? Outcome::Unknown
+                                                                                 : outcome);
+    }
+    done_(std::move(result));
+  }
+
+  void run_without_log() {
+    std::vector<Operation> operations = operations_of(batch_);
+    std::string().swap(batch_.requests);
+    runner_.unordered_.run(std::move(operations),
+                           [self = shared_from_this()](std::vector<OperationResult>&& results) {
+                             self->results_ = std::move(results);
+                             self->answer();
+                           });
+  }
+
+  /// Makes one batch for each range, and another for its keys that no log serves. The batch stops
+  /// at a request whose own keys are now in several ranges.
+  void split() {
+    std::map<std::pair<std::uint32_t, bool>, std::pair<RequestBatch, std::vector<std::size_t>>>
+        pieces;
+    std::size_t index = 0;
+    LogRequest request;
+    for_each_in(batch_.requests, request, [&] {
+      const LogRange* const range = range_of(request);
+      if (range == nullptr || stopped_at_) {
+        stopped_at_ = index;
+        return;
+      }
+      auto& [part, indexes] = pieces[{range->range->index, is_unlogged(request)}];
+      part.level = batch_.level;
+      add_request(part, request);
+      indexes.push_back(index++);
+    });
+    results_.resize(batch_.size());
+    const auto join = Join::start([self = shared_from_this()](bool) { self->answer(); });
+    for (auto& [place, part] : pieces) {
+      runner_.start(std::move(part.first), [this, indexes = std::move(part.second),
+                                            step = join->branch()](BatchResult&& result) {
+        std::vector<OperationResult> results = unpack_results(result);
+        for (std::size_t i = 0; i < indexes.size(); ++i) {
+          results_[indexes[i]] = std::move(results[i]);
+        }
+        step(true);
+      });
+    }
+    join->close();
+  }
+
+  BatchRunner& runner_;
+  NodeContext& node_;
+  RequestBatch batch_;
+  BatchHandler done_;
+  base::SteadyTime began_;
+  std::optional<base::SteadyTime> deadline_;  // As in Submission.
+  std::shared_ptr<const LogLayout> layout_;
+  const LogRange* range_ = nullptr;
+  Route* route_ = nullptr;  // Valid while it has the submission.
+  Demand demand_;
+  std::vector<OperationResult> results_;  // Only if the requests end separately.
+  std::optional<std::size_t> stopped_at_;
+
+  bool may_have_run_ = false;
+};
+
+void BatchRunner::start(RequestBatch batch, BatchHandler done) {
+  std::make_shared<PendingBatch>(*this, std::move(batch), std::move(done))->run();
+}
+
+}  // namespace kvferry::convergence

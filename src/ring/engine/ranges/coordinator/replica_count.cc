@@ -1,0 +1,158 @@
+#include "ring/engine/ranges/coordinator/replica_count.h"
+
+#include <algorithm>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// The pause between two surveys of a replica doubles from 1 ms up to this.
+constexpr base::Millis kCountPauseMax{256};
+/// A count that is high enough waits this long for the remaining first replies.
+constexpr base::Millis kCountGrace{50};
+
+class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
+ public:
+  ReplicaCounter(NodeContext& node, const LogDirectory& directory,
+                 std::shared_ptr<ReplicaCount> count)
+      : node_(node),
+        directory_(directory),
+        count_(std::move(count)),
+        grace_end_(node.environment.now() + kCountGrace) {}
+
+  void tick(base::Millis pause) {
+    if (count_->is_over) {
+      return;
+    }
+    if (layout_ != directory_.layout()) {
+      layout_ = directory_.layout();
+      ranges_.clear();
+      for (const LogRange& range : layout_->ranges) {
+        ranges_.push_back({.seats = std::vector<Seen>(range.seats.size())});
+      }
+    }
+    for (std::size_t range = 0; directory_.is_on() && range < ranges_.size(); ++range) {
+      for (std::size_t seat = 0; seat < ranges_[range].seats.size(); ++seat) {
+        survey(range, seat);
+      }
+    }
+    report();
+    node_.environment.after(pause, [self = shared_from_this(), pause] {
+      self->tick(std::min(2 * pause, kCountPauseMax));
+    });
+  }
+
+ private:
+  /// A later point, also one of a later term or log, contains all that was committed before.
+  using Point = std::pair<Stamp, log::Position>;
+
+  /// The latest reply of one replica.
+  struct Seen {
+    Point point{};
+    log::Term term = 0;
+    bool is_known = false;  // The replica takes part in the log, and knows its term.
+    bool is_current = false;
+    bool is_leader = false;
+    bool is_asked = false;
+    bool was_tried = false;
+  };
+  struct SeenRange {
+    bool has_end(const Seen& seen) const { return end && seen.is_current && seen.point >= *end; }
+
+    std::vector<Seen> seats{};
+    std::optional<Point> end{};
+  };
+
+  void survey(std::size_t range, std::size_t seat) {
+    Seen& seen = ranges_[range].seats[seat];
+    if (ranges_[range].has_end(seen) || std::exchange(seen.is_asked, true)) {
+      return;
+    }
+    const LogRange& logged = layout_->ranges[range];
+    node_.messenger.call(
+        logged.seats[seat].id,
+        Survey{.ring_hash = layout_->layout->hash(), .places = logged.range->places},
+        [self = shared_from_this(), layout = layout_, range, seat](const SurveyReply* reply) {
+          if (layout == self->layout_) {
+            self->record(range, seat, reply);
+          }
+        });
+  }
+
+  void record(std::size_t index, std::size_t seat, const SurveyReply* reply) {
+    SeenRange& range = ranges_[index];
+    const LogRange& logged = layout_->ranges[index];
+    Seen& seen = range.seats[seat] = {.was_tried = true};
+    if (reply != nullptr && reply->tenures.size() == 1 &&
+        reply->tenures.front().charter.shape == logged.shape) {
+      const Tenure& tenure = reply->tenures.front();
+      const log::HardState hard_state = parse_hard_state(tenure.hard_state);
+      seen.point = {tenure.charter.ballot, hard_state.position};
+      seen.term = hard_state.term;
+      seen.is_known =
+          hard_state.standing != log::Standing::Lost && reply->fence <= tenure.charter.ballot;
+      seen.is_current = hard_state.standing == log::Standing::Current;
+      seen.is_leader = reply->is_leader;
+    }
+    if (!range.end) {
+      range.end = find_end(std::span(range.seats).first(logged.voters.size()));
+    }
+    report();
+  }
+
+  /// A deposed leader may lack acknowledged writes, so a majority must confirm the term.
+  static std::optional<Point> find_end(std::span<const Seen> voters) {
+    for (const Seen& leader : voters) {
+      const auto confirms = [&leader](const Seen& seen) {
+        return seen.is_known && seen.point.first == leader.point.first && seen.term == leader.term;
+      };
+      if (leader.is_leader && 2 * std::ranges::count_if(voters, confirms) > std::ssize(voters)) {
+        return leader.point;
+      }
+    }
+    return std::nullopt;
+  }
+
+  void report() {
+    std::int64_t fewest = ranges_.empty() ? 0 : std::numeric_limits<std::int64_t>::max();
+    bool has_tried_all = true;
+    for (const SeenRange& range : ranges_) {
+      const auto has_end = [&range](const Seen& seen) { return range.has_end(seen); };
+      fewest = std::min<std::int64_t>(fewest, std::ranges::count_if(range.seats, has_end));
+      has_tried_all = has_tried_all && std::ranges::all_of(range.seats, &Seen::was_tried);
+    }
+    if (count_->is_over) {
+      return;
+    }
+    count_->found = std::max<std::int64_t>(fewest - 1, 0);
+    if (count_->found >= count_->wanted &&
+        (has_tried_all || node_.environment.now() >= grace_end_)) {
+      count_->is_over = true;
+      count_->on_reached();
+    }
+  }
+
+  NodeContext& node_;
+  const LogDirectory& directory_;
+  std::shared_ptr<ReplicaCount> count_;
+  base::SteadyTime grace_end_;
+  std::shared_ptr<const LogLayout> layout_;
+  std::vector<SeenRange> ranges_;  // Parallel to those of layout_.
+};
+
+}  // namespace
+
+void start_count(NodeContext& node, const LogDirectory& directory,
+                 std::shared_ptr<ReplicaCount> count) {
+  std::make_shared<ReplicaCounter>(node, directory, std::move(count))->tick(base::Millis(1));
+}
+
+}  // namespace kvferry::convergence

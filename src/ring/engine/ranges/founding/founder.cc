@@ -1,0 +1,302 @@
+#include "ring/engine/ranges/founding/founder.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/base/check.h"
+#include "ring/engine/ranges/founding/failover.h"
+#include "ring/engine/ranges/founding/ordering_fence.h"
+#include "ring/engine/ranges/founding/protocol_switch.h"
+#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/repair/round.h"
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+/// An election gets this many election timeouts, and so does each more preferred founder.
+constexpr int kTimeoutsPerTurn = 3;
+
+bool holds(const Status& status, const PlaceSet& places) {
+  return status.state.owned.overlaps(places) || status.state.outgoing.overlaps(places);
+}
+
+}  // namespace
+
+Founder::Founder(NodeContext& node, const Collaborators& collaborators,
+                 std::shared_ptr<const LogLayout> layout, const LogRange& range,
+                 OnFounded on_founded)
+    : node_(node),
+      puller_(collaborators.puller),
+      directory_(collaborators.directory),
+      fence_(collaborators.fence),
+      failover_(collaborators.failover),
+      protocol_(collaborators.protocol),
+      on_founded_(std::move(on_founded)),
+      layout_(std::move(layout)),
+      range_(range),
+      generation_(node.state.generation()) {}
+
+void Founder::force() {
+  is_forced_ = true;
+  retry_at_ = {};
+}
+
+void Founder::cancel() {
+  is_cancelled_ = true;
+  if (copy_ != nullptr) {
+    copy_->is_cancelled = true;
+  }
+}
+
+bool Founder::is_valid() const {
+  return !is_cancelled_ && node_.state.is_current(generation_) && directory_.layout() == layout_;
+}
+
+std::optional<base::Millis> Founder::patience() const {
+  Stamp ballot;
+  Stamp fence;
+  Stamp led;
+  int rank = 0;
+  bool is_earlier = true;
+  for (const Owner& owner : range_.seats) {
+    is_earlier = is_earlier && owner.id != node_.self();
+    const RangeStatus* const status = directory_.status_of(owner.id, range_);
+    if (status == nullptr || !node_.peers.is_responsive(owner.id)) {
+      continue;
+    }
+    if (status->is_founding) {
+      return std::nullopt;
+    }
+    ballot = std::max(ballot, status->charter.ballot);
+    fence = std::max(fence, status->fence);
+    led = status->leader != 0 ? std::max(led, status->charter.ballot) : led;
+    const bool goes_first =
+        is_earlier && owner.datacenter == layout_->datacenter &&
+        node_.peers.status(owner.id)->state.complete.contains(range_.range->places);
+    rank += goes_first && !is_forced_ ? 1 : 0;
+  }
+  if (!led.is_zero() && led >= fence) {
+    return std::nullopt;
+  }
+  return node_.settings.log.election_timeout *
+         ((rank * kTimeoutsPerTurn) + (ballot.is_zero() ? 0 : 1));
+}
+
+void Founder::step() {
+  if (is_running_) {
+    return;
+  }
+  const std::optional<base::Millis> delay = patience();
+  if (!delay) {
+    needed_since_.reset();
+    obstacle_.clear();
+    retry_.reset();
+    has_awaited_election_ = false;
+    is_forced_ = false;
+    return;
+  }
+  const base::SteadyTime now = node_.environment.now();
+  if (!node_.state.get().complete.contains(range_.range->places) ||
+      !protocol_.has_ring_switched() || fence_.is_fenced() || !failover_.allows_founding()) {
+    return;
+  }
+  if (!needed_since_) {
+    needed_since_ = now;
+  }
+  if (now >= std::max(retry_at_, *needed_since_ + *delay)) {
+    is_running_ = true;
+    survey({}, &Founder::on_trial);
+  }
+}
+
+std::vector<NodeId> Founder::find_holders() const {
+  const PlaceSet& places = range_.range->places;
+  std::vector<NodeId> holders = {node_.self()};
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (status != nullptr && node_.peers.is_responsive(id) &&
+        (range_.range->find(id) != nullptr || holds(*status, places))) {
+      holders.push_back(id);
+    }
+  }
+  return holders;
+}
+
+void Founder::complete(Census& census) const {
+  const Ordering& ordering = directory_.ordering();
+  const bool is_moving = ordering.stage == Ordering::Stage::Moving;
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.in_step(id);
+    const bool may_have_data = status == nullptr || holds(*status, census.places);
+    if (is_moving && ordering.abandons(node_.roster.find(id)->entry.datacenter)) {
+      census.abandoned.insert(id);
+      census.replies.erase(id);
+    } else if (!is_forced_ && may_have_data && (is_moving || node_.peers.at(id).is_local) &&
+               !census.replies.contains(id) && !node_.peers.has_lost_records(id)) {
+      census.absent.insert(id);
+    }
+  }
+  for (const ListedMember& member : node_.members.list().members) {
+    if (member.was_removed && !is_forced_ && !ordering.abandons(member.entry.datacenter)) {
+      census.removed.insert(member.id);
+    }
+  }
+  for (const Owner& owner : range_.seats) {
+    if (owner.datacenter == layout_->datacenter) {
+      census.incarnations[owner.id] = node_.peers.incarnation(owner.id);
+    } else if (is_moving && !census.abandoned.contains(owner.id)) {
+      census.former_voters[owner.datacenter].push_back(owner.id);
+    }
+  }
+}
+
+void Founder::survey(const Stamp& ballot, Next next) {
+  const auto census = std::make_shared<Census>(
+      Census{.founder = node_.self(), .places = range_.range->places, .voters = range_.voters});
+  const auto proceed = [this, self = shared_from_this(), census, next] {
+    complete(*census);
+    is_valid() ? (this->*next)(*census) : fail();
+  };
+  const auto is_over = std::make_shared<bool>(false);
+  const auto join = Join::start([is_over, proceed](bool /*is_done*/) {
+    if (!std::exchange(*is_over, true)) {
+      proceed();
+    }
+  });
+  // A frozen node must not hold the range up, if the others suffice.
+  node_.environment.after(node_.settings.log.election_timeout, [this, census, is_over, proceed] {
+    if (!*is_over && 2 * census->replies.size() > range_.voters.size() && obstacle_.empty()) {
+      *is_over = true;
+      proceed();
+    }
+  });
+  const Survey request{.ring_hash = layout_->hash, .places = census->places, .ballot = ballot};
+  for (const NodeId id : find_holders()) {
+    node_.messenger.call(id, request,
+                         [this, census, id, step = join->branch()](SurveyReply* reply) {
+                           if (reply != nullptr && is_well_formed(reply->tenures)) {
+                             node_.clock.observe(reply->clock);
+                             census->replies[id] = std::move(*reply);
+                           }
+                           step(true);
+                         });
+  }
+  join->close();
+}
+
+void Founder::on_trial(const Census& census) {
+  const LogTuning& tuning = node_.settings.log;
+  Stamp fence;
+  Stamp existing;
+  bool is_busy = false;
+  bool has_leader = false;
+  for (const auto& [id, reply] : census.replies) {
+    fence = std::max(fence, reply.fence);
+    is_busy = is_busy || reply.is_busy;
+    has_leader = has_leader || reply.is_leader;
+    for (const Tenure& tenure : reply.tenures) {
+      existing = tenure.charter.shape == range_.shape && tenure.slot != 0
+                     ? std::max(existing, tenure.charter.ballot)
+                     : existing;
+    }
+  }
+  const base::SteadyTime now = node_.environment.now();
+  const bool can_elect = !existing.is_zero() && existing >= fence;
+  plan_ = plan_founding(census, node_.settings);
+  if (is_busy && now - needed_since_.value_or(now) < tuning.election_timeout) {
+    retry_after(kAnnounceIntervalMin);
+  } else if (plan_.awaited != 0 || (can_elect && has_leader)) {
+    obstacle_ =
+        plan_.awaited == 0 ? "" : "a range can get no leader without " + node_.name(plan_.awaited);
+    has_awaited_election_ = false;
+    retry_after(tuning.heartbeat_interval);
+  } else if (can_elect && !is_forced_ && !std::exchange(has_awaited_election_, true)) {
+    retry_after(tuning.election_timeout * kTimeoutsPerTurn);
+  } else {
+    node_.clock.observe(fence);
+    ballot_ = node_.clock.next();
+    node_.wake();
+    survey(ballot_, &Founder::on_fenced);
+  }
+}
+
+/// Each replica that has answered has stopped its earlier logs for good, so none of those can
+/// commit another entry. The answers therefore show where the best data is.
+void Founder::on_fenced(const Census& census) {
+  plan_ = plan_founding(census, node_.settings);
+  const bool is_outbid = std::ranges::any_of(
+      census.replies, [this](const auto& one) { return one.second.fence != ballot_; });
+  if (plan_.awaited != 0 || is_outbid ||
+      fence_at(node_.state.get().log, census.places) != ballot_) {
+    obstacle_ = "too few replicas have answered to give a range a leader";
+    fail();
+  } else if (plan_.sources.empty()) {
+    finish();
+  } else {
+    // The copy changes this replica's keys, so they no longer match its position in an earlier log.
+    for (const FoundingPlan::Source& source : plan_.sources) {
+      mark_inexact(node_.state.edit().log, source.places, source.is_exact);
+    }
+    node_.state.save(
+        [this, self = shared_from_this()](bool is_saved) { is_saved ? copy_from(0) : fail(); });
+  }
+}
+
+void Founder::copy_from(std::size_t index) {
+  if (!is_valid() || index == plan_.sources.size()) {
+    survey({}, &Founder::on_checked);
+    return;
+  }
+  const FoundingPlan::Source& source = plan_.sources[index];
+  copy_ = std::make_shared<LogCopy>(LogCopy{.ballot = ballot_, .is_exact = source.is_exact});
+  run_log_copy(node_, puller_, source.node, source.places, copy_,
+               [this, self = shared_from_this(), index](bool is_done) {
+                 if (is_done || is_forced_) {
+                   copy_from(index + 1);
+                 } else {
+                   obstacle_ = "a range gets a leader once its keys can be copied from " +
+                               node_.name(plan_.sources[index].node);
+                   fail();
+                 }
+               });
+}
+
+/// A source that still has this founder's fence has not changed during the copy.
+void Founder::on_checked(const Census& census) {
+  const auto is_unchanged = [&](const FoundingPlan::Source& source) {
+    const auto reply = census.replies.find(source.node);
+    return reply != census.replies.end() && reply->second.fence == ballot_;
+  };
+  std::ranges::all_of(plan_.sources, is_unchanged) ? finish() : fail();
+}
+
+void Founder::finish() {
+  // A log that begins without a voter's acknowledged writes would lose them.
+  KVF_CHECK(plan_.awaited == 0 && !ballot_.is_zero());
+  on_founded_(range_, {.ballot = std::exchange(ballot_, {}),
+                       .shape = range_.shape,
+                       .voters = range_.voters,
+                       .heirs = std::move(plan_.heirs),
+                       .is_merged = plan_.is_merged});
+  obstacle_.clear();
+  has_awaited_election_ = false;
+  is_forced_ = false;
+  retry_after(node_.settings.log.election_timeout);
+}
+
+void Founder::fail() {
+  ballot_ = {};
+  retry_after(retry_.on_failure(node_.environment.now()));
+  node_.wake();
+}
+
+void Founder::retry_after(base::Millis delay) {
+  is_running_ = false;
+  retry_at_ = node_.environment.now() + delay;
+  node_.wake_after(delay);
+}
+
+}  // namespace kvferry::convergence

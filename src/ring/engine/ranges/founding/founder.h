@@ -1,0 +1,100 @@
+// Founder: starts a new log for a range that has none, or whose log can elect no leader.
+//
+//   trial survey --> survey that fences the old logs --> copy, and check the sources --> charter
+//
+// The trial changes nothing, so a node that cannot succeed disturbs no log. The other owners learn
+// of the charter from the founder's status.
+//
+// Lifetime: RangeLogs owns one for each range in which this node votes, as long as the layout and
+//           the store stay the same. Callbacks in flight share it.
+// Threads:  one.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "ring/engine/ranges/founding/founding_plan.h"
+#include "ring/engine/ranges/log_layout.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/engine/repair/retry_timer.h"
+
+namespace kvferry::convergence {
+
+class Failover;
+class LogDirectory;
+class OrderingFence;
+class ProtocolSwitch;
+struct NodeContext;
+
+class Founder : public std::enable_shared_from_this<Founder> {
+ public:
+  struct Collaborators {
+    Puller& puller;
+    const LogDirectory& directory;
+    const OrderingFence& fence;
+    const Failover& failover;
+    const ProtocolSwitch& protocol;
+  };
+
+  /// Receives the charter of the new log, which this node must then join.
+  using OnFounded = std::function<void(const LogRange&, const Charter&)>;
+
+  /// `range` is part of `layout`.
+  Founder(NodeContext& node, const Collaborators& collaborators,
+          std::shared_ptr<const LogLayout> layout, const LogRange& range, OnFounded on_founded);
+
+  /// Starts an attempt if one is needed, and it is this node's turn.
+  void step();
+  /// Lets the next attempts do without the members that cannot be reached.
+  void force();
+  void cancel();
+
+  /// Whether an attempt has begun to fence the old logs.
+  bool is_founding() const noexcept { return !ballot_.is_zero(); }
+  /// Explains why the last attempt has failed, or is empty.
+  const std::string& obstacle() const noexcept { return obstacle_; }
+
+ private:
+  using Next = void (Founder::*)(const Census&);
+
+  bool is_valid() const;
+  /// Returns how long the need for a log must last before this node acts, or nothing without one.
+  std::optional<base::Millis> patience() const;
+  std::vector<NodeId> find_holders() const;
+  /// Adds what this node knows about the members to their replies.
+  void complete(Census& census) const;
+  void survey(const Stamp& ballot, Next next);
+  void on_trial(const Census& census);
+  void on_fenced(const Census& census);
+  void copy_from(std::size_t index);
+  void on_checked(const Census& census);
+  void finish();
+  void retry_after(base::Millis delay);
+  void fail();
+
+  NodeContext& node_;
+  Puller& puller_;
+  const LogDirectory& directory_;
+  const OrderingFence& fence_;
+  const Failover& failover_;
+  const ProtocolSwitch& protocol_;
+  OnFounded on_founded_;
+  std::shared_ptr<const LogLayout> layout_;
+  const LogRange& range_;
+  std::uint64_t generation_;
+  std::optional<base::SteadyTime> needed_since_;
+  base::SteadyTime retry_at_{};
+  RetryTimer retry_;
+  Stamp ballot_;
+  FoundingPlan plan_;
+  std::shared_ptr<LogCopy> copy_;
+  std::string obstacle_;
+  bool is_running_ = false;
+  bool is_cancelled_ = false;
+  bool is_forced_ = false;
+  bool has_awaited_election_ = false;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,228 @@
+#include "ring/engine/ranges/founding/founding_plan.h"
+
+#include <algorithm>
+#include <iterator>
+#include <optional>
+#include <ranges>
+#include <tuple>
+
+#include "ring/engine/ranges/founding/tenures.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+/// Any set of this many voters has a member in common with every majority.
+std::size_t witnesses_of(const std::vector<NodeId>& voters) {
+  return (voters.size() + 1) / 2;
+}
+
+/// Returns 0 if a majority of `voters` has answered, and otherwise one that has not.
+NodeId awaited_among(const Census& census, std::vector<NodeId> voters) {
+  const std::size_t witnesses = witnesses_of(voters);
+  std::erase_if(voters, [&](NodeId voter) { return census.replies.contains(voter); });
+  return voters.size() >= witnesses ? voters.front() : 0;
+}
+
+/// Divides the places so that each node has at most one tenure in each piece.
+std::vector<PlaceSet> pieces_of(const Census& census) {
+  std::vector<PlaceSet> pieces = {census.places};
+  for (const auto& [node, reply] : census.replies) {
+    for (const Tenure& tenure : reply.tenures) {
+      for (const PlaceSet& piece : std::exchange(pieces, {})) {
+        pieces.push_back(piece.intersection(tenure.places));
+        pieces.push_back(piece.without(tenure.places));
+      }
+      std::erase_if(pieces, [](const PlaceSet& piece) { return piece.empty(); });
+    }
+  }
+  return pieces;
+}
+
+class PiecePlanner {
+ public:
+  PiecePlanner(const Census& census, const Settings& settings, const PlaceSet& piece)
+      : census_(census), settings_(settings), piece_(piece) {
+    for (const auto& [node, reply] : census.replies) {
+      for (const Tenure& tenure : reply.tenures) {
+        if (tenure.places.overlaps(piece) && is_remembered(tenure)) {
+          remembered_[node] = {tenure.charter.ballot, parse_hard_state(tenure.hard_state).position};
+        } else if (tenure.places.overlaps(piece)) {
+          const log::HardState hard_state = parse_hard_state(tenure.hard_state);
+          claims_[node] = {{tenure.charter.ballot, hard_state.position}, hard_state.standing};
+          charters_[tenure.charter.ballot] = &tenure.charter;
+        }
+      }
+    }
+  }
+
+  void add_to(FoundingPlan& plan) const {
+    const std::optional<Rank> best = find_best();
+    const auto is_exact = [&](NodeId node) {
+      const auto claim = claims_.find(node);
+      return claim != claims_.end() && claim->second.rank == best &&
+             claim->second.standing == log::Standing::Current;
+    };
+    // A voter is the quickest source, because it shares digests with the founder.
+    const auto voter = std::ranges::find_if(census_.voters, is_exact);
+    const auto source =
+        voter != census_.voters.end()
+            ? claims_.find(*voter)
+            : std::ranges::find_if(claims_, [&](const auto& one) { return is_exact(one.first); });
+    std::erase_if(plan.heirs,
+                  [&](NodeId node) { return node != census_.founder && !is_exact(node); });
+    if (source == claims_.end()) {
+      merge(plan, best);
+    } else if (!is_exact(census_.founder) && settings_.has(Safeguard::FoundFromBest)) {
+      plan.sources.push_back({.node = source->first, .places = piece_, .is_exact = true});
+    }
+  }
+
+ private:
+  using Rank = std::pair<Stamp, log::Position>;
+
+  struct Claim {
+    Rank rank{};
+    log::Standing standing = log::Standing::Lost;
+  };
+
+  bool is_witness(NodeId node) const {
+    const auto claim = claims_.find(node);
+    return claim != claims_.end() && claim->second.standing < log::Standing::Emptied;
+  }
+
+  bool has_witnesses(const std::vector<NodeId>& voters) const {
+    const auto count =
+        std::ranges::count_if(voters, [this](NodeId node) { return is_witness(node); });
+    return static_cast<std::size_t>(count) >= witnesses_of(voters) ||
+           !settings_.has(Safeguard::FoundingWitnesses);
+  }
+
+  NodeId find_absent(const std::vector<NodeId>& voters) const {
+    const auto absent = std::ranges::find_first_of(voters, census_.absent);
+    return absent == voters.end() ? 0 : *absent;
+  }
+
+  bool is_abandoned(const Charter& charter) const {
+    return std::ranges::find_first_of(charter.voters, census_.abandoned) != charter.voters.end();
+  }
+
+  /// Returns the nodes whose data counts for a log. The followers stand in for abandoned voters.
+  std::vector<NodeId> authorities_of(const Charter& charter) const {
+    const auto all = std::views::keys(claims_);
+    return is_abandoned(charter) ? std::vector<NodeId>(all.begin(), all.end()) : charter.voters;
+  }
+
+  /// Stores that restart with their files keep the writes of a later log, but not its charter.
+  bool may_have_forgotten_log(const Stamp& ballot) const {
+    const auto has_forgotten = [&](const auto& voter) {
+      return voter.second > ballot && !is_witness(voter.first);
+    };
+    return 2 * std::ranges::count_if(census_.incarnations, has_forgotten) >
+           std::ssize(census_.voters);
+  }
+
+  /// Returns a rank that covers all committed entries, if the survey proves one.
+  std::optional<Rank> find_best() const {
+    // An absent voter may have founded a log that none of the others remembers.
+    if (find_absent(census_.voters) != 0 && !has_witnesses(census_.voters)) {
+      return std::nullopt;
+    }
+    for (const auto& [ballot, charter] : std::views::reverse(charters_)) {
+      const std::vector<NodeId> voters = authorities_of(*charter);
+      if (!has_witnesses(is_abandoned(*charter) ? census_.voters : voters)) {
+        return std::nullopt;
+      }
+      Rank best;
+      for (const NodeId voter : voters) {
+        best = is_witness(voter) ? std::max(best, claims_.at(voter).rank) : best;
+      }
+      // Otherwise no majority has joined that log, so it has committed nothing.
+      if (best.first >= ballot) {
+        return may_have_forgotten_log(ballot) ? std::nullopt : std::optional(best);
+      }
+    }
+    return std::nullopt;
+  }
+
+  /// The highest position has every committed entry of the lower ones, and no part of any other.
+  /// That helps only if each node that has answered knows its position. Some may have joined the
+  /// log of a competing founder already, or may not have restarted at all.
+  std::optional<NodeId> find_highest_position() const {
+    std::vector<std::tuple<Rank, bool, bool, NodeId>> known;
+    known.reserve(census_.replies.size());
+    for (const auto& [node, rank] : remembered_) {
+      known.emplace_back(rank, true, node == census_.founder, node);
+    }
+    for (const auto& [node, claim] : claims_) {
+      if (is_witness(node)) {
+        known.emplace_back(claim.rank, claim.standing == log::Standing::Current,
+                           node == census_.founder, node);
+      }
+    }
+    if (remembered_.empty() || known.size() != census_.replies.size()) {
+      return std::nullopt;
+    }
+    const auto [rank, is_exact, is_founder, node] = std::ranges::max(known);
+    return is_exact ? std::optional(node) : std::nullopt;
+  }
+
+  void merge(FoundingPlan& plan, const std::optional<Rank>& best) const {
+    const bool repeats_merge =
+        best && best->second == log::Position{} && charters_.at(best->first)->is_merged;
+    std::set<NodeId> sources(census_.voters.begin(), census_.voters.end());
+    for (const auto& [ballot, charter] : charters_) {
+      std::ranges::copy(authorities_of(*charter), std::inserter(sources, sources.end()));
+      plan.awaited = std::max(plan.awaited, repeats_merge ? 0 : find_absent(charter->voters));
+    }
+    if (!best && !charters_.empty() && settings_.has(Safeguard::RemovedVoter)) {
+      const std::vector<NodeId>& voters = charters_.rbegin()->second->voters;
+      const auto removed = std::ranges::find_first_of(voters, census_.removed);
+      plan.awaited = std::max(plan.awaited, removed == voters.end() ? 0 : *removed);
+    }
+    const std::optional<NodeId> highest = find_highest_position();
+    std::size_t complete = 0;
+    for (const auto& [node, reply] : census_.replies) {
+      complete += reply.is_complete && std::ranges::count(census_.voters, node) != 0 ? 1U : 0U;
+      // A recovery at a remembered position has left the versions of all other holders to this
+      // merge.
+      const bool is_source =
+          highest ? node == *highest : sources.contains(node) || !remembered_.empty();
+      if (node != census_.founder && is_source) {
+        plan.sources.push_back({.node = node, .places = piece_, .is_exact = highest.has_value()});
+      }
+    }
+    if (complete < witnesses_of(census_.voters)) {
+      plan.awaited = std::max(plan.awaited, find_absent(census_.voters));
+    }
+    plan.is_merged = true;
+  }
+
+  const Census& census_;
+  const Settings& settings_;
+  const PlaceSet& piece_;
+  std::map<NodeId, Claim> claims_;
+  std::map<NodeId, Rank> remembered_;
+  std::map<Stamp, const Charter*> charters_;
+};
+
+}  // namespace
+
+FoundingPlan plan_founding(const Census& census, const Settings& settings) {
+  FoundingPlan plan;
+  plan.awaited = census.replies.contains(census.founder) ? awaited_among(census, census.voters)
+                                                         : census.founder;
+  for (const auto& [datacenter, voters] : census.former_voters) {
+    plan.awaited = plan.awaited != 0 ? plan.awaited : awaited_among(census, voters);
+  }
+  if (plan.awaited != 0) {
+    return plan;
+  }
+  std::ranges::copy(std::views::keys(census.replies), std::back_inserter(plan.heirs));
+  for (const PlaceSet& piece : pieces_of(census)) {
+    PiecePlanner(census, settings, piece).add_to(plan);
+  }
+  return plan;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,257 @@
+#include "ring/engine/ranges/replica/executor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/ranges/replica/replay_plan.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+template <typename Visit>
+void for_each_watched(const log::Submission& submission, Visit visit) {
+  LogRequest request;
+  Transaction transaction;
+  WatchedKey key;
+  if (!submission.has_watched_keys || !decode(submission.requests, request)) {
+    return;
+  }
+  if (request.kind == LogRequest::Kind::Watch) {
+    std::ranges::for_each(request.keys, visit);
+  } else if (decode(request.command, transaction)) {
+    for_each_in(transaction.watched, key, [&] { visit(key.name); });
+  }
+}
+
+}  // namespace
+
+Executor::Executor(NodeContext& node, LocalReplica& replica, const Stamp& ballot,
+                   std::uint64_t slot, Waitlist& waitlist)
+    : node_(node),
+      replica_(replica),
+      ballot_(ballot),
+      slot_(slot),
+      generation_(node.state.generation()),
+      waitlist_(waitlist) {}
+
+void Executor::run(log::Work& work, bool is_forced, base::Callback<void()> done) {
+  work_ = &work;
+  if (std::exchange(noted_jobs_, 0) != 0) {
+    written_.clear();
+    writes_unnamed_keys_ = false;
+  }
+  is_forced_ = is_forced || work.jobs.back().submission.requests.empty();
+  find_watched_keys();
+  if (watched_.empty()) {
+    execute(std::move(done));
+    return;
+  }
+  node_.store.inspect(
+      watched_, Detail::WithExpiry, [this, done = std::move(done)](Inspection&& found) mutable {
+        if (found.outcome == StoreOutcome::Failed || !node_.state.is_current(generation_)) {
+          work_->outcome = log::Work::Outcome::Rejected;
+          done();
+          return;
+        }
+        // A key that the store refuses to show counts as changed.
+        states_ = std::move(found.keys);
+        for (std::size_t i = 0; i < states_.size(); ++i) {
+          if (!states_[i].is_present()) {
+            absent_.on_watched(watched_[i], states_[i].version);
+          }
+        }
+        states_.resize(watched_.size(), {.version = {node_.clock.next()}});
+        execute(std::move(done));
+      });
+}
+
+void Executor::note_written(const LogRequest& request) {
+  Transaction transaction;
+  if (request.kind == LogRequest::Kind::Transaction && decode(request.command, transaction)) {
+    LogRequest part;
+    for_each_in(transaction.parts, part, [&] { note_written(part); });
+  } else if (request.kind != LogRequest::Kind::Read && request.kind != LogRequest::Kind::Watch) {
+    Attempt attempt;
+    const bool is_attempt =
+        request.kind == LogRequest::Kind::Attempt && decode(request.command, attempt);
+    writes_unnamed_keys_ =
+        writes_unnamed_keys_ ||
+        node_.store.may_write_other_keys(is_attempt ? attempt.command : request.command);
+    for (const std::string_view key : request.keys) {
+      written_.insert(hash_bytes(key));
+    }
+  }
+}
+
+bool Executor::may_write_watched(const log::Work& work, const log::Submission& submission) {
+  KVF_CHECK(noted_jobs_ <= work.jobs.size());
+  LogRequest request;
+  for (; noted_jobs_ < work.jobs.size(); ++noted_jobs_) {
+    for_each_in(work.jobs[noted_jobs_].submission.requests, request,
+                [&] { note_written(request); });
+  }
+  bool may_write = writes_unnamed_keys_;
+  for_each_watched(submission, [&](std::string_view key) {
+    may_write = may_write || written_.contains(hash_bytes(key));
+  });
+  return may_write;
+}
+
+void Executor::find_watched_keys() {
+  watched_.clear();
+  for (const log::Job& job : work_->jobs) {
+    for_each_watched(job.submission, [this](std::string_view key) { watched_.emplace_back(key); });
+  }
+  std::ranges::sort(watched_);
+  watched_.erase(std::ranges::unique(watched_).begin(), watched_.end());
+}
+
+const KeyState& Executor::state_of(std::string_view key) const {
+  const auto found = std::lower_bound(watched_.begin(), watched_.end(), key);
+  return states_.at(static_cast<std::size_t>(found - watched_.begin()));
+}
+
+/// A key without a record has not changed, unless a purge or a flush can have removed a later one.
+bool Executor::has_changed(std::string_view watched) const {
+  bool is_changed = false;
+  WatchedKey key;
+  for_each_in(watched, key, [&] {
+    const KeyState& state = state_of(key.name);
+    const bool has_version =
+        state.version.is_zero()
+            ? node_.state.get().horizon.time < key.time && node_.state.epoch() == key.epoch
+            : state.version == key.version ||
+                  absent_.has_stayed_absent(key.name, key.version, state.version);
+    const bool expires =
+        state.expiry >= 0 && state.expiry <= node_.clock.unix_ms() + kWatchExpiryMargin.count();
+    is_changed = is_changed || !has_version || expires || state.is_present() != key.is_present;
+  });
+  return is_changed;
+}
+
+std::string Executor::flatten(std::string_view requests) const {
+  using Kind = LogRequest::Kind;
+  std::string flat;
+  LogRequest request;
+  Transaction transaction;
+  Attempt attempt;
+  for_each_in(requests, request, [&] {
+    if (request.kind == Kind::Attempt && decode(request.command, attempt)) {
+      node_.clock.observe({.time = attempt.since});  // Later waiters then rank behind it.
+      request.kind = attempt.queue.empty() ? Kind::Read : Kind::Update;
+      request.command = attempt.command;
+    }
+    if (request.kind <= Kind::Update) {
+      Encoder(flat).put(request);
+    } else if (request.kind == Kind::Transaction && decode(request.command, transaction) &&
+               !has_changed(transaction.watched)) {
+      flat += transaction.parts;
+    }
+  });
+  return flat;
+}
+
+/// A transaction that has not run is alone in its batch, and so finds no replies.
+std::string Executor::fold_one(const LogRequest& request, Decoder& replies) const {
+  std::string folded;
+  std::string_view reply;
+  Transaction transaction;
+  if (request.kind == LogRequest::Kind::Watch) {
+    for (const std::string_view key : request.keys) {
+      const KeyState& state = state_of(key);
+      Encoder(folded).put(WatchedKey{key, state.version, state.is_present(),
+                                     node_.clock.next().time, node_.state.epoch()});
+    }
+  } else if (request.kind != LogRequest::Kind::Transaction) {
+    replies.get(folded);
+  } else if (decode(request.command, transaction)) {
+    LogRequest part;
+    for (Decoder parts(transaction.parts); parts.get(part) && replies.get(reply);) {
+      Encoder(folded).put(reply);
+    }
+  }
+  return folded;
+}
+
+std::string Executor::fold(std::string_view requests, std::string_view replies) const {
+  std::string folded;
+  Decoder rest(replies);
+  LogRequest request;
+  for_each_in(requests, request, [&] { Encoder(folded).put(fold_one(request, rest)); });
+  return folded;
+}
+
+void Executor::execute(base::Callback<void()> done) {
+  log::Work& work = *work_;
+  // An entry's version must exceed those of all earlier entries and of every write outside the log.
+  // Otherwise repair would prefer the older value.
+  node_.clock.observe({.time = node_.records.latest_unordered()});
+  std::uint64_t time = work.hard_state.time;
+  steps_.clear();
+  for (auto& [submission, entry] : work.jobs) {
+    const std::string& requests = submission.is_compound
+                                      ? flattened_.emplace_back(flatten(submission.requests))
+                                      : submission.requests;
+    entry.time = time = submission.is_read ? time : std::max(time + 1, node_.clock.next().time);
+    steps_.push_back({requests, submission.is_read ? Version{} : version_of(ballot_, entry)});
+  }
+  node_.clock.observe({.time = time});
+  hard_state_bytes_.clear();
+  provisional_bytes_.clear();
+  if (work.saves_hard_state) {
+    hard_state_ = work.hard_state;
+    work.advance(hard_state_);
+    Encoder(hard_state_bytes_).put(hard_state_);
+    // Only this leader makes the entries of its term, and its term ends if its store closes.
+    if (hard_state_.position.term == hard_state_.term) {
+      ++hard_state_.position.sequence;
+      Encoder(provisional_bytes_).put(hard_state_);
+    }
+  }
+  node_.store.execute({.slot = slot_,
+                       .hard_state = hard_state_bytes_,
+                       .provisional_state = provisional_bytes_,
+                       .steps = steps_,
+                       .is_forced = is_forced_,
+                       .has_other_ranges = node_.layout().ranges().size() > 1,
+                       .peer_item_bytes_max = node_.peers.item_bytes_max(),
+                       .extra_time = work.extra_time},
+                      [this, done = std::move(done)](LogExecuted&& executed) mutable {
+                        on_executed(std::move(executed));
+                        done();
+                      });
+}
+
+void Executor::on_executed(LogExecuted executed) {
+  const bool is_done = executed.outcome == StoreOutcome::Done;
+  KVF_CHECK(!is_done || executed.steps.size() == work_->jobs.size());
+  const auto note = [this](const Version& version) {
+    for (const EffectKey& key : effect_.keys) {
+      if (key.is_written) {
+        replica_.note_logged(key.name, key.version, version);
+        waitlist_.on_written(key.name, effect_.command);
+        absent_.on_written(effect_, key, version);
+      }
+    }
+  };
+  for (std::size_t i = 0; i < executed.steps.size(); ++i) {
+    auto& [submission, entry] = work_->jobs[i];
+    entry.replies = std::move(executed.steps[i].replies);
+    entry.effects = std::move(executed.steps[i].effects);
+    for_each_in(entry.effects, effect_, [&] { note(steps_[i].version); });
+    if (submission.is_compound) {
+      entry.replies = fold(submission.requests, entry.replies);
+      waitlist_.on_executed(submission, entry.replies);
+    }
+  }
+  if (executed.is_full) {
+    node_.state.note_full();
+  }
+  flattened_.clear();
+  work_->outcome = is_done ? log::Work::Outcome::Done : log::Work::Outcome::Rejected;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,100 @@
+#include "ring/engine/ranges/replica/log_report.h"
+
+#include <algorithm>
+
+#include "ring/engine/ranges/founding/protocol_switch.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/replica/range_logs.h"
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+RangeReport report_range(const NodeContext& node, const LogDirectory& directory,
+                         const RangeLogs& logs, const LogRange& range) {
+  using Role = RangeReplicaReport::Role;
+  const RangeStatus* const led = directory.leader_status_of(range);
+  RangeReport report{.name = name_of(range.range->places), .is_own = range.range->is_own};
+  std::vector<std::uint64_t> lags;
+  if (led != nullptr) {
+    const RangeReplica* const own = logs.find(led->charter.ballot);
+    lags = own != nullptr && led->leader == node.self() ? own->log().lags() : led->lags;
+    report.term = led->term;
+  }
+  for (std::size_t seat = 0; seat < range.group.members.size(); ++seat) {
+    const NodeId id = range.group.members[seat].id;
+    const RangeStatus* const status = directory.status_of(id, range);
+    RangeReplicaReport replica{.name = node.roster.find(id)->name,
+                               .is_voter = range.group.is_voter(seat)};
+    if (led != nullptr && led->leader == id) {
+      replica.role = Role::Leader;
+      report.leader = replica.name;
+    } else if (status != nullptr) {
+      const bool follows =
+          led == nullptr || (status->charter.ballot == led->charter.ballot && status->leader != 0);
+      replica.role = status->is_current && follows ? Role::Follower : Role::Copying;
+    }
+    if (seat < lags.size()) {
+      replica.behind_entries = lags[seat];
+    }
+    report.replicas.push_back(std::move(replica));
+  }
+  std::ranges::sort(report.replicas, {}, &RangeReplicaReport::name);
+  return report;
+}
+
+std::string pending_handover(const NodeContext& node, const LogDirectory& directory,
+                             const RangeLogs& logs) {
+  for (const LogRange& range : directory.layout()->ranges) {
+    const RangeStatus* const status = directory.status_of(node.self(), range);
+    const RangeReplica* const own = status == nullptr ? nullptr : logs.find(status->charter.ballot);
+    if (own != nullptr && own->log().expects_handover()) {
+      return "the range " + name_of(range.range->places) +
+             " is about to return to its preferred leader; wait a few seconds";
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+std::vector<RangeReport> report_ranges(const NodeContext& node, const LogDirectory& directory,
+                                       const RangeLogs& logs) {
+  std::vector<RangeReport> reports;
+  for (std::size_t i = 0; directory.is_on() && i < directory.layout()->ranges.size(); ++i) {
+    reports.push_back(report_range(node, directory, logs, directory.layout()->ranges[i]));
+  }
+  return reports;
+}
+
+std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
+                         const RangeLogs& logs, const ProtocolSwitch& protocol) {
+  if (!directory.is_on()) {
+    const bool is_due = !directory.layout()->ranges.empty() && protocol.is_offered_by_all();
+    return is_due ? "the ring switches to protocol 2 once all members have compared their keys and "
+                    "take writes"
+                  : "";
+  }
+  if (const std::string cause = logs.obstacle(); !cause.empty()) {
+    return cause + "; bring it back, or accept the loss of what only it has with `force`";
+  }
+  if (directory.ordering().stage == Ordering::Stage::Moving) {
+    return {};  // The report names the failover instead.
+  }
+  for (const RangeReport& range : report_ranges(node, directory, logs)) {
+    if (range.leader.empty()) {
+      return "the range " + range.name +
+             " has no leader; it gets one when a majority of its replicas is up";
+    }
+    for (const RangeReplicaReport& replica : range.replicas) {
+      if (replica.role == RangeReplicaReport::Role::Copying) {
+        return replica.name + " is catching up with the leader of the range " + range.name +
+               "; wait for it";
+      }
+    }
+  }
+  return pending_handover(node, directory, logs);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,471 @@
+#include "ring/engine/ranges/replica/range_logs.h"
+
+#include <algorithm>
+#include <functional>
+#include <limits>
+#include <utility>
+
+#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/ports.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+/// Passing the other side first lets the last write of an abandoned replica end.
+void remove_slot(NodeContext& node, std::uint64_t slot) {
+  node.side_lock.enter(SideLock::Side::Keys, [&node, slot] {
+    node.side_lock.enter(SideLock::Side::Logs, [&node, slot] {
+      node.store.apply({.slot = slot},
+                       [&node](LogApplied&& /*applied*/) { node.side_lock.leave(); });
+    });
+    node.side_lock.leave();
+  });
+}
+
+}  // namespace
+
+RangeLogs::RangeLogs(NodeContext& node, LogDirectory& directory,
+                     const Founder::Collaborators& for_founders,
+                     const RangeReplica::Collaborators& for_replicas)
+    : node_(node),
+      directory_(directory),
+      for_founders_(for_founders),
+      for_replicas_(for_replicas) {}
+
+const LogState& RangeLogs::state() const {
+  return node_.state.get().log;
+}
+
+LogState& RangeLogs::edit() {
+  ++edits_;
+  node_.wake();
+  return node_.state.edit().log;
+}
+
+RangeReplica* RangeLogs::find(const Stamp& ballot) const {
+  const auto found = replicas_.find(ballot);
+  return found != replicas_.end() && found->second->is_running() ? found->second.get() : nullptr;
+}
+
+void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states,
+                                std::vector<Tenure> reloaded) {
+  load_hard_states(node_.state.edit().log, hard_states);
+  remember_positions(node_.state.edit().log, std::move(reloaded), hard_states);
+  for (const StoredHardState& stored : hard_states) {
+    slots_.insert(stored.slot);
+  }
+  for (const Tenure& tenure : state().tenures) {
+    node_.clock.observe({.time = parse_hard_state(tenure.hard_state).time});
+  }
+  node_.clock.observe(fence_at(state(), node_.state.get().owned));
+}
+
+void RangeLogs::follow_changes() {
+  const bool is_new_store = directory_.follow_store();
+  if (is_new_store || !has_logs()) {
+    for (const auto& [ballot, replica] : std::exchange(replicas_, {})) {
+      replica->stop();
+      if (replica->log().is_reading()) {
+        abandoned_.push_back(replica);
+      }
+    }
+    for (auto& [request, respond] : std::exchange(surveys_, {})) {
+      respond(nullptr);
+    }
+  }
+  if (std::exchange(followed_, layout()) != layout() || is_new_store || !has_logs()) {
+    for (const auto& [shape, founder] : std::exchange(founders_, {})) {
+      founder->cancel();
+    }
+    for (const auto& [ballot, replica] : replicas_) {
+      replica->log().set_closed(layout()->find(replica->charter().shape) == nullptr);
+    }
+  }
+  while (!has_logs() && !state().tenures.empty()) {
+    drop_tenures(edit(), PlaceSet(state().tenures.front().places));
+  }
+}
+
+void RangeLogs::step() {
+  follow_changes();
+  std::vector<RangeStatus> statuses;
+  if (has_logs() && node_.state.is_ready()) {
+    resume_replicas();
+    answer_surveys();
+    start_replicas();
+    for (const LogRange& range : layout()->ranges) {
+      if (!range.range->is_own) {
+        continue;
+      }
+      join_announced(range);
+      if (layout()->is_local && !founders_.contains(range.shape)) {
+        founders_[range.shape] = std::make_shared<Founder>(
+            node_, for_founders_, layout(), range, std::bind_front(&RangeLogs::join_founded, this));
+      }
+      statuses.push_back(compose_status(range));
+    }
+    save();
+  }
+  if (statuses != directory_.own_statuses()) {
+    directory_.set_own_statuses(std::move(statuses));
+    node_.announce();
+  }
+  tick();
+}
+
+void RangeLogs::tick() {
+  follow_changes();
+  for (const auto& [ballot, replica] : replicas_) {
+    replica->review();
+  }
+  for (const auto& [shape, founder] : founders_) {
+    founder->step();
+  }
+  check_catching_up();
+}
+
+void RangeLogs::check_catching_up() {
+  const auto is_behind = [this](const LogRange& range) {
+    const RangeStatus* const status =
+        range.range->is_own ? directory_.status_of(node_.self(), range) : nullptr;
+    const RangeReplica* const replica = status == nullptr ? nullptr : find(status->charter.ballot);
+    return range.range->is_own && (replica == nullptr || !replica->log().is_up_to_date()) &&
+           (directory_.has_majority(range.voters) || node_.peers.is_settling());
+  };
+  if (node_.state.get().complete != node_.state.get().owned) {
+    is_catching_up_ = true;
+  } else if (is_catching_up_ && node_.state.is_ready() &&
+             (!has_logs() || node_.state.is_full() || !obstacle().empty() ||
+              std::ranges::none_of(layout()->ranges, is_behind))) {
+    is_catching_up_ = false;
+    node_.announce();
+  }
+}
+
+void RangeLogs::pump() {
+  for (const auto& [ballot, replica] : replicas_) {
+    replica->step();
+  }
+}
+
+bool RangeLogs::deliver(const Stamp& ballot, NodeId from, log::Message& message) {
+  RangeReplica* const replica = find(ballot);
+  if (replica != nullptr) {
+    replica->on_message(from, std::move(message));
+  }
+  return replica != nullptr;
+}
+
+void RangeLogs::on_fetched(const Stamp& ballot) const {
+  if (RangeReplica* const replica = find(ballot)) {
+    replica->log().on_fetched();
+    replica->touch();
+  }
+}
+
+void RangeLogs::on_node_down(NodeId id) {
+  for (const auto& [ballot, replica] : replicas_) {
+    replica->log().on_node_down(id, node_.environment.now());
+  }
+}
+
+void RangeLogs::on_unordered_write(std::string_view key) {
+  for (const auto& [ballot, replica] : replicas_) {
+    replica->on_unordered_write(key);
+  }
+}
+
+bool RangeLogs::end_replicas(const PlaceSet& places, const Stamp& ballot) {
+  bool have_ended = true;
+  for (std::size_t i = 0; i < state().tenures.size(); ++i) {
+    const Tenure& tenure = state().tenures[i];
+    if (tenure.slot == 0 || tenure.charter.ballot >= ballot || !tenure.places.overlaps(places)) {
+      continue;
+    }
+    const auto replica = replicas_.find(tenure.charter.ballot);
+    if (replica != replicas_.end()) {
+      replica->second->stop();
+      if (replica->second->log().is_storing()) {
+        have_ended = false;
+        continue;
+      }
+      edit().tenures[i].hard_state = encode(replica->second->log().hard_state());
+      replicas_.erase(replica);
+    }
+    edit().tenures[i].slot = 0;
+  }
+  return have_ended;
+}
+
+/// If the reason for stopping a replica has gone away, it goes on.
+void RangeLogs::resume_replicas() {
+  for (const auto& [ballot, replica] : replicas_) {
+    if (!replica->is_running() && !replica->log().is_storing() &&
+        layout()->find(replica->charter().shape) != nullptr &&
+        fence_at(state(), replica->places()) <= ballot) {
+      replica->resume();
+    }
+  }
+}
+
+void RangeLogs::join(const LogRange& range, const Charter& charter) {
+  const PlaceSet& places = range.range->places;
+  if (may_join(state(), charter, places) && end_replicas(places, charter.ballot)) {
+    node_.clock.observe(charter.ballot);
+    join_log(edit(), node_.self(),
+             {.charter = charter, .places = places, .slot = node_.environment.random() | 1U});
+  }
+}
+
+void RangeLogs::join_announced(const LogRange& range) {
+  const Charter* latest = nullptr;
+  for (const Owner& owner : std::span(range.range->owners).subspan(1)) {
+    const RangeStatus* const status = directory_.status_of(owner.id, range);
+    if (status != nullptr && status->charter.voters == range.voters &&
+        (latest == nullptr || status->charter.ballot > latest->ballot)) {
+      latest = &status->charter;
+    }
+  }
+  if (latest != nullptr) {
+    join(range, *latest);
+  }
+}
+
+void RangeLogs::join_founded(const LogRange& range, const Charter& charter) {
+  if (may_join(state(), charter, range.range->places)) {
+    ++node_.counters.logs_founded;
+    founded_.insert(charter.ballot);
+    join(range, charter);
+  }
+}
+
+void RangeLogs::save() {
+  if (saved_edits_ != edits_ && !std::exchange(is_saving_, true)) {
+    node_.state.save([this, edits = edits_](bool is_saved) {
+      is_saving_ = false;
+      if (is_saved) {
+        saved_edits_ = edits;
+        node_.wake();
+      }
+    });
+  }
+  std::erase_if(abandoned_, [](const auto& replica) { return replica.expired(); });
+  std::erase_if(slots_, [this](std::uint64_t slot) {
+    const bool is_unused = saved_edits_ == edits_ && edits_ != 0 && abandoned_.empty() &&
+                           std::ranges::count(state().tenures, slot, &Tenure::slot) == 0;
+    if (is_unused) {
+      remove_slot(node_, slot);
+    }
+    return is_unused;
+  });
+}
+
+void RangeLogs::start_replicas() {
+  for (const Tenure& tenure : state().tenures) {
+    const Stamp& ballot = tenure.charter.ballot;
+    if (saved_edits_ != edits_ || tenure.slot == 0 || replicas_.contains(ballot)) {
+      continue;
+    }
+    const LogRange* const range = layout()->find(tenure.charter.shape);
+    if (range != nullptr && fence_at(state(), tenure.places) <= ballot) {
+      slots_.insert(tenure.slot);
+      const auto replica = replicas_[ballot] =
+          std::make_shared<RangeReplica>(node_, for_replicas_, tenure, *range, directory_.tuning(),
+                                         std::bind_front(&RangeLogs::on_fetched, this, ballot));
+      if (founded_.erase(ballot) != 0) {
+        replica->log().campaign_now();
+      }
+    }
+  }
+}
+
+void RangeLogs::serve(Survey request, Respond<SurveyReply> respond) {
+  follow_changes();
+  const bool is_trial = request.ballot.is_zero();
+  if (!has_logs() || !node_.state.is_ready() ||
+      (!is_trial && request.ring_hash != layout()->hash)) {
+    respond(nullptr);
+  } else if (is_trial || request.ballot <= fence_at(state(), request.places)) {
+    SurveyReply reply = describe(request);
+    respond(&reply);
+  } else {
+    node_.clock.observe(request.ballot);
+    raise_fence(edit(), request.places, request.ballot);
+    surveys_.emplace_back(std::move(request), std::move(respond));
+    answer_surveys();
+  }
+}
+
+void RangeLogs::answer_surveys() {
+  for (auto& survey : std::exchange(surveys_, {})) {
+    if (node_.settings.has(Safeguard::Fence) &&
+        !end_replicas(survey.first.places, survey.first.ballot)) {
+      surveys_.push_back(std::move(survey));
+      continue;
+    }
+    node_.state.save([this, saved = std::move(survey)](bool is_saved) mutable {
+      SurveyReply reply = describe(saved.first);
+      saved.second(is_saved ? &reply : nullptr);
+    });
+  }
+}
+
+log::HardState RangeLogs::hard_state_of(const Tenure& tenure) const {
+  const auto replica = replicas_.find(tenure.charter.ballot);
+  const bool is_live = replica != replicas_.end() && directory_.has_followed_store();
+  return is_live ? replica->second->log().hard_state() : parse_hard_state(tenure.hard_state);
+}
+
+SurveyReply RangeLogs::describe(const Survey& request) const {
+  SurveyReply reply{.clock = node_.clock.next(),
+                    .fence = fence_at(state(), request.places),
+                    .is_complete = node_.state.get().complete.contains(request.places),
+                    .is_busy = request.ring_hash != layout()->hash};
+  for (const Tenure& tenure : state().tenures) {
+    if (tenure.places.overlaps(request.places)) {
+      reply.is_complete = reply.is_complete && !is_remembered(tenure);
+      reply.tenures.emplace_back(tenure).hard_state = encode(hard_state_of(tenure));
+      const RangeReplica* const replica = find(tenure.charter.ballot);
+      reply.is_leader = reply.is_leader || (replica != nullptr && replica->log().is_leader());
+      reply.is_busy = reply.is_busy || (replica != nullptr && replica->log().is_busy());
+    }
+  }
+  return reply;
+}
+
+void RangeLogs::force() {
+  for (const auto& [shape, founder] : founders_) {
+    founder->force();
+  }
+}
+
+bool RangeLogs::release(const PlaceSet& places) {
+  const bool have_ended = end_replicas(places, {.time = std::numeric_limits<std::uint64_t>::max()});
+  if (have_ended && !state().tenures.empty()) {
+    drop_tenures(edit(), places);
+  }
+  return have_ended;
+}
+
+bool RangeLogs::may_install_logged(std::string_view key, RepairCause cause, bool is_recovery) {
+  if (!has_logs() || !node_.settings.has(Safeguard::LoggedOnlyFromLeader)) {
+    return true;
+  }
+  const bool is_for_request = cause == RepairCause::Write || cause == RepairCause::Read;
+  if (!is_for_request && !is_recovery) {
+    return false;
+  }
+  const auto founder = founders_.find(layout()->ranges[node_.layout().range_of(key).index].shape);
+  if (founder != founders_.end() && founder->second->is_founding()) {
+    return false;
+  }
+  const std::uint64_t place = node_.layout().place_of(key);
+  const auto tenure = std::ranges::find_if(
+      state().tenures, [&](const Tenure& one) { return one.places.contains(place); });
+  if (tenure == state().tenures.end()) {
+    return true;
+  }
+  // A recovery leaves the data at a remembered position, which may be the best of all. A request
+  // that needs a later version cannot wait for the next log.
+  if (is_remembered(*tenure)) {
+    if (is_for_request) {
+      mark_inexact(edit(), PlaceSet(tenure->places));
+    }
+    return is_for_request;
+  }
+  RangeReplica* const replica = find(tenure->charter.ballot);
+  if (replica == nullptr) {
+    return hard_state_of(*tenure).standing != log::Standing::Current;
+  }
+  // Without a leader, a request that needs no log cannot wait for the entry. Its next attempt gets
+  // it.
+  if (!is_recovery && replica->log().news().leader == 0 && !replica->takes_logged_versions() &&
+      !directory_.has_majority(tenure->charter.voters)) {
+    replica->log().start_copying();
+    replica->touch();
+  }
+  return replica->takes_logged_versions();
+}
+
+RangeStatus RangeLogs::compose_status(const LogRange& range) const {
+  const auto founder = founders_.find(range.shape);
+  RangeStatus status{.charter = {.shape = range.shape},
+                     .fence = fence_at(state(), range.range->places),
+                     .is_founding = founder != founders_.end() && founder->second->is_founding()};
+  PlaceSet current;
+  for (const Tenure& tenure : state().tenures) {
+    if (!tenure.places.overlaps(range.range->places)) {
+      continue;
+    }
+    if (hard_state_of(tenure).standing == log::Standing::Current) {
+      current.add(tenure.places);
+    }
+    const RangeReplica* const replica = find(tenure.charter.ballot);
+    status.is_founding =
+        status.is_founding || (founded_.contains(tenure.charter.ballot) && is_saving_);
+    if (replica != nullptr && tenure.charter.shape == range.shape) {
+      status.charter = tenure.charter;
+      status.leader = replica->log().news().leader;
+      status.term = replica->log().hard_state().term;
+    }
+  }
+  status.is_current = current.contains(range.range->places);
+  return status;
+}
+
+std::vector<RangeStatus> RangeLogs::statuses() const {
+  std::vector<RangeStatus> statuses =
+      directory_.has_followed_store() ? directory_.own_statuses() : std::vector<RangeStatus>();
+  for (RangeStatus& status : statuses) {
+    if (const RangeReplica* const replica = find(status.charter.ballot)) {
+      status.lags = replica->log().lags();
+    }
+  }
+  return statuses;
+}
+
+bool RangeLogs::are_up_to_date() const {
+  return std::ranges::all_of(directory_.own_statuses(), [this](const RangeStatus& status) {
+    const RangeReplica* const replica = find(status.charter.ballot);
+    return replica != nullptr && replica->log().is_up_to_date();
+  });
+}
+
+bool RangeLogs::leads(const LeaderTerm& term) const {
+  const RangeReplica* const replica = find(term.ballot);
+  return replica != nullptr && replica->log().is_leader() &&
+         replica->log().hard_state().term == term.term;
+}
+
+bool RangeLogs::is_followed_by(NodeId owner, const Range& range) const {
+  if (!has_logs()) {
+    return true;
+  }
+  const RangeStatus* const status = directory_.status_of(owner, layout()->ranges[range.index]);
+  return status != nullptr && status->is_current && status->leader != 0;
+}
+
+bool RangeLogs::has_range_to_hand_over() const {
+  return std::ranges::any_of(replicas_, [this](const auto& one) {
+    const RangeReplica& replica = *one.second;
+    return replica.is_running() && replica.log().is_leader() &&
+           std::ranges::any_of(replica.charter().voters, [this](NodeId voter) {
+             const Status* const status = node_.peers.status(voter);
+             return status != nullptr && !status->is_stopping;
+           });
+  });
+}
+
+std::string RangeLogs::obstacle() const {
+  for (const auto& [shape, founder] : founders_) {
+    if (!founder->obstacle().empty()) {
+      return founder->obstacle();
+    }
+  }
+  return {};
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,101 @@
+// RangeLogs: this node's replicas of the ranges' logs, from joining a log until it is fenced.
+//
+// Lifetime: The Node owns it.
+// Threads:  one.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "ring/engine/ranges/founding/founder.h"
+#include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/ports.h"
+#include "ring/engine/ranges/replica/range_replica.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/state/messenger.h"
+
+namespace kvferry::convergence {
+
+struct NodeContext;
+
+class RangeLogs final : public ReplicaSide, public LocalLogs {
+ public:
+  RangeLogs(NodeContext& node, LogDirectory& directory, const Founder::Collaborators& for_founders,
+            const RangeReplica::Collaborators& for_replicas);
+  virtual ~RangeLogs() = default;
+
+  /// Starts and ends replicas and founders. The Node calls it whenever it wakes.
+  void step();
+  void tick() override;
+  void pump() override;
+  bool deliver(const Stamp& ballot, NodeId from, log::Message& message) override;
+  void on_store_opened(std::span<const StoredHardState> hard_states, std::vector<Tenure> reloaded);
+  void on_node_down(NodeId id);
+  /// Lets the requests that are blocked on `key` try again, because it has changed outside a log.
+  void on_unordered_write(std::string_view key);
+  void serve(Survey request, Respond<SurveyReply> respond);
+  /// See Founder::force().
+  void force();
+
+  /// Returns null unless this node takes part in that log.
+  RangeReplica* find(const Stamp& ballot) const;
+
+  /// As of the last step(), but with the present lags.
+  std::vector<RangeStatus> statuses() const;
+  /// Whether the node has yet to be up to date since it started or recovered, and waiting will do.
+  bool is_catching_up() const noexcept { return is_catching_up_; }
+  /// Whether this node leads a range that another voter could take over.
+  bool has_range_to_hand_over() const;
+  /// Explains why a range cannot get a leader, or is empty.
+  std::string obstacle() const;
+
+  // LocalLogs
+  bool has_logs() const override { return directory_.is_on(); }
+  bool are_up_to_date() const override;
+  bool leads(const LeaderTerm& term) const override;
+  bool is_followed_by(NodeId owner, const Range& range) const override;
+  bool may_install_logged(std::string_view key, RepairCause cause, bool is_recovery) override;
+  bool release(const PlaceSet& places) override;
+
+ private:
+  const std::shared_ptr<const LogLayout>& layout() const { return directory_.layout(); }
+  const LogState& state() const;
+  LogState& edit();
+  void follow_changes();
+  /// Stops the replicas at `places` of logs below `ballot`, and returns whether all have ended.
+  bool end_replicas(const PlaceSet& places, const Stamp& ballot);
+  void resume_replicas();
+  void check_catching_up();
+  void join(const LogRange& range, const Charter& charter);
+  void join_announced(const LogRange& range);
+  void join_founded(const LogRange& range, const Charter& charter);
+  void on_fetched(const Stamp& ballot) const;
+  void save();
+  void start_replicas();
+  void answer_surveys();
+  SurveyReply describe(const Survey& request) const;
+  log::HardState hard_state_of(const Tenure& tenure) const;
+  RangeStatus compose_status(const LogRange& range) const;
+
+  NodeContext& node_;
+  LogDirectory& directory_;
+  const Founder::Collaborators for_founders_;
+  const RangeReplica::Collaborators for_replicas_;
+  std::shared_ptr<const LogLayout> followed_;
+  std::map<Stamp, std::shared_ptr<RangeReplica>> replicas_;       // By ballot.
+  std::map<std::uint64_t, std::shared_ptr<Founder>> founders_;    // By shape.
+  std::vector<std::pair<Survey, Respond<SurveyReply>>> surveys_;  // They wait for replicas to end.
+  std::set<std::uint64_t> slots_;                                 // Those that the store may have.
+  /// Replicas that were dropped during a read, which keeps them alive and still uses their slot.
+  std::vector<std::weak_ptr<RangeReplica>> abandoned_;
+  std::set<Stamp> founded_;  // This node starts their first election.
+  std::uint64_t edits_ = 0;
+  std::uint64_t saved_edits_ = 0;
+  bool is_saving_ = false;
+  bool is_catching_up_ = true;
+};
+
+}  // namespace kvferry::convergence

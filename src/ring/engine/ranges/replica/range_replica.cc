@@ -1,0 +1,348 @@
+#include "ring/engine/ranges/replica/range_replica.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/log_transport.h"
+#include "ring/engine/ranges/replica/work_observer.h"
+#include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/repair/local_replica.h"
+#include "ring/engine/repair/round.h"
+#include "ring/engine/repair/unrepairable_keys.h"
+#include "ring/engine/state/node_context.h"
+#include "ring/engine/state/status_exchange.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+bool is_past_deadline(const NodeContext& node, const log::Submission& submission) {
+  if (submission.deadline_unix_ms <= 0 || submission.id.coordinator == node.self()) {
+    return false;
+  }
+  const Peer* const peer = node.peers.find(submission.id.coordinator);
+  return peer != nullptr && peer->clock_base_ms
+             ? node.clock.base_of(submission.deadline_unix_ms) < *peer->clock_base_ms
+             : submission.deadline_unix_ms < node.clock.unix_ms();
+}
+
+}  // namespace
+
+RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators,
+                           const Tenure& tenure, const LogRange& range, const log::Tuning& tuning,
+                           std::function<void()> on_fetched)
+    : node_(node),
+      status_exchange_(collaborators.status_exchange),
+      puller_(collaborators.puller),
+      anti_entropy_(collaborators.anti_entropy),
+      transport_(collaborators.transport),
+      work_observer_(collaborators.work_observer),
+      charter_(tenure.charter),
+      places_(tenure.places),
+      slot_(tenure.slot),
+      generation_(node.state.generation()),
+      log_({.group = range.group,
+            .self = range.group.find(node.self()).value_or(0),
+            .tuning = tuning,
+            .hard_state = parse_hard_state(tenure.hard_state),
+            .seed = node.environment.random()},
+           *this, *this, node.counters, node.environment.now()),
+      applier_(node, collaborators.replica, collaborators.unrepairable, charter_.ballot, slot_,
+               std::move(on_fetched)),
+      waitlist_(
+          [this](NodeId coordinator, std::uint64_t ticket) {
+            send(coordinator, log::Turn{ticket});
+            return coordinator == node_.self() || node_.peers.is_responsive(coordinator);
+          },
+          [this](log::Submission&& submission) {
+            const NodeId from = submission.id.coordinator;
+            log_.on_message(from, std::move(submission), node_.environment.now());
+          }),
+      executor_(node, collaborators.replica, charter_.ballot, slot_, waitlist_) {}
+
+bool RangeReplica::is_running() const {
+  return !is_stopped_ && node_.state.is_current(generation_);
+}
+
+void RangeReplica::stop() {
+  log_.drop_roles();
+  is_stopped_ = true;
+  forget_leader();
+}
+
+void RangeReplica::send(NodeId to, const log::Message& message) {
+  if (!is_running()) {
+    return;
+  }
+  const auto* const append = excerpts_.is_empty() ? nullptr : std::get_if<log::Append>(&message);
+  if (std::optional<log::ShortAppend> shortened =
+          append == nullptr ? std::nullopt : excerpts_.shorten(*append, to)) {
+    transport_.send(charter_.ballot, to, std::move(*shortened));
+    return;
+  }
+  if (const auto* const answer = std::get_if<log::Answer>(&message)) {
+    excerpts_.forget({to, answer->number});
+  }
+  transport_.send(charter_.ballot, to, message);
+}
+
+void RangeReplica::send_ahead(NodeId to, const log::Message& message) {
+  if (is_running()) {
+    transport_.send(charter_.ballot, to, message, Channel::Control);
+  }
+}
+
+const Grace& RangeReplica::grace() const {
+  return node_.grace;
+}
+
+void RangeReplica::touch() {
+  is_touched_ = true;
+  transport_.wake();
+}
+
+void RangeReplica::on_message(NodeId from, log::Message message) {
+  auto* const submission = std::get_if<log::Submission>(&message);
+  if (submission != nullptr && is_past_deadline(node_, *submission)) {
+    submission->term = 0;  // No leader accepts term 0.
+  }
+  if (const auto* const withdrawal = std::get_if<log::Withdrawal>(&message)) {
+    waitlist_.withdraw(from, withdrawal->ticket);
+  } else if (submission == nullptr || !log_.is_leader()) {
+    log_.on_message(from, std::move(message), node_.environment.now());
+  } else if (submission->needs.empty()) {
+    waitlist_.on_submission(std::move(*submission), node_.environment.now());
+  } else {
+    fetch_needs(from, std::move(*submission));
+    return;
+  }
+  touch();
+}
+
+void RangeReplica::fetch_needs(NodeId from, log::Submission submission) {
+  std::vector<Record> needs = std::exchange(submission.needs, {});
+  const NodeId home = submission.home;
+  puller_.catch_up(
+      std::move(needs), home, RepairCause::Write,
+      [self = shared_from_this(), from, held = std::move(submission)](bool has_all) mutable {
+        held.term = has_all ? held.term : 0;
+        self->on_message(from, std::move(held));
+      });
+}
+
+void RangeReplica::step() {
+  if (!std::exchange(is_touched_, false) || !is_running()) {
+    return;
+  }
+  waitlist_.step(node_.environment.now());
+  log_.step(node_.environment.now());
+  if (log_.is_holding_back() && !std::exchange(has_timer_, true)) {
+    node_.environment.after(node_.settings.log.spare_interval, [self = shared_from_this()] {
+      self->has_timer_ = false;
+      self->touch();
+    });
+  }
+  const std::pair state(log_.news().leader, log_.hard_state().standing);
+  if (state.first == node_.self() && announced_.first != state.first) {
+    node_.log(base::LogLevel::Info, "this node now leads a range",
+              {{"range", name_of(places_)}, {"term", std::to_string(log_.hard_state().term)}});
+  }
+  // Clients may cache keys again as soon as the workers know.
+  const bool has_caught_up =
+      !std::exchange(was_up_to_date_, log_.is_up_to_date()) && was_up_to_date_;
+  if (std::exchange(announced_, state) != state || has_caught_up) {
+    node_.wake();
+  }
+}
+
+bool RangeReplica::needs_full_stores() const {
+  std::size_t full = 0;
+  std::size_t writable = 0;
+  for (const NodeId voter : charter_.voters) {
+    if (node_.peers.is_responsive(voter)) {
+      ++(node_.peers.refuses_writes(voter) ? full : writable);
+    }
+  }
+  return full != 0 && writable < log_.group().majority();
+}
+
+/// A leader that lacks an unordered write would replace it with its next update of that key.
+bool RangeReplica::may_miss_unordered_writes() const {
+  return !log_.is_leader() && std::ranges::any_of(charter_.voters, [this](NodeId voter) {
+    const Status* const status = node_.peers.status(voter);
+    return status != nullptr && status->log && !anti_entropy_.has_compared(voter) &&
+           status->log->latest_unordered > node_.state.get().synced.time;
+  });
+}
+
+void RangeReplica::review() {
+  is_forced_ = needs_full_stores();
+  log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&
+                    !may_miss_unordered_writes());
+  continue_copy();
+  touch();
+}
+
+/// A batch that has outlasted one leader may be what has stalled its store, so it must not depose
+/// the next. Entries that have kept the leader busy may be as slow here.
+base::Millis RangeReplica::extra_time_for(const log::Work& work) const {
+  bool is_slow =
+      !work.entries.empty() && node_.environment.now() < node_.grace.busy_until(work.leader) +
+                                                             node_.settings.log.stall_timeout;
+  std::size_t bytes = 0;
+  for (const auto& [submission, entry] : work.jobs) {
+    is_slow = is_slow || submission.after.term < submission.term;
+    bytes += submission.requests.size();
+  }
+  for (const log::Entry& entry : work.entries) {
+    bytes += entry.effects.size();
+  }
+  return is_slow ? kSlowWorkTimeMax + transfer_time(bytes) : transfer_time(bytes);
+}
+
+void RangeReplica::begin(log::Work& work) {
+  work.extra_time = extra_time_for(work);
+  if (work.extra_time > node_.settings.log.heartbeat_interval) {
+    slow_work_ = node_.grace.begin_work(node_.environment.now() + work.extra_time);
+  }
+  if (!work.saves_hard_state) {
+    execute(work);
+    return;
+  }
+  node_.side_lock.enter(SideLock::Side::Logs, [this, self = shared_from_this(), &work] {
+    if (work_observer_.is_idle()) {
+      store(work);
+    } else {
+      work_observer_.before_work(charter_.ballot, work, [self, &work](bool) { self->store(work); });
+    }
+  });
+}
+
+void RangeReplica::store(log::Work& work) {
+  if (!node_.state.is_current(generation_)) {
+    slow_work_.reset();
+    node_.side_lock.leave();
+  } else if (work.jobs.empty()) {
+    applier_.run(weak_from_this(), work, is_forced_, [this, &work] { on_applied(work); });
+  } else {
+    execute(work);
+  }
+}
+
+void RangeReplica::execute(log::Work& work) {
+  executor_.run(work, is_forced_, [this, self = shared_from_this(), &work] {
+    for (const log::Job& job : work.jobs) {
+      if (work.outcome == log::Work::Outcome::Done &&
+          job.submission.id.coordinator != node_.self() && node_.members.list().exists()) {
+        excerpts_.note(job);
+      }
+    }
+    end(work);
+  });
+}
+
+/// A full store would wait forever for the deletes that follow a rejected entry. A copy gets them.
+void RangeReplica::on_applied(log::Work& work) {
+  using Outcome = log::Work::Outcome;
+  const base::SteadyTime now = node_.environment.now();
+  if (work.outcome != Outcome::Rejected || work.entries.empty() || is_forced_) {
+    rejected_since_.reset();
+  } else if (!rejected_since_) {
+    rejected_since_ = now;
+  } else if (copy_ == nullptr && now - *rejected_since_ > node_.settings.status_interval) {
+    work.outcome = Outcome::Diverged;
+  }
+  if (work.outcome == Outcome::Done && !work.entries.empty()) {
+    applied_time_ = work.entries.back().time;
+  }
+  // The work may have asked its leader for keys after the term had ended.
+  if (work.hard_state.term != log_.hard_state().term) {
+    applier_.forget_fetched();
+  }
+  is_checked_ = is_checked_ || work.outcome == Outcome::Ahead || work.outcome == Outcome::Damaged;
+  end(work);
+}
+
+void RangeReplica::end(const log::Work& work) {
+  slow_work_.reset();
+  const bool is_inside = work.saves_hard_state;
+  if (is_inside) {
+    work_observer_.after_work(charter_.ballot, work);
+  }
+  if (node_.state.is_current(generation_)) {
+    log_.on_stored(node_.environment.now());
+    is_stopped_ ? node_.wake() : touch();
+  }
+  if (is_inside) {
+    node_.side_lock.leave();
+  }
+}
+
+void RangeReplica::copy(NodeId leader, std::uint64_t time) {
+  copy_source_ = leader;
+  applied_time_ = time;
+  if (log_.hard_state().position != log::Position{} &&
+      copy_throttle_.allows(node_.environment.now())) {
+    node_.log(
+        base::LogLevel::Notice,
+        "the leader's log cannot continue this replica's data, so it copies the keys that differ",
+        {{"range", name_of(places_)}, {"leader", node_.name(leader)}});
+  }
+  node_.wake();
+}
+
+/// A recovery comes first, because it also finds values and records that the store has lost singly.
+void RangeReplica::continue_copy() {
+  if (copy_source_ == 0 || copy_ != nullptr || !copy_retry_.is_due(node_.environment.now()) ||
+      !is_running() || !node_.records.is_valid() || !node_.state.get().complete.contains(places_)) {
+    return;
+  }
+  is_checked_ = true;
+  copy_ = std::make_shared<LogCopy>(
+      LogCopy{.ballot = charter_.ballot,
+              .is_exact = node_.settings.has(Safeguard::ReplaceHigherVersions),
+              .origin = origin_of(charter_.ballot, log_.hard_state().term),
+              .term = log_.hard_state().term});
+  const auto on_round = [this, self = shared_from_this(), round = copy_](bool is_done) {
+    if (round->is_cancelled) {
+      return;
+    }
+    copy_.reset();
+    if (is_done) {
+      copy_source_ = 0;
+      copy_retry_.reset();
+      const std::uint64_t unordered = node_.records.latest_unordered();
+      log_.on_copied(unordered > node_.state.get().horizon.time ? unordered : 0);
+      touch();
+    } else {
+      copy_retry_.on_failure(node_.environment.now());
+    }
+  };
+  // Once this holds the SideLock, no install from before the copy is in flight.
+  node_.side_lock.enter(SideLock::Side::Logs,
+                        [this, on_round, round = copy_, source = copy_source_] {
+                          round->time_max = applied_time_;
+                          node_.side_lock.leave();
+                          run_log_copy(node_, puller_, source, places_, round, on_round);
+                        });
+}
+
+void RangeReplica::forget_leader() {
+  if (copy_ != nullptr) {
+    std::exchange(copy_, nullptr)->is_cancelled = true;
+  }
+  copy_source_ = 0;
+  is_checked_ = false;
+  applier_.forget_fetched();
+  excerpts_.clear();
+  for (const log::SubmissionId& id : waitlist_.clear()) {
+    send(id.coordinator, log::Answer{.number = id.number, .kind = log::Answer::Kind::Refused});
+  }
+}
+
+bool RangeReplica::takes_logged_versions() const {
+  return !is_checked_ && log_.is_marked_copying();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,128 @@
+// RangeReplica: joins the state machine of one log to this node's store and to the other nodes.
+//
+// Lifetime: RangeLogs and the callbacks in flight share it. It does nothing after stop(), or once
+//           the store has closed or lost data.
+// Threads:  one.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "ring/engine/ranges/excerpts.h"
+#include "ring/engine/ranges/log_layout.h"
+#include "ring/engine/ranges/replica/applier.h"
+#include "ring/engine/ranges/replica/executor.h"
+#include "ring/engine/repair/puller.h"
+#include "ring/log/replica.h"
+
+namespace kvferry::convergence {
+
+class AntiEntropy;
+class LocalReplica;
+class LogTransport;
+class StatusExchange;
+class UnrepairableKeys;
+class WorkObserver;
+struct NodeContext;
+
+class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
+                           private log::Storage,
+                           private log::Outbox {
+ public:
+  struct Collaborators {
+    const StatusExchange& status_exchange;
+    LocalReplica& replica;
+    UnrepairableKeys& unrepairable;
+    Puller& puller;
+    const AntiEntropy& anti_entropy;
+    LogTransport& transport;
+    WorkObserver& work_observer;
+  };
+
+  /// `on_fetched` is as in Applier.
+  RangeReplica(NodeContext& node, const Collaborators& collaborators, const Tenure& tenure,
+               const LogRange& range, const log::Tuning& tuning, std::function<void()> on_fetched);
+  virtual ~RangeReplica() = default;
+
+  const Charter& charter() const noexcept { return charter_; }
+  const PlaceSet& places() const noexcept { return places_; }
+  log::Replica& log() noexcept { return log_; }
+  const log::Replica& log() const noexcept { return log_; }
+
+  void on_message(NodeId from, log::Message message);
+  void on_unordered_write(std::string_view key) { waitlist_.on_written(key); }
+  /// Decides whether the replica should lead, and starts a copy that has had to wait.
+  void review();
+  /// Makes the next step() do something.
+  void touch();
+  void step();
+  /// An operation of the store that has begun still ends, and moves the position.
+  void stop();
+  void resume() noexcept { is_stopped_ = false; }
+
+  bool is_running() const;
+  /// Whether repair may install versions of the log, because a later copy will check them.
+  bool takes_logged_versions() const;
+
+ private:
+  void send(NodeId to, const log::Message& message) override;
+  void send_ahead(NodeId to, const log::Message& message) override;
+  const Grace& grace() const override;
+  void begin(log::Work& work) override;
+  bool may_write_watched(const log::Work& work, const log::Submission& submission) override {
+    return executor_.may_write_watched(work, submission);
+  }
+  void copy(NodeId leader, std::uint64_t time) override;
+  void forget_leader() override;
+
+  /// Whether the voters have no majority without a full store. One of those should then lead, so
+  /// that it refuses further growth, and the others must take what it accepts.
+  bool needs_full_stores() const;
+  bool may_miss_unordered_writes() const;
+  /// Returns how much longer than usual the store may take for `work`.
+  base::Millis extra_time_for(const log::Work& work) const;
+  void fetch_needs(NodeId from, log::Submission submission);
+  /// Runs work that saves the hard state, with the SideLock held.
+  void store(log::Work& work);
+  void execute(log::Work& work);
+  void on_applied(log::Work& work);
+  void end(const log::Work& work);
+  void continue_copy();
+
+  NodeContext& node_;
+  const StatusExchange& status_exchange_;
+  Puller& puller_;
+  const AntiEntropy& anti_entropy_;
+  LogTransport& transport_;
+  WorkObserver& work_observer_;
+  Charter charter_;
+  PlaceSet places_;
+  std::uint64_t slot_;
+  std::uint64_t generation_;
+  log::Replica log_;
+  Applier applier_;
+  Waitlist waitlist_;
+  Executor executor_;
+  Excerpts excerpts_;
+
+  NodeId copy_source_ = 0;          // Set while a copy is wanted.
+  std::uint64_t applied_time_ = 0;  // That of the last entry.
+  std::shared_ptr<LogCopy> copy_;   // Set while a round is running.
+  RetryTimer copy_retry_;
+  Grace::Work slow_work_;
+  std::optional<base::SteadyTime> rejected_since_;
+  base::LogThrottle copy_throttle_;
+
+  std::pair<NodeId, log::Standing> announced_{};
+  bool is_checked_ = false;  // The replica can become current without a further round.
+  bool is_forced_ = false;
+  bool is_touched_ = false;
+  bool has_timer_ = false;
+  bool was_up_to_date_ = false;
+  bool is_stopped_ = false;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,165 @@
+#include "ring/engine/ranges/replica/replay_plan.h"
+
+#include <algorithm>
+
+namespace kvferry::convergence {
+
+namespace {
+
+/// Unlike an overwrite, such a write may have built on a value that lacks an earlier entry.
+bool is_unordered_update(const Version& version) {
+  return !version.is_logged() && version.count != 0;
+}
+
+class ReplayPlanner {
+ public:
+  ReplayPlanner(const FactsByKey& facts, const ReplayRules& rules, const Settings& settings)
+      : facts_(facts), rules_(rules), settings_(settings) {}
+
+  void add(const log::Entry& entry) {
+    sequence_ = entry.position.sequence;
+    version_ = version_of(rules_.ballot, entry);
+    plan_.effects.emplace_back();
+    for_each_in(entry.effects, effect_, [this] { can_run() ? run() : skip(); });
+  }
+
+  ReplayPlan finish() && { return std::move(plan_); }
+
+ private:
+  Version local_version(const EffectKey& key) const {
+    const auto written = written_.find(key.name);
+    const auto known = facts_.find(key.name);
+    if (written != written_.end()) {
+      return written->second;
+    }
+    return known == facts_.end() ? key.version : known->second.version;
+  }
+
+  /// A later unordered write also counts, because it replaces the effect on every replica.
+  bool contains(const EffectKey& key) const {
+    const auto known = facts_.find(key.name);
+    if (known == facts_.end() || written_.contains(key.name)) {
+      return false;
+    }
+    const auto& [version, covers] = known->second;
+    const bool is_valid = version.is_logged()
+                              ? version.stamp.origin == version_.stamp.origin ||
+                                    version.stamp.origin == origin_of(rules_.ballot, rules_.term)
+                              : version != key.version;
+    return sequence_ <= covers ||
+           (is_valid && version >= version_ && settings_.has(Safeguard::SkipContained));
+  }
+
+  bool can_run() const {
+    const auto is_equal = [this](const EffectKey& key) {
+      return local_version(key) == key.version || (key.expiry == kAbsent && key.is_written);
+    };
+    if (std::ranges::any_of(effect_.keys, [this](const EffectKey& key) { return contains(key); })) {
+      return false;
+    }
+    return effect_.kind == Effect::Kind::Overwrite ||
+           (!is_unrepeatable(effect_, rules_.soon) &&
+            (std::ranges::all_of(effect_.keys, is_equal) ||
+             !settings_.has(Safeguard::FetchOnMismatch)));
+  }
+
+  void run() {
+    for (EffectKey& key : effect_.keys) {
+      key.version = local_version(key);
+      // A store that has lost its records may still have a value, which only a version makes it
+      // delete.
+      if (key.expiry == kAbsent && key.version.is_zero() && facts_.contains(key.name)) {
+        key.version = version_;
+      }
+      if (key.is_written && facts_.contains(key.name)) {
+        written_[key.name] = version_;
+      }
+    }
+    Encoder(plan_.effects.back()).put(effect_);
+  }
+
+  void skip() {
+    for (const EffectKey& key : effect_.keys) {
+      if (key.is_written && !contains(key)) {
+        plan_.missing.emplace(key.name);
+      } else if (const Version local = local_version(key); key.is_written && !local.is_logged()) {
+        plan_.conflicts += local.is_zero() ? 0U : 1U;
+        plan_.discarded = is_unordered_update(local) ? sequence_ : plan_.discarded;
+      }
+    }
+  }
+
+  const FactsByKey& facts_;
+  const ReplayRules& rules_;
+  const Settings& settings_;
+  std::map<std::string_view, Version> written_;
+  ReplayPlan plan_;
+  // What is being planned.
+  log::Sequence sequence_ = 0;
+  Version version_;
+  Effect effect_;
+};
+
+void add_written_keys(Damage& damage, const Effect& effect, const Version& version) {
+  for (const EffectKey& key : effect.keys) {
+    if (key.is_written) {
+      damage.keys[std::string(key.name)] = version;
+    }
+  }
+}
+
+bool expires_before(const EffectKey& key, Expiry time) {
+  return key.expiry >= 0 && key.expiry < time;
+}
+
+}  // namespace
+
+bool is_unrepeatable(const Effect& effect, Expiry soon) {
+  const auto is_unreliable = [&](const EffectKey& key) {
+    const bool is_unversioned = key.version.is_zero() && key.expiry != kAbsent;
+    return is_unversioned || (effect.kind == Effect::Kind::Update && expires_before(key, soon));
+  };
+  return effect.kind == Effect::Kind::Opaque || (effect.kind != Effect::Kind::Overwrite &&
+                                                 std::ranges::any_of(effect.keys, is_unreliable));
+}
+
+ReplayPlan plan_replay(std::span<const log::Entry> entries, const FactsByKey& facts,
+                       const ReplayRules& rules, const Settings& settings) {
+  ReplayPlanner planner(facts, rules, settings);
+  for (const log::Entry& entry : entries) {
+    planner.add(entry);
+  }
+  return std::move(planner).finish();
+}
+
+Damage assess_damage(std::span<const LogStep> steps, std::span<const std::size_t> missed,
+                     const StoreOpening& store, Expiry expired) {
+  Damage damage;
+  Effect effect;
+  std::size_t index = 0;
+  const auto is_damaged = [&](const EffectKey& key) {
+    return damage.keys.contains(std::string(key.name));
+  };
+  const auto follow = [&](const Version& version) {
+    const bool keeps_expiry = effect.kind == Effect::Kind::KeepsExpiry;
+    const bool is_missed =
+        std::ranges::count(missed, index++) != 0 &&
+        !(keeps_expiry && !store.evicts && expires_before(effect.keys.front(), expired));
+    if (!is_missed && effect.kind == Effect::Kind::Overwrite) {
+      damage.keys.erase(std::string(effect.keys.front().name));
+    } else if (is_missed || std::ranges::any_of(effect.keys, is_damaged)) {
+      // A Redis server may be set to evict only keys with an expiry time.
+      const bool is_evictable =
+          keeps_expiry || (store.is_volatile && effect.keys.front().expiry < 0);
+      damage.is_eviction =
+          damage.is_eviction && store.evicts && is_evictable && effect.keys.size() == 1;
+      add_written_keys(damage, effect, version);
+    }
+  };
+  for (const LogStep& step : steps) {
+    for_each_in(step.bytes, effect, [&] { follow(step.version); });
+  }
+  return damage;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,102 @@
+#include "ring/engine/ranges/founding/founding_plan.h"
+
+#include <gtest/gtest.h>
+
+#include "ring/log/entry.h"
+#include "ring/model/codec.h"
+
+namespace kvferry::convergence::founding_plan_test {
+namespace {
+
+using Nodes = std::vector<NodeId>;
+
+class LogFounding : public ::testing::Test {
+ protected:
+  LogFounding() { census_.places.append({0, 99}); }
+
+  void reply(NodeId node, log::Sequence entries, log::Standing standing = log::Standing::Current) {
+    log::HardState hard_state{.standing = standing, .term = 1};
+    while (hard_state.position.sequence < entries) {
+      hard_state.advance({.position = {1, hard_state.position.sequence + 1}});
+    }
+    const Tenure tenure{.charter = {.ballot = {.time = 1}, .voters = census_.voters},
+                        .places = census_.places,
+                        .hard_state = encode(hard_state)};
+    census_.replies[node] = {.is_complete = true, .tenures = {tenure}};
+    census_.absent.erase(node);
+  }
+  FoundingPlan plan() const { return plan_founding(census_, {}); }
+
+  Census census_{.founder = 1, .voters = {1, 2, 3}, .absent = {1, 2, 3}};
+};
+
+TEST_F(LogFounding, NeedsAMajority) {
+  reply(1, 5);
+  EXPECT_NE(plan().awaited, 0U);
+  reply(2, 5);
+  EXPECT_EQ(plan().awaited, 0U);
+  EXPECT_TRUE(plan().sources.empty());
+}
+
+TEST_F(LogFounding, BeginsWithTheHighestPosition) {
+  reply(1, 5);
+  reply(2, 5);
+  reply(3, 6);
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 3U);
+  EXPECT_TRUE(plan().sources.front().is_exact);
+  EXPECT_EQ(plan().heirs, (Nodes{1, 3}));
+}
+
+TEST_F(LogFounding, ContinuesFromTheHighestRememberedPosition) {
+  reply(1, 5, log::Standing::Lost);
+  reply(2, 7, log::Standing::Lost);
+  reply(3, 6, log::Standing::Lost);
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 2U);
+  EXPECT_TRUE(plan().sources.front().is_exact);
+
+  census_.replies[3].tenures.clear();  // Nothing is known about its data.
+  ASSERT_EQ(plan().sources.size(), 2U);
+  EXPECT_FALSE(plan().sources.front().is_exact);
+}
+
+TEST_F(LogFounding, ContinuesFromALogThatOnlyACompetingFounderHasJoined) {
+  reply(1, 7, log::Standing::Lost);
+  reply(2, 7, log::Standing::Lost);
+  reply(3, 0);
+  census_.replies[3].tenures.front().charter.ballot.time = 2;
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 3U);
+  EXPECT_TRUE(plan().sources.front().is_exact);
+}
+
+TEST_F(LogFounding, RanksAStoreThatHasNotRestartedWithThoseThatHave) {
+  reply(1, 5);
+  reply(2, 7, log::Standing::Lost);
+  reply(3, 6, log::Standing::Lost);
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 2U);
+  EXPECT_TRUE(plan().sources.front().is_exact);
+
+  reply(1, 7);
+  EXPECT_TRUE(plan().sources.empty());
+
+  reply(1, 8, log::Standing::Copying);  // Its data is not that of its position.
+  ASSERT_EQ(plan().sources.size(), 2U);
+  EXPECT_FALSE(plan().sources.front().is_exact);
+}
+
+TEST_F(LogFounding, MergesOnlyWhenNoAbsentVoterCouldBeAWitness) {
+  reply(1, 5);
+  reply(2, 0, log::Standing::Emptied);
+  EXPECT_EQ(plan().awaited, 3U);
+  reply(3, 0, log::Standing::Lost);
+  EXPECT_EQ(plan().awaited, 0U);
+  EXPECT_TRUE(plan().is_merged);
+  EXPECT_EQ(plan().sources.size(), 2U);
+  EXPECT_EQ(plan().heirs, Nodes{1});
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::founding_plan_test
