@@ -8,6 +8,7 @@
 
 #include "core/base/check.h"
 #include "ring/engine/ranges/coordinator/barrier.h"
+#include "ring/engine/ranges/coordinator/batch_plan.h"
 #include "ring/engine/ranges/coordinator/routes.h"
 #include "ring/engine/ranges/coordinator/unordered_batch.h"
 #include "ring/engine/ranges/founding/failover.h"
@@ -20,15 +21,6 @@
 
 namespace kvferry::convergence {
 
-namespace {
-
-/// A change of leader takes less than this many election timeouts.
-constexpr int kTimeoutsPerFailover = 2;
-/// A request that no leader has received fails after this many of them.
-constexpr int kTimeoutsWithoutLeaderMax = 10;
-
-}  // namespace
-
 class BatchRunner::PendingBatch final : public log::PendingSubmission,
                                         public std::enable_shared_from_this<PendingBatch> {
  public:
@@ -40,64 +32,135 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
         began_(node_.environment.now()) {}
 
   void run() {
-    // Only a log recognizes a retry, so a batch that may have run never starts anew, unless that is
-    // harmless.
-    KVF_CHECK(!may_have_run_ || may_repeat());
     range_ = nullptr;
     layout_ = runner_.directory_.layout();
-    if (node_.members.is_excluded()) {
-      results_.assign(batch_.size(),
-                      {Outcome::NotExecuted, "this node is not a member of its ring"});
-      answer();
-      return;
+    BatchFacts batch = describe_batch();
+    // Only a log recognizes a retry, so a batch that may have run never starts anew, unless that is
+    // harmless.
+    KVF_CHECK(!may_have_run_ || may_repeat(batch));
+    RangeFacts range;
+    if (wants_log(batch)) {
+      range = locate();
+      batch.age = age();  // It depends on the range.
     }
-    if (is_abandoned()) {
-      fail(Outcome::NotExecuted, "the client has disconnected");
-      return;
-    }
-    if (batch_.is_compound && !runner_.directory_.is_on()) {
-      await_logs();
-      return;
-    }
-    const std::size_t unlogged = count_unlogged();
-    if (unlogged == batch_.size()) {
-      run_without_log();
-      return;
-    }
-    range_ = find_common_range();
-    if (range_ == nullptr || unlogged != 0) {
-      split();
-      return;
-    }
-    // If these requests leave the log, each update runs alone. Only then can a replica that still
-    // reaches the log pass it back there; see belongs_in_log().
-    batch_.unordered.clear();
-    demand_ = {demand_of(*layout_->layout, batch_.level, layout_->datacenter,
-                         range_->range->local_datacenter())
-                   .datacenters};
-    DatacenterSet others = demand_.datacenters | only_datacenter(range_->range->local_datacenter());
-    if (!runner_.failover_.may_lack_unordered_writes(*range_)) {
-      others &= ~only_datacenter(layout_->datacenter);
-    }
-    if (does_without_log(runner_.routes_.route_of(*range_))) {
-      run_without_log();
-    } else if (is_hopeless(false)) {
-      fail(Outcome::NotExecuted);
-    } else if (is_fenced() || runner_.routes_.is_holding()) {
-      run_later();
-    } else if (const NodeId proxy = find_proxy(); proxy != 0) {
-      forward(proxy);
-    } else if (others != 0 && node_.settings.has(Safeguard::UnorderedBarrier)) {
-      pass_barrier(others);
-    } else {
-      submit({});
-    }
+    take(next_step(batch, range, node_.settings));
   }
 
  private:
   using Outcome = OperationResult::Outcome;
 
-  /// Returns the time without progress, which a busy owner of the range is making.
+  void take(Step step) {
+    switch (step) {
+      case Step::Submit:
+        submit({});
+        break;
+      case Step::PassBarrier:
+        pass_barrier();
+        break;
+      case Step::Forward:
+        forward(find_proxy());
+        break;
+      case Step::Wait:
+        run_later();
+        break;
+      case Step::Split:
+        split();
+        break;
+      case Step::RunUnordered:
+        run_without_log();
+        break;
+      case Step::FailExcluded:
+        results_.assign(batch_.size(),
+                        {Outcome::NotExecuted, "this node is not a member of its ring"});
+        answer();
+        break;
+      case Step::FailAbandoned:
+        fail(Outcome::NotExecuted, "the client has disconnected");
+        break;
+      case Step::FailWithoutLogs:
+        fail(Outcome::NotExecuted,
+             "transactions and blocking commands need an `ordering_datacenter` other than `local`");
+        break;
+      case Step::FailBeforeLogs:
+        fail(Outcome::NotExecuted,
+             "the ring has no logs yet; `kvferry ring status` shows what it is waiting for");
+        break;
+      case Step::FailUnavailable:
+        fail(Outcome::NotExecuted);
+        break;
+    }
+  }
+
+  BatchFacts describe_batch() const {
+    BatchFacts facts{.level = batch_.level,
+                     .is_compound = batch_.is_compound,
+                     .is_abandoned = is_abandoned(),
+                     .age = age(),
+                     .is_excluded = node_.members.is_excluded(),
+                     .is_in_log_datacenter = layout_->is_local};
+    if (!batch_.is_read()) {
+      facts.kind = batch_.updates != 0 ? Operation::Kind::Update : Operation::Kind::Overwrite;
+    }
+    if (deadline_) {
+      facts.is_past_deadline = node_.environment.now() > *deadline_;
+    }
+    if (!runner_.directory_.is_on()) {
+      facts.logs = layout_->ranges.empty() ? BatchFacts::Logs::None : BatchFacts::Logs::Pending;
+    }
+    return facts;
+  }
+
+  /// Finds the log of the batch's keys. If there is one, it sets `range_` and `demand_`.
+  RangeFacts locate() {
+    const std::size_t unlogged = count_unlogged();
+    if (unlogged == batch_.size()) {
+      return {.keys = RangeFacts::Keys::Unlogged};
+    }
+    range_ = unlogged == 0 ? find_common_range() : nullptr;
+    if (range_ == nullptr) {
+      return {.keys = RangeFacts::Keys::Spread};
+    }
+    // If these requests leave the log, each update runs alone. Only then can a replica that still
+    // reaches the log pass it back there; see Dispatcher::belongs_in_log().
+    batch_.unordered.clear();
+    demand_ = {demand_of(*layout_->layout, batch_.level, layout_->datacenter,
+                         range_->range->local_datacenter())
+                   .datacenters};
+    RangeFacts facts = describe_range(runner_.routes_.route_of(*range_));
+    facts.is_held = runner_.routes_.is_holding();
+    facts.needs_proxy = find_proxy() != 0;
+    facts.needs_barrier =
+        barrier_datacenters() != 0 && node_.settings.has(Safeguard::UnorderedBarrier);
+    return facts;
+  }
+
+  RangeFacts describe_range(const Route& route) const {
+    const LogDirectory& directory = runner_.directory_;
+    const Range& range = *range_->range;
+    const std::vector<NodeId>& voters = range_->voters;
+    const RangeStatus* const sole =
+        voters.size() == 1 ? directory.status_of(voters.front(), *range_) : nullptr;
+    return {.is_leaderless = route.submitter.is_leaderless(),
+            .is_sole_voter_behind = sole != nullptr && !sole->is_current,
+            .lacks_voters =
+                is_dc_one() && !directory.has_majority(voters) && !node_.peers.is_settling(),
+            .lacks_writable_stores = lacks_writable_stores(),
+            .lacks_quorum = !node_.peers.can_reach(range, demand_) && !node_.peers.is_settling(),
+            .spans_datacenters = demand_.datacenters != only_datacenter(range.local_datacenter()),
+            .is_fenced = runner_.fence_.is_fenced(),
+            .is_failing_over = directory.ordering().stage == Ordering::Stage::Moving};
+  }
+
+  /// Returns the datacenters whose unordered writes the batch must see, and the leader may lack.
+  DatacenterSet barrier_datacenters() const {
+    const DatacenterSet all =
+        demand_.datacenters | only_datacenter(range_->range->local_datacenter());
+    return runner_.failover_.may_lack_unordered_writes(*range_)
+               ? all
+               : all & ~only_datacenter(layout_->datacenter);
+  }
+
+  /// As in BatchFacts.
   base::SteadyTime::duration age() const {
     const base::SteadyTime now = node_.environment.now();
     base::SteadyTime since = began_;
@@ -109,23 +172,11 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     }
     return now - std::min(since, now);
   }
-  base::Millis failover_time() const {
-    return node_.settings.log.election_timeout * kTimeoutsPerFailover;
-  }
   bool is_dc_one() const { return batch_.level == ring::Consistency::DcOne; }
   bool is_fenced() const { return !batch_.is_read() && runner_.fence_.is_fenced(); }
 
-  /// Counts the requests that the logs do not serve, even when they have leaders.
+  /// Counts the requests whose keys no log serves.
   std::size_t count_unlogged() const {
-    using Kind = Operation::Kind;
-    const Kind write = batch_.updates != 0 ? Kind::Update : Kind::Overwrite;
-    if (batch_.is_compound) {
-      return 0;
-    }
-    if (!runner_.directory_.is_on() ||
-        !needs_log(batch_.is_read() ? Kind::Read : write, batch_.level, layout_->is_local)) {
-      return batch_.size();
-    }
     std::size_t count = 0;
     if (!node_.buckets.all().empty()) {
       LogRequest request;
@@ -136,19 +187,6 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
 
   bool is_unlogged(const LogRequest& request) const {
     return !batch_.is_compound && runner_.directory_.has_unlogged(request.keys);
-  }
-
-  /// A new ring needs a moment to switch to its logs.
-  void await_logs() {
-    if (layout_->ranges.empty()) {
-      fail(Outcome::NotExecuted,
-           "transactions and blocking commands need an `ordering_datacenter` other than `local`");
-    } else if (age() >= node_.settings.log.election_timeout * kTimeoutsWithoutLeaderMax) {
-      fail(Outcome::NotExecuted,
-           "the ring has no logs yet; `kvferry ring status` shows what it is waiting for");
-    } else {
-      run_later();
-    }
   }
 
   void run_later() {
@@ -179,34 +217,6 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     return common.value_or(nullptr);
   }
 
-  /// Whether protocol 1 can serve the requests, and the log cannot.
-  bool does_without_log(const Route& route) const {
-    if (batch_.is_compound) {
-      return false;
-    }
-    const std::vector<NodeId>& voters = range_->voters;
-    if (voters.size() == 1 && !is_fenced() &&
-        runner_.directory_.ordering().stage != Ordering::Stage::Moving) {
-      // A sole replica that is recovering fetches each key before it uses it.
-      const RangeStatus* const status = runner_.directory_.status_of(voters.front(), *range_);
-      if (status != nullptr && !status->is_current) {
-        return true;
-      }
-    }
-
-    if (is_dc_one()) {
-      return (is_stuck(route) && batch_.updates == 0) ||
-             (!runner_.directory_.has_majority(voters) && !node_.peers.is_settling());
-    }
-    return batch_.is_read() && is_stuck(route) && lacks_writable_stores();
-  }
-
-  bool is_stuck(const Route& route) const {
-    return route.submitter.is_leaderless() ||
-           (deadline_ ? node_.environment.now() > *deadline_ : age() > failover_time());
-  }
-
-  /// Stores that take no writes cannot record an election, but they still answer reads.
   bool lacks_writable_stores() const {
     const std::vector<NodeId>& voters = range_->voters;
     const auto is_read_only = [this](NodeId id) { return node_.peers.refuses_writes(id); };
@@ -215,18 +225,6 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     };
     return std::ranges::any_of(voters, is_read_only) &&
            2 * std::ranges::count_if(voters, is_writable) <= std::ssize(voters);
-  }
-
-  bool is_hopeless(bool is_sent) const {
-    const Settings& settings = node_.settings;
-    const bool is_local = demand_.datacenters == only_datacenter(range_->range->local_datacenter());
-    const base::Millis timeout = std::max(
-        is_local ? settings.local_timeout : settings.remote_timeout, settings.retry_window);
-    const bool is_moving = runner_.directory_.ordering().stage == Ordering::Stage::Moving;
-    return age() >= timeout || (!is_sent && age() > failover_time() && lacks_writable_stores()) ||
-           (!is_sent && !is_moving &&
-            age() >= settings.log.election_timeout * kTimeoutsWithoutLeaderMax) ||
-           (!node_.peers.can_reach(*range_->range, demand_) && !node_.peers.is_settling());
   }
 
   /// Returns the member that should coordinate the batch instead of this node, or 0.
@@ -266,13 +264,13 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
         });
   }
 
-  void pass_barrier(DatacenterSet datacenters) {
+  void pass_barrier() {
     std::set<std::string_view> keys;
     LogRequest request;
     for_each_in(batch_.requests, request,
                 [&] { keys.insert(request.keys.begin(), request.keys.end()); });
     find_unordered_writes(
-        node_, {keys.begin(), keys.end()}, batch_.level, datacenters,
+        node_, {keys.begin(), keys.end()}, batch_.level, barrier_datacenters(),
         [this, self = shared_from_this()](std::optional<std::vector<Record>> needs) {
           if (needs && layout_ == runner_.directory_.layout() && !runner_.routes_.is_holding()) {
             submit(std::move(*needs));
@@ -292,9 +290,10 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     submission.has_watched_keys =
         batch_.is_compound &&
         examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;
-    if (may_repeat()) {
+    if (may_repeat(describe_batch())) {
       // A large batch stays with the log for longer, so that it can arrive in time.
-      deadline_ = began_ + failover_time() + transfer_time(submission.requests.size());
+      deadline_ =
+          began_ + leader_change_time(node_.settings) + transfer_time(submission.requests.size());
       submission.deadline_unix_ms =
           node_.environment.unix_ms() +
           std::chrono::floor<base::Millis>(*deadline_ - node_.environment.now()).count();
@@ -309,31 +308,32 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     runner_.routes_.touch(*route_);
   }
 
-  /// At DC_ONE an overwrite may run twice, as it may without a log.
-  bool may_repeat() const { return is_dc_one() && batch_.updates == 0 && !batch_.is_compound; }
-
-  /// An attempt of a blocking pop would take an element that nobody receives.
   bool is_abandoned() const override {
     return batch_.waiter != nullptr && batch_.waiter->is_abandoned;
   }
 
   bool gives_up(bool is_sent) override {
-    const bool may_have_run = is_sent && !batch_.is_read();
-    if (route_->retired_at) {
-      return !may_have_run || node_.environment.now() - *route_->retired_at > failover_time();
+    SubmissionFacts submission{.is_sent = is_sent};
+    if (const std::optional<base::SteadyTime> retired_at = route_->retired_at) {
+      submission.retired_for = node_.environment.now() - *retired_at;
     }
-    if ((!may_have_run || may_repeat()) && does_without_log(*route_)) {
+    const Review review =
+        review_submission(describe_batch(), describe_range(*route_), submission, node_.settings);
+    if (review == Review::LeaveLog) {
       route_->submitter.forget_leader();
-      return true;
     }
-    return (is_abandoned() && (!is_sent || age() > failover_time())) || is_hopeless(is_sent);
+    return review != Review::Keep;
   }
 
   void finish(log::Outcome outcome) override {
     batch_.requests = std::move(outcome.requests);
     if (outcome.kind != log::Outcome::Kind::Done) {
       may_have_run_ = may_have_run_ || outcome.kind == log::Outcome::Kind::Unknown;
-      may_have_run_ && !may_repeat() ? fail(Outcome::Unknown) : run();
+      if (may_have_run_ && !may_repeat(describe_batch())) {
+        fail(Outcome::Unknown);  // A new submission has a new id, so it could run the write twice.
+      } else {
+        run();
+      }
       return;
     }
     if (is_fenced()) {

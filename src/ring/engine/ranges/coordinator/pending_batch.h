@@ -1,6 +1,5 @@
 // BatchRunner: carries each batch of requests to its range's log, through changes of leader and of
-// the ring. A batch that needs no log runs without one (unordered_batch.h). If the level permits
-// it, any batch does so while its log has no leader.
+// the ring, or runs it without a log. It gathers the facts, and batch_plan.h decides each step.
 //
 // Lifetime: The Node owns it. The callbacks in flight own each PendingBatch.
 // Threads:  one.

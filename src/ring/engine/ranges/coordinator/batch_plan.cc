@@ -1,0 +1,137 @@
+#include "ring/engine/ranges/coordinator/batch_plan.h"
+
+#include <algorithm>
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr int kTimeoutsPerLeaderChange = 2;
+/// A request that no leader has received fails after this many election timeouts.
+constexpr int kTimeoutsWithoutLeaderMax = 10;
+
+base::Millis leaderless_time_max(const Settings& settings) {
+  return settings.log.election_timeout * kTimeoutsWithoutLeaderMax;
+}
+
+bool writes(const BatchFacts& batch) {
+  return batch.kind != Operation::Kind::Read;
+}
+
+bool is_fenced_out(const BatchFacts& batch, const RangeFacts& range) {
+  return range.is_fenced && writes(batch);
+}
+
+/// Only a log can serve a compound request, and a new ring needs a moment to switch to its logs.
+Step await_logs(const BatchFacts& batch, const Settings& settings) {
+  if (batch.logs == BatchFacts::Logs::None) {
+    return Step::FailWithoutLogs;
+  }
+  return batch.age >= leaderless_time_max(settings) ? Step::FailBeforeLogs : Step::Wait;
+}
+
+/// Whether Paxos can serve the requests, and the log cannot.
+bool does_without_log(const BatchFacts& batch, const RangeFacts& range, const Settings& settings) {
+  if (batch.is_compound) {
+    return false;
+  }
+  // A sole replica that is recovering fetches each key before it uses it.
+  if (range.is_sole_voter_behind && !is_fenced_out(batch, range) && !range.is_failing_over) {
+    return true;
+  }
+  const bool is_stuck = range.is_leaderless ||
+                        batch.is_past_deadline.value_or(batch.age > leader_change_time(settings));
+  if (batch.level != ring::Consistency::DcOne) {
+    return is_stuck && !writes(batch) && range.lacks_writable_stores;
+  }
+  // An update beside a working log could replace an acknowledged write, so it leaves only a log
+  // that can elect no leader.
+  return range.lacks_voters || (is_stuck && batch.kind != Operation::Kind::Update);
+}
+
+bool is_hopeless(const BatchFacts& batch, const RangeFacts& range, bool is_sent,
+                 const Settings& settings) {
+  const base::Millis timeout =
+      std::max(range.spans_datacenters ? settings.remote_timeout : settings.local_timeout,
+               settings.retry_window);
+  if (batch.age >= timeout || range.lacks_quorum) {
+    return true;
+  }
+  if (is_sent) {
+    return false;  // A leader may have run the batch, so its answer is worth the wait.
+  }
+  // Stores that refuse writes cannot record a vote, so no election will end.
+  const bool cannot_elect = range.lacks_writable_stores && batch.age > leader_change_time(settings);
+  return cannot_elect || (!range.is_failing_over && batch.age >= leaderless_time_max(settings));
+}
+
+Step step_in_one_log(const BatchFacts& batch, const RangeFacts& range, const Settings& settings) {
+  if (does_without_log(batch, range, settings)) {
+    return Step::RunUnordered;
+  }
+  if (is_hopeless(batch, range, false, settings)) {
+    return Step::FailUnavailable;
+  }
+  if (is_fenced_out(batch, range) || range.is_held) {
+    return Step::Wait;
+  }
+  if (range.needs_proxy) {
+    return Step::Forward;
+  }
+  return range.needs_barrier ? Step::PassBarrier : Step::Submit;
+}
+
+}  // namespace
+
+base::Millis leader_change_time(const Settings& settings) {
+  return settings.log.election_timeout * kTimeoutsPerLeaderChange;
+}
+
+bool may_repeat(const BatchFacts& batch) {
+  return batch.level == ring::Consistency::DcOne && batch.kind != Operation::Kind::Update &&
+         !batch.is_compound;
+}
+
+bool wants_log(const BatchFacts& batch) {
+  if (batch.is_excluded || batch.is_abandoned || batch.logs != BatchFacts::Logs::On) {
+    return false;
+  }
+  return batch.is_compound || needs_log(batch.kind, batch.level, batch.is_in_log_datacenter);
+}
+
+Step next_step(const BatchFacts& batch, const RangeFacts& range, const Settings& settings) {
+  if (batch.is_excluded) {
+    return Step::FailExcluded;
+  }
+  if (batch.is_abandoned) {
+    return Step::FailAbandoned;  // A blocking pop would take an element that no client receives.
+  }
+  if (!wants_log(batch)) {
+    return batch.is_compound ? await_logs(batch, settings) : Step::RunUnordered;
+  }
+  if (range.keys == RangeFacts::Keys::Unlogged) {
+    return Step::RunUnordered;
+  }
+  return range.keys == RangeFacts::Keys::Spread ? Step::Split
+                                                : step_in_one_log(batch, range, settings);
+}
+
+Review review_submission(const BatchFacts& batch, const RangeFacts& range,
+                         const SubmissionFacts& submission, const Settings& settings) {
+  const bool may_have_written = submission.is_sent && writes(batch);
+  if (submission.retired_for) {
+    // The old leader finishes the batches that it has, so its answer may still come.
+    const bool is_awaited =
+        may_have_written && *submission.retired_for <= leader_change_time(settings);
+    return is_awaited ? Review::Keep : Review::Withdraw;
+  }
+  const bool may_start_anew = !may_have_written || may_repeat(batch);
+  if (may_start_anew && does_without_log(batch, range, settings)) {
+    return Review::LeaveLog;
+  }
+  if (batch.is_abandoned && (!submission.is_sent || batch.age > leader_change_time(settings))) {
+    return Review::Withdraw;
+  }
+  return is_hopeless(batch, range, submission.is_sent, settings) ? Review::Withdraw : Review::Keep;
+}
+
+}  // namespace kvferry::convergence
