@@ -250,7 +250,7 @@ std::vector<PeerView> Engine::peers() const {
   std::vector<PeerView> views;
   for (const NodeId id : node_.context.roster.others()) {
     const Peer& peer = node_.context.peers.at(id);
-    const Status* const status = node_.context.peers.status(id);
+    const NodeStatus* const status = node_.context.peers.status(id);
     views.push_back({.id = id,
                      .process = status == nullptr ? 0 : status->clock.origin,
                      .is_local = peer.is_local,

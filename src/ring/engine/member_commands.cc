@@ -49,7 +49,7 @@ base::Result<void> check_all_serve(const Node& node) {
 
 /// Whether the owner is reachable, and has every write that it has confirmed.
 bool is_witness(const Node& node, NodeId id, const Range& range) {
-  const Status* const status = node.context.peers.in_step(id);
+  const NodeStatus* const status = node.context.peers.in_step(id);
   const bool is_self = id == node.context.self();
   if (is_self ? !node.context.state.is_ready()
               : status == nullptr || !node.context.peers.is_responsive(id)) {

@@ -48,9 +48,9 @@ bool MembersHost::is_abandoned(std::string_view datacenter) const {
 
 bool MembersHost::do_all_agree() const {
   const auto agrees = [this](NodeId id) {
-    const Status* const status = node_.context.peers.status(id);
+    const NodeStatus* const status = node_.context.peers.status(id);
     return status != nullptr && status->is_store_ready && !status->is_full &&
-           status->roster_hash == node_.context.roster.hash() &&
+           status->members_hash == node_.context.roster.hash() &&
            status->state.phase == Phase::Enforced && !status->state.is_solo;
   };
   return node_.context.state.is_ready() && node_.context.state.get().phase == Phase::Enforced &&

@@ -129,7 +129,7 @@ void Node::on_store_ready() {
   status_exchange.review_peers();
 }
 
-void Node::extend_status(NodeId receiver, Status& status) {
+void Node::extend_status(NodeId receiver, NodeStatus& status) {
   protocol.extend(receiver, status);
   if (status.log) {
     status.log->unreached = transport.unreached();

@@ -143,8 +143,10 @@ struct Node final : private JobRunner,
     fence.on_reply(id, asked_at);
   }
   void on_peer_down(NodeId id) override { logs.on_node_down(id); }
-  void extend_status(NodeId receiver, Status& status) override;
-  void absorb_status(NodeId sender, Status& status) override { protocol.absorb(sender, status); }
+  void extend_status(NodeId receiver, NodeStatus& status) override;
+  Compatibility absorb_status(NodeId sender, const NodeStatus& status) override {
+    return protocol.absorb(sender, status);
+  }
 
   // WriteObserver
   void on_unordered_write(const std::string& key, const Version& before,

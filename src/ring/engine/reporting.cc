@@ -56,7 +56,7 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
     report.records = node.context.records.count();
     return report;
   }
-  if (const Status* const status = node.context.peers.status(id)) {
+  if (const NodeStatus* const status = node.context.peers.status(id)) {
     report.condition = status->condition;
     report.records = status->records;
   } else if (peer != nullptr && peer->link == LinkState::Incapable) {
@@ -103,7 +103,7 @@ bool has_become_unreachable(const Node& node) {
   }
   bool is_reported = false;
   for (const NodeId id : node.context.roster.others()) {
-    const Status* const status = node.context.peers.status(id);
+    const NodeStatus* const status = node.context.peers.status(id);
     if (status == nullptr || !status->log || !node.context.peers.is_responsive(id)) {
       continue;
     }
@@ -117,7 +117,7 @@ bool has_become_unreachable(const Node& node) {
 
 ring::ReplicaHealth health_of(const Node& node, NodeId id, std::uint32_t rack_count) {
   const bool is_self = id == node.context.self();
-  const Status* const status = node.context.peers.in_step(id);
+  const NodeStatus* const status = node.context.peers.in_step(id);
   if (is_self ? !node.context.state.is_ready()
               : status == nullptr || !node.context.peers.is_responsive(id)) {
     return ring::ReplicaHealth::Missing;
@@ -151,7 +151,7 @@ std::vector<ring::ReplicaCount> replicas_of(const Node& node) {
 /// Names a member that reports that it serves, but that the ring cannot count on.
 std::string peer_obstacle(const Node& node) {
   for (const NodeId id : node.context.roster.others()) {
-    const Status* const status = node.context.peers.status(id);
+    const NodeStatus* const status = node.context.peers.status(id);
     if (status == nullptr || status->condition != Condition::Serving) {
       continue;
     }
@@ -284,7 +284,7 @@ Routing routing_of(const Node& node) {
       .clock_correction_ms =
           node.context.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
   for (const auto& [id, member] : node.context.roster.all()) {
-    const Status* const status = node.context.peers.in_step(id);
+    const NodeStatus* const status = node.context.peers.in_step(id);
     const bool is_whole = id == node.context.self()
                               ? node.context.state.is_whole() && !node.context.members.is_excluded()
                               : status != nullptr && status->state.complete == status->state.owned;

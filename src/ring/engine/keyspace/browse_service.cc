@@ -80,7 +80,7 @@ bool BrowseService::may_lack_unordered_writes(const Range& range) const {
   std::uint32_t compared = 1;
   bool has_doubt = false;
   for (const Owner& owner : std::span(range.owners).subspan(1, racks - 1)) {
-    const Status* const status = node_.peers.in_step(owner.id);
+    const NodeStatus* const status = node_.peers.in_step(owner.id);
     if (status != nullptr && status->log && status->state.complete.contains(range.places)) {
       const bool is_known = anti_entropy_.has_compared(owner.id) ||
                             status->log->latest_unordered <= node_.state.get().synced.time;

@@ -207,7 +207,7 @@ void Batch::on_executed(Executed executed, bool runs_commands) {
 void Batch::drop_rejected(Written written) {
   const std::size_t at = written.rejected_command;
   const auto has_room = [this](const Owner& owner) {
-    const Status* const status = node_.peers.in_step(owner.id);
+    const NodeStatus* const status = node_.peers.in_step(owner.id);
     return owner.datacenter == range_->local_datacenter() && status != nullptr && !status->is_full;
   };
   // A full store's error is the answer only if no other leader could do better.

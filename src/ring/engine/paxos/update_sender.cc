@@ -81,7 +81,7 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
   std::optional<NodeId> choose_leader(const Range& range, std::uint32_t datacenter) const {
     const std::uint64_t place = node_.layout().place_of(request_.keys.front());
     const auto unfitness = [&](NodeId id) {
-      const Status* const status = node_.peers.status(id);
+      const NodeStatus* const status = node_.peers.status(id);
       const NodeState& state = status == nullptr ? node_.state.get() : status->state;
       return std::pair(!state.complete.contains(place),
                        status == nullptr

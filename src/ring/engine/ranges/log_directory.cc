@@ -45,7 +45,7 @@ log::Tuning LogDirectory::tuning() const {
 const RangeStatus* LogDirectory::status_of(NodeId id, const LogRange& range) const {
   const std::vector<RangeStatus>* statuses = has_followed_store() ? &own_statuses_ : nullptr;
   if (id != node_.self()) {
-    const Status* const status = node_.peers.status(id);
+    const NodeStatus* const status = node_.peers.status(id);
     const bool is_known = status != nullptr && status->state.epoch == node_.state.epoch();
     statuses = is_known && status->log ? &status->log->ranges : nullptr;
   }
@@ -108,7 +108,7 @@ bool LogDirectory::has_all_leaders() const {
 
 bool LogDirectory::is_copying(NodeId id) const {
   // This spares a search of all ranges for each member.
-  const Status* const peer = node_.peers.status(id);
+  const NodeStatus* const peer = node_.peers.status(id);
   if (id != node_.self() && (peer == nullptr || !peer->log ||
                              std::ranges::all_of(peer->log->ranges, &RangeStatus::is_current))) {
     return false;

@@ -112,7 +112,7 @@ NodeId LogTransport::next_hop(NodeId to) const {
   }
   NodeId hop = node_.peers.is_up(to) ? to : 0;
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.status(id);
+    const NodeStatus* const status = node_.peers.status(id);
     if (id != to && status != nullptr && status->log && is_prompt(id) &&
         std::ranges::count(status->log->unreached, to) == 0) {
       hop = id;

@@ -158,7 +158,7 @@ void AntiEntropy::advance_horizon() {
   horizon_due_ = now + node_.settings.options.repair_interval;
   Stamp lowest = state.synced;
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.in_step(id);
+    const NodeStatus* const status = node_.peers.in_step(id);
     if (status == nullptr || !status->state.has_adopted) {
       return;
     }

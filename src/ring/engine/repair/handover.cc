@@ -54,7 +54,7 @@ bool Handover::are_owners_ready() {
       continue;
     }
     for (const Owner& owner : range.owners) {
-      const Status* const status = node_.peers.in_step(owner.id);
+      const NodeStatus* const status = node_.peers.in_step(owner.id);
       if (owner.datacenter == range.local_datacenter() &&
           (status == nullptr || !status->state.complete.contains(range.places) ||
            !logs_.is_followed_by(owner.id, range))) {

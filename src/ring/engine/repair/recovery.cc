@@ -76,7 +76,7 @@ void Recovery::run_step(const RunPtr& run) {
   }
   const RecoveryPlan::Step& step = run->plan.steps[run->step];
   // A source that has itself lost data since the plan was made must not count as complete.
-  const Status* const source = node_.peers.in_step(step.source);
+  const NodeStatus* const source = node_.peers.in_step(step.source);
   if (source == nullptr || source->state.incarnation != step.incarnation ||
       node_.peers.incarnation(step.source) != step.incarnation) {
     fail();

@@ -31,8 +31,8 @@ class RecoveryPlanner {
  private:
   /// A source must have learned this incarnation and ring. From then on, its votes no longer form
   /// a quorum with those that the lost store gave.
-  const Status* usable(NodeId id) const {
-    const Status* const status = node_.peers.in_step(id);
+  const NodeStatus* usable(NodeId id) const {
+    const NodeStatus* const status = node_.peers.in_step(id);
     const auto is_own = [&](const Incarnation& known) {
       return known.node == node_.self() && known.stamp == node_.state.get().incarnation;
     };
@@ -41,7 +41,7 @@ class RecoveryPlanner {
   }
 
   bool is_complete(NodeId id) const {
-    const Status* const status = usable(id);
+    const NodeStatus* const status = usable(id);
     return status != nullptr && status->state.complete.contains(missing_);
   }
 
@@ -74,7 +74,7 @@ class RecoveryPlanner {
           std::ranges::count(sources_, id) != 0) {
         continue;
       }
-      const Status* const last = node_.peers.status(id);
+      const NodeStatus* const last = node_.peers.status(id);
       const bool is_holder = range.find(id) != nullptr ||
                              (last != nullptr && (last->state.outgoing.overlaps(missing_) ||
                                                   last->state.owned.overlaps(missing_)));

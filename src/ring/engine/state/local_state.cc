@@ -249,7 +249,7 @@ void LocalState::follow_layout(const Layout& layout, const PlaceSet& missed) {
   state.complete = state.complete.intersection(state.owned).without(missed);
 }
 
-void LocalState::review(NodeId id, const Status& peer) {
+void LocalState::review(NodeId id, const NodeStatus& peer) {
   const bool is_serving = !peer.state.complete.empty() && !peer.state.is_solo;
   if (is_ready() && state_.is_solo && is_serving) {
     lose_data("the node served alone, and has now found the rest of the ring");
@@ -263,7 +263,7 @@ void LocalState::review(NodeId id, const Status& peer) {
 }
 
 /// A flush spreads from nodes that vote. Any other node may have missed one, or have an old store.
-void LocalState::review_epoch(NodeId id, const Status& peer) {
+void LocalState::review_epoch(NodeId id, const NodeStatus& peer) {
   const Stamp& theirs = peer.state.epoch;
   if (theirs == epoch_ || !peer.is_store_ready) {
     return;
@@ -278,7 +278,7 @@ void LocalState::review_epoch(NodeId id, const Status& peer) {
   }
 }
 
-bool LocalState::must_repeat_flush(const Status& peer) const {
+bool LocalState::must_repeat_flush(const NodeStatus& peer) const {
   return was_told_to_flush_ && state_.complete.empty() && peer.state.epoch < epoch_ &&
          !host_.has_voter_in(epoch_);
 }

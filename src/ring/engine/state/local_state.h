@@ -21,6 +21,7 @@
 #include "core/base/log.h"
 #include "ring/engine/state/layout.h"
 #include "ring/model/messages.h"
+#include "ring/model/node_status.h"
 #include "ring/model/store.h"
 
 namespace kvferry::convergence {
@@ -77,7 +78,7 @@ class LocalState final : public StoreListener {
   void discard_logs();
   void follow_layout(const Layout& layout, const PlaceSet& missed);
   /// Draws the consequences of a member's status for this node's epoch and completeness.
-  void review(NodeId id, const Status& peer);
+  void review(NodeId id, const NodeStatus& peer);
 
   /// The epoch of the ring, which the store may still have to follow.
   const Stamp& epoch() const noexcept { return epoch_; }
@@ -85,7 +86,7 @@ class LocalState final : public StoreListener {
   void flush(const Stamp& epoch, NodeId coordinator, Done done);
 
   /// Whether the peer has missed a flush that it would not take from this node's status.
-  bool must_repeat_flush(const Status& peer) const;
+  bool must_repeat_flush(const NodeStatus& peer) const;
 
   /// The replica votes for no stamp up to this one, because it may have forgotten promises.
   const Stamp& floor() const noexcept { return floor_; }
@@ -99,7 +100,7 @@ class LocalState final : public StoreListener {
   enum class Stage : std::uint8_t { Unknown, Closed, Wiping, Ready };
 
   void load(const NodeState& stored);
-  void review_epoch(NodeId id, const Status& peer);
+  void review_epoch(NodeId id, const NodeStatus& peer);
   void enter_epoch(const Stamp& epoch, NodeId peer);
   void wipe();
   void on_wiped(const Stamp& epoch, StoreOutcome outcome);

@@ -10,10 +10,6 @@
 namespace kvferry::convergence {
 namespace {
 
-/// A status has no field for the item size limit, so that travels as the incarnation of this id,
-/// which no node has. Earlier releases ignore it.
-constexpr NodeId kItemLimitId = kLogProtocol + 1;
-
 std::uint64_t hash_incarnation(NodeId id, const Stamp& stamp) {
   return stamp.is_zero() ? 0 : hash_bytes(encode(stamp), id);
 }
@@ -33,15 +29,15 @@ const Peer* Peers::find(NodeId id) const {
   return peer == index_.end() ? nullptr : peer->second;
 }
 
-const Status* Peers::status(NodeId id) const {
+const NodeStatus* Peers::status(NodeId id) const {
   const Peer* const peer = find(id);
   const bool is_usable = peer != nullptr && peer->is_greeted && peer->status.has_value() &&
-                         peer->status->rules_hash == node_.rules_hash;
+                         peer->compatibility == Compatibility::Compatible;
   return is_usable ? &*peer->status : nullptr;
 }
 
-const Status* Peers::in_step(NodeId id) const {
-  const Status* const known = status(id);
+const NodeStatus* Peers::in_step(NodeId id) const {
+  const NodeStatus* const known = status(id);
   const bool is_in_step = known != nullptr && known->is_store_ready &&
                           known->ring_hash == node_.layout().hash() &&
                           known->state.epoch == state_.epoch();
@@ -56,7 +52,7 @@ bool Peers::has_store(NodeId id) const {
   if (id == node_.self()) {
     return !state_.is_closed();
   }
-  const Status* const known = status(id);
+  const NodeStatus* const known = status(id);
   return known != nullptr && known->condition != Condition::StoreDown;
 }
 
@@ -70,7 +66,7 @@ bool Peers::is_responsive(NodeId id) const {
 }
 
 bool Peers::refuses_writes(NodeId id) const {
-  const Status* const known = status(id);
+  const NodeStatus* const known = status(id);
   return id == node_.self() ? state_.is_full() : known != nullptr && known->is_full;
 }
 
@@ -119,7 +115,7 @@ bool Peers::has_lost_records(NodeId id) const {
 
 bool Peers::has_voter_in(const Stamp& epoch) const {
   return std::ranges::any_of(peers_, [&](const auto& entry) {
-    const std::optional<Status>& last = entry.second.status;
+    const std::optional<NodeStatus>& last = entry.second.status;
     return last.has_value() && last->state.epoch == epoch && !last->state.complete.empty();
   });
 }
@@ -142,12 +138,8 @@ Stamp Peers::incarnation(NodeId id) const {
   return known == incarnations_.end() ? Stamp{} : known->second.stamp;
 }
 
-void Peers::take_item_limit(NodeId sender, const Status& status) {
-  const auto announced = std::ranges::find(status.incarnations, kItemLimitId, &Incarnation::node);
-  const std::uint64_t limit = announced != status.incarnations.end()
-                                  ? announced->stamp.time
-                                  : state_.figures().earlier_item_bytes_max;
-  if (std::exchange(at(sender).item_bytes_max, limit) != limit) {
+void Peers::set_item_bytes_max(NodeId id, std::uint64_t limit) {
+  if (std::exchange(at(id).item_bytes_max, limit) != limit) {
     limited_roster_.reset();
   }
 }
@@ -169,14 +161,12 @@ std::uint64_t Peers::item_bytes_max() {
   return item_bytes_max_;
 }
 
-bool Peers::take_incarnations(NodeId sender, Status& status) {
-  take_item_limit(sender, status);
+bool Peers::take_incarnations(NodeId sender, NodeStatus& status) {
   const bool are_known = status.log && status.log->incarnations_hash == incarnations_hash();
   bool has_news = false;
   for (const Incarnation& one : std::exchange(status.incarnations, {})) {
     has_news = (!are_known && learn(one)) || has_news;
-    // The offer of protocol 2 travels among the incarnations.
-    if (one.node == sender || one.node == node_.self() || one.node == kLogProtocol) {
+    if (one.node == sender || one.node == node_.self()) {
       status.incarnations.push_back(one);
     }
   }
@@ -185,8 +175,7 @@ bool Peers::take_incarnations(NodeId sender, Status& status) {
 
 std::vector<Incarnation> Peers::incarnations_for(NodeId receiver) {
   const Peer* const peer = find(receiver);
-  std::vector<Incarnation> listed = {
-      {.node = kItemLimitId, .stamp = {.time = state_.figures().item_bytes_max}}};
+  std::vector<Incarnation> listed;
   if (peer != nullptr && peer->status && peer->status->log &&
       peer->status->log->incarnations_hash == incarnations_hash()) {
     for (const NodeId id : {node_.self(), receiver}) {

@@ -14,8 +14,10 @@
 #include <vector>
 
 #include "ring/engine/state/layout.h"
+#include "ring/engine/state/ports.h"
 #include "ring/engine/state/quorum_tally.h"
 #include "ring/model/messages.h"
+#include "ring/model/node_status.h"
 
 namespace kvferry::convergence {
 
@@ -31,11 +33,12 @@ struct Peer {
   /// The peer has answered a Status on this link, so each side has drawn its consequences from the
   /// other's state. No other request is sent before.
   bool is_greeted = false;
-  std::optional<Status> status{};
-  std::optional<std::int64_t> clock_base_ms{};  // See NodeClock::base_of().
-  std::optional<base::SteadyTime> asked_at{};   // Set while a Status is outstanding.
-  Stamp last_synced{};                          // From its last status, kept while it is down.
-  DatabaseLimits databases{};                   // The same.
+  std::optional<NodeStatus> status{};
+  Compatibility compatibility = Compatibility::Compatible;  // By `status`.
+  std::optional<std::int64_t> clock_base_ms{};              // See NodeClock::base_of().
+  std::optional<base::SteadyTime> asked_at{};               // Set while a Status is outstanding.
+  Stamp last_synced{};         // From its last status, kept while it is down.
+  DatabaseLimits databases{};  // The same.
   base::SteadyTime last_asked_at{};
   base::SteadyTime heard_at{};              // When `status` arrived.
   std::uint64_t news_hash = 0;              // See StatusSchedule::review().
@@ -60,9 +63,9 @@ class Peers {
   const std::map<NodeId, Peer>& all() const noexcept { return peers_; }
 
   /// Returns the last status of a peer that can be asked, and null for any other node.
-  const Status* status(NodeId id) const;
+  const NodeStatus* status(NodeId id) const;
   /// The same, for a peer whose store is ready and that has this node's ring and epoch.
-  const Status* in_step(NodeId id) const;
+  const NodeStatus* in_step(NodeId id) const;
   /// This node is always up.
   bool is_up(NodeId id) const;
   /// Whether the node is up, has its store, and is not late with a Status.
@@ -84,12 +87,12 @@ class Peers {
   /// Returns whether the incarnation is news.
   bool learn(const Incarnation& incarnation);
   Stamp incarnation(NodeId id) const;
-  /// Learns the incarnations of a status and the item size limit among them, and leaves only the
-  /// sender's and this node's in it. Returns whether any incarnation was news.
-  bool take_incarnations(NodeId sender, Status& status);
+  /// Learns the incarnations of a status, and leaves only the sender's and this node's in it.
+  /// Returns whether any of them was news.
+  bool take_incarnations(NodeId sender, NodeStatus& status);
   /// Returns all incarnations, or only the receiver's and this node's if it knows the same ones.
-  /// The list also carries this node's item size limit.
   std::vector<Incarnation> incarnations_for(NodeId receiver);
+  void set_item_bytes_max(NodeId id, std::uint64_t limit);
   /// Returns the smallest size limit of an item that another member has reported, or 0 for none.
   std::uint64_t item_bytes_max();
   std::uint64_t incarnations_hash();
@@ -98,7 +101,6 @@ class Peers {
 
  private:
   bool has_store(NodeId id) const;
-  void take_item_limit(NodeId sender, const Status& status);
 
   NodeRuntime& node_;
   const members::Members& members_;

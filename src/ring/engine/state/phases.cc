@@ -12,7 +12,7 @@ namespace kvferry::convergence {
 namespace {
 
 /// It is false for a node that has never opened its store.
-bool has_persistent_store(NodeId id, const Status& status) {
+bool has_persistent_store(NodeId id, const NodeStatus& status) {
   return std::ranges::any_of(status.incarnations, [id](const Incarnation& incarnation) {
     return incarnation.node == id && !incarnation.is_volatile;
   });
@@ -85,7 +85,7 @@ bool Phases::may_serve_without_versions() const {
   }
   bool is_ring_of_caches = state_.opening().is_volatile;
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = peers_.status(id);
+    const NodeStatus* const status = peers_.status(id);
     if (status != nullptr && has_persistent_store(id, *status)) {
       if (status->state.phase == Phase::Waiting) {
         return true;
@@ -103,7 +103,7 @@ bool Phases::is_undecided() const {
 /// Whether all other members are up, have this node's ring, and have reached `phase`.
 bool Phases::are_all_peers_in(Phase phase) const {
   return std::ranges::all_of(node_.roster.others(), [&](NodeId id) {
-    const Status* const status = peers_.status(id);
+    const NodeStatus* const status = peers_.status(id);
     return status != nullptr && status->ring_hash == node_.layout().hash() &&
            status->state.phase >= phase;
   });
@@ -142,8 +142,8 @@ std::string Phases::disagreement() const {
     return "the seed provider has not named the ring's members yet";
   }
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = peers_.status(id);
-    if (status != nullptr && has_list && status->roster_hash != node_.roster.hash()) {
+    const NodeStatus* const status = peers_.status(id);
+    if (status != nullptr && has_list && status->members_hash != node_.roster.hash()) {
       return node_.name(id) +
              " has another list of members than this node; wait a moment, and if "
              "that lasts, check that the two can connect to each other";
@@ -162,7 +162,7 @@ std::string Phases::obstacle() const {
     return cause;
   }
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = peers_.status(id);
+    const NodeStatus* const status = peers_.status(id);
     if (peers_.at(id).link == LinkState::Incapable) {
       return node_.name(id) + " does not have convergence: on";
     }

@@ -9,6 +9,7 @@
 #include "ring/members/messages.h"
 #include "ring/model/backup.h"
 #include "ring/model/messages.h"
+#include "ring/model/node_status.h"
 #include "ring/model/report.h"
 #include "ring/model/store.h"
 
@@ -58,6 +59,13 @@ class StatusSender {
   ~StatusSender() = default;
 };
 
+/// Whether this node can work with a peer.
+enum class Compatibility : std::uint8_t {
+  Compatible,
+  OtherRules,  // Its settings differ.
+  LacksLogs,   // The ring has switched to protocol 2, which its release lacks.
+};
+
 /// Takes part in the exchanges of StatusExchange.
 class StatusObserver {
  public:
@@ -69,9 +77,10 @@ class StatusObserver {
 
   /// Returns the state that the node announces to its peers.
   virtual Condition condition() const = 0;
-  /// These two add the state of the logs to an outgoing Status, and take it from an incoming one.
-  virtual void extend_status(NodeId receiver, Status& status) = 0;
-  virtual void absorb_status(NodeId sender, Status& status) = 0;
+  /// Adds the state of the logs to an outgoing status.
+  virtual void extend_status(NodeId receiver, NodeStatus& status) = 0;
+  /// Takes that state from a peer's status, and returns whether this node can work with the peer.
+  virtual Compatibility absorb_status(NodeId sender, const NodeStatus& status) = 0;
 
  protected:
   ~StatusObserver() = default;

@@ -20,9 +20,9 @@ bool is_well_formed(const Status& status) {
          state.outgoing.is_well_formed() && is_well_formed(state.roster);
 }
 
-void report_mismatch(const NodeContext& node, NodeId sender, bool has_same_rules) {
+void report_mismatch(const NodeContext& node, NodeId sender, Compatibility compatibility) {
   node.log(base::LogLevel::Error,
-           has_same_rules
+           compatibility == Compatibility::LacksLogs
                ? "this node counts as down: the ring has switched to protocol 2, which its release "
                  "lacks; upgrade it"
                : "this node counts as down: its hash, hash_tag, distribution, ordering_datacenter "
@@ -235,7 +235,7 @@ void StatusExchange::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   if (took <= kClockSampleTimeMax) {
     peer.clock_base_ms = node_.clock.base_of(reply->unix_ms + (took.count() / 2));
   }
-  absorb(id, std::move(*reply));
+  absorb(id, from_wire(std::move(*reply)));
   peer.knows_of_drain = was_stopping;
   if (!std::exchange(peer.is_greeted, true)) {
     observer_.on_peer_greeted(id);
@@ -246,18 +246,19 @@ void StatusExchange::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   }
 }
 
-std::optional<Status> StatusExchange::on_status(NodeId sender, Status status) {
-  if (!is_well_formed(status)) {
+std::optional<Status> StatusExchange::on_status(NodeId sender, Status request) {
+  if (!is_well_formed(request)) {
     node_.messenger.report_malformed(MessageType::Status);
     return std::nullopt;
   }
+  NodeStatus status = from_wire(std::move(request));
   const Roster::Member* const member = node_.roster.find(sender);
   if (member != nullptr && sender != node_.self() && node_.peers.at(sender).link != LinkState::Up) {
     node_.network.reconnect_now(sender);
   }
   if (!node_.members.admits({.node = sender,
                              .process = status.clock.origin,
-                             .ring_id = status.state.owner,
+                             .ring_id = status.ring_id,
                              .incarnation = status.state.incarnation,
                              .has_versions = !status.state.complete.empty()})) {
     return std::nullopt;
@@ -276,38 +277,52 @@ std::optional<Status> StatusExchange::on_status(NodeId sender, Status status) {
 
 Status StatusExchange::compose(NodeId receiver) {
   const LocalState& local = node_.state;
-  Status status{.clock = node_.clock.next(),
-                .unix_ms = node_.environment.unix_ms(),
-                .rules_hash = node_.rules_hash,
-                .roster_hash = unsaved_lists_ == 0 ? node_.roster.hash() : saved_roster_hash_,
-                .ring_hash = node_.layout().hash(),
-                .condition = observer_.condition(),
-                .is_store_ready = local.is_ready(),
-                .is_stopping = avoids_leading(),
-                .is_full = node_.state.is_full(),
-                .records = node_.records.count(),
-                .state = local.get(),
-                .incarnations = node_.peers.incarnations_for(receiver)};
-  if (const RingId id = node_.members.list().version.ring_id; id != 0) {
-    status.state.owner = id;
-  }
+  NodeStatus status{.clock = node_.clock.next(),
+                    .unix_ms = node_.environment.unix_ms(),
+                    .rules_hash = node_.rules_hash,
+                    .ring_id = node_.members.list().version.ring_id,
+                    .members_hash = unsaved_lists_ == 0 ? node_.roster.hash() : saved_roster_hash_,
+                    .ring_hash = node_.layout().hash(),
+                    .condition = observer_.condition(),
+                    .is_store_ready = local.is_ready(),
+                    .is_stopping = avoids_leading(),
+                    .is_full = node_.state.is_full(),
+                    .records = node_.records.count(),
+                    .item_bytes_max = local.figures().item_bytes_max,
+                    .state = local.get(),
+                    .incarnations = node_.peers.incarnations_for(receiver)};
   status.state.epoch = local.epoch();
   status.state.ceiling = local.promised();
   status.state.phase = phases_.announced();
   const Peer* const peer = node_.peers.find(receiver);
   const bool has_roster = peer != nullptr && peer->status.has_value() &&
-                          peer->status->roster_hash == status.roster_hash;
+                          peer->status->members_hash == status.members_hash;
   if (!has_roster && status.state.phase >= Phase::Switched && !node_.members.list().exists()) {
     status.state.roster = node_.roster.entries();
   }
   observer_.extend_status(receiver, status);
   node_.status_schedule.on_composed(receiver, status);
-  return status;
+  return to_wire(std::move(status));
 }
 
-void StatusExchange::absorb(NodeId sender, Status status) {
+void StatusExchange::note_incompatible(NodeId sender, NodeStatus status,
+                                       Compatibility compatibility) {
   Peer& peer = node_.peers.at(sender);
-  const std::optional<Status>& last = peer.status;
+  if (peer.offers_logs && !status.log) {
+    return;  // Its next status shows whether a failover explains the difference.
+  }
+  const bool is_reported = peer.status && peer.compatibility == compatibility &&
+                           peer.status->rules_hash == status.rules_hash;
+  if (!is_reported) {
+    report_mismatch(node_, sender, compatibility);
+  }
+  peer.status = std::move(status);
+  peer.compatibility = compatibility;
+}
+
+void StatusExchange::absorb(NodeId sender, NodeStatus status) {
+  Peer& peer = node_.peers.at(sender);
+  const std::optional<NodeStatus>& last = peer.status;
   // Requests and replies travel on different connections, and may overtake each other.
   if (last.has_value() && last->clock.origin == status.clock.origin && last->clock > status.clock) {
     return;
@@ -315,16 +330,9 @@ void StatusExchange::absorb(NodeId sender, Status status) {
   if (!node_.status_schedule.is_sparse()) {
     on_peer_changed();
   }
-  const bool has_same_rules = status.rules_hash == node_.rules_hash;
-  observer_.absorb_status(sender, status);
-  if (status.rules_hash != node_.rules_hash) {
-    if (peer.offers_logs && !status.log) {
-      return;  // Its next status shows whether a failover explains the difference.
-    }
-    if (!last.has_value() || last->rules_hash != status.rules_hash) {
-      report_mismatch(node_, sender, has_same_rules);
-    }
-    peer.status = std::move(status);
+  const Compatibility compatibility = observer_.absorb_status(sender, status);
+  if (compatibility != Compatibility::Compatible) {
+    note_incompatible(sender, std::move(status), compatibility);
     return;
   }
   node_.clock.observe(status.clock);
@@ -332,16 +340,18 @@ void StatusExchange::absorb(NodeId sender, Status status) {
     phases_.enter(status.state.phase);
   }
   if (status.state.phase >= Phase::Switched && !status.state.roster.empty() &&
-      status.roster_hash != node_.roster.hash() && !node_.members.list().exists()) {
+      status.members_hash != node_.roster.hash() && !node_.members.list().exists()) {
     const bool had_left = node_.roster.has_left();
     merge_roster(status.state.roster);
     is_departure_known_ = is_departure_known_ || (!had_left && node_.roster.has_left());
   }
-  if (status.roster_hash != node_.roster.hash() &&
-      !(last && last->roster_hash == status.roster_hash)) {
+  if (status.members_hash != node_.roster.hash() &&
+      !(last && last->members_hash == status.members_hash)) {
     node_.members.ask_again(sender);
     node_.announce();
   }
+  node_.peers.set_item_bytes_max(
+      sender, status.item_bytes_max.value_or(node_.state.figures().earlier_item_bytes_max));
   if (node_.peers.take_incarnations(sender, status)) {
     // Each node announces its own incarnation, so a large ring passes it on only at the next tick.
     node_.status_schedule.is_sparse() ? node_.wake() : node_.announce();
@@ -353,6 +363,7 @@ void StatusExchange::absorb(NodeId sender, Status status) {
     peer.databases = status.log->databases;
   }
   peer.status = std::move(status);
+  peer.compatibility = compatibility;
   check_own_incarnation();
   node_.state.review(sender, *peer.status);
   if (node_.state.must_repeat_flush(*peer.status)) {
@@ -381,7 +392,7 @@ void StatusExchange::check_own_incarnation() {
 void StatusExchange::review_peers() {
   check_own_incarnation();
   for (const auto& [id, peer] : node_.peers.all()) {
-    if (peer.status.has_value() && peer.status->rules_hash == node_.rules_hash) {
+    if (peer.status.has_value() && peer.compatibility == Compatibility::Compatible) {
       node_.state.review(id, *peer.status);
     }
   }
@@ -424,8 +435,8 @@ void StatusExchange::step_arrival() {
 /// A node that stopped before the others knew would stay their member, and hold back every purge.
 void StatusExchange::step_departure() {
   const auto knows = [this](NodeId id) {
-    const Status* const status = node_.peers.status(id);
-    return status != nullptr && status->roster_hash == node_.roster.hash();
+    const NodeStatus* const status = node_.peers.status(id);
+    return status != nullptr && status->members_hash == node_.roster.hash();
   };
   if (!node_.roster.has_left() || !node_.members.is_listed()) {
     is_departure_known_ = false;

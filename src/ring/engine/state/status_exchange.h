@@ -17,6 +17,7 @@
 #include "ring/engine/state/roster.h"
 #include "ring/engine/state/surroundings.h"
 #include "ring/model/messages.h"
+#include "ring/model/node_status.h"
 
 namespace kvferry::convergence {
 
@@ -40,7 +41,7 @@ class StatusExchange final : public StatusSender {
   void start_over(NodeId id);
   /// Takes a peer's status in, and returns this node's. A process that is refused gets none, and
   /// so sends no other message.
-  std::optional<Status> on_status(NodeId sender, Status status);
+  std::optional<Status> on_status(NodeId sender, Status request);
 
   void exchange(NodeId id) override;
   /// Whether some Status has been outstanding for longer than an election timeout.
@@ -64,7 +65,8 @@ class StatusExchange final : public StatusSender {
   void on_peer_changed();
   void on_exchanged(NodeId id, bool was_stopping, Status* reply);
   Status compose(NodeId receiver);
-  void absorb(NodeId sender, Status status);
+  void absorb(NodeId sender, NodeStatus status);
+  void note_incompatible(NodeId sender, NodeStatus status, Compatibility compatibility);
   void apply(const base::Result<Roster::Change>& change);
   void review_addresses();
   void check_own_incarnation();

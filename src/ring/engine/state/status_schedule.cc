@@ -17,24 +17,24 @@ constexpr std::uint64_t kTicksPerFullStep = 30;
 constexpr base::Millis kClockJitterMax{5};
 
 /// Covers all of a status but the fields that change in a healthy ring or depend on the receiver.
-std::uint64_t hash_news(Status status) {
+std::uint64_t hash_news(NodeStatus status) {
   status.clock.time = 0;
   status.unix_ms = 0;
   status.records = 0;
   status.state.synced = status.state.horizon = status.state.ceiling = {};
   status.state.roster.clear();
-  std::erase_if(status.incarnations,
-                [](const Incarnation& one) { return one.node != kLogProtocol; });
+  status.incarnations.clear();
+  status.item_bytes_max.reset();
   if (status.log) {
     status.log->latest_unordered = 0;
     for (RangeStatus& range : status.log->ranges) {
       range.lags.clear();
     }
   }
-  return hash_bytes(encode(status));
+  return hash_bytes(encode(to_wire(std::move(status))));
 }
 
-bool is_steady(const Status& status) {
+bool is_steady(const NodeStatus& status) {
   return status.condition == Condition::Serving && !status.is_stopping &&
          status.state.outgoing.empty();
 }
@@ -114,7 +114,7 @@ void StatusSchedule::watch(NodeId id) {
   }
 }
 
-void StatusSchedule::on_composed(NodeId receiver, Status& status) {
+void StatusSchedule::on_composed(NodeId receiver, NodeStatus& status) {
   if (is_sparse() && status.log) {
     const std::uint64_t hash = is_steady(status) ? hash_news(status) : 0;
     are_all_due_ = std::exchange(own_news_hash_, hash) != hash || hash == 0 || are_all_due_;
@@ -140,13 +140,13 @@ bool StatusSchedule::review(NodeId id) {
     return false;
   }
   Peer& peer = peers_.at(id);
-  const Status* const status = peers_.status(id);
+  const NodeStatus* const status = peers_.status(id);
   // A node that is starting has yet to connect to most members.
   if (status != nullptr && status->log && !status->is_stopping) {
     follow_up(status->log->unreached);
   }
   if (status == nullptr || !status->log || peers_.in_step(id) == nullptr || !is_steady(*status) ||
-      status->roster_hash != node_.roster.hash()) {
+      status->members_hash != node_.roster.hash()) {
     due_.insert(id);
     peer.news_hash = 0;
     return true;

@@ -21,6 +21,7 @@
 
 #include "core/base/clock.h"
 #include "ring/model/messages.h"
+#include "ring/model/node_status.h"
 
 namespace kvferry::convergence {
 
@@ -50,7 +51,7 @@ class StatusSchedule {
 
   /// Receives every status that this node sends. If another member cannot reach the receiver, it
   /// lists the receiver as unreached, because that member has no way to report it.
-  void on_composed(NodeId receiver, Status& status);
+  void on_composed(NodeId receiver, NodeStatus& status);
   /// Runs after each of a peer's statuses, and after a failed exchange. In a sparse ring, it
   /// returns whether there is news for the background jobs. In others, each status wakes them.
   bool review(NodeId id);

@@ -233,7 +233,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
       return 0;
     }
     for (const Owner& owner : range_->range->owners) {
-      const Status* const status = node_.peers.status(owner.id);
+      const NodeStatus* const status = node_.peers.status(owner.id);
       if (status != nullptr && !status->is_stopping &&
           owner.datacenter == range_->range->local_datacenter() &&
           node_.peers.is_responsive(owner.id)) {

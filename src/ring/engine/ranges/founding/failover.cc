@@ -44,7 +44,7 @@ Failover::Failover(NodeContext& node, LogDirectory& directory, const OrderingFen
       adopted_at_(node.environment.now()) {}
 
 bool Failover::has_ordering(NodeId id) const {
-  const Status* const status = node_.peers.status(id);
+  const NodeStatus* const status = node_.peers.status(id);
   return node_.peers.is_responsive(id) &&
          (status == nullptr ||
           (status->log && status->log->failover.ordering.stamp == ordering().stamp));
@@ -144,7 +144,7 @@ OrderingStatus Failover::status() const {
           .awaits_unordered = awaits_unordered_};
 }
 
-bool Failover::tolerates(const Status& peer) const {
+bool Failover::tolerates(const NodeStatus& peer) const {
   return other_rules_hash_ != 0 && peer.log &&
          peer.log->failover.other_rules_hash == other_rules_hash_ &&
          (overrides_file() || peer.log->failover.overrides_file);
@@ -248,7 +248,7 @@ bool Failover::awaits_unordered() const {
 
 bool Failover::may_lack_unordered_writes(const LogRange& range) const {
   const auto awaits = [this](NodeId id) {
-    const Status* const status = node_.peers.status(id);
+    const NodeStatus* const status = node_.peers.status(id);
     if (status == nullptr || !status->log) {
       return id == node_.self() && awaits_unordered_;
     }

@@ -18,6 +18,7 @@
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/ranges/log_layout.h"
 #include "ring/model/messages.h"
+#include "ring/model/node_status.h"
 
 namespace kvferry::convergence {
 
@@ -38,7 +39,7 @@ class Failover {
   OrderingStatus status() const;
   /// Whether a peer has this node's settings, apart from an `ordering_datacenter` that is
   /// overridden.
-  bool tolerates(const Status& peer) const;
+  bool tolerates(const NodeStatus& peer) const;
   /// Takes in the ordering of a peer with equal settings.
   void absorb(const Ordering& theirs);
   void step();

@@ -19,7 +19,7 @@ namespace {
 /// An election gets this many election timeouts, and so does each more preferred founder.
 constexpr int kTimeoutsPerTurn = 3;
 
-bool holds(const Status& status, const PlaceSet& places) {
+bool holds(const NodeStatus& status, const PlaceSet& places) {
   return status.state.owned.overlaps(places) || status.state.outgoing.overlaps(places);
 }
 
@@ -116,7 +116,7 @@ std::vector<NodeId> Founder::find_holders() const {
   const PlaceSet& places = range_.range->places;
   std::vector<NodeId> holders = {node_.self()};
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.status(id);
+    const NodeStatus* const status = node_.peers.status(id);
     if (status != nullptr && node_.peers.is_responsive(id) &&
         (range_.range->find(id) != nullptr || holds(*status, places))) {
       holders.push_back(id);
@@ -129,7 +129,7 @@ void Founder::complete(Census& census) const {
   const Ordering& ordering = directory_.ordering();
   const bool is_moving = ordering.stage == Ordering::Stage::Moving;
   for (const NodeId id : node_.roster.others()) {
-    const Status* const status = node_.peers.in_step(id);
+    const NodeStatus* const status = node_.peers.in_step(id);
     const bool may_have_data = status == nullptr || holds(*status, census.places);
     if (is_moving && ordering.abandons(node_.roster.find(id)->entry.datacenter)) {
       census.abandoned.insert(id);

@@ -50,7 +50,7 @@ base::SteadyTime OrderingFence::confirmation_of(const Range& range) const {
 }
 
 void OrderingFence::on_reply(NodeId id, base::SteadyTime asked_at) {
-  const Status* const status = node_.peers.status(id);
+  const NodeStatus* const status = node_.peers.status(id);
   if (status == nullptr || !status->log || (!has_lease() && is_confirmed())) {
     return;
   }

@@ -36,7 +36,7 @@ bool ProtocolSwitch::is_binding() const {
 bool ProtocolSwitch::can_switch() const {
   const NodeState& state = node_.state.get();
   const auto is_compared = [this](NodeId id) {
-    const Status* const status = node_.peers.status(id);
+    const NodeStatus* const status = node_.peers.status(id);
     return anti_entropy_.has_compared(id) || (status != nullptr && status->records == 0);
   };
   return state.phase == Phase::Enforced && state.has_adopted && node_.state.is_whole() &&
@@ -44,14 +44,11 @@ bool ProtocolSwitch::can_switch() const {
          std::ranges::all_of(node_.layout().partners(), is_compared);
 }
 
-void ProtocolSwitch::extend(NodeId receiver, Status& status) const {
+void ProtocolSwitch::extend(NodeId receiver, NodeStatus& status) const {
   if (node_.settings.protocol < kLogProtocol) {
     return;
   }
-  const LogPhase announced = is_binding() ? phase() : LogPhase::Off;
-  status.incarnations.push_back(
-      {.node = kLogProtocol, .stamp = {.time = static_cast<std::uint64_t>(announced)}});
-  status.rules_hash ^= is_binding() ? 1U : 0U;
+  status.log_phase = is_binding() ? phase() : LogPhase::Off;
   if (const Peer* const peer = node_.peers.find(receiver); peer != nullptr && peer->offers_logs) {
     status.log = {.can_switch = could_switch_,
                   .latest_unordered = node_.records.latest_unordered(),
@@ -61,40 +58,38 @@ void ProtocolSwitch::extend(NodeId receiver, Status& status) const {
   }
 }
 
-void ProtocolSwitch::absorb(NodeId sender, Status& status) {
+Compatibility ProtocolSwitch::absorb(NodeId sender, const NodeStatus& status) {
+  const bool has_same_rules = status.rules_hash == node_.rules_hash;
   if (node_.settings.protocol < kLogProtocol) {
-    return;
+    // A simulated node of protocol 1 takes the switch for other rules, as a real one does.
+    return has_same_rules && !status.has_switched() ? Compatibility::Compatible
+                                                    : Compatibility::OtherRules;
   }
-  Peer& peer = node_.peers.at(sender);
-  const auto offer = std::ranges::find(status.incarnations, kLogProtocol, &Incarnation::node);
-  peer.offers_logs = offer != status.incarnations.end();
-  if (!peer.offers_logs) {
-    if (is_binding()) {
-      status.rules_hash ^= 1U;
-    } else {
-      enter(LogPhase::Off);
-    }
-    return;
+  node_.peers.at(sender).offers_logs = status.log_phase.has_value();
+  if (!status.log_phase && is_binding()) {
+    return has_same_rules ? Compatibility::LacksLogs : Compatibility::OtherRules;
   }
-  status.state.log.phase =
-      static_cast<LogPhase>(std::min(offer->stamp.time, static_cast<std::uint64_t>(LogPhase::On)));
+  if (!status.log_phase) {
+    enter(LogPhase::Off);
+    return has_same_rules ? Compatibility::Compatible : Compatibility::OtherRules;
+  }
+  // The peer leaves its LogStatus out until it knows that this node has protocol 2.
   if (!status.log && node_.status_schedule.is_sparse()) {
     // Every new link gets here, so a status for all would grow with the cube of the ring's size.
     node_.environment.after(base::Millis(0), [this, sender] { status_sender_.exchange(sender); });
   } else if (!status.log) {
     node_.announce();
   }
-  const bool has_switched = status.state.log.phase != LogPhase::Off;
-  status.rules_hash ^= has_switched ? 1U : 0U;
-  if (failover_.tolerates(status)) {
-    status.rules_hash = node_.rules_hash;
+  if (!has_same_rules && !failover_.tolerates(status)) {
+    return Compatibility::OtherRules;
   }
-  if (has_switched && status.rules_hash == node_.rules_hash) {
+  if (status.has_switched()) {
     enter(std::max(phase(), LogPhase::Draining));
     if (status.log) {
       failover_.absorb(status.log->failover.ordering);
     }
   }
+  return Compatibility::Compatible;
 }
 
 void ProtocolSwitch::enter(LogPhase phase) {
@@ -110,7 +105,7 @@ void ProtocolSwitch::step() {
       node_.announce();
     }
     const auto is_ready = [this](NodeId id) {
-      const Status* const status = node_.peers.in_step(id);
+      const NodeStatus* const status = node_.peers.in_step(id);
       return status != nullptr && status->log && status->log->can_switch;
     };
     if (could_switch_ && !directory_.layout()->ranges.empty() &&
@@ -140,8 +135,8 @@ OperationHandler ProtocolSwitch::await(OperationHandler done) {
 
 bool ProtocolSwitch::has_ring_switched() const {
   return phase() == LogPhase::On && std::ranges::none_of(node_.roster.others(), [this](NodeId id) {
-           const Status* const status = node_.peers.status(id);
-           return status != nullptr && status->state.log.phase != LogPhase::On &&
+           const NodeStatus* const status = node_.peers.status(id);
+           return status != nullptr && status->log_phase != LogPhase::On &&
                   node_.peers.is_responsive(id);
          });
 }

@@ -1,8 +1,6 @@
 // ProtocolSwitch: moves a ring from protocol 1 to the logs once all its members can.
 //
-// A node of protocol 1 rejects a Status with further fields, and ignores the incarnations of
-// unknown nodes. The offer of protocol 2 therefore travels as the incarnation of a node that does
-// not exist.
+//   Off --all members can switch, or one has--> Draining --the older requests have ended--> On
 //
 // Lifetime: The Node owns it.
 // Threads:  one.
@@ -11,7 +9,9 @@
 #include <cstddef>
 
 #include "ring/engine/state/operation.h"
+#include "ring/engine/state/ports.h"
 #include "ring/model/messages.h"
+#include "ring/model/node_status.h"
 
 namespace kvferry::convergence {
 
@@ -28,10 +28,10 @@ class ProtocolSwitch {
                  const UnrepairableKeys& unrepairable, const AntiEntropy& anti_entropy,
                  const LogDirectory& directory, Failover& failover);
 
-  /// Adds the offer, and a LogStatus without ranges and links if the receiver understands it.
-  void extend(NodeId receiver, Status& status) const;
-  /// Takes the offer out of a peer's status. After the switch, a peer without one counts as down.
-  void absorb(NodeId sender, Status& status);
+  /// Adds the phase, and a LogStatus without ranges and links if the receiver understands it.
+  void extend(NodeId receiver, NodeStatus& status) const;
+  /// Follows a peer that has switched. After the switch, a peer without protocol 2 counts as down.
+  Compatibility absorb(NodeId sender, const NodeStatus& status);
   /// The Node calls it whenever it wakes.
   void step();
   /// Returns `done`, for which the switch waits if it has not begun yet.

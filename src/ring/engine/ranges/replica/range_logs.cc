@@ -453,7 +453,7 @@ bool RangeLogs::has_range_to_hand_over() const {
     const RangeReplica& replica = *one.second;
     return replica.is_running() && replica.log().is_leader() &&
            std::ranges::any_of(replica.charter().voters, [this](NodeId voter) {
-             const Status* const status = node_.peers.status(voter);
+             const NodeStatus* const status = node_.peers.status(voter);
              return status != nullptr && !status->is_stopping;
            });
   });

@@ -170,7 +170,7 @@ bool RangeReplica::needs_full_stores() const {
 /// A leader that lacks an unordered write would replace it with its next update of that key.
 bool RangeReplica::may_miss_unordered_writes() const {
   return !log_.is_leader() && std::ranges::any_of(charter_.voters, [this](NodeId voter) {
-    const Status* const status = node_.peers.status(voter);
+    const NodeStatus* const status = node_.peers.status(voter);
     return status != nullptr && status->log && !anti_entropy_.has_compared(voter) &&
            status->log->latest_unordered > node_.state.get().synced.time;
   });

@@ -1,0 +1,82 @@
+#include "ring/model/node_status.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kvferry::convergence {
+namespace {
+
+// A node ignores the incarnations of ids that it does not know. Two ids that no node has therefore
+// carry one number each, as the time of their stamp.
+constexpr NodeId kLogPhaseId = 2;
+constexpr NodeId kItemLimitId = 3;
+
+/// A node that has switched flips this bit of its rules, so that a node of protocol 1 stops working
+/// with it.
+constexpr std::uint64_t kSwitchedBit = 1;
+
+std::optional<std::uint64_t> take_number(std::vector<Incarnation>& incarnations, NodeId id) {
+  const auto found = std::ranges::find(incarnations, id, &Incarnation::node);
+  if (found == incarnations.end()) {
+    return std::nullopt;
+  }
+  const std::uint64_t number = found->stamp.time;
+  incarnations.erase(found);
+  return number;
+}
+
+}  // namespace
+
+Status to_wire(NodeStatus status) {
+  Status wire{.clock = status.clock,
+              .unix_ms = status.unix_ms,
+              .rules_hash = status.rules_hash ^ (status.has_switched() ? kSwitchedBit : 0),
+              .roster_hash = status.members_hash,
+              .ring_hash = status.ring_hash,
+              .condition = status.condition,
+              .is_store_ready = status.is_store_ready,
+              .is_stopping = status.is_stopping,
+              .is_full = status.is_full,
+              .records = status.records,
+              .state = std::move(status.state),
+              .incarnations = std::move(status.incarnations),
+              .log = std::move(status.log)};
+  // The owner means something only in the node's own store, so the ring's id can take its place.
+  if (status.ring_id != 0) {
+    wire.state.owner = status.ring_id;
+  }
+  if (status.item_bytes_max) {
+    wire.incarnations.insert(wire.incarnations.begin(),
+                             {.node = kItemLimitId, .stamp = {.time = *status.item_bytes_max}});
+  }
+  if (status.log_phase) {
+    wire.incarnations.push_back(
+        {.node = kLogPhaseId, .stamp = {.time = static_cast<std::uint64_t>(*status.log_phase)}});
+  }
+  return wire;
+}
+
+NodeStatus from_wire(Status wire) {
+  NodeStatus status{.clock = wire.clock,
+                    .unix_ms = wire.unix_ms,
+                    .ring_id = wire.state.owner,
+                    .members_hash = wire.roster_hash,
+                    .ring_hash = wire.ring_hash,
+                    .condition = wire.condition,
+                    .is_store_ready = wire.is_store_ready,
+                    .is_stopping = wire.is_stopping,
+                    .is_full = wire.is_full,
+                    .records = wire.records,
+                    .state = std::move(wire.state),
+                    .incarnations = std::move(wire.incarnations),
+                    .log = std::move(wire.log)};
+  status.item_bytes_max = take_number(status.incarnations, kItemLimitId);
+  if (const std::optional<std::uint64_t> phase = take_number(status.incarnations, kLogPhaseId)) {
+    status.log_phase =
+        static_cast<LogPhase>(std::min(*phase, static_cast<std::uint64_t>(LogPhase::On)));
+  }
+  status.rules_hash = wire.rules_hash ^ (status.has_switched() ? kSwitchedBit : 0);
+  return status;
+}
+
+}  // namespace kvferry::convergence
