@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "core/base/memory_budget.h"
-#include "ring/dynomite/coordinator.h"
+#include "ring/service/coordinator.h"
 #include "tests/sim/gossip_ring.h"
 
 namespace kvferry::sim {

@@ -1,3 +1,2 @@
 kvferry_library(ring_dynomite
-  DEPS base memcache resp redis_commands call backend request fanout ring_topology
-  TEST_DEPS route)
+  DEPS base memcache resp redis_commands call backend request fanout ring_topology)

@@ -115,8 +115,7 @@ LocalNode::RingEpoch::RingEpoch(LocalNode& node, std::shared_ptr<const NodePlan>
   whole.coordinator.set_bucket_types({plan->config.bucket_types, plan->config.default_bucket_type});
   whole.coordinator.set_shadow(plan->shadow);
   if (node.convergence_ != nullptr) {
-    versioned = node.convergence_->make_path(*plan->whole.ring);
-    whole.coordinator.set_versioned_path(versioned.get());
+    versioned = node.convergence_->attach(whole.coordinator);
   }
   if (plan->config.has_c_nodes) {
     whole.coordinator.set_cursor_form(ScanCursors::Form::Plain);
@@ -235,7 +234,7 @@ std::unique_ptr<convergence::WorkerService> LocalNode::make_convergence(const No
   if (plan.convergence == nullptr) {
     return nullptr;
   }
-  const convergence::WorkerService::Targets targets{*this, channels_, datacenter_target_, *this};
+  const convergence::WorkerService::Targets targets{channels_, datacenter_target_, *this};
   return std::make_unique<convergence::WorkerService>(plan.convergence, context_,
                                                       is_redis(plan.config), targets);
 }

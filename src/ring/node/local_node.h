@@ -22,7 +22,6 @@
 #include "core/call/target.h"
 #include "core/net/timer.h"
 #include "proxy/pool/pool_context.h"
-#include "ring/dynomite/coordinator.h"
 #include "ring/dynomite/request_plan.h"
 #include "ring/dynomite/ring_nodes.h"
 #include "ring/node/node_channels.h"
@@ -33,6 +32,7 @@
 #include "ring/peer/peer_node.h"
 #include "ring/peer/peer_service.h"
 #include "ring/peer/peer_stats.h"
+#include "ring/service/coordinator.h"
 #include "ring/service/worker_service.h"
 
 namespace kvferry::ring {
@@ -60,7 +60,6 @@ class LocalNodeHost {
 
 class LocalNode final : private PeerNodeHost,
                         private PeerServiceHost,
-                        private convergence::OrderedTarget,
                         private convergence::SessionHost {
  public:
   /// `store` is the local store. The host, the context's objects and the store must outlive the
@@ -198,21 +197,6 @@ class LocalNode final : private PeerNodeHost,
   void report_peers(RingFigures& figures) const;
   void add_counts(const RingEpoch& epoch, RingCounts& counts) const;
 
-  // convergence::OrderedTarget
-  void send_in_turn(call::Call& call, const redis::Request& request,
-                    const LevelOverride& wanted) override {
-    epochs_.back()->whole.coordinator.send(call, request, wanted);
-  }
-  void send_in_turn(call::Call& call, const memcache::Request& request,
-                    const LevelOverride& wanted) override {
-    epochs_.back()->whole.coordinator.send(call, request, wanted);
-  }
-  Path path_of(const redis::Request& request, const LevelOverride& wanted) override {
-    return epochs_.back()->whole.coordinator.path_of(request, wanted);
-  }
-  Path path_of(const memcache::Request& request, const LevelOverride& wanted) override {
-    return epochs_.back()->whole.coordinator.path_of(request, wanted);
-  }
   // convergence::SessionHost
   Coordinator& coordinator() override { return epochs_.back()->whole.coordinator; }
   convergence::EnginePath& engine_path() override { return *epochs_.back()->versioned; }

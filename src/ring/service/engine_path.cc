@@ -57,17 +57,15 @@ std::string_view key_refusal_of(std::span<const std::string_view> keys) {
 class EnginePath::EachKey final : public call::Target {
  public:
   using call::Target::send;
-  EachKey(EnginePath& path, const ring::Quorum::Terms& terms, const Owners& owners)
-      : path_(path), terms_(terms), owners_(owners) {}
+  EachKey(EnginePath& path, const ring::Way& way) : path_(path), way_(way) {}
   void send(call::Call& call, const redis::Request& request) override {
     path_.request_.keys.assign(1, request.args[1]);
-    path_.send_whole(call, request, terms_, owners_);
+    path_.send_whole(call, request, way_);
   }
 
  private:
   EnginePath& path_;
-  const ring::Quorum::Terms& terms_;
-  const Owners& owners_;
+  const ring::Way& way_;
 };
 
 EnginePath::EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher,
@@ -77,7 +75,8 @@ EnginePath::EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher,
       batcher_(batcher),
       calls_(messages.calls()),
       messages_(messages),
-      routing_(routing) {
+      routing_(routing),
+      has_several_racks_(ring.racks().size() > 1) {
   for (const ring::RingNode& node : ring.nodes()) {
     members_sum_ += ids_.emplace_back(id_of(node));
   }
@@ -143,14 +142,32 @@ ring::Path EnginePath::path_of(const memcache::Request& request, const ring::Quo
   return path_of(kind_of(request, terms), terms, bucket);
 }
 
-bool EnginePath::is_batched(const call::Call& call, ring::Path path,
-                            const ring::Quorum::Terms& terms, const Owners& owners) const {
-  if (path == ring::Path::Unversioned || terms.is_cursor) {
+bool EnginePath::follows_into_batch(const call::Call& call, const ring::Way& way,
+                                    std::span<const ring::Replica> replicas) const {
+  if (way.path == ring::Path::Unversioned || way.terms.is_cursor) {
     return false;
   }
-  return path == ring::Path::Log || path == ring::Path::Engine ||
-         RequestBatcher::is_leading(batcher_.backlog_of(call.origin.client)) ||
-         doubts_nearest(terms, owners.replicas);
+  return RequestBatcher::is_leading(batcher_.backlog_of(call.origin.client)) ||
+         doubts_nearest(way.terms, replicas);
+}
+
+bool EnginePath::takes_plain(const call::Call& call, const redis::Request& request,
+                             const ring::Way& way, std::span<const ring::Replica> replicas) const {
+  if (way.site.copies_max() != 0) {
+    return false;
+  }
+  const bool is_engine_scan = way.terms.is_cursor && routing_.databases.count != 0;
+  // A plain request to another node cannot name a database.
+  return is_engine_scan || request.database != 0 || follows_into_batch(call, way, replicas);
+}
+
+bool EnginePath::takes_plain(const call::Call& call, const memcache::Request& request,
+                             const ring::Way& way, std::span<const ring::Replica> replicas) const {
+  if (way.path == ring::Path::Unversioned) {
+    return false;
+  }
+  // A pool places a base64 key by its text, and the engine by the key itself.
+  return returns_cas(request) || request.base64_key || follows_into_batch(call, way, replicas);
 }
 
 std::int64_t EnginePath::unix_ms() const {
@@ -158,21 +175,17 @@ std::int64_t EnginePath::unix_ms() const {
   return std::chrono::floor<base::Millis>(now).count() + routing_.clock_correction_ms;
 }
 
-bool EnginePath::take(call::Call& call, const redis::Request& request,
-                      const ring::Quorum::Terms& terms, const Owners& owners) {
+void EnginePath::send(call::Call& call, const redis::Request& request, const ring::Way& way,
+                      call::Target& ring) {
+  const ring::Quorum::Terms& terms = way.terms;
   if (terms.is_cursor && routing_.databases.count != 0) [[unlikely]] {
     send_query(call, request, terms.level);
-    return true;
+    return;
   }
-  const ring::Path path = path_of(request, terms, owners.bucket);
-  // A plain request to another node cannot name a database.
-  if (request.database == 0 && !is_batched(call, path, terms, owners)) {
-    return false;
-  }
-  const bool is_logged = path == ring::Path::Log ||
-                         (has_log(owners.bucket) && batcher_.backlog_of(call.origin.client) ==
-                                                        RequestBatcher::Backlog::Logged);
-  const bool may_diverge = terms.is_nondeterministic && owners.replicas.size() > 1 && !is_logged;
+  const bool is_logged = way.path == ring::Path::Log ||
+                         (has_log(way.site.bucket) && batcher_.backlog_of(call.origin.client) ==
+                                                          RequestBatcher::Backlog::Logged);
+  const bool may_diverge = terms.is_nondeterministic && has_several_racks_ && !is_logged;
   find_distinct_keys(request, places_, request_.keys);
   std::string_view refusal =
       may_diverge ? ring::divergence_refusal(request)
@@ -180,10 +193,10 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
   refusal = refusal.empty() ? key_refusal_of(request_.keys) : refusal;
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
-    return true;
+    return;
   }
   if (note_scripts(request, hub_.scripts()) && is_logged) [[unlikely]] {
-    spread_script(call.origin, request.args[1], *owners.ring);
+    spread_script(call.origin, request.args[1], ring);
   }
   if (request_.keys.empty()) {
     request_.keys.emplace_back();  // The stand-in of a script without keys.
@@ -197,13 +210,12 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
   const bool is_atomic =
       is_logged && (!terms.is_write ||
                     (routing_.is_in_log_datacenter && terms.level != ring::Consistency::DcOne));
-  EachKey each_key(*this, terms, owners);
+  EachKey each_key(*this, way);
   if (!is_divisible || is_atomic ||
       !fanout::RedisParts::start_each_key(calls_, call, request, each_key,
                                           fanout::RedisParts::Errors::FirstAndOutcome)) {
-    send_whole(call, request, terms, owners);
+    send_whole(call, request, way);
   }
-  return true;
 }
 
 /// Only the leader runs an EVAL, but its client may then send EVALSHA to any node.
@@ -231,12 +243,11 @@ call::Flow EnginePath::on_reply(call::Call& call, const call::ReplyPart& part) {
   return call::Flow::Continue;
 }
 
-void EnginePath::send_whole(call::Call& call, const redis::Request& request,
-                            const ring::Quorum::Terms& terms, const Owners& owners) {
-  const Operation::Kind kind = kind_of(request, terms);
+void EnginePath::send_whole(call::Call& call, const redis::Request& request, const ring::Way& way) {
+  const Operation::Kind kind = kind_of(request, way.terms);
   compose(request, kind);
   const bool is_script = request.command.key_rule == redis::KeyRule::Script;
-  send(is_script ? messages_.intercept(call) : call, kind, terms, owners);
+  add_to_batch(is_script ? messages_.intercept(call) : call, kind, way);
 }
 
 const LogRequest& EnginePath::describe(const call::Origin& origin, const redis::Request& request,
@@ -271,40 +282,36 @@ void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
           : self_contained_command(request, hub_.scripts(), command_);
 }
 
-void EnginePath::send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
-                      const Owners& owners, bool runs_alone) {
-  const ring::Path path = path_of(kind, terms, owners.bucket);
+void EnginePath::add_to_batch(call::Call& call, Operation::Kind kind, const ring::Way& way,
+                              bool runs_alone) {
+  const bool may_log = way.path == ring::Path::Log || has_log(way.site.bucket);
+  // An MSET or DEL that could not be divided is an update, although its path is that of overwrites.
+  const ring::Path path = may_log && kind == Operation::Kind::Update ? ring::Path::Log : way.path;
   request_.kind = logged_kind(kind);
   batcher_.add(call, request_,
-               {.range = owners.group,
-                .level = terms.level,
+               {.range = way.site.group,
+                .level = way.terms.level,
                 .path = path,
-                .may_log = path == ring::Path::Log || has_log(owners.bucket),
+                .may_log = may_log,
                 .runs_alone = runs_alone || path == ring::Path::Log ||
-                              (terms.is_write && has_absolute_expiry(request_.command))});
+                              (way.terms.is_write && has_absolute_expiry(request_.command))});
   if (command_.capacity() > kCommandBytesKept) {
     std::string().swap(command_);
   }
 }
 
-bool EnginePath::take(call::Call& call, const memcache::Request& request,
-                      const ring::Quorum::Terms& terms, const Owners& owners) {
-  const Operation::Kind kind = kind_of(request, terms);
-  // A pool places a base64 key by its text, and the engine by the key itself.
-  const bool is_special = is_versioned() && (returns_cas(request) || request.base64_key);
-  if (!is_special && !is_batched(call, path_of(kind, terms, owners.bucket), terms, owners)) {
-    return false;
-  }
+void EnginePath::send(call::Call& call, const memcache::Request& request, const ring::Way& way,
+                      call::Target& /*ring*/) {
+  const Operation::Kind kind = kind_of(request, way.terms);
   if (const std::string_view refusal = refusal_of(request); !refusal.empty()) {
     ring::fail_call(call, refusal, call::not_sent(call::FailureKind::Rejected), false);
-    return true;
+    return;
   }
   const std::string decoded_key = request.base64_key ? plain_key(request) : std::string();
   request_.keys.assign(1, request.base64_key ? decoded_key : request.key);
   request_.command =
       store_command(request, kind == Operation::Kind::Overwrite ? unix_ms() : 0, command_);
-  send(call, kind, terms, owners, ring::counts_on_cas(request));
-  return true;
+  add_to_batch(call, kind, way, ring::counts_on_cas(request));
 }
 
 bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {

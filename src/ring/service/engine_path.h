@@ -1,7 +1,6 @@
-// EnginePath: decides which requests of one ring need the engine, and sends them there.
-// The engine versions the ring's keys. Each take function returns true if it has accepted `call`,
-// which must then live until its reply, and false if the caller must serve the request without
-// versions. The reply may come before the function returns.
+// EnginePath: knows which requests of one ring need the engine, and sends them there.
+// The engine versions the ring's keys. A call that it has received must live until its reply, which
+// may come before the function returns. Each take function returns whether it has accepted `call`.
 //
 // Threads: one worker.
 #pragma once
@@ -12,36 +11,52 @@
 #include <vector>
 
 #include "core/protocol/redis_commands/key_places.h"
-#include "ring/dynomite/versioned_path.h"
 #include "ring/service/engine_port.h"
 #include "ring/service/request_batcher.h"
 #include "ring/service/sessions/script_messages.h"
+#include "ring/service/way.h"
 
 namespace kvferry::convergence {
 
 /// Returns the error for keys of which one could be mistaken for a key of another database.
 std::string_view key_refusal_of(std::span<const std::string_view> keys);
 
-class EnginePath final : public ring::VersionedPath, private call::ReplySink {
+class EnginePath final : private call::ReplySink {
  public:
   /// `routing` is the worker's present one. All references outlive the path, except `ring`.
   EnginePath(Hub& hub, EnginePort& port, RequestBatcher& batcher, ScriptMessages& messages,
              const Routing& routing, const ring::Ring& ring);
 
+  virtual ~EnginePath() = default;
+
+  /// Returns the path that the present routing gives a request for keys of `bucket`, which may be
+  /// null.
   ring::Path path_of(const redis::Request& request, const ring::Quorum::Terms& terms,
-                     const ring::BucketType* bucket) const override;
+                     const ring::BucketType* bucket) const;
   ring::Path path_of(const memcache::Request& request, const ring::Quorum::Terms& terms,
-                     const ring::BucketType* bucket) const override;
-  bool has_log(const ring::BucketType* bucket) const override;
-  bool take(call::Call& call, const redis::Request& request, const ring::Quorum::Terms& terms,
-            const Owners& owners) override;
-  bool take(call::Call& call, const memcache::Request& request, const ring::Quorum::Terms& terms,
-            const Owners& owners) override;
-  bool take_refused(call::Call& call, const redis::Request& request) override;
-  bool take_keyspace(call::Call& call, const redis::Request& request,
-                     ring::Consistency level) override;
-  bool take_flush(call::Call& call, const redis::Request& request) override;
-  bool take_flush(call::Call& call, const memcache::Request& request) override;
+                     const ring::BucketType* bucket) const;
+  /// Whether a log now serves the keys of `bucket`, which may be null.
+  bool has_log(const ring::BucketType* bucket) const;
+
+  /// Whether a placed request whose path does not need the engine must go there nevertheless.
+  /// `replicas` are those that it would otherwise reach, nearest first.
+  bool takes_plain(const call::Call& call, const redis::Request& request, const ring::Way& way,
+                   std::span<const ring::Replica> replicas) const;
+  bool takes_plain(const call::Call& call, const memcache::Request& request, const ring::Way& way,
+                   std::span<const ring::Replica> replicas) const;
+  /// Sends a placed request to the engine. `ring` receives the SCRIPT LOAD of a new script.
+  void send(call::Call& call, const redis::Request& request, const ring::Way& way,
+            call::Target& ring);
+  void send(call::Call& call, const memcache::Request& request, const ring::Way& way,
+            call::Target& ring);
+
+  /// Takes a request that is refused wherever it would run, and answers it with the error.
+  bool take_refused(call::Call& call, const redis::Request& request);
+  /// Takes a request that concerns all keys of a database, or whose database the ring lacks.
+  bool take_keyspace(call::Call& call, const redis::Request& request, ring::Consistency level);
+  /// `request` has no key. It is taken if it empties the stores.
+  bool take_flush(call::Call& call, const redis::Request& request);
+  bool take_flush(call::Call& call, const memcache::Request& request);
 
   const DatabaseLimits& databases() const noexcept { return routing_.databases; }
   /// Whether a log can serve the keys of `bucket`, which may be null.
@@ -58,20 +73,20 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   }
   ring::Path path_of(Operation::Kind kind, const ring::Quorum::Terms& terms,
                      const ring::BucketType* bucket) const;
-  /// Whether the request enters a batch, in its own right or behind its client's earlier ones.
-  bool is_batched(const call::Call& call, ring::Path path, const ring::Quorum::Terms& terms,
-                  const Owners& owners) const;
+  /// Whether a read at DC_ONE enters a batch, to follow its client's earlier requests or because
+  /// its replica is in doubt.
+  bool follows_into_batch(const call::Call& call, const ring::Way& way,
+                          std::span<const ring::Replica> replicas) const;
   /// Whether the replica that a read at DC_ONE would reach may lack the key.
   bool doubts_nearest(const ring::Quorum::Terms& terms,
                       std::span<const ring::Replica> replicas) const;
   /// Completes request_, which has the plain keys of `request`.
   void compose(const redis::Request& request, Operation::Kind kind);
   /// Sends a request whose plain keys are in request_.
-  void send_whole(call::Call& call, const redis::Request& request, const ring::Quorum::Terms& terms,
-                  const Owners& owners);
-  /// Sends the keys and the command in request_.
-  void send(call::Call& call, Operation::Kind kind, const ring::Quorum::Terms& terms,
-            const Owners& owners, bool runs_alone = false);
+  void send_whole(call::Call& call, const redis::Request& request, const ring::Way& way);
+  /// Adds the keys and the command in request_ to a batch.
+  void add_to_batch(call::Call& call, Operation::Kind kind, const ring::Way& way,
+                    bool runs_alone = false);
   void send_query(call::Call& call, const redis::Request& request, ring::Consistency level);
   /// Takes SCRIPT EXISTS, and the commands that change function libraries.
   bool take_catalog_command(call::Call& call, const redis::Request& request);
@@ -88,6 +103,7 @@ class EnginePath final : public ring::VersionedPath, private call::ReplySink {
   const Routing& routing_;
   std::vector<NodeId> ids_;  // By number in the ring.
   std::uint64_t members_sum_ = 0;
+  bool has_several_racks_;
   // Scratch space for the request being sent.
   redis::KeyPlaces places_;
   LogRequest request_;

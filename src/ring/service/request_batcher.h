@@ -37,11 +37,11 @@
 #include "core/call/call.h"
 #include "core/net/loop.h"
 #include "core/net/timer.h"
-#include "ring/dynomite/versioned_path.h"
 #include "ring/engine/state/operation.h"
 #include "ring/model/compound.h"
 #include "ring/service/client_table.h"
 #include "ring/service/engine_call.h"
+#include "ring/service/way.h"
 
 namespace kvferry::convergence {
 

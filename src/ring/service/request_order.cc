@@ -61,8 +61,8 @@ class RequestOrder::Relayed final : public call::Relay {
   call::Call* parent_ = nullptr;
 };
 
-RequestOrder::RequestOrder(call::CallPool& calls, OrderedTarget& target, RequestBatcher& batcher)
-    : calls_(calls), target_(target), batcher_(batcher) {
+RequestOrder::RequestOrder(call::CallPool& calls, RequestBatcher& batcher)
+    : calls_(calls), batcher_(batcher) {
   batcher_.on_client_idle([this](call::ClientId id) { release_held(id); });
 }
 
@@ -91,13 +91,14 @@ template <typename Request>
 void RequestOrder::send_or_hold(call::Call& call, const Request& request,
                                 const ring::LevelOverride& wanted) {
   const call::ClientId id = call.origin.client;
-  const std::optional<Mode> mode =
-      client_of(id).is_holding() ? std::nullopt : admit(id, request, wanted);
-  if (mode) {
-    run(*mode, call, request, wanted);
-  } else {
-    hold(std::make_unique<Held>(call, request, wanted));
+  if (!client_of(id).is_holding()) {
+    const ring::Way way = target_->classify(request, wanted);
+    if (const std::optional<Mode> mode = admit(id, request, way.path)) {
+      run(*mode, call, request, way);
+      return;
+    }
   }
+  hold(std::make_unique<Held>(call, request, wanted));
 }
 
 void RequestOrder::run_batched(call::Call& call, std::size_t bytes, base::Callback<void()> add) {
@@ -122,8 +123,7 @@ RequestOrder::Mode RequestOrder::mode_of(const memcache::Request& request) {
 
 template <typename Request>
 std::optional<RequestOrder::Mode> RequestOrder::admit(call::ClientId id, const Request& request,
-                                                      const ring::LevelOverride& wanted) {
-  const ring::Path path = target_.path_of(request, wanted);
+                                                      ring::Path path) {
   const RequestBatcher::Backlog backlog = batcher_.backlog_of(id);
   Mode mode = Mode::Alone;
   if (path == ring::Path::Log || path == ring::Path::Engine) {
@@ -150,10 +150,9 @@ bool RequestOrder::may_run(call::ClientId id, Mode mode, RequestBatcher::Backlog
 }
 
 template <typename Request>
-void RequestOrder::run(Mode mode, call::Call& call, const Request& request,
-                       const ring::LevelOverride& wanted) {
+void RequestOrder::run(Mode mode, call::Call& call, const Request& request, const ring::Way& way) {
   if (mode == Mode::Batch) {
-    target_.send_in_turn(call, request, wanted);
+    target_->send_in_turn(call, request, way);
     return;
   }
   Client& client = client_of(call.origin.client);
@@ -162,9 +161,9 @@ void RequestOrder::run(Mode mode, call::Call& call, const Request& request,
   // A call can be intercepted only once, so one that a route has intercepted needs a child.
   if (mode == Mode::Read && call.outer_sink == nullptr) {
     call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
-    target_.send_in_turn(call, request, wanted);
+    target_->send_in_turn(call, request, way);
   } else {
-    target_.send_in_turn(relays_.take_or_make(*this).begin(call), request, wanted);
+    target_->send_in_turn(relays_.take_or_make(*this).begin(call), request, way);
   }
 }
 
@@ -182,14 +181,17 @@ void RequestOrder::release_held(call::ClientId id) {
   if (held_count_ == 0) {
     return;
   }
+  ring::Way way;
   std::optional<Mode> mode;
   client_of(id).held.release(
       [&](const Held& held) {
         if (held.add) {
           return may_run(id, Mode::Batch, batcher_.backlog_of(id));
         }
-        visit_held(held.request,
-                   [&](const auto& request) { mode = admit(id, request, held.wanted); });
+        visit_held(held.request, [&](const auto& request) {
+          way = target_->classify(request, held.wanted);
+          mode = admit(id, request, way.path);
+        });
         return mode.has_value();
       },
       [&](std::unique_ptr<Held> held) {
@@ -198,7 +200,7 @@ void RequestOrder::release_held(call::ClientId id) {
           held->add();
         } else if (mode) {
           visit_held(held->request,
-                     [&](const auto& request) { run(*mode, held->call, request, held->wanted); });
+                     [&](const auto& request) { run(*mode, held->call, request, way); });
         }
       });
 }

@@ -26,24 +26,25 @@
 #include "core/protocol/redis_commands/request.h"
 #include "core/request/client_queue.h"
 #include "core/request/held_request.h"
-#include "ring/dynomite/versioned_path.h"
 #include "ring/service/client_table.h"
 #include "ring/service/request_batcher.h"
+#include "ring/service/way.h"
 #include "ring/topology/consistency.h"
 
 namespace kvferry::convergence {
 
-/// Receives the requests whose turn has come.
+/// Classifies requests, and receives those whose turn has come.
 class OrderedTarget {
  public:
-  virtual void send_in_turn(call::Call& call, const redis::Request& request,
-                            const ring::LevelOverride& wanted) = 0;
-  virtual void send_in_turn(call::Call& call, const memcache::Request& request,
-                            const ring::LevelOverride& wanted) = 0;
-  /// Returns the path on which send_in_turn() would now send the request.
-  virtual ring::Path path_of(const redis::Request& request, const ring::LevelOverride& wanted) = 0;
-  virtual ring::Path path_of(const memcache::Request& request,
+  /// `request` must be complete. Nothing changes, so a request may be classified again.
+  virtual ring::Way classify(const redis::Request& request, const ring::LevelOverride& wanted) = 0;
+  virtual ring::Way classify(const memcache::Request& request,
                              const ring::LevelOverride& wanted) = 0;
+  /// `way` is what classify() has just returned for the request.
+  virtual void send_in_turn(call::Call& call, const redis::Request& request,
+                            const ring::Way& way) = 0;
+  virtual void send_in_turn(call::Call& call, const memcache::Request& request,
+                            const ring::Way& way) = 0;
 
  protected:
   ~OrderedTarget() = default;
@@ -52,10 +53,12 @@ class OrderedTarget {
 class RequestOrder final : private call::ReplySink {
  public:
   /// Holds every request until open().
-  RequestOrder(call::CallPool& calls, OrderedTarget& target, RequestBatcher& batcher);
+  RequestOrder(call::CallPool& calls, RequestBatcher& batcher);
   /// No request may be outstanding.
   ~RequestOrder();
 
+  /// Call it before the first request. `target` must live until the next one is set.
+  void set_target(OrderedTarget& target) noexcept { target_ = &target; }
   void open();
   /// `request` must be complete.
   void send(call::Call& call, const redis::Request& request, const ring::LevelOverride& wanted);
@@ -103,11 +106,10 @@ class RequestOrder final : private call::ReplySink {
   void send_or_hold(call::Call& call, const Request& request, const ring::LevelOverride& wanted);
   /// Returns the mode in which the request can run now, or nothing if it has to wait.
   template <typename Request>
-  std::optional<Mode> admit(call::ClientId id, const Request& request,
-                            const ring::LevelOverride& wanted);
+  std::optional<Mode> admit(call::ClientId id, const Request& request, ring::Path path);
   bool may_run(call::ClientId id, Mode mode, RequestBatcher::Backlog backlog);
   template <typename Request>
-  void run(Mode mode, call::Call& call, const Request& request, const ring::LevelOverride& wanted);
+  void run(Mode mode, call::Call& call, const Request& request, const ring::Way& way);
   void hold(std::unique_ptr<Held> held);
   void release_held(call::ClientId id);
   /// Passes the last part of a counted request's reply on, and runs what has waited for it.
@@ -119,7 +121,7 @@ class RequestOrder final : private call::ReplySink {
   void on_blocked(call::Call& call) override { call.outer_sink->on_blocked(call); }
 
   call::CallPool& calls_;
-  OrderedTarget& target_;
+  OrderedTarget* target_ = nullptr;
   RequestBatcher& batcher_;
   ClientTable<Client> clients_;
   std::size_t held_count_ = 0;

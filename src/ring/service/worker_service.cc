@@ -8,11 +8,10 @@ WorkerService::WorkerService(std::shared_ptr<Hub> hub, const pool::PoolContext& 
                              bool is_redis, const Targets& targets)
     : hub_(std::move(hub)),
       context_(context),
-      clients_(targets.clients),
       port_(*hub_, context.loop, is_redis),
       batcher_(context.loop, context.calls, port_, is_redis),
-      order_(context.calls, targets.clients, batcher_),
-      messages_(context.calls, targets.clients),
+      order_(context.calls, batcher_),
+      messages_(context.calls),
       sessions_({targets.host, context.loop, context.calls, order_, batcher_, port_, messages_,
                  *hub_, routing_}),
       store_gate_(*hub_, routing_, buckets_, targets.store),
@@ -46,9 +45,15 @@ void WorkerService::on_routing(Routing routing) {
   }
 }
 
-std::unique_ptr<EnginePath> WorkerService::make_path(const ring::Ring& ring) {
+std::unique_ptr<EnginePath> WorkerService::attach(ring::Coordinator& coordinator) {
+  auto path =
+      std::make_unique<EnginePath>(*hub_, port_, batcher_, messages_, routing_, coordinator.ring());
+  coordinator.set_engine_path(path.get());
+  coordinator_ = &coordinator;
+  order_.set_target(coordinator);
+  messages_.set_ring(coordinator);
   batcher_.change_ring();
-  return std::make_unique<EnginePath>(*hub_, port_, batcher_, messages_, routing_, ring);
+  return path;
 }
 
 bool WorkerService::hand_over_ranges() {

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "proxy/pool/pool_context.h"
+#include "ring/service/coordinator.h"
 #include "ring/service/engine_path.h"
 #include "ring/service/engine_port.h"
 #include "ring/service/engine_runner.h"
@@ -23,7 +24,6 @@ class WorkerService {
  public:
   /// The plain paths of the node. All outlive the service.
   struct Targets {
-    OrderedTarget& clients;
     call::Target& store;
     call::Target& datacenter;
     SessionHost& host;
@@ -40,18 +40,19 @@ class WorkerService {
   EngineRunner* runner() const noexcept { return runner_.get(); }
   void set_buckets(ring::BucketTypes buckets) { buckets_ = std::move(buckets); }
 
-  /// Passes a client's request to Targets::clients when its turn has come.
+  /// Passes a client's request to the coordinator when its turn has come.
   template <typename Request>
   void send(call::Call& call, const Request& request, const ring::LevelOverride& wanted) {
     // A plain request must still wait for ordered ones from before the ring fell back to them.
     if (routing_.phase == Phase::Waiting && order_.is_idle()) {
-      clients_.send_in_turn(call, request, wanted);
+      coordinator_->send(call, request, wanted);
     } else {
       order_.send(call, request, wanted);
     }
   }
-  /// Returns the path for a Coordinator of `ring`. It must not outlive the service.
-  std::unique_ptr<EnginePath> make_path(const ring::Ring& ring);
+  /// Turns convergence on in `coordinator`, which receives all requests from now on. The caller
+  /// keeps the returned path as long as the coordinator, and uses neither after the service's end.
+  std::unique_ptr<EnginePath> attach(ring::Coordinator& coordinator);
   ClientSessions& sessions() noexcept { return sessions_; }
   ReplicaGuard& guard() noexcept { return guard_; }
   ring::PeerTargets peer_targets() { return {&store_gate_, &datacenter_gate_, &port_}; }
@@ -76,7 +77,7 @@ class WorkerService {
 
   std::shared_ptr<Hub> hub_;
   pool::PoolContext context_;
-  OrderedTarget& clients_;
+  ring::Coordinator* coordinator_ = nullptr;
   Routing routing_;
   ring::BucketTypes buckets_;
   EnginePort port_;

@@ -5,9 +5,11 @@
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/request.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
+#include "ring/service/engine_call.h"
 
 namespace kvferry::convergence {
 
@@ -33,12 +35,10 @@ std::string_view ScriptMessages::publish(const call::Origin& origin, std::string
     call.origin.is_unawaited = true;
     call.redis_command =
         resp::is_word(words[0], "spublish") ? redis::Id::Spublish : redis::Id::Publish;
-    ring_.send_in_turn(call,
-                       redis::Request{.command = redis::command(call.redis_command),
-                                      .args = words,
-                                      .arg_count = words.size(),
-                                      .bytes = bytes},
-                       {});
+    ring_->send(call, redis::Request{.command = redis::command(call.redis_command),
+                                     .args = words,
+                                     .arg_count = words.size(),
+                                     .bytes = bytes});
   }
   return reply;
 }

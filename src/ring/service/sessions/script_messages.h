@@ -7,14 +7,17 @@
 #include <string_view>
 
 #include "core/call/call.h"
-#include "ring/service/request_order.h"
+#include "core/call/target.h"
 
 namespace kvferry::convergence {
 
 class ScriptMessages final : private call::ReplySink {
  public:
-  /// Both must outlive this object, which must outlive its calls.
-  ScriptMessages(call::CallPool& calls, OrderedTarget& ring) : calls_(calls), ring_(ring) {}
+  /// `calls` must outlive this object, which must outlive its calls.
+  explicit ScriptMessages(call::CallPool& calls) : calls_(calls) {}
+
+  /// Call it before the first request. `ring` must live until the next one is set.
+  void set_ring(call::Target& ring) noexcept { ring_ = &ring; }
 
   call::CallPool& calls() const noexcept { return calls_; }
   /// Returns the call that the engine must answer in place of `call`, which runs a script.
@@ -26,7 +29,7 @@ class ScriptMessages final : private call::ReplySink {
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
 
   call::CallPool& calls_;
-  OrderedTarget& ring_;
+  call::Target* ring_ = nullptr;
 };
 
 }  // namespace kvferry::convergence

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "ring/dynomite/coordinator.h"
+#include "ring/service/coordinator.h"
 #include "ring/service/engine_path.h"
 #include "ring/service/request_order.h"
 

@@ -25,42 +25,25 @@ ring::RingNode node_at(std::uint32_t token) {
 }
 
 /// The engine's ring consists of the nodes at the tokens 1 and 2.
-class EnginePathTest : public testing::Test, public call::ReplySink, public OrderedTarget {
+class EnginePathTest : public testing::Test, public call::ReplySink {
  protected:
   /// Returns whether a worker with this ring gives the engine a read at DC_ONE for its first node.
   bool uses_engine(std::vector<ring::RingNode> nodes) {
     const auto ring = ring::Ring::make({}, std::move(nodes)).value();
-    port_.shut();  // It then answers at once.
-    ScriptMessages messages(calls_, *this);
+    ScriptMessages messages(calls_);
     EnginePath path(hub_, port_, batcher_, messages, routing_, *ring);
     const std::array<ring::Replica, 1> replicas{};
     call::Call& call = calls_.acquire_child(call::Origin{}, *this);
-    const bool is_taken = path.take(call, ring::RingRequest(ring::read_words("GET key")).request(),
-                                    {}, {.replicas = replicas});
-    batcher_.flush();
+    const ring::RingRequest get(ring::read_words("GET key"));
+    const ring::Way way{.path = path.path_of(get.request(), {}, nullptr)};
+    EXPECT_EQ(way.path, ring::Path::Nearest);
+    const bool is_taken = path.takes_plain(call, get.request(), way, replicas);
     calls_.release(call);
     return is_taken;
   }
 
   call::Flow on_reply(call::Call& /*call*/, const call::ReplyPart& /*part*/) override {
     return call::Flow::Continue;
-  }
-
-  void send_in_turn(call::Call& /*call*/, const redis::Request& /*request*/,
-                    const ring::LevelOverride& /*wanted*/) override {
-    ADD_FAILURE();
-  }
-  ring::Path path_of(const redis::Request& /*request*/,
-                     const ring::LevelOverride& /*wanted*/) override {
-    return ring::Path::Direct;
-  }
-  void send_in_turn(call::Call& /*call*/, const memcache::Request& /*request*/,
-                    const ring::LevelOverride& /*wanted*/) override {
-    ADD_FAILURE();
-  }
-  ring::Path path_of(const memcache::Request& /*request*/,
-                     const ring::LevelOverride& /*wanted*/) override {
-    return ring::Path::Direct;
   }
 
   Routing routing_{.phase = Phase::Enforced, .members_sum = id_of(node_at(1)) + id_of(node_at(2))};

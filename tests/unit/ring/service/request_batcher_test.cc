@@ -11,7 +11,7 @@
 
 #include <gtest/gtest.h>
 
-#include "ring/dynomite/coordinator.h"
+#include "ring/service/coordinator.h"
 #include "ring/service/engine_path.h"
 #include "ring/service/request_order.h"
 #include "tests/support/loop_rig.h"
@@ -30,13 +30,15 @@ using Texts = std::vector<std::string>;
 
 /// A worker's whole path, in a ring with two ranges. Plain requests reach `store_`, and those for
 /// Engine::run_keyless() fail at once.
-class RequestBatcherTest : public testing::Test, public OrderedTarget, public ring::RingNodes {
+class RequestBatcherTest : public testing::Test, public ring::RingNodes {
  protected:
   RequestBatcherTest() {
     for (const ring::RingNode& node : ring_->nodes()) {
       routing_.members_sum += id_of(node);
     }
-    coordinator_.set_versioned_path(&path_);
+    coordinator_.set_engine_path(&path_);
+    order_.set_target(coordinator_);
+    messages_.set_ring(coordinator_);
     coordinator_.set_bucket_types({{{.name = "far"}, {.name = "near"}}, ""});
     port_.shut();
     order_.open();
@@ -78,20 +80,6 @@ class RequestBatcherTest : public testing::Test, public OrderedTarget, public ri
     return key;
   }
 
-  void send_in_turn(call::Call& call, const redis::Request& request,
-                    const ring::LevelOverride& wanted) override {
-    coordinator_.send(call, request, wanted);
-  }
-  void send_in_turn(call::Call& call, const memcache::Request& request,
-                    const ring::LevelOverride& wanted) override {
-    coordinator_.send(call, request, wanted);
-  }
-  ring::Path path_of(const redis::Request& request, const ring::LevelOverride& wanted) override {
-    return coordinator_.path_of(request, wanted);
-  }
-  ring::Path path_of(const memcache::Request& request, const ring::LevelOverride& wanted) override {
-    return coordinator_.path_of(request, wanted);
-  }
   std::span<const ring::Failure> failures(bool /*is_write*/) const override { return failures_; }
   call::Target& target(std::uint32_t /*node*/, bool /*is_forward*/) override { return store_; }
 
@@ -115,10 +103,10 @@ class RequestBatcherTest : public testing::Test, public OrderedTarget, public ri
   ring::FakeReplica store_;
   FakeBatchTarget engine_;
   RequestBatcher batcher_{*rig_.loop, calls_, engine_, true};
-  ScriptMessages messages_{calls_, *this};
+  ScriptMessages messages_{calls_};
   EnginePath path_{hub_, port_, batcher_, messages_, routing_, *ring_};
   ring::Coordinator coordinator_{calls_, ring::RingView(ring_, 0), *this, {}};
-  RequestOrder order_{calls_, *this, batcher_};
+  RequestOrder order_{calls_, batcher_};
 };
 
 TEST_F(RequestBatcherTest, SendsAPipelineInOneBatchAndOtherReadsInAnother) {

@@ -19,6 +19,7 @@ using Texts = std::vector<std::string>;
 
 class RequestOrderTest : public testing::Test, public OrderedTarget, public call::ReplySink {
  protected:
+  void SetUp() override { order_.set_target(*this); }
   void TearDown() override {
     order_.open();
     while (!running_.empty()) {
@@ -50,7 +51,7 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
   }
 
   void send_in_turn(call::Call& call, const redis::Request& request,
-                    const ring::LevelOverride& /*wanted*/) override {
+                    const ring::Way& /*way*/) override {
     std::string text;
     for (const std::string_view word : request.args) {
       text.append(text.empty() ? "" : " ").append(word);
@@ -63,18 +64,19 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
     }
   }
   void send_in_turn(call::Call& /*call*/, const memcache::Request& /*request*/,
-                    const ring::LevelOverride& /*wanted*/) override {
+                    const ring::Way& /*way*/) override {
     FAIL();
   }
   /// The keys that begin with `plain` have no versions, and all other requests are direct.
-  ring::Path path_of(const redis::Request& request,
+  ring::Way classify(const redis::Request& request,
                      const ring::LevelOverride& /*wanted*/) override {
-    return request.args.size() > 1 && request.args[1].starts_with("plain") ? ring::Path::Unversioned
-                                                                           : ring::Path::Direct;
+    ++classified_;
+    const bool is_plain = request.args.size() > 1 && request.args[1].starts_with("plain");
+    return {.path = is_plain ? ring::Path::Unversioned : ring::Path::Direct};
   }
-  ring::Path path_of(const memcache::Request& /*request*/,
+  ring::Way classify(const memcache::Request& /*request*/,
                      const ring::LevelOverride& /*wanted*/) override {
-    return ring::Path::Direct;
+    return {};
   }
   call::Flow on_reply(call::Call& call, const call::ReplyPart& /*part*/) override {
     calls_.release(call);
@@ -85,9 +87,10 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
   call::CallPool calls_{rig_.budget};
   FakeBatchTarget batches_;
   RequestBatcher batcher_{*rig_.loop, calls_, batches_, true};
-  RequestOrder order_{calls_, *this, batcher_};
+  RequestOrder order_{calls_, batcher_};
   std::deque<std::pair<std::string, call::Call*>> running_;
   Texts started_;
+  int classified_ = 0;
   bool answers_at_once_ = false;
 };
 
@@ -116,6 +119,16 @@ TEST_F(RequestOrderTest, RunsOnlyRequestsOfOneKindTogether) {
       finish(text);
     }
   }
+}
+
+TEST_F(RequestOrderTest, ClassifiesARequestOnceUnlessItHasToWait) {
+  order_.open();
+  send("GET a");
+  EXPECT_EQ(classified_, 1);
+  send("DEL a");
+  EXPECT_EQ(classified_, 2);
+  finish("GET a");  // The ring may have changed meanwhile.
+  EXPECT_EQ(classified_, 3);
 }
 
 TEST_F(RequestOrderTest, LetsNoWriteOvertakeAPlainRead) {

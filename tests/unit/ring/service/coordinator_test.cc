@@ -1,4 +1,4 @@
-#include "ring/dynomite/coordinator.h"
+#include "ring/service/coordinator.h"
 
 #include <algorithm>
 #include <array>

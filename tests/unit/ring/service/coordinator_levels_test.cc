@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "ring/dynomite/coordinator.h"
+#include "ring/service/coordinator.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
 #include "tests/unit/proxy/route/native_rig.h"

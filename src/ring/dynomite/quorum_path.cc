@@ -1,0 +1,190 @@
+#include "ring/dynomite/quorum_path.h"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/base/prefetch.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/request/route_command.h"
+#include "proxy/fanout/redis_parts.h"
+#include "ring/dynomite/failure.h"
+#include "ring/dynomite/memcache_plan.h"
+#include "ring/dynomite/nondeterministic.h"
+
+namespace kvferry::ring {
+
+using call::Call;
+using redis::Request;
+
+namespace {
+
+constexpr std::string_view kCasLine =
+    "SERVER_ERROR kvferry: a ring does not support the meta flag C; use the cas command\r\n";
+
+bool lacks_quorum(Quorum::Rule rule) {
+  return rule == Quorum::Rule::FirstReply || rule == Quorum::Rule::FirstError ||
+         rule == Quorum::Rule::NotAgreed;
+}
+
+/// Keeps the first `count` of `replicas`. A remote datacenter is kept whole or not at all, because
+/// the node that receives a write there forwards it to all racks.
+void limit_copies(std::size_t count, std::vector<Replica>& replicas) {
+  const std::uint32_t last = replicas[count - 1].datacenter;
+  while (last != replicas.front().datacenter && count < replicas.size() &&
+         replicas[count].datacenter == last) {
+    ++count;
+  }
+  replicas.erase(replicas.begin() + static_cast<std::ptrdiff_t>(count), replicas.end());
+}
+
+}  // namespace
+
+QuorumPath::QuorumPath(call::CallPool& calls, RingView view, RingNodes& nodes, RingCounts& counts,
+                       ReleasedTarget& released)
+    : calls_(calls), view_(std::move(view)), nodes_(nodes), counts_(counts), released_(released) {}
+
+QuorumPath::~QuorumPath() {
+  KVF_DCHECK(is_idle());
+}
+
+std::span<const Replica> QuorumPath::choose(std::uint32_t group, std::uint32_t copies_max,
+                                            bool is_write) {
+  view_.list_replicas(group, nodes_.failures(is_write), replicas_);
+  if (copies_max != 0 && copies_max < replicas_.size()) {
+    limit_copies(copies_max, replicas_);
+  }
+  return replicas_;
+}
+
+bool QuorumPath::passes_through(const Quorum::Terms& terms) const {
+  const bool asks_only_nearest =
+      !terms.is_write && !terms.fails_over && terms.level == Consistency::DcOne;
+  return (replicas_.size() == 1 || asks_only_nearest) && replicas_.front().failure == Failure::None;
+}
+
+void QuorumPath::send(Call& call, const Request& request, const Quorum::Terms& terms) {
+  if (request.version == resp::Version::Two) [[likely]] {
+    send_to_replicas(call, request, terms, passes_through(terms));
+    return;
+  }
+  // Peers answer in RESP2, so the own store may use RESP3 only where nothing is compared.
+  Request plain = request;
+  const bool is_own = !terms.is_write && terms.level == Consistency::DcOne &&
+                      replicas_.front().node == view_.self() &&
+                      replicas_.front().failure == Failure::None;
+  plain.version = is_own ? request.version : resp::Version::Two;
+  send_to_replicas(call, plain, terms, is_own || passes_through(terms));
+}
+
+void QuorumPath::send(Call& call, const memcache::Request& request, const Quorum::Terms& terms) {
+  if (request.command != memcache::Command::Cas && counts_on_cas(request)) {
+    call::fail(call, kCasLine, call::not_sent(call::FailureKind::Rejected));
+  } else if (cas_queue_.wants(request)) [[unlikely]] {
+    cas_queue_.send(call, request, terms, replicas_);
+  } else if (passes_through(terms)) {
+    nodes_.target(replicas_.front().node, false).send(call, request);
+  } else {
+    take_ring_call().start(call, request, terms, replicas_);
+  }
+}
+
+void QuorumPath::send_to_all(Call& call, const Request& request, bool awaits_all) {
+  view_.list_nodes(nodes_.failures(true), replicas_);
+  take_ring_call().start(call, request,
+                         {.level = Consistency::DcOne, .is_write = true, .awaits_all = awaits_all},
+                         replicas_);
+}
+
+void QuorumPath::send_to_each(Call& call, const Request& request) {
+  std::vector<Replica> all;
+  view_.list_nodes(nodes_.failures(true), all);
+  const auto is_down = [](const Replica& one) { return one.failure != Failure::None; };
+  all.erase(std::remove_if(all.begin() + 1, all.end(), is_down), all.end());
+  fanout::RedisParts::start(calls_, call, request, {.way_count = all.size()},
+                            [&](std::uint32_t way, Call& child, const Request& part) {
+                              nodes_.target(all[way].node, false).send(child, part);
+                            });
+}
+
+void QuorumPath::send_home(Call& call, const Request& request) {
+  const Failure failure = nodes_.failures(false)[view_.self()];
+  if (failure != Failure::None) {
+    call::fail(call, redis_error(text_of(failure)), call::not_sent(to_call_failure(failure).kind));
+    return;
+  }
+  nodes_.target(view_.self(), false).send(call, request);
+}
+
+void QuorumPath::send_to_replicas(Call& call, const Request& request, const Quorum::Terms& terms,
+                                  bool is_alone) {
+  if (request.database != 0) [[unlikely]] {
+    reject_redis(call,
+                 "ERR kvferry: a key whose bucket type has an n_val can be only in database 0");
+  } else if (terms.is_cursor && request.args.size() > kCursorWord) [[unlikely]] {
+    send_scan(call, request, terms);
+  } else if (is_alone) {
+    nodes_.target(replicas_.front().node, false).send(call, request);
+  } else if (terms.is_nondeterministic && replicas_.size() > 1) [[unlikely]] {
+    send_nondeterministic(call, request, terms);
+  } else {
+    take_ring_call().start(call, request, terms, replicas_);
+  }
+}
+
+void QuorumPath::send_scan(Call& call, const Request& request, const Quorum::Terms& terms) {
+  const std::string_view cursor = request.args[kCursorWord];
+  if (ScanCursors::is_start(cursor)) {
+    take_ring_call().start(call, request, terms, replicas_);
+    return;
+  }
+  const std::optional<ScanCursors::Position> position = cursors_.decode(cursor, replicas_);
+  if (!position) {
+    fail_call(call, kForeignCursorText, call::not_sent(call::FailureKind::Rejected), true);
+    return;
+  }
+  std::vector<std::string_view> words(request.args.begin(), request.args.end());
+  words[kCursorWord] = position->store_cursor;
+  request::RouteCommand page;
+  page.assign(words, request::RedisAsk(request).session());
+  // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
+  take_ring_call().start(call, *page.ask().request, {.fails_over = false, .is_cursor = true},
+                         std::span(replicas_).subspan(position->replica, 1));
+}
+
+void QuorumPath::send_nondeterministic(Call& call, const Request& request,
+                                       const Quorum::Terms& terms) {
+  if (const std::string_view refusal = divergence_refusal(request); !refusal.empty()) {
+    reject_redis(call, refusal);
+  } else if (request.command.id == redis::Id::Spop) {
+    pop_queue_.pop(call, request, terms, replicas_);
+  } else {
+    take_ring_call().start(call, request, terms, replicas_);
+  }
+}
+
+RingCall& QuorumPath::take_ring_call() {
+  RingCall& ring_call = ring_calls_.take_or_make(static_cast<RingCallHome&>(*this));
+  if (!ring_calls_.free().empty()) {
+    base::prefetch(ring_calls_.free().back(), sizeof(RingCall));  // Requests come in rows.
+  }
+  ++live_;
+  return ring_call;
+}
+
+void QuorumPath::on_over(RingCall& call, const Quorum* quorum) {
+  if (quorum != nullptr) [[unlikely]] {
+    // NOLINTNEXTLINE(bugprone-unchecked-optional-access): a call is over once it has its answer
+    if (lacks_quorum(quorum->answer()->rule)) {
+      ++(quorum->terms().is_write ? counts_.writes_not_agreed : counts_.reads_not_agreed);
+    }
+    counts_.missed_writes += quorum->missed().size();
+    counts_.divergent_replies += quorum->divergent_count();
+  }
+  ring_calls_.put_back(call);
+  --live_;
+}
+
+}  // namespace kvferry::ring

@@ -1,0 +1,391 @@
+#include "ring/service/coordinator.h"
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "core/base/check.h"
+#include "core/call/wide_get.h"
+#include "core/protocol/memcache/base64.h"
+#include "core/protocol/memcache/token_walker.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/request/redis_answers.h"
+#include "proxy/fanout/redis_parts.h"
+#include "proxy/fanout/split_get.h"
+#include "ring/dynomite/failure.h"
+#include "ring/dynomite/memcache_plan.h"
+
+namespace kvferry::ring {
+
+using call::Call;
+using redis::Request;
+
+namespace {
+
+constexpr std::string_view kKeylessLine = "ERROR\r\n";
+/// Listeners in front of a ring gather requests whole, so no client should ever see this.
+constexpr std::string_view kStreamedError = "ERR kvferry: a ring does not accept streamed requests";
+
+/// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
+bool is_divisible(const Request& request) {
+  return request.command.routing == redis::Routing::SplitKeys && request.command.key_step > 0 &&
+         (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
+}
+
+/// Without convergence, the errors stay exactly those that Dynomite's clients know.
+void refuse_apart(Call& call, const Request& request, bool gives_advice) {
+  const std::string_view whole = gives_advice ? kApartRangesText : request::kApartError;
+  if (request.command.key_rule == redis::KeyRule::Script) {
+    const std::string_view advice = whole.substr(request::kApartError.size());
+    call::fail(call, redis_error(std::string(kApartScriptText).append(advice)),
+               call::not_sent(call::FailureKind::Rejected));
+  } else {
+    request::answer_redis_error(call, whole);
+  }
+}
+
+using KeyBuffer = std::array<char, memcache::kDecodedKeyBytesMax>;
+
+/// Both forms of a key name one item, so the ring places a base64 key by what it encodes.
+std::string_view decoded_key(const memcache::Request& request, KeyBuffer& buffer) {
+  return request.base64_key ? memcache::decode_base64_key(request.key, buffer).value_or(request.key)
+                            : request.key;
+}
+
+}  // namespace
+
+/// Takes the single keys of one get, and keeps the coordinator alive until the last is answered.
+class Coordinator::MemcachePart final : public call::Target {
+ public:
+  using call::Target::send;
+  MemcachePart(Coordinator& home, const LevelOverride& wanted) : home_(home), wanted_(wanted) {
+    ++home_.open_gets_;
+  }
+  ~MemcachePart() override { --home_.open_gets_; }
+  MemcachePart(const MemcachePart&) = delete;
+  MemcachePart& operator=(const MemcachePart&) = delete;
+
+  void send(Call& call, const memcache::Request& request) override {
+    home_.send(call, request, wanted_);
+  }
+
+ private:
+  Coordinator& home_;
+  LevelOverride wanted_;
+};
+
+Coordinator::Coordinator(call::CallPool& calls, RingView view, RingNodes& nodes,
+                         const Levels& levels)
+    : calls_(calls),
+      nodes_(nodes),
+      levels_(levels),
+      quorum_(calls, std::move(view), nodes, counts_, *this) {}
+
+Coordinator::~Coordinator() {
+  KVF_DCHECK(is_idle());
+}
+
+Levels Coordinator::levels_at(const Site& site) const {
+  return site.bucket == nullptr ? levels_ : levels_.with(site.bucket->levels);
+}
+
+Levels Coordinator::levels_of(std::uint64_t client, const Site& site) const {
+  return client_levels_ == nullptr ? levels_at(site) : client_levels_->of(client, levels_at(site));
+}
+
+Quorum::Terms Coordinator::terms_at(const Request& request, const Site& site,
+                                    const LevelOverride& wanted) const {
+  return plan_request(request, levels_of(request.client_id, site).with(wanted)).terms;
+}
+
+Coordinator::Destination Coordinator::destination_of(std::string_view key, std::uint64_t client,
+                                                     const LevelOverride& wanted) const {
+  const Site site = site_of(key);
+  return {site.group, site.bucket, levels_of(client, site).with(wanted)};
+}
+
+template <typename AnyRequest>
+Way Coordinator::place(const AnyRequest& request, const Site& site,
+                       const Quorum::Terms& terms) const {
+  return {.path = engine_ == nullptr ? Path::Direct : engine_->path_of(request, terms, site.bucket),
+          .is_placed = true,
+          .site = site,
+          .terms = terms};
+}
+
+Way Coordinator::classify(const Request& request, const LevelOverride& wanted) {
+  Way way;
+  const std::size_t sole_key = request.command.sole_key;
+  if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
+    const Site site = site_of(request.args[sole_key]);
+    way = place(request, site, terms_at(request, site, wanted));
+  } else if (engine_ != nullptr) {
+    way.path = common_path(request, wanted);
+  }
+  if ((request.command.flags & redis::kPubSub) != 0) {
+    way.path = Path::Direct;  // A channel is no key, even where it is placed like one.
+  }
+  way.wanted = wanted;
+  return way;
+}
+
+Path Coordinator::common_path(const Request& request, const LevelOverride& wanted) {
+  const auto path_at = [&](const BucketType* bucket) {
+    return engine_->path_of(request, terms_at(request, {.bucket = bucket}, wanted), bucket);
+  };
+  if (redis::find_keys(request.command, request.args, request.arg_count, keys_) !=
+      redis::KeyOutcome::Found) {
+    return Path::Direct;
+  }
+  if (keys_.is_empty()) {
+    // A script without declared keys may still write, so the empty key stands in for them.
+    const bool is_script = request.command.key_rule == redis::KeyRule::Script;
+    return is_script && engine_->has_log(nullptr) ? path_at(nullptr) : Path::Direct;
+  }
+  const auto path_of = [&](const redis::KeyPlace& key) {
+    return path_at(buckets_.find(request.args[key.index]));
+  };
+  const Path path = path_of(keys_.all().front());
+  const auto differs = [&](const redis::KeyPlace& key) { return path_of(key) != path; };
+  return !buckets_.all().empty() && std::ranges::any_of(keys_.all(), differs) ? Path::Mixed : path;
+}
+
+Way Coordinator::classify(const memcache::Request& request, const LevelOverride& wanted) {
+  Way way;
+  if (request.key_count == 1 && request.has_complete_value) [[likely]] {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): written before it is read
+    KeyBuffer buffer;
+    const Site site = site_of(decoded_key(request, buffer));
+    way = place(request, site, memcache_terms(request, levels_at(site).with(wanted)));
+  } else if (engine_ != nullptr && request.key_count > 1) {
+    way.path = common_path(request, wanted);
+  }
+  way.wanted = wanted;
+  return way;
+}
+
+Path Coordinator::common_path(const memcache::Request& request, const LevelOverride& wanted) const {
+  const auto path_of = [&](std::string_view key) {
+    const Site site{.bucket = buckets_.find(key)};
+    return engine_->path_of(request, memcache_terms(request, levels_at(site).with(wanted)),
+                            site.bucket);
+  };
+  const Path path = path_of(request.key);
+  if (!buckets_.all().empty()) {
+    memcache::KeyWalker keys(request.keys);
+    for (std::string_view key = keys.next(); !key.empty(); key = keys.next()) {
+      if (path_of(key) != path) {
+        return Path::Mixed;
+      }
+    }
+  }
+  return path != Path::Unversioned && request.key_count > call::kGetWindowKeys ? Path::Mixed : path;
+}
+
+template <typename AnyRequest>
+void Coordinator::send_placed(Call& call, const AnyRequest& request, const Way& way) {
+  ++(way.terms.is_write ? counts_.writes : counts_.reads);
+  if (way.needs_engine()) {
+    engine_->send(call, request, way, *this);
+    return;
+  }
+  const std::span<const Replica> replicas =
+      quorum_.choose(way.site.group, way.site.copies_max(), way.terms.is_write);
+  if (engine_ != nullptr && engine_->takes_plain(call, request, way, replicas)) {
+    engine_->send(call, request, way, *this);
+  } else {
+    quorum_.send(call, request, way.terms);
+  }
+}
+
+void Coordinator::compare_with_shadow(std::string_view key, const Site& site) {
+  if (!std::ranges::equal(ring().owners(site.group), shadow_->owners(shadow_->group_of(key)))) {
+    ++counts_.shadow_disagreements;
+  }
+}
+
+void Coordinator::send(Call& call, const Request& request, const LevelOverride& wanted) {
+  if (!request.is_complete()) [[unlikely]] {
+    reject_redis(call, kStreamedError);
+  } else {
+    send_in_turn(call, request, classify(request, wanted));
+  }
+}
+
+void Coordinator::send_in_turn(Call& call, const Request& request, const Way& way) {
+  if (quorum_.must_hold(call)) [[unlikely]] {
+    quorum_.hold(call, request, way.wanted);
+  } else {
+    dispatch(call, request, way);
+  }
+}
+
+void Coordinator::send_released(Call& call, const Request& request, const LevelOverride& wanted) {
+  dispatch(call, request, classify(request, wanted));
+}
+
+void Coordinator::dispatch(Call& call, const Request& request, const Way& way) {
+  if ((request.command.flags & redis::kPubSub) != 0 && nodes_.take_pubsub(call, request)) {
+    return;
+  }
+  const bool concerns_keyspace =
+      request.database != 0 || request.command.has(redis::Trait::AllKeys);
+  if (engine_ != nullptr && concerns_keyspace &&
+      offer_keyspace_request(call, request, way.wanted)) {
+    return;
+  }
+  if (way.is_placed) [[likely]] {
+    if (shadow_ != nullptr) {
+      compare_with_shadow(request.args[request.command.sole_key], way.site);
+    }
+    send_placed(call, request, way);
+    return;
+  }
+  if (engine_ != nullptr && engine_->take_refused(call, request)) {
+    return;
+  }
+  switch (plan_request(request, levels_).reach) {
+    case RequestPlan::Reach::Owners:
+      send_by_keys(call, request, way);
+      return;
+    case RequestPlan::Reach::OwnStore:
+      quorum_.send_home(call, request);
+      return;
+    case RequestPlan::Reach::AllNodes:
+      send_to_all(call, request);
+      return;
+  }
+}
+
+bool Coordinator::offer_keyspace_request(Call& call, const Request& request,
+                                         const LevelOverride& wanted) {
+  // A scan must find what the level of the writes has promised to keep.
+  const Levels levels = levels_of(request.client_id, {}).with(wanted);
+  return engine_->take_keyspace(call, request, std::max(levels.read, levels.write));
+}
+
+/// The client's next request may reach any node by another path, and must find a write done.
+/// SCRIPT commands are answered at once, as Dynomite does, because clients recover from NOSCRIPT.
+void Coordinator::send_to_all(Call& call, const Request& request) {
+  if (engine_ == nullptr) {
+    quorum_.send_to_all(call, request, request.command.is_write());
+    return;
+  }
+  if (engine_->take_flush(call, request)) {
+    return;
+  }
+  // Only a range's leader runs a script. SCRIPT KILL therefore succeeds if it does on any node, and
+  // SCRIPT FLUSH must have reached them all.
+  if (request.command.merge == redis::Merge::FirstSuccess) {
+    quorum_.send_to_each(call, request);
+  } else {
+    quorum_.send_to_all(call, request,
+                        request.command.is_write() || request.command.id == redis::Id::ScriptFlush);
+  }
+}
+
+void Coordinator::send_by_keys(Call& call, const Request& request, const Way& way) {
+  const auto send_whole = [&](const Site& site) {
+    send_placed(call, request,
+                {.path = way.path,
+                 .is_placed = true,
+                 .site = site,
+                 .terms = terms_at(request, site, way.wanted)});
+  };
+  const redis::KeyOutcome outcome =
+      redis::find_keys(request.command, request.args, request.arg_count, keys_);
+  if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
+    if (way.path == Path::Direct) {
+      quorum_.send_home(call, request);  // It has no keys, or a mistake that any server reports.
+    } else {
+      send_whole({.group = ring().group_of("")});
+    }
+    return;
+  }
+  sites_.clear();
+  for (const redis::KeyPlace& key : keys_.all()) {
+    sites_.push_back(site_of(request.args[key.index]));
+    if (shadow_ != nullptr) {
+      compare_with_shadow(request.args[key.index], sites_.back());
+    }
+  }
+  const Site first = sites_.front();
+  if (std::ranges::all_of(sites_, [&](const Site& site) { return site == first; })) {
+    send_whole(first);
+    return;
+  }
+  const bool have_same_replicas = std::ranges::all_of(sites_, [&](const Site& site) {
+    return site.group == first.group && site.copies_max() == first.copies_max();
+  });
+  // A log runs a command atomically, even if its keys have several bucket types.
+  const bool share_log = have_same_replicas && way.path == Path::Log;
+  if (is_divisible(request) && !share_log) {
+    send_apart(call, request, way.wanted);
+  } else if (have_same_replicas) {
+    send_together(call, request, way.wanted);
+  } else {
+    refuse_apart(call, request, engine_ != nullptr);
+  }
+}
+
+/// Sends a command with keys of several bucket types, in sites_, at the highest of their levels.
+void Coordinator::send_together(Call& call, const Request& request, const LevelOverride& wanted) {
+  Quorum::Terms terms = terms_at(request, sites_.front(), wanted);
+  Site decisive = sites_.front();
+  for (const Site& site : sites_) {
+    // One key that no log serves keeps the whole command out of the log.
+    if (engine_ != nullptr && !engine_->has_log(site.bucket)) {
+      decisive = site;
+    }
+    terms.level = std::max(terms.level, terms_at(request, site, wanted).level);
+  }
+  send_placed(call, request, place(request, decisive, terms));
+}
+
+/// Sends one part for each of the different sites in sites_.
+void Coordinator::send_apart(Call& call, const Request& request, const LevelOverride& wanted) {
+  // A reply may bring the next request while parts are sent, so part_sites_ is taken out meanwhile.
+  std::vector<Site> sites = std::exchange(part_sites_, {});
+  sites.clear();
+  part_of_key_.clear();
+  for (const Site& site : sites_) {
+    const auto found = std::ranges::find(sites, site);
+    part_of_key_.push_back(static_cast<std::uint32_t>(found - sites.begin()));
+    if (found == sites.end()) {
+      sites.push_back(site);
+    }
+  }
+  using Errors = fanout::RedisParts::Errors;
+  fanout::RedisParts::start(
+      calls_, call, request,
+      {.way_count = sites.size(),
+       .way_of_key = part_of_key_,
+       .errors = engine_ != nullptr ? Errors::FirstAndOutcome : Errors::First},
+      [&](std::uint32_t index, Call& child, const Request& part) {
+        send_placed(child, part, place(part, sites[index], terms_at(part, sites[index], wanted)));
+      });
+  part_sites_ = std::move(sites);
+}
+
+void Coordinator::send(Call& call, const memcache::Request& request, const LevelOverride& wanted) {
+  send_in_turn(call, request, classify(request, wanted));
+}
+
+void Coordinator::send_in_turn(Call& call, const memcache::Request& request, const Way& way) {
+  if (way.is_placed) [[likely]] {
+    if (shadow_ != nullptr) {
+      KeyBuffer buffer{};
+      compare_with_shadow(decoded_key(request, buffer), way.site);
+    }
+    send_placed(call, request, way);
+  } else if (request.key_count > 1 && request.has_complete_value) {
+    fanout::SplitGet::start(calls_, call, request,
+                            std::make_unique<MemcachePart>(*this, way.wanted));
+  } else if (engine_ == nullptr || !engine_->take_flush(call, request)) {
+    call::answer(call, kKeylessLine, memcache::ReplyCode::Error);
+  }
+}
+
+}  // namespace kvferry::ring

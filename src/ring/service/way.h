@@ -1,0 +1,48 @@
+// Way: how one request travels through a ring. The Coordinator decides it once, and RequestOrder
+// and EnginePath receive it as a value. It is valid only until the ring or its routing changes, so
+// a request that has had to wait is classified anew.
+//
+// Threads: plain values.
+#pragma once
+
+#include <cstdint>
+
+#include "ring/dynomite/quorum.h"
+#include "ring/topology/bucket_types.h"
+#include "ring/topology/consistency.h"
+
+namespace kvferry::ring {
+
+/// The path of a request on a ring with versions.
+enum class Path : std::uint8_t {
+  Unversioned,  // Its keys have no versions, so it runs as with `convergence: off`.
+  Direct,       // It is in no batch, because it has no keys or must reach one particular store.
+  Nearest,      // A read at DC_ONE. It enters a batch to follow the earlier requests of its client.
+  Engine,       // It enters a batch, which needs no log for it.
+  Log,          // It enters a batch for its range's log.
+  Mixed,        // Its parts differ, or are not all sent at once.
+};
+
+/// The owner group and the bucket type of a key.
+struct Site {
+  std::uint32_t group = 0;
+  const BucketType* bucket = nullptr;  // Null if the key has no type.
+
+  std::uint32_t copies_max() const noexcept { return bucket == nullptr ? 0 : bucket->copies_max; }
+  friend bool operator==(const Site&, const Site&) = default;
+};
+
+struct Way {
+  Path path = Path::Direct;  // It is always Direct with `convergence: off`.
+  LevelOverride wanted{};    // The levels that the request has asked for.
+  /// Whether the next two fields are set. That is so for a request with one key, and for each part
+  /// of a divided one.
+  bool is_placed = false;
+  Site site{};
+  Quorum::Terms terms{};
+
+  /// Whether the request enters a batch whatever the state of its client and of the replicas.
+  bool needs_engine() const noexcept { return path == Path::Log || path == Path::Engine; }
+};
+
+}  // namespace kvferry::ring
