@@ -194,7 +194,11 @@ class ReportWriter {
   }
   template <typename Value>
   void write(std::optional<Value>& value) {
-    value ? write(*value) : out_.literal("null");
+    if (value) {
+      write(*value);
+    } else {
+      out_.literal("null");
+    }
   }
   template <typename Object>
   void write(std::vector<Object>& objects) {

@@ -210,7 +210,11 @@ void EnginePort::flush() {
   const std::size_t bytes = std::exchange(posted_bytes_, 0);
   budget.charge(bytes);
   const bool is_posted = hub_.post([back = return_, jobs, &budget, bytes](EngineRunner* runner) {
-    runner == nullptr ? back->refuse(jobs) : back->run(*runner, *jobs);
+    if (runner == nullptr) {
+      back->refuse(jobs);
+    } else {
+      back->run(*runner, *jobs);
+    }
     budget.release(bytes);
   });
   if (!is_posted) {

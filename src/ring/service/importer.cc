@@ -229,8 +229,11 @@ void Importer::take(EngineRunner& runner, const Import& part, Done done) {
 
 void Importer::write(EngineRunner& runner, Import::Kind kind, std::string bytes, Done done) const {
   if (ImportedPiece piece; kind == Import::Kind::Piece) {
-    decode(bytes, piece) ? import_piece(runner, piece, std::move(done))
-                         : done({.error = "a piece of a value is malformed"});
+    if (decode(bytes, piece)) {
+      import_piece(runner, piece, std::move(done));
+    } else {
+      done({.error = "a piece of a value is malformed"});
+    }
   } else if (kind != Import::Kind::Library) {
     std::make_shared<ChunkImport>(runner, is_redis_, kind == Import::Kind::Trial, std::move(bytes),
                                   std::move(done))

@@ -151,7 +151,11 @@ void ScriptExchange::on_request(std::string_view payload, Responder respond) {
     news.is_stored = is_stored;
     finish(encode(news));
   };
-  request.is_stored ? install(std::move(answer)) : answer(false);
+  if (request.is_stored) {
+    install(std::move(answer));
+  } else {
+    answer(false);
+  }
   review();
 }
 

@@ -74,7 +74,11 @@ void RangeExport::serve(std::uint64_t page, Respond<ExportReply> respond) {
   is_answering_ = true;
   respond_ = std::move(respond);
   asked_at_ = node_.environment.now();
-  page == 0 ? start() : walk();
+  if (page == 0) {
+    start();
+  } else {
+    walk();
+  }
 }
 
 void RangeExport::start() {

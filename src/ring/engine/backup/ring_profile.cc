@@ -76,8 +76,11 @@ void profile_ring(NodeContext& node, const LogDirectory& directory, const Protoc
       std::tie(one.id, one.name, one.rack) = std::tie(asked, name, rack);
       step(true);
     };
-    node.peers.is_responsive(id) ? node.messenger.call(id, Describe{id}, std::move(on_reply))
-                                 : on_reply(nullptr);
+    if (node.peers.is_responsive(id)) {
+      node.messenger.call(id, Describe{id}, std::move(on_reply));
+    } else {
+      on_reply(nullptr);
+    }
     // A member that can discard pieces can also read and stage them.
     if (node.members.is_of_this_release(id) && node.peers.is_responsive(id)) {
       node.messenger.call(id, Stage{.piece = {.kind = Piece::Kind::Discard}},

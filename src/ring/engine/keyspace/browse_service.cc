@@ -107,7 +107,11 @@ class BrowseService::PageReading final : public std::enable_shared_from_this<Pag
       respond_(nullptr);
     } else if (request_.awaits_logs) {
       service_.await_completeness(request_.places, [this, self = shared_from_this()](bool has_all) {
-        has_all ? read(first_kind()) : respond_(nullptr);
+        if (has_all) {
+          read(first_kind());
+        } else {
+          respond_(nullptr);
+        }
       });
     } else {
       read(first_kind());
@@ -150,7 +154,11 @@ class BrowseService::PageReading final : public std::enable_shared_from_this<Pag
     query.cursor = kind == Kind::Random ? node_.environment.random() : query.cursor;
     node_.store.browse(query, [this, self = shared_from_this(), kind](Browsed&& browsed) {
       reply_.page = std::move(browsed.page);
-      browsed.outcome == StoreOutcome::Done&& is_complete() ? on_page(kind) : respond_(nullptr);
+      if (browsed.outcome == StoreOutcome::Done && is_complete()) {
+        on_page(kind);
+      } else {
+        respond_(nullptr);
+      }
     });
   }
 

@@ -140,7 +140,11 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
     }
     node_.messenger.call(owner, request,
                          [this, self = shared_from_this(), owner, candidate](BrowseReply* reply) {
-                           reply == nullptr ? ask(candidate + 1) : on_page(owner, *reply);
+                           if (reply == nullptr) {
+                             ask(candidate + 1);
+                           } else {
+                             on_page(owner, *reply);
+                           }
                          });
   }
 
@@ -187,9 +191,11 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
       key_bytes_ += sizeof(std::string) + key.size();
       keys_.push_back(std::move(key));
     }
-    key_bytes_ <= kRingKeysBytesMax
-        ? go_on()
-        : answer("-ERR kvferry: too many keys match for one reply; use SCAN\r\n");
+    if (key_bytes_ <= kRingKeysBytesMax) {
+      go_on();
+    } else {
+      answer("-ERR kvferry: too many keys match for one reply; use SCAN\r\n");
+    }
   }
 
   void remove(const std::vector<std::string>& keys) {
@@ -203,11 +209,14 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
       resp::append_request(std::array<std::string_view, 2>{"UNLINK", key}, command);
       add_request(batch, {LogRequest::Kind::Overwrite, {key_name(query_.database, key)}, command});
     }
-    dispatcher_.submit(
-        std::move(batch), [this, self = shared_from_this()](const BatchResult& result) {
-          are_removals(unpack_results(result)) ? go_on()
-                                               : fail(failure_.outcome, std::move(failure_.reply));
-        });
+    dispatcher_.submit(std::move(batch),
+                       [this, self = shared_from_this()](const BatchResult& result) {
+                         if (are_removals(unpack_results(result))) {
+                           go_on();
+                         } else {
+                           fail(failure_.outcome, std::move(failure_.reply));
+                         }
+                       });
   }
 
   bool are_removals(const std::vector<OperationResult>& results) {
@@ -227,7 +236,11 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
       next_page();
     } else if (passes_left_ != 0) {
       --passes_left_;
-      query_.kind == Kind::Flush ? plan_.begin_in(passes_left_) : plan_.go_to(0);
+      if (query_.kind == Kind::Flush) {
+        plan_.begin_in(passes_left_);
+      } else {
+        plan_.go_to(0);
+      }
       next_page();
     } else if (query_.kind == Kind::Keys) {
       std::ranges::sort(keys_);

@@ -251,11 +251,14 @@ Accept Batch::compose_accept(Executed& executed, bool runs_commands) {
 }
 
 void Batch::replicate(const Accept& request, const Vote& own) {
-  const auto poll =
-      std::make_shared<Poll>(node_, *range_, demand_, patience(Poll::Patience::Grace),
-                             [this, self = shared_from_this()](bool has_quorum) {
-                               has_quorum ? finish(SubmitReply::Outcome::Done) : try_again();
-                             });
+  const auto poll = std::make_shared<Poll>(node_, *range_, demand_, patience(Poll::Patience::Grace),
+                                           [this, self = shared_from_this()](bool has_quorum) {
+                                             if (has_quorum) {
+                                               finish(SubmitReply::Outcome::Done);
+                                             } else {
+                                               try_again();
+                                             }
+                                           });
   const Version version = request.version;
   poll->record(0, own);
   for (std::size_t i = 1; i < range_->owners.size(); ++i) {

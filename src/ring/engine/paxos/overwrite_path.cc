@@ -35,7 +35,11 @@ class Overwrite final : public ClientRequest {
     };
     if (is_dc_one() ? std::ranges::none_of(range_->owners, is_responsive)
                     : !node_.peers.can_reach(*range_, needed)) {
-      may_have_run_ ? answer(Outcome::Unknown) : give_up_unreachable();
+      if (may_have_run_) {
+        answer(Outcome::Unknown);
+      } else {
+        give_up_unreachable();
+      }
       node_.counters.direct_overwrites += is_answered() ? 1U : 0U;
       return;
     }
@@ -98,7 +102,11 @@ class Overwrite final : public ClientRequest {
         best_ = std::move(*reply);
       }
     }
-    is_dc_one() ? decide_by_nearest(tally) : decide_by_quorum(tally);
+    if (is_dc_one()) {
+      decide_by_nearest(tally);
+    } else {
+      decide_by_quorum(tally);
+    }
   }
 
   bool awaits_own_rack(const QuorumTally& tally) const {

@@ -57,7 +57,11 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
       // Behind a leader that does not answer, submissions must not wait for one timeout each.
       const bool is_late = node_.environment.now() - began_ > node_.settings.remote_timeout;
       began_ = node_.environment.now();
-      is_late ? finish(Outcome::NotExecuted, {}) : attempt();
+      if (is_late) {
+        finish(Outcome::NotExecuted, {});
+      } else {
+        attempt();
+      }
     });
   }
 
@@ -116,7 +120,11 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
       leader = choose_leader(range, *datacenter);
     }
     if (!leader) {
-      node_.peers.is_settling() ? retry() : finish(Outcome::NotExecuted, {});
+      if (node_.peers.is_settling()) {
+        retry();
+      } else {
+        finish(Outcome::NotExecuted, {});
+      }
       return;
     }
     if (leader != proven && node_.silence.is_overdue(*leader)) {

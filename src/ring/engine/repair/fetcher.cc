@@ -68,7 +68,11 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
       return;
     }
     piece_ = {.id = node_.environment.random()};
-    cursors_[at_] == kSnapshotCursor ? ask() : stage(std::move(fetched().item.value));
+    if (cursors_[at_] == kSnapshotCursor) {
+      ask();
+    } else {
+      stage(std::move(fetched().item.value));
+    }
   }
 
   void stage(Value value) {
@@ -79,7 +83,11 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
                 [this, self = shared_from_this(), bytes](StoreOutcome outcome) {
                   if (outcome == StoreOutcome::Done && piece_.kind == Piece::Kind::More) {
                     ++piece_.index;
-                    is_background_ ? node_.pace(bytes, [self] { self->ask(); }) : ask();
+                    if (is_background_) {
+                      node_.pace(bytes, [self] { self->ask(); });
+                    } else {
+                      ask();
+                    }
                     return;
                   }
                   // The store rejects an unfinished value again when it is installed, and the
@@ -110,7 +118,11 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
     if (is_usable && cursors_[at_] == kSnapshotCursor) {
       fetched() = std::move(reply->items.front());
       cursors_[at_] = next;
-      cursors_[at_] == kSnapshotCursor ? give_up() : begin_next_value();
+      if (cursors_[at_] == kSnapshotCursor) {
+        give_up();
+      } else {
+        begin_next_value();
+      }
     } else if (!is_usable || reply->items.front().outcome != Fetched::Outcome::Found) {
       give_up();
     } else if (Item& item = reply->items.front().item;

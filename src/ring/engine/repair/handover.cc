@@ -44,7 +44,13 @@ void Handover::step() {
     generation_ = node_.state.generation();
     ring_hash_ = node_.layout().hash();
     // A node that restarts must not believe that it still has the keys that it has erased.
-    node_.state.save([this](bool is_saved) { is_saved ? hand_over_from(0) : end(false); });
+    node_.state.save([this](bool is_saved) {
+      if (is_saved) {
+        hand_over_from(0);
+      } else {
+        end(false);
+      }
+    });
   }
 }
 

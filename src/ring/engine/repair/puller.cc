@@ -90,7 +90,11 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
       for (std::size_t at = 0; at < asked_.size(); ++at) {
         discard_staged(node_, key_at(at).front(), reply_.items[at].item);
       }
-      is_background() ? node_.pace(bytes, [self] { self->fetch(); }) : fetch();
+      if (is_background()) {
+        node_.pace(bytes, [self] { self->fetch(); });
+      } else {
+        fetch();
+      }
     });
     for (std::size_t at = 0; at < asked_.size(); ++at) {
       const Fetched::Outcome outcome = reply_.items[at].outcome;

@@ -354,7 +354,11 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
       sender, status.item_bytes_max.value_or(node_.state.figures().earlier_item_bytes_max));
   if (node_.peers.take_incarnations(sender, status)) {
     // Each node announces its own incarnation, so a large ring passes it on only at the next tick.
-    node_.status_schedule.is_sparse() ? node_.wake() : node_.announce();
+    if (node_.status_schedule.is_sparse()) {
+      node_.wake();
+    } else {
+      node_.announce();
+    }
   }
   status.state.roster = std::vector<RosterEntry>();
   peer.heard_at = node_.environment.now();

@@ -42,7 +42,11 @@ void SessionContext::send(call::Call& call, const LogRequest& request,
     decode(bytes, kept);
     RequestBatcher::Terms terms{.traits = examine(kept).value_or(RequestTraits{})};
     const std::string_view error = place(kept.keys, requester, terms.traits.is_read, terms);
-    error.empty() ? batcher.add(call, kept, terms) : ring::reject_redis(call, error);
+    if (error.empty()) {
+      batcher.add(call, kept, terms);
+    } else {
+      ring::reject_redis(call, error);
+    }
   });
 }
 

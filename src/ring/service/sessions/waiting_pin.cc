@@ -74,7 +74,11 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
     if (form_.timeout && *form_.timeout < kBlockingTimeMax) {
       context_.loop.timers().arm(timer_, context_.loop.now() + *form_.timeout);
     }
-    form_.last_ids.empty() ? wait() : find_last_ids();
+    if (form_.last_ids.empty()) {
+      wait();
+    } else {
+      find_last_ids();
+    }
   }
 
   void unblock(call::Call& asker, call::Unblocking how) {

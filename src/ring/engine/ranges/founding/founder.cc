@@ -158,7 +158,11 @@ void Founder::survey(const Stamp& ballot, Next next) {
       Census{.founder = node_.self(), .places = range_.range->places, .voters = range_.voters});
   const auto proceed = [this, self = shared_from_this(), census, next] {
     complete(*census);
-    is_valid() ? (this->*next)(*census) : fail();
+    if (is_valid()) {
+      (this->*next)(*census);
+    } else {
+      fail();
+    }
   };
   const auto is_over = std::make_shared<bool>(false);
   const auto join = Join::start([is_over, proceed](bool /*is_done*/) {
@@ -240,8 +244,13 @@ void Founder::on_fenced(const Census& census) {
     for (const FoundingPlan::Source& source : plan_.sources) {
       mark_inexact(node_.state.edit().log, source.places, source.is_exact);
     }
-    node_.state.save(
-        [this, self = shared_from_this()](bool is_saved) { is_saved ? copy_from(0) : fail(); });
+    node_.state.save([this, self = shared_from_this()](bool is_saved) {
+      if (is_saved) {
+        copy_from(0);
+      } else {
+        fail();
+      }
+    });
   }
 }
 
@@ -270,7 +279,11 @@ void Founder::on_checked(const Census& census) {
     const auto reply = census.replies.find(source.node);
     return reply != census.replies.end() && reply->second.fence == ballot_;
   };
-  std::ranges::all_of(plan_.sources, is_unchanged) ? finish() : fail();
+  if (std::ranges::all_of(plan_.sources, is_unchanged)) {
+    finish();
+  } else {
+    fail();
+  }
 }
 
 void Founder::finish() {

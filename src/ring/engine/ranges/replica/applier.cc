@@ -139,7 +139,11 @@ void Applier::on_inspected(const Inspection& found) {
     node_.counters.conflicts += plan_.conflicts;
     forget_fetched();
     steps_.clear();
-    installs_.empty() ? apply_effects() : store(false, &Applier::install);
+    if (installs_.empty()) {
+      apply_effects();
+    } else {
+      store(false, &Applier::install);
+    }
   }
 }
 
@@ -158,8 +162,11 @@ void Applier::fetch(const std::set<std::string>& keys) {
   fetch_items(node_, work_->leader, request, false,
               [this, self = share(), request, id = fetch_id_,
                covers = work_->entries.back().position.sequence](FetchReply* reply) {
-                id == fetch_id_ ? on_fetch_reply(request, reply, covers)
-                                : discard_fetched(request, reply);
+                if (id == fetch_id_) {
+                  on_fetch_reply(request, reply, covers);
+                } else {
+                  discard_fetched(request, reply);
+                }
               });
 }
 
@@ -198,7 +205,11 @@ void Applier::install(const LogApplied& /*marked*/) {
   KVF_CHECK(hard_state_.standing != log::Standing::Current);
   has_installed_ = true;
   const auto join = Join::start([this, self = share()](bool is_done) {
-    is_done&& node_.state.is_current(generation_) ? apply_effects() : on_rejected();
+    if (is_done && node_.state.is_current(generation_)) {
+      apply_effects();
+    } else {
+      on_rejected();
+    }
   });
   for (const auto& [local, item] : installs_) {
     ++node_.counters.repaired_keys.at(static_cast<std::size_t>(RepairCause::Write));
@@ -248,7 +259,11 @@ void Applier::store(bool is_exact, Next next) {
         }
         const bool is_done =
             applied.outcome == StoreOutcome::Done && node_.state.is_current(generation_);
-        is_done ? (this->*next)(applied) : on_rejected();
+        if (is_done) {
+          (this->*next)(applied);
+        } else {
+          on_rejected();
+        }
       });
 }
 

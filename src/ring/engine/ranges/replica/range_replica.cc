@@ -272,7 +272,11 @@ void RangeReplica::end(const log::Work& work) {
   }
   if (node_.state.is_current(generation_)) {
     log_.on_stored(node_.environment.now());
-    is_stopped_ ? node_.wake() : touch();
+    if (is_stopped_) {
+      node_.wake();
+    } else {
+      touch();
+    }
   }
   if (is_inside) {
     node_.side_lock.leave();

@@ -20,7 +20,13 @@ class ReplayPlanner {
     sequence_ = entry.position.sequence;
     version_ = version_of(rules_.ballot, entry);
     plan_.effects.emplace_back();
-    for_each_in(entry.effects, effect_, [this] { can_run() ? run() : skip(); });
+    for_each_in(entry.effects, effect_, [this] {
+      if (can_run()) {
+        run();
+      } else {
+        skip();
+      }
+    });
   }
 
   ReplayPlan finish() && { return std::move(plan_); }
