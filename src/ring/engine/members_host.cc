@@ -49,9 +49,11 @@ bool MembersHost::is_abandoned(std::string_view datacenter) const {
 bool MembersHost::do_all_agree() const {
   const auto agrees = [this](NodeId id) {
     const NodeStatus* const status = node_.context.peers.status(id);
-    return status != nullptr && status->is_store_ready && !status->is_full &&
-           status->members_hash == node_.context.roster.hash() &&
-           status->state.phase == Phase::Enforced && !status->state.is_solo;
+    if (status == nullptr || status->members_hash != node_.context.roster.hash()) {
+      return false;
+    }
+    const bool can_store_list = status->is_store_ready && !status->is_full;
+    return can_store_list && status->state.phase == Phase::Enforced && !status->state.is_solo;
   };
   return node_.context.state.is_ready() && node_.context.state.get().phase == Phase::Enforced &&
          std::ranges::all_of(node_.context.roster.others(), agrees);

@@ -70,9 +70,10 @@ class ChunkImport : public std::enable_shared_from_this<ChunkImport> {
  private:
   bool is_string() const { return static_cast<Encoding>(key_.encoding) == Encoding::String; }
   bool is_storable() const {
-    return !key_.key.starts_with(kDatabaseMark) &&
-           database_refusal(runner_.engine().routing().databases, key_.database).empty() &&
-           (is_redis_ || (is_string() && dialect_.can_store(key_.key)));
+    const bool has_valid_name =
+        !key_.key.starts_with(kDatabaseMark) &&
+        database_refusal(runner_.engine().routing().databases, key_.database).empty();
+    return has_valid_name && (is_redis_ || (is_string() && dialect_.can_store(key_.key)));
   }
 
   /// An overwrite could bypass the log, so every command counts as an update.

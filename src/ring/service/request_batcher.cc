@@ -52,8 +52,9 @@ bool RequestBatcher::Run::is_full() const noexcept {
 
 /// A write keeps its level and its path, because a harder one could leave its outcome unknown.
 bool RequestBatcher::Run::takes(const Item& item, bool has_large_reads) const noexcept {
-  if (is_full() || item.is_alone || (item.needs_log() && !needs_log && has_writes()) ||
-      (has_large_reads && item.is_read() == has_writes())) {
+  const bool would_log_writes = item.needs_log() && !needs_log && has_writes();
+  const bool would_mix_large_reads = has_large_reads && item.is_read() == has_writes();
+  if (is_full() || item.is_alone || would_log_writes || would_mix_large_reads) {
     return false;
   }
   return item.level == level || (item.level < level ? item.is_read() : !has_writes());
@@ -324,8 +325,9 @@ void RequestBatcher::finish_failed_run(Lane& lane, Decoder& replies, const Batch
     replies.get(reply);
     const std::string_view encoded = std::string_view(lane.requests).substr(at, item.bytes);
     const bool is_stop = position + i == stopped_at;
-    const bool may_succeed = (run.needs_log && (item.level != run.level || !item.needs_log())) ||
-                             (is_cut && item.is_read()) || position + i > stopped_at;
+    const bool had_harder_terms = run.needs_log && (item.level != run.level || !item.needs_log());
+    const bool was_left_out = (is_cut && item.is_read()) || position + i > stopped_at;
+    const bool may_succeed = had_harder_terms || was_left_out;
     if (i >= first_repeatable && is_stop && divide(again, item, encoded)) {
       forget(*lane.client, item);
     } else if (i >= first_repeatable && !is_stop && may_succeed) {

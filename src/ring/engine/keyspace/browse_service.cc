@@ -130,12 +130,15 @@ class BrowseService::PageReading final : public std::enable_shared_from_this<Pag
       const RangeStatus* const status = service_.directory_.status_of(node_.self(), range);
       return is_wanted(*range.range) && (status == nullptr || !status->is_current);
     };
-    return node_.state.is_current(generation_) &&
-           node_.layout().hash() == request_.source.ring_hash &&
-           node_.state.get().complete.contains(request_.places) &&
-           request_.query.database < node_.state.opening().databases.count &&
-           !(service_.directory_.is_on() &&
-             std::ranges::any_of(service_.directory_.layout()->ranges, is_behind));
+    const bool is_unchanged =
+        node_.state.is_current(generation_) && node_.layout().hash() == request_.source.ring_hash;
+    if (!is_unchanged || request_.query.database >= node_.state.opening().databases.count) {
+      return false;
+    }
+    const LogDirectory& directory = service_.directory_;
+    const bool lags =
+        directory.is_on() && std::ranges::any_of(directory.layout()->ranges, is_behind);
+    return node_.state.get().complete.contains(request_.places) && !lags;
   }
 
   Kind first_kind() const {

@@ -97,9 +97,11 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
     const WalkPosition& at = plan_.position();
     candidates_ = plan_.range().owners;
     std::erase_if(candidates_, [&](const Owner& owner) {
-      return !node_.peers.is_responsive(owner.id) ||
-             (owner.id != node_.self() && !node_.peers.at(owner.id).offers_logs) ||
-             (owner.rack != at.home_rack && needs_every_rack());
+      if (!node_.peers.is_responsive(owner.id)) {
+        return true;
+      }
+      const bool lacks_protocol = owner.id != node_.self() && !node_.peers.at(owner.id).offers_logs;
+      return lacks_protocol || (owner.rack != at.home_rack && needs_every_rack());
     });
     // A store that refuses writes may be too far behind to catch up.
     std::ranges::stable_sort(candidates_, {}, [&](const Owner& owner) {

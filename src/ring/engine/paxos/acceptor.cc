@@ -38,8 +38,9 @@ Vote Acceptor::vote(std::span<const std::string> keys, Admission admission,
     return (admission == Admission::Pulled || replica_.is_complete(key)) &&
            (!replica_.is_suspect(key) || !node_.settings.has(Safeguard::NoVoteWhenSuspect));
   };
-  if (admission < Admission::Pulled || !node_.state.is_current(generation) || range == nullptr ||
-      !range->is_own || !std::ranges::all_of(keys, is_fit)) {
+  const bool is_admitted = admission >= Admission::Pulled && node_.state.is_current(generation);
+  const bool is_owner = range != nullptr && range->is_own;
+  if (!is_admitted || !is_owner || !std::ranges::all_of(keys, is_fit)) {
     return {.bound = bound};
   }
   return {.kind = is_granted ? Vote::Kind::Grants : Vote::Kind::Refuses,

@@ -35,9 +35,11 @@ Batch::Batch(NodeContext& node, const Collaborators& collaborators, RecentKeys<H
       wants_digests_(first.commands.empty()) {}
 
 bool Batch::can_take(const Submit& request, const Demand& demand) const {
-  return !runs_alone_ && !request.runs_alone && !request.commands.empty() &&
-         request.keys.size() == 1 && demand == demand_ && layout_ == node_.roster.layout() &&
-         commands_.size() < kBatchCommandsMax && bytes_ < kBatchBytesMax;
+  const bool may_share =
+      !request.runs_alone && !request.commands.empty() && request.keys.size() == 1;
+  const bool has_same_quorum = demand == demand_ && layout_ == node_.roster.layout();
+  const bool has_room = commands_.size() < kBatchCommandsMax && bytes_ < kBatchBytesMax;
+  return !runs_alone_ && may_share && has_same_quorum && has_room;
 }
 
 void Batch::take(Submit request, Respond<SubmitReply> respond) {
@@ -71,10 +73,15 @@ void Batch::start(base::Callback<void()> on_end) {
 /// skipped. They are void if a promising replica has lost data since, which changes the view.
 bool Batch::take_held_ballot() {
   const HeldBallot* const held = ballots_.find(keys_.front());
-  if (held == nullptr || wants_digests_ || layout_ != node_.roster.layout() ||
-      held->generation != ballot_.generation || held->view != node_.peers.view(*range_) ||
-      !held->demand.covers(demand_) || held->version.stamp <= abandoned_ ||
-      node_.environment.now() - held->prepared_at > kBallotAgeMax) {
+  if (held == nullptr || wants_digests_) {
+    return false;  // Only a prepare compares the replicas' content.
+  }
+  const bool has_same_voters = layout_ == node_.roster.layout() &&
+                               held->generation == ballot_.generation &&
+                               held->view == node_.peers.view(*range_);
+  const bool suffices = held->demand.covers(demand_) && held->version.stamp > abandoned_;
+  const bool has_expired = node_.environment.now() - held->prepared_at > kBallotAgeMax;
+  if (!has_same_voters || !suffices || has_expired) {
     return false;
   }
   HeldBallot ballot = *held;
@@ -274,12 +281,13 @@ void Batch::replicate(const Accept& request, const Vote& own) {
 }
 
 void Batch::try_again(base::Millis pause) {
-  const bool is_hopeless = prepares_ >= kPreparesPerBatchMax ||
-                           !node_.state.is_current(ballot_.generation) ||
-                           node_.environment.now() - created_at_ > node_.settings.remote_timeout ||
-                           !node_.peers.can_reach(*range_, demand_) ||
-                           (!executed_as_ && layout_ != node_.roster.layout());
-  if (is_hopeless) {
+  const bool is_exhausted = prepares_ >= kPreparesPerBatchMax ||
+                            node_.environment.now() - created_at_ > node_.settings.remote_timeout;
+  const bool cannot_succeed =
+      !node_.state.is_current(ballot_.generation) || !node_.peers.can_reach(*range_, demand_);
+  // The coordinator can send commands that have not run to a leader of the new ring.
+  const bool is_outdated = !executed_as_ && layout_ != node_.roster.layout();
+  if (is_exhausted || cannot_succeed || is_outdated) {
     finish(executed_as_ ? SubmitReply::Outcome::Unknown : SubmitReply::Outcome::NotExecuted);
     return;
   }

@@ -239,10 +239,11 @@ class PaxosFollower::AcceptOperation final : public LockedOperation {
     for (std::size_t i = 0; i < keys_.size(); ++i) {
       const KeyState& own = states_[i];
       const KeyState& theirs = request_.before[i];
-      const bool is_same = own.version == theirs.version && own.version < request_.version &&
-                           own.is_present() == theirs.is_present() &&
-                           (theirs.digest == 0 || own.digest == theirs.digest);
-      if (!is_same || (own.expiry >= 0 && own.expiry < soon) || replica_.is_suspect(keys_[i])) {
+      const bool has_same_version = own.version == theirs.version && own.version < request_.version;
+      const bool has_same_content = own.is_present() == theirs.is_present() &&
+                                    (theirs.digest == 0 || own.digest == theirs.digest);
+      const bool expires_soon = own.expiry >= 0 && own.expiry < soon;
+      if (!has_same_version || !has_same_content || expires_soon || replica_.is_suspect(keys_[i])) {
         return false;
       }
     }

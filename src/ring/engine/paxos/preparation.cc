@@ -103,8 +103,9 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
     bool is_missing = false;
     for (std::size_t owner = 0; owner < states_.size(); ++owner) {
       const Peer* const peer = node_.peers.find(range_.owners[owner].id);
-      is_missing = is_missing || (states_[owner].empty() && witnessed_[owner].empty() &&
-                                  peer != nullptr && peer->link == LinkState::Up);
+      const bool is_silent = states_[owner].empty() && witnessed_[owner].empty();
+      const bool is_connected = peer != nullptr && peer->link == LinkState::Up;
+      is_missing = is_missing || (is_silent && is_connected);
     }
     return is_missing && 2 * count_equal(key, best) <= states_.size();
   }
@@ -132,9 +133,13 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
       const KeyState& best = result_.base.emplace_back(states_[owner][key]);
       // A version that only a minority has may still be lost, so it does not adopt the others.
       const auto needs_version = [&](const std::vector<KeyState>& other) {
-        return !other.empty() &&
-               ((other[key].version == best.version && !is_same(other[key], best)) ||
-                (other[key].version.is_zero() && other[key].is_present()));
+        if (other.empty()) {
+          return false;
+        }
+        const bool has_other_content =
+            other[key].version == best.version && !is_same(other[key], best);
+        const bool is_unversioned = other[key].version.is_zero() && other[key].is_present();
+        return has_other_content || is_unversioned;
       };
       if (std::ranges::any_of(states_, needs_version)) {
         // This must precede the pull, which replaces the leader's content and so changes the count.

@@ -70,8 +70,8 @@ void Scrubber::request() {
 void Scrubber::step() {
   const base::SteadyTime now = node_.environment.now();
   const bool is_due = is_requested_ || now >= due_ || !node_.state.get().has_adopted;
-  if (progress_.is_running || !is_due || !retry_.is_due(now) || !node_.state.is_whole() ||
-      node_.state.get().phase < Phase::Enforced) {
+  const bool is_possible = node_.state.is_whole() && node_.state.get().phase >= Phase::Enforced;
+  if (progress_.is_running || !is_due || !retry_.is_due(now) || !is_possible) {
     return;
   }
   progress_.is_running = true;

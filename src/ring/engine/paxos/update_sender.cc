@@ -32,10 +32,12 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
         began_(node_.environment.now()) {}
 
   bool can_take(const Operation& operation) const {
-    return !request_.runs_alone && !operation.runs_alone && !operation.command.empty() &&
-           operation.keys.size() == 1 && operation.level == request_.level &&
-           (operation.kind == Operation::Kind::Overwrite) == request_.is_overwrite &&
-           handlers_.size() < kBatchCommandsMax && bytes_ < kBatchBytesMax;
+    const bool may_share =
+        !operation.runs_alone && !operation.command.empty() && operation.keys.size() == 1;
+    const bool is_alike = operation.level == request_.level &&
+                          (operation.kind == Operation::Kind::Overwrite) == request_.is_overwrite;
+    const bool has_room = handlers_.size() < kBatchCommandsMax && bytes_ < kBatchBytesMax;
+    return !request_.runs_alone && may_share && is_alike && has_room;
   }
 
   void take(std::string command, const Stamp& abandoned, OperationHandler done) {

@@ -41,8 +41,9 @@ bool has_sound_content(const log::Append& append) {
   Effect effect;
   bool is_sound = true;
   const auto check = [&] {
-    is_sound = is_sound && effect.kind <= Effect::Kind::Opaque && !effect.keys.empty() &&
-               (effect.kind >= Effect::Kind::Update || effect.keys.size() == 1);
+    const bool has_valid_keys =
+        effect.kind >= Effect::Kind::Update ? !effect.keys.empty() : effect.keys.size() == 1;
+    is_sound = is_sound && effect.kind <= Effect::Kind::Opaque && has_valid_keys;
   };
   return std::ranges::all_of(append.entries, [&](const log::Entry& entry) {
     return for_each_in(entry.effects, effect, check) && is_sound;
@@ -113,8 +114,9 @@ NodeId LogTransport::next_hop(NodeId to) const {
   NodeId hop = node_.peers.is_up(to) ? to : 0;
   for (const NodeId id : node_.roster.others()) {
     const NodeStatus* const status = node_.peers.status(id);
-    if (id != to && status != nullptr && status->log && is_prompt(id) &&
-        std::ranges::count(status->log->unreached, to) == 0) {
+    const bool reaches_receiver =
+        status != nullptr && status->log && std::ranges::count(status->log->unreached, to) == 0;
+    if (id != to && reaches_receiver && is_prompt(id)) {
       hop = id;
       if (node_.peers.find(id)->is_local) {
         break;

@@ -66,8 +66,9 @@ void AntiEntropy::step() {
   std::optional<std::pair<base::SteadyTime, NodeId>> next;
   for (const NodeId partner : node_.layout().partners()) {
     const Schedule& schedule = schedules_[partner];
-    if (schedule.due <= now && schedule.retry.is_due(now) &&
-        node_.peers.in_step(partner) != nullptr && (!next || schedule.due < next->first)) {
+    const bool is_due = schedule.due <= now && schedule.retry.is_due(now);
+    const bool is_earliest = !next || schedule.due < next->first;
+    if (is_due && is_earliest && node_.peers.in_step(partner) != nullptr) {
       next = {schedule.due, partner};
     }
   }

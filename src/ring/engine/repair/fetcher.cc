@@ -17,9 +17,13 @@ void discard_pieces(NodeContext& node, const std::string& key, std::uint64_t id,
 
 bool is_sound(const FetchReply* reply, const Fetch& request) {
   const std::size_t count = request.wanted.size();
-  return reply != nullptr && reply->items.size() == count &&
-         (request.cursor ? reply->cursors && reply->cursors->size() == count : !reply->cursors) &&
-         std::ranges::none_of(reply->items, [](const Fetched& one) {
+  if (reply == nullptr || reply->items.size() != count) {
+    return false;
+  }
+  const bool has_expected_cursors =
+      request.cursor ? reply->cursors && reply->cursors->size() == count : !reply->cursors;
+  // Only this node's own store may name a staged value.
+  return has_expected_cursors && std::ranges::none_of(reply->items, [](const Fetched& one) {
            return one.item.value.encoding == kStagedEncoding;
          });
 }

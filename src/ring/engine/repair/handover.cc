@@ -37,9 +37,12 @@ void Handover::step() {
     node_.state.edit().has_adopted = false;
     node_.announce();
   }
-  if (node_.state.get().has_adopted && node_.state.get().phase == Phase::Enforced &&
-      are_owners_ready() && retry_.is_due(node_.environment.now()) &&
-      logs_.release(node_.state.get().outgoing)) {
+  const bool are_keys_versioned =
+      node_.state.get().has_adopted && node_.state.get().phase == Phase::Enforced;
+  if (!are_keys_versioned || !are_owners_ready() || !retry_.is_due(node_.environment.now())) {
+    return;
+  }
+  if (logs_.release(node_.state.get().outgoing)) {
     is_running_ = true;
     generation_ = node_.state.generation();
     ring_hash_ = node_.layout().hash();

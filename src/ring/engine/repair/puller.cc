@@ -154,9 +154,10 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     // Without a version, only the incarnation shows that the source still has what it had.
     const bool is_from_new_store =
         options_.replaces_equal && wanted.version.is_zero() && reply_.incarnation != incarnation_;
-    if (found.outcome != StoreOutcome::Done || is_from_new_store ||
-        !node_.state.is_current(generation_) || !puller_.replica_.owns(wanted.key) ||
-        is_obsolete(wanted.key)) {
+    const bool has_store_failed =
+        found.outcome != StoreOutcome::Done || !node_.state.is_current(generation_);
+    const bool is_still_wanted = puller_.replica_.owns(wanted.key) && !is_obsolete(wanted.key);
+    if (has_store_failed || is_from_new_store || !is_still_wanted) {
       done(StoreOutcome::Failed);
       return;
     }
@@ -208,14 +209,20 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
 
   bool is_purged_at_source(const std::string& key, const KeyState& local,
                            const Fetched& fetched) const {
-    const bool source_has_nothing =
-        (fetched.is_complete || trusts_any_source(key)) && fetched.item.version.is_zero() &&
-        fetched.outcome != Fetched::Outcome::TooLarge && !fetched.item.is_present();
-    return options_.rights != nullptr && source_has_nothing && !reply_.horizon.is_zero() &&
-           local.version.stamp <= reply_.horizon &&
-           (local.is_present() || !local.version.is_zero()) &&
-           options_.rights->erases.contains(node_.layout().place_of(key)) &&
-           !puller_.replica_.is_complete(key) && node_.settings.has(Safeguard::EraseInRecovery);
+    // Only a recovery erases, and only where its plan has made this source the judge.
+    const bool may_erase = options_.rights != nullptr &&
+                           options_.rights->erases.contains(node_.layout().place_of(key)) &&
+                           !puller_.replica_.is_complete(key);
+    if (!may_erase || !node_.settings.has(Safeguard::EraseInRecovery)) {
+      return false;
+    }
+    const bool is_source_reliable = fetched.is_complete || trusts_any_source(key);
+    const bool source_has_nothing = fetched.item.version.is_zero() && !fetched.item.is_present() &&
+                                    fetched.outcome != Fetched::Outcome::TooLarge;
+    const bool has_local_trace = local.is_present() || !local.version.is_zero();
+    const bool is_below_horizon =
+        !reply_.horizon.is_zero() && local.version.stamp <= reply_.horizon;
+    return is_source_reliable && source_has_nothing && has_local_trace && is_below_horizon;
   }
 
   bool is_better(const std::string& key, const KeyState& local, const Fetched& fetched) const {

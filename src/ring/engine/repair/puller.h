@@ -55,8 +55,8 @@ struct LogCopy {
     return version.is_logged() && version.stamp.origin == origin;
   }
   bool replaces(const Version& local, const Version& theirs) const {
-    return local < theirs ||
-           (local != theirs && is_exact && local.is_logged() && !is_of_term(local));
+    const bool may_be_rolled_back = is_exact && local.is_logged() && !is_of_term(local);
+    return local < theirs || (local != theirs && may_be_rolled_back);
   }
 };
 

@@ -53,8 +53,12 @@ class Round : public std::enable_shared_from_this<Round> {
   void on_digests(const Digests& request, const DigestsReply* reply) {
     const std::vector<std::uint64_t> own =
         node_.records.children(peer_, request.depth, request.nodes);
-    if (reply == nullptr || reply->source != source_ || !is_valid() || !node_.records.is_valid() ||
-        own.empty() || reply->children.size() != own.size()) {
+    const bool has_own_digests = is_valid() && node_.records.is_valid() && !own.empty();
+    if (!has_own_digests || reply == nullptr) {
+      done_(false);
+      return;
+    }
+    if (reply->source != source_ || reply->children.size() != own.size()) {
       done_(false);
       return;
     }

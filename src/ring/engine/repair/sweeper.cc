@@ -262,8 +262,9 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
           const KeyState& state = found.keys[i];
           const bool was_purged = state.version.is_zero() && !state.is_present() &&
                                   version.stamp <= node_.state.get().horizon;
-          if (may_replay || !replica_.is_complete(key) || replica_.is_suspect(key) ||
-              (state.version != version && !was_purged)) {
+          const bool may_vote =
+              !may_replay && replica_.is_complete(key) && !replica_.is_suspect(key);
+          if (!may_vote || (state.version != version && !was_purged)) {
             reply.answers.push_back(PurgeReply::Answer::Declines);
           } else if (state.is_present()) {
             reply.answers.push_back(PurgeReply::Answer::HasData);

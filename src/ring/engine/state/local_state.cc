@@ -272,8 +272,11 @@ void LocalState::review_epoch(NodeId id, const NodeStatus& peer) {
   const bool is_peer_voter = !peer.state.complete.empty();
   if (theirs > epoch_ && (!is_voter || (is_peer_voter && !peer.state.is_solo))) {
     enter_epoch(theirs, id);
-  } else if (theirs < epoch_ && is_peer_voter && !is_voter && !was_told_to_flush_ &&
-             !host_.has_voter_in(epoch_)) {
+    return;
+  }
+  // A later epoch that no voter has, and that no Flush has ordered, comes from a stale store.
+  const bool is_own_epoch_unbacked = !is_voter && !was_told_to_flush_;
+  if (theirs < epoch_ && is_peer_voter && is_own_epoch_unbacked && !host_.has_voter_in(epoch_)) {
     enter_epoch(theirs, id);
   }
 }

@@ -14,10 +14,12 @@ namespace {
 bool is_well_formed(const Status& status) {
   constexpr std::int64_t kUnixMsMax = std::int64_t{1} << 46;
   const NodeState& state = status.state;
-  return status.unix_ms >= 0 && status.unix_ms < kUnixMsMax &&
-         status.condition <= Condition::Left && state.phase <= Phase::Enforced &&
-         state.owned.is_well_formed() && state.complete.is_well_formed() &&
-         state.outgoing.is_well_formed() && is_well_formed(state.roster);
+  const bool has_valid_time = status.unix_ms >= 0 && status.unix_ms < kUnixMsMax;
+  const bool has_known_states =
+      status.condition <= Condition::Left && state.phase <= Phase::Enforced;
+  const bool has_valid_places = state.owned.is_well_formed() && state.complete.is_well_formed() &&
+                                state.outgoing.is_well_formed();
+  return has_valid_time && has_known_states && has_valid_places && is_well_formed(state.roster);
 }
 
 void report_mismatch(const NodeContext& node, NodeId sender, Compatibility compatibility) {

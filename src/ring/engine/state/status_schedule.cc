@@ -145,8 +145,9 @@ bool StatusSchedule::review(NodeId id) {
   if (status != nullptr && status->log && !status->is_stopping) {
     follow_up(status->log->unreached);
   }
-  if (status == nullptr || !status->log || peers_.in_step(id) == nullptr || !is_steady(*status) ||
-      status->members_hash != node_.roster.hash()) {
+  const bool is_in_step = status != nullptr && peers_.in_step(id) != nullptr &&
+                          status->members_hash == node_.roster.hash();
+  if (!is_in_step || !status->log || !is_steady(*status)) {
     due_.insert(id);
     peer.news_hash = 0;
     return true;

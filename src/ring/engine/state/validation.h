@@ -38,9 +38,11 @@ inline bool is_valid(const Read& request, unsigned /*segment_bits*/) {
 }
 
 inline bool is_valid(const Submit& request, unsigned /*segment_bits*/) {
+  if (request.is_overwrite && (request.keys.size() != 1 || request.commands.empty())) {
+    return false;
+  }
   return are_distinct_keys(request.keys) && request.level <= ring::Consistency::DcEachSafeQuorum &&
-         std::ranges::none_of(request.commands, &std::string::empty) &&
-         (!request.is_overwrite || (request.keys.size() == 1 && !request.commands.empty()));
+         std::ranges::none_of(request.commands, &std::string::empty);
 }
 
 inline bool is_valid(const Prepare& request, unsigned /*segment_bits*/) {
@@ -49,11 +51,15 @@ inline bool is_valid(const Prepare& request, unsigned /*segment_bits*/) {
 
 inline bool is_valid(const Accept& request, unsigned /*segment_bits*/) {
   const std::size_t count = request.keys.size();
-  return are_distinct_keys(request.keys) && !request.version.is_zero() &&
-         request.before.size() == count && request.reply_hashes.size() == request.commands.size() &&
-         std::ranges::none_of(request.commands, &std::string::empty) &&
-         (request.is_overwrite ? count == 1 && request.commands.size() == 1
-                               : request.expiry.size() == count);
+  const bool are_lists_parallel =
+      request.before.size() == count && request.reply_hashes.size() == request.commands.size();
+  const bool fits_kind = request.is_overwrite ? count == 1 && request.commands.size() == 1
+                                              : request.expiry.size() == count;
+  if (!are_lists_parallel || !fits_kind || request.version.is_zero()) {
+    return false;
+  }
+  return are_distinct_keys(request.keys) &&
+         std::ranges::none_of(request.commands, &std::string::empty);
 }
 
 inline bool is_valid(const Fetch& request, unsigned /*segment_bits*/) {

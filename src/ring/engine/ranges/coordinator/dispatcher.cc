@@ -51,8 +51,10 @@ void Dispatcher::serve_forward(const Forward& request, Respond<ForwardReply> res
 }
 
 bool Dispatcher::belongs_in_log(const Submit& request, const Range& range) const {
-  if (!directory_.is_on() || request.level != ring::Consistency::DcOne || request.is_overwrite ||
-      request.commands.size() != 1 || request.home == node_.self()) {
+  // An update leaves a log only at DC_ONE, and then runs alone.
+  const bool may_have_left_log = request.level == ring::Consistency::DcOne &&
+                                 !request.is_overwrite && request.commands.size() == 1;
+  if (!directory_.is_on() || !may_have_left_log || request.home == node_.self()) {
     return false;
   }
   const std::string_view key = request.keys.front();

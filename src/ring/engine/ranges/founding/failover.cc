@@ -145,9 +145,12 @@ OrderingStatus Failover::status() const {
 }
 
 bool Failover::tolerates(const NodeStatus& peer) const {
-  return other_rules_hash_ != 0 && peer.log &&
-         peer.log->failover.other_rules_hash == other_rules_hash_ &&
-         (overrides_file() || peer.log->failover.overrides_file);
+  if (other_rules_hash_ == 0 || !peer.log) {
+    return false;  // One of the two cannot take part in a failover.
+  }
+  const OrderingStatus& theirs = peer.log->failover;
+  return theirs.other_rules_hash == other_rules_hash_ &&
+         (overrides_file() || theirs.overrides_file);
 }
 
 void Failover::absorb(const Ordering& theirs) {

@@ -134,8 +134,13 @@ void Founder::complete(Census& census) const {
     if (is_moving && ordering.abandons(node_.roster.find(id)->entry.datacenter)) {
       census.abandoned.insert(id);
       census.replies.erase(id);
-    } else if (!is_forced_ && may_have_data && (is_moving || node_.peers.at(id).is_local) &&
-               !census.replies.contains(id) && !node_.peers.has_lost_records(id)) {
+      continue;
+    }
+    if (is_forced_ || !may_have_data || census.replies.contains(id)) {
+      continue;
+    }
+    const bool may_have_voted = is_moving || node_.peers.at(id).is_local;
+    if (may_have_voted && !node_.peers.has_lost_records(id)) {
       census.absent.insert(id);
     }
   }

@@ -39,8 +39,10 @@ bool ProtocolSwitch::can_switch() const {
     const NodeStatus* const status = node_.peers.status(id);
     return anti_entropy_.has_compared(id) || (status != nullptr && status->records == 0);
   };
-  return state.phase == Phase::Enforced && state.has_adopted && node_.state.is_whole() &&
-         node_.records.is_valid() && !node_.state.is_full() && unrepairable_.count() == 0 &&
+  const bool are_keys_versioned = state.phase == Phase::Enforced && state.has_adopted;
+  const bool has_all_keys =
+      node_.state.is_whole() && node_.records.is_valid() && unrepairable_.count() == 0;
+  return are_keys_versioned && has_all_keys && !node_.state.is_full() &&
          std::ranges::all_of(node_.layout().partners(), is_compared);
 }
 

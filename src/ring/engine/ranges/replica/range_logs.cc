@@ -129,17 +129,26 @@ void RangeLogs::tick() {
 
 void RangeLogs::check_catching_up() {
   const auto is_behind = [this](const LogRange& range) {
-    const RangeStatus* const status =
-        range.range->is_own ? directory_.status_of(node_.self(), range) : nullptr;
+    if (!range.range->is_own) {
+      return false;
+    }
+    const RangeStatus* const status = directory_.status_of(node_.self(), range);
     const RangeReplica* const replica = status == nullptr ? nullptr : find(status->charter.ballot);
-    return range.range->is_own && (replica == nullptr || !replica->log().is_up_to_date()) &&
-           (directory_.has_majority(range.voters) || node_.peers.is_settling());
+    if (replica != nullptr && replica->log().is_up_to_date()) {
+      return false;
+    }
+    // Without a majority the range gets no leader, so waiting would not help.
+    return directory_.has_majority(range.voters) || node_.peers.is_settling();
   };
   if (node_.state.get().complete != node_.state.get().owned) {
     is_catching_up_ = true;
-  } else if (is_catching_up_ && node_.state.is_ready() &&
-             (!has_logs() || node_.state.is_full() || !obstacle().empty() ||
-              std::ranges::none_of(layout()->ranges, is_behind))) {
+    return;
+  }
+  if (!is_catching_up_ || !node_.state.is_ready()) {
+    return;
+  }
+  const bool is_waiting_futile = !has_logs() || node_.state.is_full() || !obstacle().empty();
+  if (is_waiting_futile || std::ranges::none_of(layout()->ranges, is_behind)) {
     is_catching_up_ = false;
     node_.announce();
   }

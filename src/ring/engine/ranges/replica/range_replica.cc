@@ -298,8 +298,14 @@ void RangeReplica::copy(NodeId leader, std::uint64_t time) {
 
 /// A recovery comes first, because it also finds values and records that the store has lost singly.
 void RangeReplica::continue_copy() {
-  if (copy_source_ == 0 || copy_ != nullptr || !copy_retry_.is_due(node_.environment.now()) ||
-      !is_running() || !node_.records.is_valid() || !node_.state.get().complete.contains(places_)) {
+  const bool is_due =
+      copy_source_ != 0 && copy_ == nullptr && copy_retry_.is_due(node_.environment.now());
+  if (!is_due || !is_running()) {
+    return;
+  }
+  const bool has_recovered =
+      node_.records.is_valid() && node_.state.get().complete.contains(places_);
+  if (!has_recovered) {
     return;
   }
   is_checked_ = true;
