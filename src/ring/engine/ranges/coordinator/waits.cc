@@ -54,14 +54,16 @@ bool Waits::call(std::uint64_t ticket) {
   }
   Wait& wait = found->second;
   // An element that is popped for a closed connection is lost.
-  if (!wait.is_attempting && !wait.miss.empty() && wait.batch.waiter != nullptr &&
+  if (!wait.is_attempting() && !wait.miss.empty() && wait.batch.waiter != nullptr &&
       wait.batch.waiter->has_left()) {
     end(ticket);
     return true;
   }
-  wait.is_called = std::exchange(wait.is_attempting, true);
-  if (!wait.is_called) {
+  if (wait.stage == Stage::Parked) {
+    wait.stage = Stage::Attempting;
     submit_attempt(ticket, wait);
+  } else {
+    wait.stage = Stage::CalledAgain;
   }
   return true;
 }
@@ -104,13 +106,13 @@ void Waits::on_result(std::uint64_t ticket, BatchResult result) {
     waits_.extract(ticket).mapped().done(std::move(result));
     return;
   }
-  wait.is_attempting = false;
+  const bool was_called = std::exchange(wait.stage, Stage::Parked) == Stage::CalledAgain;
   // An attempt that has outcomes has failed, or has gone through another node.
   const bool needs_polling =
       !result.outcomes.empty() || (wait.batch.waiter != nullptr && wait.batch.waiter->polls);
   if (wait.is_ending) {
     end(ticket);
-  } else if (wait.is_called) {
+  } else if (was_called) {
     call(ticket);
   } else if (needs_polling && !std::exchange(wait.has_timer, true)) {
     node_.environment.after(kWaitPollInterval, [this, ticket] {
@@ -132,13 +134,13 @@ void Waits::end(std::uint64_t ticket) {
   // The leader drops an attempt that it still holds, so only one without a client is withdrawn.
   const bool is_abandoned = wait.batch.waiter != nullptr && wait.batch.waiter->is_abandoned;
   const auto known = leaders_.find(wait.shape);
-  if (wait.is_attempting && is_abandoned && wait.batch.waiter->proxy != 0) {
+  if (wait.is_attempting() && is_abandoned && wait.batch.waiter->proxy != 0) {
     transport_.send({}, wait.batch.waiter->proxy, log::Withdrawal{ticket});
-  } else if ((!wait.is_attempting || is_abandoned) && known != leaders_.end() &&
+  } else if ((!wait.is_attempting() || is_abandoned) && known != leaders_.end() &&
              known->second.leader != 0) {
     transport_.send(known->second.ballot, known->second.leader, log::Withdrawal{ticket});
   }
-  if (!wait.is_attempting) {
+  if (!wait.is_attempting()) {
     Wait ended = std::move(waits_.extract(found).mapped());
     ended.done({.replies = std::move(ended.miss)});
   }

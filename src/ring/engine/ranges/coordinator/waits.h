@@ -49,15 +49,20 @@ class Waits {
 
     friend auto operator<=>(const Leadership&, const Leadership&) = default;
   };
+  ///   Parked --call()--> Attempting --call()--> CalledAgain
+  ///     ^------- a miss -----/                      \-- a miss --> Attempting
+  enum class Stage : std::uint8_t { Parked, Attempting, CalledAgain };
+
   struct Wait {
+    bool is_attempting() const noexcept { return stage != Stage::Parked; }
+
     RequestBatch batch{};
     BatchHandler done{};
     std::uint64_t since = 0;
     std::uint64_t shape = 0;  // Of the range of the last attempt.
     std::string miss{};       // The replies of the first attempt.
-    bool is_attempting = false;
-    bool is_called = false;  // It was called during its attempt.
-    bool is_ending = false;
+    Stage stage = Stage::Parked;
+    bool is_ending = false;  // The wait ends with its open attempt.
     bool has_timer = false;
   };
 

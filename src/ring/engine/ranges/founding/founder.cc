@@ -86,7 +86,7 @@ std::optional<base::Millis> Founder::patience() const {
 }
 
 void Founder::step() {
-  if (is_running_) {
+  if (stage_ != Stage::Idle) {
     return;
   }
   const std::optional<base::Millis> delay = patience();
@@ -107,7 +107,7 @@ void Founder::step() {
     needed_since_ = now;
   }
   if (now >= std::max(retry_at_, *needed_since_ + *delay)) {
-    is_running_ = true;
+    stage_ = Stage::Trial;
     survey({}, &Founder::on_trial);
   }
 }
@@ -226,6 +226,7 @@ void Founder::on_trial(const Census& census) {
     retry_after(tuning.election_timeout * kTimeoutsPerTurn);
   } else {
     node_.clock.observe(fence);
+    stage_ = Stage::Founding;
     ballot_ = node_.clock.next();
     node_.wake();
     survey(ballot_, &Founder::on_fenced);
@@ -293,8 +294,8 @@ void Founder::on_checked(const Census& census) {
 
 void Founder::finish() {
   // A log that begins without a voter's acknowledged writes would lose them.
-  KVF_CHECK(plan_.awaited == 0 && !ballot_.is_zero());
-  on_founded_(range_, {.ballot = std::exchange(ballot_, {}),
+  KVF_CHECK(plan_.awaited == 0 && stage_ == Stage::Founding);
+  on_founded_(range_, {.ballot = ballot_,
                        .shape = range_.shape,
                        .voters = range_.voters,
                        .heirs = std::move(plan_.heirs),
@@ -306,13 +307,12 @@ void Founder::finish() {
 }
 
 void Founder::fail() {
-  ballot_ = {};
   retry_after(retry_.on_failure(node_.environment.now()));
   node_.wake();
 }
 
 void Founder::retry_after(base::Millis delay) {
-  is_running_ = false;
+  stage_ = Stage::Idle;
   retry_at_ = node_.environment.now() + delay;
   node_.wake_after(delay);
 }

@@ -52,11 +52,13 @@ class Founder : public std::enable_shared_from_this<Founder> {
   void cancel();
 
   /// Whether an attempt has begun to fence the old logs.
-  bool is_founding() const noexcept { return !ballot_.is_zero(); }
+  bool is_founding() const noexcept { return stage_ == Stage::Founding; }
   /// Explains why the last attempt has failed, or is empty.
   const std::string& obstacle() const noexcept { return obstacle_; }
 
  private:
+  ///   Idle --step()--> Trial --it can succeed--> Founding      (retry_after() returns to Idle)
+  enum class Stage : std::uint8_t { Idle, Trial, Founding };
   using Next = void (Founder::*)(const Census&);
 
   bool is_valid() const;
@@ -87,11 +89,11 @@ class Founder : public std::enable_shared_from_this<Founder> {
   std::optional<base::SteadyTime> needed_since_;
   base::SteadyTime retry_at_{};
   RetryTimer retry_;
-  Stamp ballot_;
+  Stage stage_ = Stage::Idle;
+  Stamp ballot_;  // That of the new log, from the stage Founding on.
   FoundingPlan plan_;
   std::shared_ptr<LogCopy> copy_;
   std::string obstacle_;
-  bool is_running_ = false;
   bool is_cancelled_ = false;
   bool is_forced_ = false;
   bool has_awaited_election_ = false;
