@@ -10,7 +10,7 @@
 
 #include "fuzz/fuzz_support.h"
 #include "ring/engine/ranges/founding/founding_plan.h"
-#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/replica/replay_plan.h"
 #include "ring/engine/ranges/replica/waitlist.h"
@@ -131,19 +131,19 @@ void check_hard_state(std::string_view bytes) {
 
 /// The replies are those of the nodes 1, 2 and so on.
 void check_survey(std::string_view bytes) {
-  Census census{.founder = 1, .voters = {1, 2, 3}, .absent = {1, 2, 3}};
-  census.places.append({0, 1'000});
+  SurveyResult result{.founder = 1, .voters = {1, 2, 3}, .absent = {1, 2, 3}};
+  result.places.append({0, 1'000});
   SurveyReply reply;
   NodeId node = 0;
   for_each_in(bytes, reply, [&] {
-    if (is_well_formed(reply.tenures)) {
-      census.replies[++node] = reply;
-      census.absent.erase(node);
+    if (is_well_formed(reply.replicas)) {
+      result.replies[++node] = reply;
+      result.absent.erase(node);
     }
   });
-  for (const FoundingPlan::Source& source : plan_founding(census, {}).sources) {
-    require(source.node != census.founder && census.replies.contains(source.node) &&
-            census.places.contains(source.places));
+  for (const FoundingPlan::Source& source : plan_founding(result, {}).sources) {
+    require(source.node != result.founder && result.replies.contains(source.node) &&
+            result.places.contains(source.places));
   }
 }
 
@@ -152,7 +152,7 @@ void check_state(std::string_view bytes) {
   base::Result<NodeState> state = parse_node_state(std::string(bytes) + encode(hash_bytes(bytes)));
   if (state) {
     mark_inexact(state->log, state->complete);
-    drop_tenures(state->log, state->outgoing);
+    drop_replicas(state->log, state->outgoing);
     const base::Result<NodeState> second = parse_node_state(serialize(*state));
     require(second && (state->log.phase == LogPhase::Off || *second == *state));
   }

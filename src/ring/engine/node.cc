@@ -109,7 +109,7 @@ void Node::tick() {
 }
 
 void Node::on_store_opened(std::span<const StoredHardState> hard_states,
-                           std::vector<Tenure> reloaded) {
+                           std::vector<StoredReplica> reloaded) {
   failover.on_store_opened();
   logs.on_store_opened(hard_states, std::move(reloaded));
 }

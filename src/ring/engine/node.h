@@ -128,7 +128,7 @@ struct Node final : private JobRunner,
     status_exchange.on_state_loaded(stored);
   }
   void on_store_opened(std::span<const StoredHardState> hard_states,
-                       std::vector<Tenure> reloaded) override;
+                       std::vector<StoredReplica> reloaded) override;
   void on_store_wiped() override;
   void on_store_ready() override;
   void on_new_incarnation(const Incarnation& incarnation) override {

@@ -64,7 +64,7 @@ struct Export {
   static constexpr MessageType kType = MessageType::Export;
 
   NodeId replica = 0;
-  std::uint64_t shape = 0;  // As in Charter.
+  std::uint64_t shape = 0;  // As in LogConfig.
   std::uint64_t id = 0;     // It is random, and the same for all pages.
   std::uint64_t page = 0;
   std::optional<bool> takes_pieces{};  // It is set only with RingProfile::takes_pieces.

@@ -24,7 +24,7 @@ enum class LogPhase : std::uint8_t {
 };
 
 /// Describes one log. Its founder makes it, and it never changes.
-struct Charter {
+struct LogConfig {
   Stamp ballot{};           // Identifies the log. A later log of the same places has a higher one.
   std::uint64_t shape = 0;  // A hash of the range's places and owners, and of who votes.
   std::vector<NodeId> voters{};
@@ -34,53 +34,53 @@ struct Charter {
   static auto fields(auto& self) {
     return std::tie(self.ballot, self.shape, self.voters, self.heirs, self.is_merged);
   }
-  friend bool operator==(const Charter&, const Charter&) = default;
+  friend bool operator==(const LogConfig&, const LogConfig&) = default;
 };
 
 /// A node's replica of one log. A later log takes its places away.
-struct Tenure {
-  Charter charter{};
+struct StoredReplica {
+  LogConfig config{};
   PlaceSet places{};
   /// Identifies the hard state in the store. It is 0 once the replica has ended for good.
   std::uint64_t slot = 0;
   std::string hard_state{};  // An encoded log::HardState. The one in the slot overrides it.
 
   static auto fields(auto& self) {
-    return std::tie(self.charter, self.places, self.slot, self.hard_state);
+    return std::tie(self.config, self.places, self.slot, self.hard_state);
   }
-  friend bool operator==(const Tenure&, const Tenure&) = default;
+  friend bool operator==(const StoredReplica&, const StoredReplica&) = default;
 };
 
 /// A promise to take no part in a log of these places that has a lower ballot.
-struct Fence {
+struct Promise {
   Stamp ballot{};
   PlaceSet places{};
 
   static auto fields(auto& self) { return std::tie(self.ballot, self.places); }
-  friend bool operator==(const Fence&, const Fence&) = default;
+  friend bool operator==(const Promise&, const Promise&) = default;
 };
 
 struct LogState {
   LogPhase phase = LogPhase::Off;
-  std::vector<Tenure> tenures{};  // Their places are disjoint,
-  std::vector<Fence> fences{};    // and so are these.
+  std::vector<StoredReplica> replicas{};  // Their places are disjoint,
+  std::vector<Promise> promises{};        // and so are these.
 
-  static auto fields(auto& self) { return std::tie(self.phase, self.tenures, self.fences); }
+  static auto fields(auto& self) { return std::tie(self.phase, self.replicas, self.promises); }
   friend bool operator==(const LogState&, const LogState&) = default;
 };
 
 /// One range that the sender owns.
 struct RangeStatus {
-  Charter charter{};  // Only the shape is set while the sender takes part in no log.
-  Stamp fence{};      // The highest for any of its places.
+  LogConfig config{};  // Only the shape is set while the sender takes part in no log.
+  Stamp promise{};     // The highest for any of its places.
   NodeId leader = 0;
   std::uint32_t term = 0;
   bool is_current = false;  // The sender's data is exactly that of a position in a log.
   bool is_founding = false;
-  std::vector<std::uint64_t> lags{};  // From the leader, by seat: the unconfirmed entries.
+  std::vector<std::uint64_t> lags{};  // From the leader, by member: the unconfirmed entries.
 
   static auto fields(auto& self) {
-    return std::tie(self.charter, self.fence, self.leader, self.term, self.is_current,
+    return std::tie(self.config, self.promise, self.leader, self.term, self.is_current,
                     self.is_founding, self.lags);
   }
   friend bool operator==(const RangeStatus&, const RangeStatus&) = default;

@@ -236,7 +236,7 @@ struct FetchReply {
 };
 
 struct LeaderTerm {
-  Stamp ballot{};  // Of the log's Charter.
+  Stamp ballot{};  // Of the log's LogConfig.
   std::uint32_t term = 0;
 
   static auto fields(auto& self) { return std::tie(self.ballot, self.term); }
@@ -378,7 +378,7 @@ struct Flush {
 struct LogHeader {
   NodeId sender = 0;
   NodeId receiver = 0;         // Any other node passes the frame on to it.
-  Stamp ballot{};              // Of the log's Charter.
+  Stamp ballot{};              // Of the log's LogConfig.
   bool suspects_link = false;  // The receiver should answer through a third node too.
 
   static auto fields(auto& self) {
@@ -406,15 +406,15 @@ struct Forward {
 
 struct SurveyReply {
   Stamp clock{};
-  Stamp fence{};  // The highest at the places.
+  Stamp promise{};  // The highest at the places.
   bool is_complete = false;
   bool is_leader = false;
-  bool is_busy = false;  // A fence now would leave the outcome of some requests unknown.
-  std::vector<Tenure> tenures{};
+  bool is_busy = false;  // A promise now would leave the outcome of some requests unknown.
+  std::vector<StoredReplica> replicas{};
 
   static auto fields(auto& self) {
-    return std::tie(self.clock, self.fence, self.is_complete, self.is_leader, self.is_busy,
-                    self.tenures);
+    return std::tie(self.clock, self.promise, self.is_complete, self.is_leader, self.is_busy,
+                    self.replicas);
   }
 };
 

@@ -44,17 +44,17 @@ bool has_valid_fields(const NodeState& state) {
                                  is_well_formed(state.members.list) &&
                                  is_well_formed(state.members.accepted);
   const bool has_valid_logs =
-      is_well_formed(state.log.tenures) &&
-      std::ranges::all_of(state.log.fences, &PlaceSet::is_well_formed, &Fence::places);
+      is_well_formed(state.log.replicas) &&
+      std::ranges::all_of(state.log.promises, &PlaceSet::is_well_formed, &Promise::places);
   return has_known_phases && has_valid_places && has_valid_members && has_valid_logs;
 }
 
 }  // namespace
 
-bool is_well_formed(const std::vector<Tenure>& tenures) noexcept {
-  return std::ranges::all_of(tenures, [](const Tenure& tenure) {
-    return !tenure.places.empty() && tenure.places.is_well_formed() &&
-           !tenure.charter.ballot.is_zero();
+bool is_well_formed(const std::vector<StoredReplica>& replicas) noexcept {
+  return std::ranges::all_of(replicas, [](const StoredReplica& stored) {
+    return !stored.places.empty() && stored.places.is_well_formed() &&
+           !stored.config.ballot.is_zero();
   });
 }
 

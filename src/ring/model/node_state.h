@@ -64,7 +64,7 @@ struct NodeState {
 /// its id, so that an earlier release can be put back as long as it could take part.
 inline constexpr std::uint8_t kNodeStateFormat = 3;
 
-bool is_well_formed(const std::vector<Tenure>& tenures) noexcept;
+bool is_well_formed(const std::vector<StoredReplica>& replicas) noexcept;
 
 /// The format byte, the fields (codec.h), and hash_bytes() of both.
 std::string serialize(const NodeState& state);

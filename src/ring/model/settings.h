@@ -52,7 +52,7 @@ enum class Safeguard : std::uint8_t {
   RepairMissed,
   ReplaceHigherVersions,
   LoggedOnlyFromLeader,
-  Fence,
+  Promise,
   FoundingWitnesses,
   FoundFromBest,
   UnorderedBarrier,

@@ -185,7 +185,7 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"RepairMissed", Safeguard::RepairMissed, 1, run_missed_effect},
     {"ReplaceHigherVersions", Safeguard::ReplaceHigherVersions},
     {"LoggedOnlyFromLeader", Safeguard::LoggedOnlyFromLeader},
-    {"Fence", Safeguard::Fence, 473},
+    {"Fence", Safeguard::Promise, 473},
     {"FoundingWitnesses", Safeguard::FoundingWitnesses, 1, run_write_without_witness},
     {"FoundFromBest", Safeguard::FoundFromBest, 69},
     {"UnorderedBarrier", Safeguard::UnorderedBarrier, 1, run_unordered_overwrite},

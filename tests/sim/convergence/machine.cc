@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/state/layout.h"
 #include "ring/hints/open_hints.h"
 #include "tests/sim/convergence/describe.h"
@@ -32,12 +32,12 @@ bool Machine::has_all_writes(bool may_copy) const {
   }
   load_hard_states(state->log, hard_states);
   PlaceSet witnessed;
-  for (const Tenure& tenure : state->log.tenures) {
+  for (const StoredReplica& stored : state->log.replicas) {
     // One of two voters confirms reads while it copies, so it may lack what they have shown.
-    const auto worst = may_copy && tenure.charter.voters.size() > 2 ? log::Standing::Copying
-                                                                    : log::Standing::Current;
-    if (parse_hard_state(tenure.hard_state).standing <= worst) {
-      witnessed.add(tenure.places);
+    const auto worst = may_copy && stored.config.voters.size() > 2 ? log::Standing::Copying
+                                                                   : log::Standing::Current;
+    if (parse_hard_state(stored.hard_state).standing <= worst) {
+      witnessed.add(stored.places);
     }
   }
   return state->log.phase == LogPhase::Off || witnessed.contains(state->owned);

@@ -28,7 +28,7 @@ void Exports::serve(const Export& request, Respond<ExportReply> respond) {
       refusal.error = "it is serving too many backups";
     } else {
       open_[request.id] =
-          std::make_shared<RangeExport>(node_, logs_, browse_service_, status->charter.ballot,
+          std::make_shared<RangeExport>(node_, logs_, browse_service_, status->config.ballot,
                                         range->range->places, request.takes_pieces.has_value());
     }
     if (!refusal.error.empty()) {

@@ -80,7 +80,7 @@ Stamp Acceptor::promise(std::span<const std::string> keys, std::span<const KeySt
   KVF_CHECK(keys.size() == states.size() && permits_ballot(ballot, bound(keys, states)));
   Stamp highest = node_.state.floor();
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    Promise& promised = promises_[keys[i]];
+    KeyPromise& promised = promises_[keys[i]];
     const Version& version = states[i].version;
     const Stamp accepted = version.count == 0 ? Stamp{} : version.stamp;
     Stamp rival;
@@ -100,7 +100,7 @@ void Acceptor::on_written(const std::string& key, const Version& before, const V
       promises_.erase(promise);
     }
   } else if (before.count != 0 && !after.is_zero()) {
-    promises_.try_emplace(key, Promise{.ballot = before.stamp});
+    promises_.try_emplace(key, KeyPromise{.ballot = before.stamp});
   }
 }
 

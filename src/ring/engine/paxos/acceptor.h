@@ -60,7 +60,7 @@ class Acceptor {
   void tick();
 
  private:
-  struct Promise {
+  struct KeyPromise {
     Stamp ballot{};
     Stamp rival{};  // The highest earlier ballot of another leader.
   };
@@ -69,7 +69,7 @@ class Acceptor {
   const LocalReplica& replica_;
   Recovery& recovery_;
   /// A key's version stands for the promises up to its stamp, unless it is that of an overwrite.
-  std::unordered_map<std::string, Promise> promises_;
+  std::unordered_map<std::string, KeyPromise> promises_;
 };
 
 }  // namespace kvferry::convergence

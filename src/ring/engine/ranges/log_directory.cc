@@ -50,7 +50,7 @@ const RangeStatus* LogDirectory::status_of(NodeId id, const LogRange& range) con
     statuses = is_known && status->log ? &status->log->ranges : nullptr;
   }
   for (std::size_t i = 0; statuses != nullptr && i < statuses->size(); ++i) {
-    if ((*statuses)[i].charter.shape == range.shape) {
+    if ((*statuses)[i].config.shape == range.shape) {
       return &(*statuses)[i];
     }
   }
@@ -81,7 +81,7 @@ Stamp LogDirectory::latest_ballot(const LogRange& range) const {
   Stamp latest;
   for (const Owner& owner : range.range->owners) {
     if (const RangeStatus* const status = status_of(owner.id, range)) {
-      latest = std::max(latest, status->charter.ballot);
+      latest = std::max(latest, status->config.ballot);
     }
   }
   return latest;
@@ -93,7 +93,7 @@ const RangeStatus* LogDirectory::leader_status_of(const LogRange& range) const {
   for (const NodeId voter : range.voters) {
     const RangeStatus* const status = status_of(voter, range);
     if (status != nullptr && status->leader != 0 && node_.peers.is_responsive(voter)) {
-      const std::pair rank(status->charter.ballot, status->term);
+      const std::pair rank(status->config.ballot, status->term);
       found = rank > latest || (rank == latest && status->leader == voter) ? status : found;
       latest = std::max(latest, rank);
     }

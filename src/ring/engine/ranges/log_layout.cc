@@ -12,9 +12,9 @@ namespace {
 
 /// Each rack prefers to lead an equal share of the ring. A range goes by its middle, which no
 /// change to other ranges can move.
-std::vector<Owner> seats_of(const Layout& layout, const Range& range, std::uint32_t datacenter) {
-  std::vector<Owner> seats = range.leaders;
-  std::ranges::stable_sort(seats, {}, [&](const Owner& owner) {
+std::vector<Owner> members_of(const Layout& layout, const Range& range, std::uint32_t datacenter) {
+  std::vector<Owner> members = range.leaders;
+  std::ranges::stable_sort(members, {}, [&](const Owner& owner) {
     return std::pair(owner.datacenter != datacenter,
                      std::string_view(layout.ring().racks()[owner.rack].name));
   });
@@ -25,8 +25,8 @@ std::vector<Owner> seats_of(const Layout& layout, const Range& range, std::uint3
   const std::uint64_t share = layout.ring().arcs().back().last / racks;
   const auto preferred =
       static_cast<std::ptrdiff_t>(std::midpoint(widest.first, widest.last) / share % racks);
-  std::rotate(seats.begin(), seats.begin() + preferred, seats.begin() + racks);
-  return seats;
+  std::rotate(members.begin(), members.begin() + preferred, members.begin() + racks);
+  return members;
 }
 
 }  // namespace
@@ -55,10 +55,10 @@ LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in, std::string orderi
   };
   for (const Range& range : layout->ranges()) {
     LogRange& logged = ranges.emplace_back(
-        LogRange{.range = &range, .seats = seats_of(*layout, range, datacenter)});
+        LogRange{.range = &range, .members = members_of(*layout, range, datacenter)});
     logged.group.ordering_datacenter = rank_by_name(datacenter);
     std::string shape = encode(range.places);
-    for (const Owner& owner : logged.seats) {
+    for (const Owner& owner : logged.members) {
       shape += encode(owner.id);
       logged.group.members.push_back({owner.id, rank_by_name(owner.datacenter)});
       if (owner.datacenter == datacenter) {

@@ -17,8 +17,8 @@ namespace kvferry::convergence {
 
 struct LogRange {
   const Range* range = nullptr;
-  std::uint64_t shape = 0;       // As in Charter.
-  std::vector<Owner> seats{};    // The voters in the order in which they lead, and then the others.
+  std::uint64_t shape = 0;       // As in LogConfig.
+  std::vector<Owner> members{};  // The voters in the order in which they lead, and then the others.
   log::Group group{};            // In the same order.
   std::vector<NodeId> voters{};  // In the same order.
 };

@@ -199,12 +199,13 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
   }
 
   bool is_obsolete(const std::string& key) const {
-    const auto is_later = [&](const Fence& fence) {
-      return fence.ballot > options_.log->ballot &&
-             fence.places.contains(node_.layout().place_of(key));
+    const auto is_later = [&](const Promise& promise) {
+      return promise.ballot > options_.log->ballot &&
+             promise.places.contains(node_.layout().place_of(key));
     };
-    return options_.log != nullptr && (options_.log->is_cancelled ||
-                                       std::ranges::any_of(node_.state.get().log.fences, is_later));
+    return options_.log != nullptr &&
+           (options_.log->is_cancelled ||
+            std::ranges::any_of(node_.state.get().log.promises, is_later));
   }
 
   bool is_purged_at_source(const std::string& key, const KeyState& local,

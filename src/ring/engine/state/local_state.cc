@@ -32,10 +32,10 @@ LocalState::LocalState(NodeRuntime& node, members::Members& members, LocalStateH
 
 namespace {
 
-std::vector<Tenure> reloaded_tenures(const base::Result<NodeState>& stored, bool is_own,
-                                     const StoreOpening& opening) {
+std::vector<StoredReplica> reloaded_replicas(const base::Result<NodeState>& stored, bool is_own,
+                                             const StoreOpening& opening) {
   const bool is_reloaded = is_own && !opening.is_intact && opening.has_reloaded && !stored->is_solo;
-  return is_reloaded ? stored->log.tenures : std::vector<Tenure>();
+  return is_reloaded ? stored->log.replicas : std::vector<StoredReplica>();
 }
 
 }  // namespace
@@ -82,7 +82,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
     lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
   }
   state_.syncs_writes = opening_.syncs_writes;
-  host_.on_store_opened(opening_.hard_states, reloaded_tenures(stored, is_own, opening_));
+  host_.on_store_opened(opening_.hard_states, reloaded_replicas(stored, is_own, opening_));
   if (state_.epoch == epoch_) {
     become_ready();
   } else {

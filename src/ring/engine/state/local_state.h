@@ -74,7 +74,7 @@ class LocalState final : public StoreListener {
 
   /// Takes a new incarnation, and stops voting until recovery has ended.
   void lose_data(std::string_view reason);
-  /// Forgets all logs and fences, so that the replicas copy from the leaders of later logs.
+  /// Forgets all logs and promises, so that the replicas copy from the leaders of later logs.
   void discard_logs();
   void follow_layout(const Layout& layout, const PlaceSet& missed);
   /// Draws the consequences of a member's status for this node's epoch and completeness.

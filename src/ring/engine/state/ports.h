@@ -32,9 +32,10 @@ class LocalStateHost {
  public:
   /// The node has taken over the state that its store had saved.
   virtual void on_state_loaded(const NodeState& stored) = 0;
-  /// `reloaded` has the tenures of a store that has restarted from files, which may be out of date.
+  /// `reloaded` has the stored replicas of a store that has restarted from files, which may be out
+  /// of date.
   virtual void on_store_opened(std::span<const StoredHardState> hard_states,
-                               std::vector<Tenure> reloaded) = 0;
+                               std::vector<StoredReplica> reloaded) = 0;
   /// A flush has emptied the store.
   virtual void on_store_wiped() = 0;
   virtual void on_store_ready() = 0;

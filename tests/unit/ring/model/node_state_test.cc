@@ -84,14 +84,14 @@ TEST(NodeState, ReadsAndWritesTheFixtureOfFormatOne) {
 
 TEST(NodeState, ReadsAndWritesTheFixtureOfFormatTwo) {
   NodeState state = fixture_state();
-  const Charter charter{
+  const LogConfig config{
       .ballot = {25, 26}, .shape = 27, .voters = {28, 29}, .heirs = {29}, .is_merged = true};
   state.log = {.phase = LogPhase::On,
-               .tenures = {{.charter = charter,
-                            .places = places({{0, 99}}),
-                            .slot = 30,
-                            .hard_state = "marks"}},
-               .fences = {{.ballot = {31, 32}, .places = places({{0, 199}})}}};
+               .replicas = {{.config = config,
+                             .places = places({{0, 99}}),
+                             .slot = 30,
+                             .hard_state = "marks"}},
+               .promises = {{.ballot = {31, 32}, .places = places({{0, 199}})}}};
   state.ordering = {.generation = 33,
                     .stamp = {34, 35},
                     .stage = Ordering::Stage::Moved,

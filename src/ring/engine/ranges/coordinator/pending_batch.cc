@@ -298,9 +298,9 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
           node_.environment.unix_ms() +
           std::chrono::floor<base::Millis>(*deadline_ - node_.environment.now()).count();
     }
-    for (std::size_t seat = 0; seat < range_->group.members.size(); ++seat) {
-      if (demand_.includes(range_->seats[seat].datacenter)) {
-        submission.datacenters |= only_datacenter(range_->group.members[seat].datacenter);
+    for (std::size_t member = 0; member < range_->group.members.size(); ++member) {
+      if (demand_.includes(range_->members[member].datacenter)) {
+        submission.datacenters |= only_datacenter(range_->group.members[member].datacenter);
       }
     }
     route_ = &runner_.routes_.route_of(*range_);

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/state/node_context.h"
 
@@ -36,12 +36,12 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
       layout_ = directory_.layout();
       ranges_.clear();
       for (const LogRange& range : layout_->ranges) {
-        ranges_.push_back({.seats = std::vector<Seen>(range.seats.size())});
+        ranges_.push_back({.members = std::vector<Seen>(range.members.size())});
       }
     }
     for (std::size_t range = 0; directory_.is_on() && range < ranges_.size(); ++range) {
-      for (std::size_t seat = 0; seat < ranges_[range].seats.size(); ++seat) {
-        survey(range, seat);
+      for (std::size_t member = 0; member < ranges_[range].members.size(); ++member) {
+        survey(range, member);
       }
     }
     report();
@@ -67,43 +67,43 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
   struct SeenRange {
     bool has_end(const Seen& seen) const { return end && seen.is_current && seen.point >= *end; }
 
-    std::vector<Seen> seats{};
+    std::vector<Seen> members{};
     std::optional<Point> end{};
   };
 
-  void survey(std::size_t range, std::size_t seat) {
-    Seen& seen = ranges_[range].seats[seat];
+  void survey(std::size_t range, std::size_t member) {
+    Seen& seen = ranges_[range].members[member];
     if (ranges_[range].has_end(seen) || std::exchange(seen.is_asked, true)) {
       return;
     }
     const LogRange& logged = layout_->ranges[range];
     node_.messenger.call(
-        logged.seats[seat].id,
+        logged.members[member].id,
         Survey{.ring_hash = layout_->layout->hash(), .places = logged.range->places},
-        [self = shared_from_this(), layout = layout_, range, seat](const SurveyReply* reply) {
+        [self = shared_from_this(), layout = layout_, range, member](const SurveyReply* reply) {
           if (layout == self->layout_) {
-            self->record(range, seat, reply);
+            self->record(range, member, reply);
           }
         });
   }
 
-  void record(std::size_t index, std::size_t seat, const SurveyReply* reply) {
+  void record(std::size_t index, std::size_t member, const SurveyReply* reply) {
     SeenRange& range = ranges_[index];
     const LogRange& logged = layout_->ranges[index];
-    Seen& seen = range.seats[seat] = {.was_tried = true};
-    if (reply != nullptr && reply->tenures.size() == 1 &&
-        reply->tenures.front().charter.shape == logged.shape) {
-      const Tenure& tenure = reply->tenures.front();
-      const log::HardState hard_state = parse_hard_state(tenure.hard_state);
-      seen.point = {tenure.charter.ballot, hard_state.position};
+    Seen& seen = range.members[member] = {.was_tried = true};
+    if (reply != nullptr && reply->replicas.size() == 1 &&
+        reply->replicas.front().config.shape == logged.shape) {
+      const StoredReplica& stored = reply->replicas.front();
+      const log::HardState hard_state = parse_hard_state(stored.hard_state);
+      seen.point = {stored.config.ballot, hard_state.position};
       seen.term = hard_state.term;
       seen.is_known =
-          hard_state.standing != log::Standing::Lost && reply->fence <= tenure.charter.ballot;
+          hard_state.standing != log::Standing::Lost && reply->promise <= stored.config.ballot;
       seen.is_current = hard_state.standing == log::Standing::Current;
       seen.is_leader = reply->is_leader;
     }
     if (!range.end) {
-      range.end = find_end(std::span(range.seats).first(logged.voters.size()));
+      range.end = find_end(std::span(range.members).first(logged.voters.size()));
     }
     report();
   }
@@ -126,8 +126,8 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
     bool has_tried_all = true;
     for (const SeenRange& range : ranges_) {
       const auto has_end = [&range](const Seen& seen) { return range.has_end(seen); };
-      fewest = std::min<std::int64_t>(fewest, std::ranges::count_if(range.seats, has_end));
-      has_tried_all = has_tried_all && std::ranges::all_of(range.seats, &Seen::was_tried);
+      fewest = std::min<std::int64_t>(fewest, std::ranges::count_if(range.members, has_end));
+      has_tried_all = has_tried_all && std::ranges::all_of(range.members, &Seen::was_tried);
     }
     if (count_->is_over) {
       return;

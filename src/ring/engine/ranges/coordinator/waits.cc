@@ -151,7 +151,7 @@ Waits::Leadership Waits::leadership_of(const LogRange& range) const {
   for (const Owner& owner : range.range->owners) {
     const RangeStatus* const status = directory_.status_of(owner.id, range);
     if (status != nullptr && status->leader != 0) {
-      latest = std::max(latest, Leadership{status->charter.ballot, status->term, status->leader});
+      latest = std::max(latest, Leadership{status->config.ballot, status->term, status->leader});
     }
   }
   return latest;

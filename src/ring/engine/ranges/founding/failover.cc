@@ -178,7 +178,7 @@ void Failover::adopt(Ordering next) {
 
 void Failover::store() {
   NodeState& state = node_.state.edit();
-  if ((!state.log.tenures.empty() || !state.log.fences.empty()) &&
+  if ((!state.log.replicas.empty() || !state.log.promises.empty()) &&
       has_abandoned_logs(state.ordering, ordering(), node_.roster.own().entry.datacenter)) {
     node_.log(
         base::LogLevel::Warning,

@@ -1,6 +1,6 @@
 // Failover: changes the ring's Ordering, and thereby moves the logs to another datacenter.
 //
-// A new ordering changes the shape of every range, so its voters found new logs, which fences the
+// A new ordering changes the shape of every range, so its voters found new logs, which ends the
 // old ones (founder.h). A datacenter that cannot be reached is abandoned instead: OrderingFence
 // keeps it from serving, and its nodes discard their logs when they learn of the failover.
 //

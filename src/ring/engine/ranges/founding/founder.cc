@@ -7,7 +7,7 @@
 #include "ring/engine/ranges/founding/failover.h"
 #include "ring/engine/ranges/founding/ordering_fence.h"
 #include "ring/engine/ranges/founding/protocol_switch.h"
-#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/repair/round.h"
 #include "ring/engine/state/node_context.h"
@@ -57,11 +57,11 @@ bool Founder::is_valid() const {
 
 std::optional<base::Millis> Founder::patience() const {
   Stamp ballot;
-  Stamp fence;
+  Stamp promise;
   Stamp led;
   int rank = 0;
   bool is_earlier = true;
-  for (const Owner& owner : range_.seats) {
+  for (const Owner& owner : range_.members) {
     is_earlier = is_earlier && owner.id != node_.self();
     const RangeStatus* const status = directory_.status_of(owner.id, range_);
     if (status == nullptr || !node_.peers.is_responsive(owner.id)) {
@@ -70,15 +70,15 @@ std::optional<base::Millis> Founder::patience() const {
     if (status->is_founding) {
       return std::nullopt;
     }
-    ballot = std::max(ballot, status->charter.ballot);
-    fence = std::max(fence, status->fence);
-    led = status->leader != 0 ? std::max(led, status->charter.ballot) : led;
+    ballot = std::max(ballot, status->config.ballot);
+    promise = std::max(promise, status->promise);
+    led = status->leader != 0 ? std::max(led, status->config.ballot) : led;
     const bool goes_first =
         is_earlier && owner.datacenter == layout_->datacenter &&
         node_.peers.status(owner.id)->state.complete.contains(range_.range->places);
     rank += goes_first && !is_forced_ ? 1 : 0;
   }
-  if (!led.is_zero() && led >= fence) {
+  if (!led.is_zero() && led >= promise) {
     return std::nullopt;
   }
   return node_.settings.log.election_timeout *
@@ -125,46 +125,46 @@ std::vector<NodeId> Founder::find_holders() const {
   return holders;
 }
 
-void Founder::complete(Census& census) const {
+void Founder::complete(SurveyResult& result) const {
   const Ordering& ordering = directory_.ordering();
   const bool is_moving = ordering.stage == Ordering::Stage::Moving;
   for (const NodeId id : node_.roster.others()) {
     const NodeStatus* const status = node_.peers.in_step(id);
-    const bool may_have_data = status == nullptr || holds(*status, census.places);
+    const bool may_have_data = status == nullptr || holds(*status, result.places);
     if (is_moving && ordering.abandons(node_.roster.find(id)->entry.datacenter)) {
-      census.abandoned.insert(id);
-      census.replies.erase(id);
+      result.abandoned.insert(id);
+      result.replies.erase(id);
       continue;
     }
-    if (is_forced_ || !may_have_data || census.replies.contains(id)) {
+    if (is_forced_ || !may_have_data || result.replies.contains(id)) {
       continue;
     }
     const bool may_have_voted = is_moving || node_.peers.at(id).is_local;
     if (may_have_voted && !node_.peers.has_lost_records(id)) {
-      census.absent.insert(id);
+      result.absent.insert(id);
     }
   }
   for (const ListedMember& member : node_.members.list().members) {
     if (member.was_removed && !is_forced_ && !ordering.abandons(member.entry.datacenter)) {
-      census.removed.insert(member.id);
+      result.removed.insert(member.id);
     }
   }
-  for (const Owner& owner : range_.seats) {
+  for (const Owner& owner : range_.members) {
     if (owner.datacenter == layout_->datacenter) {
-      census.incarnations[owner.id] = node_.peers.incarnation(owner.id);
-    } else if (is_moving && !census.abandoned.contains(owner.id)) {
-      census.former_voters[owner.datacenter].push_back(owner.id);
+      result.incarnations[owner.id] = node_.peers.incarnation(owner.id);
+    } else if (is_moving && !result.abandoned.contains(owner.id)) {
+      result.former_voters[owner.datacenter].push_back(owner.id);
     }
   }
 }
 
 void Founder::survey(const Stamp& ballot, Next next) {
-  const auto census = std::make_shared<Census>(
-      Census{.founder = node_.self(), .places = range_.range->places, .voters = range_.voters});
-  const auto proceed = [this, self = shared_from_this(), census, next] {
-    complete(*census);
+  const auto result = std::make_shared<SurveyResult>(SurveyResult{
+      .founder = node_.self(), .places = range_.range->places, .voters = range_.voters});
+  const auto proceed = [this, self = shared_from_this(), result, next] {
+    complete(*result);
     if (is_valid()) {
-      (this->*next)(*census);
+      (this->*next)(*result);
     } else {
       fail();
     }
@@ -176,19 +176,19 @@ void Founder::survey(const Stamp& ballot, Next next) {
     }
   });
   // A frozen node must not hold the range up, if the others suffice.
-  node_.environment.after(node_.settings.log.election_timeout, [this, census, is_over, proceed] {
-    if (!*is_over && 2 * census->replies.size() > range_.voters.size() && obstacle_.empty()) {
+  node_.environment.after(node_.settings.log.election_timeout, [this, result, is_over, proceed] {
+    if (!*is_over && 2 * result->replies.size() > range_.voters.size() && obstacle_.empty()) {
       *is_over = true;
       proceed();
     }
   });
-  const Survey request{.ring_hash = layout_->hash, .places = census->places, .ballot = ballot};
+  const Survey request{.ring_hash = layout_->hash, .places = result->places, .ballot = ballot};
   for (const NodeId id : find_holders()) {
     node_.messenger.call(id, request,
-                         [this, census, id, step = join->branch()](SurveyReply* reply) {
-                           if (reply != nullptr && is_well_formed(reply->tenures)) {
+                         [this, result, id, step = join->branch()](SurveyReply* reply) {
+                           if (reply != nullptr && is_well_formed(reply->replicas)) {
                              node_.clock.observe(reply->clock);
-                             census->replies[id] = std::move(*reply);
+                             result->replies[id] = std::move(*reply);
                            }
                            step(true);
                          });
@@ -196,25 +196,25 @@ void Founder::survey(const Stamp& ballot, Next next) {
   join->close();
 }
 
-void Founder::on_trial(const Census& census) {
+void Founder::on_trial(const SurveyResult& result) {
   const LogTuning& tuning = node_.settings.log;
-  Stamp fence;
+  Stamp promise;
   Stamp existing;
   bool is_busy = false;
   bool has_leader = false;
-  for (const auto& [id, reply] : census.replies) {
-    fence = std::max(fence, reply.fence);
+  for (const auto& [id, reply] : result.replies) {
+    promise = std::max(promise, reply.promise);
     is_busy = is_busy || reply.is_busy;
     has_leader = has_leader || reply.is_leader;
-    for (const Tenure& tenure : reply.tenures) {
-      existing = tenure.charter.shape == range_.shape && tenure.slot != 0
-                     ? std::max(existing, tenure.charter.ballot)
+    for (const StoredReplica& stored : reply.replicas) {
+      existing = stored.config.shape == range_.shape && stored.slot != 0
+                     ? std::max(existing, stored.config.ballot)
                      : existing;
     }
   }
   const base::SteadyTime now = node_.environment.now();
-  const bool can_elect = !existing.is_zero() && existing >= fence;
-  plan_ = plan_founding(census, node_.settings);
+  const bool can_elect = !existing.is_zero() && existing >= promise;
+  plan_ = plan_founding(result, node_.settings);
   if (is_busy && now - needed_since_.value_or(now) < tuning.election_timeout) {
     retry_after(kAnnounceIntervalMin);
   } else if (plan_.awaited != 0 || (can_elect && has_leader)) {
@@ -225,22 +225,22 @@ void Founder::on_trial(const Census& census) {
   } else if (can_elect && !is_forced_ && !std::exchange(has_awaited_election_, true)) {
     retry_after(tuning.election_timeout * kTimeoutsPerTurn);
   } else {
-    node_.clock.observe(fence);
+    node_.clock.observe(promise);
     stage_ = Stage::Founding;
     ballot_ = node_.clock.next();
     node_.wake();
-    survey(ballot_, &Founder::on_fenced);
+    survey(ballot_, &Founder::on_promised);
   }
 }
 
 /// Each replica that has answered has stopped its earlier logs for good, so none of those can
 /// commit another entry. The answers therefore show where the best data is.
-void Founder::on_fenced(const Census& census) {
-  plan_ = plan_founding(census, node_.settings);
+void Founder::on_promised(const SurveyResult& result) {
+  plan_ = plan_founding(result, node_.settings);
   const bool is_outbid = std::ranges::any_of(
-      census.replies, [this](const auto& one) { return one.second.fence != ballot_; });
+      result.replies, [this](const auto& one) { return one.second.promise != ballot_; });
   if (plan_.awaited != 0 || is_outbid ||
-      fence_at(node_.state.get().log, census.places) != ballot_) {
+      promise_at(node_.state.get().log, result.places) != ballot_) {
     obstacle_ = "too few replicas have answered to give a range a leader";
     fail();
   } else if (plan_.sources.empty()) {
@@ -279,11 +279,11 @@ void Founder::copy_from(std::size_t index) {
                });
 }
 
-/// A source that still has this founder's fence has not changed during the copy.
-void Founder::on_checked(const Census& census) {
+/// A source that still has this founder's promise has not changed during the copy.
+void Founder::on_checked(const SurveyResult& result) {
   const auto is_unchanged = [&](const FoundingPlan::Source& source) {
-    const auto reply = census.replies.find(source.node);
-    return reply != census.replies.end() && reply->second.fence == ballot_;
+    const auto reply = result.replies.find(source.node);
+    return reply != result.replies.end() && reply->second.promise == ballot_;
   };
   if (std::ranges::all_of(plan_.sources, is_unchanged)) {
     finish();

@@ -1,9 +1,10 @@
 // Founder: starts a new log for a range that has none, or whose log can elect no leader.
 //
-//   trial survey --> survey that fences the old logs --> copy, and check the sources --> charter
+//   trial survey --> survey that ends the old logs --> copy, and check the sources -->
+//   configuration
 //
 // The trial changes nothing, so a node that cannot succeed disturbs no log. The other owners learn
-// of the charter from the founder's status.
+// of the configuration from the founder's status.
 //
 // Lifetime: RangeLogs owns one for each range in which this node votes, as long as the layout and
 //           the store stay the same. Callbacks in flight share it.
@@ -38,8 +39,8 @@ class Founder : public std::enable_shared_from_this<Founder> {
     const ProtocolSwitch& protocol;
   };
 
-  /// Receives the charter of the new log, which this node must then join.
-  using OnFounded = std::function<void(const LogRange&, const Charter&)>;
+  /// Receives the configuration of the new log, which this node must then join.
+  using OnFounded = std::function<void(const LogRange&, const LogConfig&)>;
 
   /// `range` is part of `layout`.
   Founder(NodeContext& node, const Collaborators& collaborators,
@@ -51,7 +52,7 @@ class Founder : public std::enable_shared_from_this<Founder> {
   void force();
   void cancel();
 
-  /// Whether an attempt has begun to fence the old logs.
+  /// Whether an attempt has begun to end the old logs.
   bool is_founding() const noexcept { return stage_ == Stage::Founding; }
   /// Explains why the last attempt has failed, or is empty.
   const std::string& obstacle() const noexcept { return obstacle_; }
@@ -59,19 +60,19 @@ class Founder : public std::enable_shared_from_this<Founder> {
  private:
   ///   Idle --step()--> Trial --it can succeed--> Founding      (retry_after() returns to Idle)
   enum class Stage : std::uint8_t { Idle, Trial, Founding };
-  using Next = void (Founder::*)(const Census&);
+  using Next = void (Founder::*)(const SurveyResult&);
 
   bool is_valid() const;
   /// Returns how long the need for a log must last before this node acts, or nothing without one.
   std::optional<base::Millis> patience() const;
   std::vector<NodeId> find_holders() const;
   /// Adds what this node knows about the members to their replies.
-  void complete(Census& census) const;
+  void complete(SurveyResult& result) const;
   void survey(const Stamp& ballot, Next next);
-  void on_trial(const Census& census);
-  void on_fenced(const Census& census);
+  void on_trial(const SurveyResult& result);
+  void on_promised(const SurveyResult& result);
   void copy_from(std::size_t index);
-  void on_checked(const Census& census);
+  void on_checked(const SurveyResult& result);
   void finish();
   void retry_after(base::Millis delay);
   void fail();

@@ -6,7 +6,7 @@
 #include <ranges>
 #include <tuple>
 
-#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
 
 namespace kvferry::convergence {
 
@@ -18,20 +18,20 @@ std::size_t witnesses_of(const std::vector<NodeId>& voters) {
 }
 
 /// Returns 0 if a majority of `voters` has answered, and otherwise one that has not.
-NodeId awaited_among(const Census& census, std::vector<NodeId> voters) {
+NodeId awaited_among(const SurveyResult& result, std::vector<NodeId> voters) {
   const std::size_t witnesses = witnesses_of(voters);
-  std::erase_if(voters, [&](NodeId voter) { return census.replies.contains(voter); });
+  std::erase_if(voters, [&](NodeId voter) { return result.replies.contains(voter); });
   return voters.size() >= witnesses ? voters.front() : 0;
 }
 
-/// Divides the places so that each node has at most one tenure in each piece.
-std::vector<PlaceSet> pieces_of(const Census& census) {
-  std::vector<PlaceSet> pieces = {census.places};
-  for (const auto& [node, reply] : census.replies) {
-    for (const Tenure& tenure : reply.tenures) {
+/// Divides the places so that each node has at most one stored replica in each piece.
+std::vector<PlaceSet> pieces_of(const SurveyResult& result) {
+  std::vector<PlaceSet> pieces = {result.places};
+  for (const auto& [node, reply] : result.replies) {
+    for (const StoredReplica& stored : reply.replicas) {
       for (const PlaceSet& piece : std::exchange(pieces, {})) {
-        pieces.push_back(piece.intersection(tenure.places));
-        pieces.push_back(piece.without(tenure.places));
+        pieces.push_back(piece.intersection(stored.places));
+        pieces.push_back(piece.without(stored.places));
       }
       std::erase_if(pieces, [](const PlaceSet& piece) { return piece.empty(); });
     }
@@ -41,16 +41,16 @@ std::vector<PlaceSet> pieces_of(const Census& census) {
 
 class PiecePlanner {
  public:
-  PiecePlanner(const Census& census, const Settings& settings, const PlaceSet& piece)
-      : census_(census), settings_(settings), piece_(piece) {
-    for (const auto& [node, reply] : census.replies) {
-      for (const Tenure& tenure : reply.tenures) {
-        if (tenure.places.overlaps(piece) && is_remembered(tenure)) {
-          remembered_[node] = {tenure.charter.ballot, parse_hard_state(tenure.hard_state).position};
-        } else if (tenure.places.overlaps(piece)) {
-          const log::HardState hard_state = parse_hard_state(tenure.hard_state);
-          claims_[node] = {{tenure.charter.ballot, hard_state.position}, hard_state.standing};
-          charters_[tenure.charter.ballot] = &tenure.charter;
+  PiecePlanner(const SurveyResult& result, const Settings& settings, const PlaceSet& piece)
+      : result_(result), settings_(settings), piece_(piece) {
+    for (const auto& [node, reply] : result.replies) {
+      for (const StoredReplica& stored : reply.replicas) {
+        if (stored.places.overlaps(piece) && is_remembered(stored)) {
+          remembered_[node] = {stored.config.ballot, parse_hard_state(stored.hard_state).position};
+        } else if (stored.places.overlaps(piece)) {
+          const log::HardState hard_state = parse_hard_state(stored.hard_state);
+          claims_[node] = {{stored.config.ballot, hard_state.position}, hard_state.standing};
+          configs_[stored.config.ballot] = &stored.config;
         }
       }
     }
@@ -64,16 +64,16 @@ class PiecePlanner {
              claim->second.standing == log::Standing::Current;
     };
     // A voter is the quickest source, because it shares digests with the founder.
-    const auto voter = std::ranges::find_if(census_.voters, is_exact);
+    const auto voter = std::ranges::find_if(result_.voters, is_exact);
     const auto source =
-        voter != census_.voters.end()
+        voter != result_.voters.end()
             ? claims_.find(*voter)
             : std::ranges::find_if(claims_, [&](const auto& one) { return is_exact(one.first); });
     std::erase_if(plan.heirs,
-                  [&](NodeId node) { return node != census_.founder && !is_exact(node); });
+                  [&](NodeId node) { return node != result_.founder && !is_exact(node); });
     if (source == claims_.end()) {
       merge(plan, best);
-    } else if (!is_exact(census_.founder) && settings_.has(Safeguard::FoundFromBest)) {
+    } else if (!is_exact(result_.founder) && settings_.has(Safeguard::FoundFromBest)) {
       plan.sources.push_back({.node = source->first, .places = piece_, .is_exact = true});
     }
   }
@@ -99,38 +99,39 @@ class PiecePlanner {
   }
 
   NodeId find_absent(const std::vector<NodeId>& voters) const {
-    const auto absent = std::ranges::find_first_of(voters, census_.absent);
+    const auto absent = std::ranges::find_first_of(voters, result_.absent);
     return absent == voters.end() ? 0 : *absent;
   }
 
-  bool is_abandoned(const Charter& charter) const {
-    return std::ranges::find_first_of(charter.voters, census_.abandoned) != charter.voters.end();
+  bool is_abandoned(const LogConfig& config) const {
+    return std::ranges::find_first_of(config.voters, result_.abandoned) != config.voters.end();
   }
 
   /// Returns the nodes whose data counts for a log. The followers stand in for abandoned voters.
-  std::vector<NodeId> authorities_of(const Charter& charter) const {
+  std::vector<NodeId> authorities_of(const LogConfig& config) const {
     const auto all = std::views::keys(claims_);
-    return is_abandoned(charter) ? std::vector<NodeId>(all.begin(), all.end()) : charter.voters;
+    return is_abandoned(config) ? std::vector<NodeId>(all.begin(), all.end()) : config.voters;
   }
 
-  /// Stores that restart with their files keep the writes of a later log, but not its charter.
+  /// Stores that restart with their files keep the writes of a later log, but not its
+  /// configuration.
   bool may_have_forgotten_log(const Stamp& ballot) const {
     const auto has_forgotten = [&](const auto& voter) {
       return voter.second > ballot && !is_witness(voter.first);
     };
-    return 2 * std::ranges::count_if(census_.incarnations, has_forgotten) >
-           std::ssize(census_.voters);
+    return 2 * std::ranges::count_if(result_.incarnations, has_forgotten) >
+           std::ssize(result_.voters);
   }
 
   /// Returns a rank that covers all committed entries, if the survey proves one.
   std::optional<Rank> find_best() const {
     // An absent voter may have founded a log that none of the others remembers.
-    if (find_absent(census_.voters) != 0 && !has_witnesses(census_.voters)) {
+    if (find_absent(result_.voters) != 0 && !has_witnesses(result_.voters)) {
       return std::nullopt;
     }
-    for (const auto& [ballot, charter] : std::views::reverse(charters_)) {
-      const std::vector<NodeId> voters = authorities_of(*charter);
-      if (!has_witnesses(is_abandoned(*charter) ? census_.voters : voters)) {
+    for (const auto& [ballot, config] : std::views::reverse(configs_)) {
+      const std::vector<NodeId> voters = authorities_of(*config);
+      if (!has_witnesses(is_abandoned(*config) ? result_.voters : voters)) {
         return std::nullopt;
       }
       Rank best;
@@ -150,17 +151,17 @@ class PiecePlanner {
   /// log of a competing founder already, or may not have restarted at all.
   std::optional<NodeId> find_highest_position() const {
     std::vector<std::tuple<Rank, bool, bool, NodeId>> known;
-    known.reserve(census_.replies.size());
+    known.reserve(result_.replies.size());
     for (const auto& [node, rank] : remembered_) {
-      known.emplace_back(rank, true, node == census_.founder, node);
+      known.emplace_back(rank, true, node == result_.founder, node);
     }
     for (const auto& [node, claim] : claims_) {
       if (is_witness(node)) {
         known.emplace_back(claim.rank, claim.standing == log::Standing::Current,
-                           node == census_.founder, node);
+                           node == result_.founder, node);
       }
     }
-    if (remembered_.empty() || known.size() != census_.replies.size()) {
+    if (remembered_.empty() || known.size() != result_.replies.size()) {
       return std::nullopt;
     }
     const auto [rank, is_exact, is_founder, node] = std::ranges::max(known);
@@ -169,58 +170,58 @@ class PiecePlanner {
 
   void merge(FoundingPlan& plan, const std::optional<Rank>& best) const {
     const bool repeats_merge =
-        best && best->second == log::Position{} && charters_.at(best->first)->is_merged;
-    std::set<NodeId> sources(census_.voters.begin(), census_.voters.end());
-    for (const auto& [ballot, charter] : charters_) {
-      std::ranges::copy(authorities_of(*charter), std::inserter(sources, sources.end()));
-      plan.awaited = std::max(plan.awaited, repeats_merge ? 0 : find_absent(charter->voters));
+        best && best->second == log::Position{} && configs_.at(best->first)->is_merged;
+    std::set<NodeId> sources(result_.voters.begin(), result_.voters.end());
+    for (const auto& [ballot, config] : configs_) {
+      std::ranges::copy(authorities_of(*config), std::inserter(sources, sources.end()));
+      plan.awaited = std::max(plan.awaited, repeats_merge ? 0 : find_absent(config->voters));
     }
-    if (!best && !charters_.empty() && settings_.has(Safeguard::RemovedVoter)) {
-      const std::vector<NodeId>& voters = charters_.rbegin()->second->voters;
-      const auto removed = std::ranges::find_first_of(voters, census_.removed);
+    if (!best && !configs_.empty() && settings_.has(Safeguard::RemovedVoter)) {
+      const std::vector<NodeId>& voters = configs_.rbegin()->second->voters;
+      const auto removed = std::ranges::find_first_of(voters, result_.removed);
       plan.awaited = std::max(plan.awaited, removed == voters.end() ? 0 : *removed);
     }
     const std::optional<NodeId> highest = find_highest_position();
     std::size_t complete = 0;
-    for (const auto& [node, reply] : census_.replies) {
-      complete += reply.is_complete && std::ranges::count(census_.voters, node) != 0 ? 1U : 0U;
+    for (const auto& [node, reply] : result_.replies) {
+      complete += reply.is_complete && std::ranges::count(result_.voters, node) != 0 ? 1U : 0U;
       // A recovery at a remembered position has left the versions of all other holders to this
       // merge.
       const bool is_source =
           highest ? node == *highest : sources.contains(node) || !remembered_.empty();
-      if (node != census_.founder && is_source) {
+      if (node != result_.founder && is_source) {
         plan.sources.push_back({.node = node, .places = piece_, .is_exact = highest.has_value()});
       }
     }
-    if (complete < witnesses_of(census_.voters)) {
-      plan.awaited = std::max(plan.awaited, find_absent(census_.voters));
+    if (complete < witnesses_of(result_.voters)) {
+      plan.awaited = std::max(plan.awaited, find_absent(result_.voters));
     }
     plan.is_merged = true;
   }
 
-  const Census& census_;
+  const SurveyResult& result_;
   const Settings& settings_;
   const PlaceSet& piece_;
   std::map<NodeId, Claim> claims_;
   std::map<NodeId, Rank> remembered_;
-  std::map<Stamp, const Charter*> charters_;
+  std::map<Stamp, const LogConfig*> configs_;
 };
 
 }  // namespace
 
-FoundingPlan plan_founding(const Census& census, const Settings& settings) {
+FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings) {
   FoundingPlan plan;
-  plan.awaited = census.replies.contains(census.founder) ? awaited_among(census, census.voters)
-                                                         : census.founder;
-  for (const auto& [datacenter, voters] : census.former_voters) {
-    plan.awaited = plan.awaited != 0 ? plan.awaited : awaited_among(census, voters);
+  plan.awaited = result.replies.contains(result.founder) ? awaited_among(result, result.voters)
+                                                         : result.founder;
+  for (const auto& [datacenter, voters] : result.former_voters) {
+    plan.awaited = plan.awaited != 0 ? plan.awaited : awaited_among(result, voters);
   }
   if (plan.awaited != 0) {
     return plan;
   }
-  std::ranges::copy(std::views::keys(census.replies), std::back_inserter(plan.heirs));
-  for (const PlaceSet& piece : pieces_of(census)) {
-    PiecePlanner(census, settings, piece).add_to(plan);
+  std::ranges::copy(std::views::keys(result.replies), std::back_inserter(plan.heirs));
+  for (const PlaceSet& piece : pieces_of(result)) {
+    PiecePlanner(result, settings, piece).add_to(plan);
   }
   return plan;
 }

@@ -18,7 +18,7 @@
 
 namespace kvferry::convergence {
 
-struct Census {
+struct SurveyResult {
   NodeId founder = 0;
   PlaceSet places{};
   std::vector<NodeId> voters{};  // Of the new log.
@@ -47,6 +47,6 @@ struct FoundingPlan {
   bool is_merged = false;
 };
 
-FoundingPlan plan_founding(const Census& census, const Settings& settings);
+FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings);
 
 }  // namespace kvferry::convergence

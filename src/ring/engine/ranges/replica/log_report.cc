@@ -18,25 +18,25 @@ RangeReport report_range(const NodeContext& node, const LogDirectory& directory,
   RangeReport report{.name = name_of(range.range->places), .is_own = range.range->is_own};
   std::vector<std::uint64_t> lags;
   if (led != nullptr) {
-    const RangeReplica* const own = logs.find(led->charter.ballot);
+    const RangeReplica* const own = logs.find(led->config.ballot);
     lags = own != nullptr && led->leader == node.self() ? own->log().lags() : led->lags;
     report.term = led->term;
   }
-  for (std::size_t seat = 0; seat < range.group.members.size(); ++seat) {
-    const NodeId id = range.group.members[seat].id;
+  for (std::size_t member = 0; member < range.group.members.size(); ++member) {
+    const NodeId id = range.group.members[member].id;
     const RangeStatus* const status = directory.status_of(id, range);
     RangeReplicaReport replica{.name = node.roster.find(id)->name,
-                               .is_voter = range.group.is_voter(seat)};
+                               .is_voter = range.group.is_voter(member)};
     if (led != nullptr && led->leader == id) {
       replica.role = Role::Leader;
       report.leader = replica.name;
     } else if (status != nullptr) {
       const bool follows =
-          led == nullptr || (status->charter.ballot == led->charter.ballot && status->leader != 0);
+          led == nullptr || (status->config.ballot == led->config.ballot && status->leader != 0);
       replica.role = status->is_current && follows ? Role::Follower : Role::Copying;
     }
-    if (seat < lags.size()) {
-      replica.behind_entries = lags[seat];
+    if (member < lags.size()) {
+      replica.behind_entries = lags[member];
     }
     report.replicas.push_back(std::move(replica));
   }
@@ -48,7 +48,7 @@ std::string pending_handover(const NodeContext& node, const LogDirectory& direct
                              const RangeLogs& logs) {
   for (const LogRange& range : directory.layout()->ranges) {
     const RangeStatus* const status = directory.status_of(node.self(), range);
-    const RangeReplica* const own = status == nullptr ? nullptr : logs.find(status->charter.ballot);
+    const RangeReplica* const own = status == nullptr ? nullptr : logs.find(status->config.ballot);
     if (own != nullptr && own->log().expects_handover()) {
       return "the range " + name_of(range.range->places) +
              " is about to return to its preferred leader; wait a few seconds";

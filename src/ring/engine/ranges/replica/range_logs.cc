@@ -5,7 +5,7 @@
 #include <limits>
 #include <utility>
 
-#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/ports.h"
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/state/node_context.h"
@@ -51,16 +51,16 @@ RangeReplica* RangeLogs::find(const Stamp& ballot) const {
 }
 
 void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states,
-                                std::vector<Tenure> reloaded) {
+                                std::vector<StoredReplica> reloaded) {
   load_hard_states(node_.state.edit().log, hard_states);
   remember_positions(node_.state.edit().log, std::move(reloaded), hard_states);
   for (const StoredHardState& stored : hard_states) {
     slots_.insert(stored.slot);
   }
-  for (const Tenure& tenure : state().tenures) {
-    node_.clock.observe({.time = parse_hard_state(tenure.hard_state).time});
+  for (const StoredReplica& stored : state().replicas) {
+    node_.clock.observe({.time = parse_hard_state(stored.hard_state).time});
   }
-  node_.clock.observe(fence_at(state(), node_.state.get().owned));
+  node_.clock.observe(promise_at(state(), node_.state.get().owned));
 }
 
 void RangeLogs::follow_changes() {
@@ -81,11 +81,11 @@ void RangeLogs::follow_changes() {
       founder->cancel();
     }
     for (const auto& [ballot, replica] : replicas_) {
-      replica->log().set_closed(layout()->find(replica->charter().shape) == nullptr);
+      replica->log().set_closed(layout()->find(replica->config().shape) == nullptr);
     }
   }
-  while (!has_logs() && !state().tenures.empty()) {
-    drop_tenures(edit(), PlaceSet(state().tenures.front().places));
+  while (!has_logs() && !state().replicas.empty()) {
+    drop_replicas(edit(), PlaceSet(state().replicas.front().places));
   }
 }
 
@@ -133,7 +133,7 @@ void RangeLogs::check_catching_up() {
       return false;
     }
     const RangeStatus* const status = directory_.status_of(node_.self(), range);
-    const RangeReplica* const replica = status == nullptr ? nullptr : find(status->charter.ballot);
+    const RangeReplica* const replica = status == nullptr ? nullptr : find(status->config.ballot);
     if (replica != nullptr && replica->log().is_up_to_date()) {
       return false;
     }
@@ -189,22 +189,22 @@ void RangeLogs::on_unordered_write(std::string_view key) {
 
 bool RangeLogs::end_replicas(const PlaceSet& places, const Stamp& ballot) {
   bool have_ended = true;
-  for (std::size_t i = 0; i < state().tenures.size(); ++i) {
-    const Tenure& tenure = state().tenures[i];
-    if (tenure.slot == 0 || tenure.charter.ballot >= ballot || !tenure.places.overlaps(places)) {
+  for (std::size_t i = 0; i < state().replicas.size(); ++i) {
+    const StoredReplica& stored = state().replicas[i];
+    if (stored.slot == 0 || stored.config.ballot >= ballot || !stored.places.overlaps(places)) {
       continue;
     }
-    const auto replica = replicas_.find(tenure.charter.ballot);
+    const auto replica = replicas_.find(stored.config.ballot);
     if (replica != replicas_.end()) {
       replica->second->stop();
       if (replica->second->log().is_storing()) {
         have_ended = false;
         continue;
       }
-      edit().tenures[i].hard_state = encode(replica->second->log().hard_state());
+      edit().replicas[i].hard_state = encode(replica->second->log().hard_state());
       replicas_.erase(replica);
     }
-    edit().tenures[i].slot = 0;
+    edit().replicas[i].slot = 0;
   }
   return have_ended;
 }
@@ -213,29 +213,29 @@ bool RangeLogs::end_replicas(const PlaceSet& places, const Stamp& ballot) {
 void RangeLogs::resume_replicas() {
   for (const auto& [ballot, replica] : replicas_) {
     if (!replica->is_running() && !replica->log().is_storing() &&
-        layout()->find(replica->charter().shape) != nullptr &&
-        fence_at(state(), replica->places()) <= ballot) {
+        layout()->find(replica->config().shape) != nullptr &&
+        promise_at(state(), replica->places()) <= ballot) {
       replica->resume();
     }
   }
 }
 
-void RangeLogs::join(const LogRange& range, const Charter& charter) {
+void RangeLogs::join(const LogRange& range, const LogConfig& config) {
   const PlaceSet& places = range.range->places;
-  if (may_join(state(), charter, places) && end_replicas(places, charter.ballot)) {
-    node_.clock.observe(charter.ballot);
+  if (may_join(state(), config, places) && end_replicas(places, config.ballot)) {
+    node_.clock.observe(config.ballot);
     join_log(edit(), node_.self(),
-             {.charter = charter, .places = places, .slot = node_.environment.random() | 1U});
+             {.config = config, .places = places, .slot = node_.environment.random() | 1U});
   }
 }
 
 void RangeLogs::join_announced(const LogRange& range) {
-  const Charter* latest = nullptr;
+  const LogConfig* latest = nullptr;
   for (const Owner& owner : std::span(range.range->owners).subspan(1)) {
     const RangeStatus* const status = directory_.status_of(owner.id, range);
-    if (status != nullptr && status->charter.voters == range.voters &&
-        (latest == nullptr || status->charter.ballot > latest->ballot)) {
-      latest = &status->charter;
+    if (status != nullptr && status->config.voters == range.voters &&
+        (latest == nullptr || status->config.ballot > latest->ballot)) {
+      latest = &status->config;
     }
   }
   if (latest != nullptr) {
@@ -243,11 +243,11 @@ void RangeLogs::join_announced(const LogRange& range) {
   }
 }
 
-void RangeLogs::join_founded(const LogRange& range, const Charter& charter) {
-  if (may_join(state(), charter, range.range->places)) {
+void RangeLogs::join_founded(const LogRange& range, const LogConfig& config) {
+  if (may_join(state(), config, range.range->places)) {
     ++node_.counters.logs_founded;
-    founded_.insert(charter.ballot);
-    join(range, charter);
+    founded_.insert(config.ballot);
+    join(range, config);
   }
 }
 
@@ -264,7 +264,7 @@ void RangeLogs::save() {
   std::erase_if(abandoned_, [](const auto& replica) { return replica.expired(); });
   std::erase_if(slots_, [this](std::uint64_t slot) {
     const bool is_unused = saved_edits_ == edits_ && edits_ != 0 && abandoned_.empty() &&
-                           std::ranges::count(state().tenures, slot, &Tenure::slot) == 0;
+                           std::ranges::count(state().replicas, slot, &StoredReplica::slot) == 0;
     if (is_unused) {
       remove_slot(node_, slot);
     }
@@ -273,16 +273,16 @@ void RangeLogs::save() {
 }
 
 void RangeLogs::start_replicas() {
-  for (const Tenure& tenure : state().tenures) {
-    const Stamp& ballot = tenure.charter.ballot;
-    if (saved_edits_ != edits_ || tenure.slot == 0 || replicas_.contains(ballot)) {
+  for (const StoredReplica& stored : state().replicas) {
+    const Stamp& ballot = stored.config.ballot;
+    if (saved_edits_ != edits_ || stored.slot == 0 || replicas_.contains(ballot)) {
       continue;
     }
-    const LogRange* const range = layout()->find(tenure.charter.shape);
-    if (range != nullptr && fence_at(state(), tenure.places) <= ballot) {
-      slots_.insert(tenure.slot);
+    const LogRange* const range = layout()->find(stored.config.shape);
+    if (range != nullptr && promise_at(state(), stored.places) <= ballot) {
+      slots_.insert(stored.slot);
       const auto replica = replicas_[ballot] =
-          std::make_shared<RangeReplica>(node_, for_replicas_, tenure, *range, directory_.tuning(),
+          std::make_shared<RangeReplica>(node_, for_replicas_, stored, *range, directory_.tuning(),
                                          std::bind_front(&RangeLogs::on_fetched, this, ballot));
       if (founded_.erase(ballot) != 0) {
         replica->log().campaign_now();
@@ -297,12 +297,12 @@ void RangeLogs::serve(Survey request, Respond<SurveyReply> respond) {
   if (!has_logs() || !node_.state.is_ready() ||
       (!is_trial && request.ring_hash != layout()->hash)) {
     respond(nullptr);
-  } else if (is_trial || request.ballot <= fence_at(state(), request.places)) {
+  } else if (is_trial || request.ballot <= promise_at(state(), request.places)) {
     SurveyReply reply = describe(request);
     respond(&reply);
   } else {
     node_.clock.observe(request.ballot);
-    raise_fence(edit(), request.places, request.ballot);
+    raise_promise(edit(), request.places, request.ballot);
     surveys_.emplace_back(std::move(request), std::move(respond));
     answer_surveys();
   }
@@ -310,7 +310,7 @@ void RangeLogs::serve(Survey request, Respond<SurveyReply> respond) {
 
 void RangeLogs::answer_surveys() {
   for (auto& survey : std::exchange(surveys_, {})) {
-    if (node_.settings.has(Safeguard::Fence) &&
+    if (node_.settings.has(Safeguard::Promise) &&
         !end_replicas(survey.first.places, survey.first.ballot)) {
       surveys_.push_back(std::move(survey));
       continue;
@@ -322,22 +322,22 @@ void RangeLogs::answer_surveys() {
   }
 }
 
-log::HardState RangeLogs::hard_state_of(const Tenure& tenure) const {
-  const auto replica = replicas_.find(tenure.charter.ballot);
+log::HardState RangeLogs::hard_state_of(const StoredReplica& stored) const {
+  const auto replica = replicas_.find(stored.config.ballot);
   const bool is_live = replica != replicas_.end() && directory_.has_followed_store();
-  return is_live ? replica->second->log().hard_state() : parse_hard_state(tenure.hard_state);
+  return is_live ? replica->second->log().hard_state() : parse_hard_state(stored.hard_state);
 }
 
 SurveyReply RangeLogs::describe(const Survey& request) const {
   SurveyReply reply{.clock = node_.clock.next(),
-                    .fence = fence_at(state(), request.places),
+                    .promise = promise_at(state(), request.places),
                     .is_complete = node_.state.get().complete.contains(request.places),
                     .is_busy = request.ring_hash != layout()->hash};
-  for (const Tenure& tenure : state().tenures) {
-    if (tenure.places.overlaps(request.places)) {
-      reply.is_complete = reply.is_complete && !is_remembered(tenure);
-      reply.tenures.emplace_back(tenure).hard_state = encode(hard_state_of(tenure));
-      const RangeReplica* const replica = find(tenure.charter.ballot);
+  for (const StoredReplica& stored : state().replicas) {
+    if (stored.places.overlaps(request.places)) {
+      reply.is_complete = reply.is_complete && !is_remembered(stored);
+      reply.replicas.emplace_back(stored).hard_state = encode(hard_state_of(stored));
+      const RangeReplica* const replica = find(stored.config.ballot);
       reply.is_leader = reply.is_leader || (replica != nullptr && replica->log().is_leader());
       reply.is_busy = reply.is_busy || (replica != nullptr && replica->log().is_busy());
     }
@@ -353,8 +353,8 @@ void RangeLogs::force() {
 
 bool RangeLogs::release(const PlaceSet& places) {
   const bool have_ended = end_replicas(places, {.time = std::numeric_limits<std::uint64_t>::max()});
-  if (have_ended && !state().tenures.empty()) {
-    drop_tenures(edit(), places);
+  if (have_ended && !state().replicas.empty()) {
+    drop_replicas(edit(), places);
   }
   return have_ended;
 }
@@ -372,27 +372,27 @@ bool RangeLogs::may_install_logged(std::string_view key, RepairCause cause, bool
     return false;
   }
   const std::uint64_t place = node_.layout().place_of(key);
-  const auto tenure = std::ranges::find_if(
-      state().tenures, [&](const Tenure& one) { return one.places.contains(place); });
-  if (tenure == state().tenures.end()) {
+  const auto stored = std::ranges::find_if(
+      state().replicas, [&](const StoredReplica& one) { return one.places.contains(place); });
+  if (stored == state().replicas.end()) {
     return true;
   }
   // A recovery leaves the data at a remembered position, which may be the best of all. A request
   // that needs a later version cannot wait for the next log.
-  if (is_remembered(*tenure)) {
+  if (is_remembered(*stored)) {
     if (is_for_request) {
-      mark_inexact(edit(), PlaceSet(tenure->places));
+      mark_inexact(edit(), PlaceSet(stored->places));
     }
     return is_for_request;
   }
-  RangeReplica* const replica = find(tenure->charter.ballot);
+  RangeReplica* const replica = find(stored->config.ballot);
   if (replica == nullptr) {
-    return hard_state_of(*tenure).standing != log::Standing::Current;
+    return hard_state_of(*stored).standing != log::Standing::Current;
   }
   // Without a leader, a request that needs no log cannot wait for the entry. Its next attempt gets
   // it.
   if (!is_recovery && replica->log().news().leader == 0 && !replica->takes_logged_versions() &&
-      !directory_.has_majority(tenure->charter.voters)) {
+      !directory_.has_majority(stored->config.voters)) {
     replica->log().start_copying();
     replica->touch();
   }
@@ -401,22 +401,22 @@ bool RangeLogs::may_install_logged(std::string_view key, RepairCause cause, bool
 
 RangeStatus RangeLogs::compose_status(const LogRange& range) const {
   const auto founder = founders_.find(range.shape);
-  RangeStatus status{.charter = {.shape = range.shape},
-                     .fence = fence_at(state(), range.range->places),
+  RangeStatus status{.config = {.shape = range.shape},
+                     .promise = promise_at(state(), range.range->places),
                      .is_founding = founder != founders_.end() && founder->second->is_founding()};
   PlaceSet current;
-  for (const Tenure& tenure : state().tenures) {
-    if (!tenure.places.overlaps(range.range->places)) {
+  for (const StoredReplica& stored : state().replicas) {
+    if (!stored.places.overlaps(range.range->places)) {
       continue;
     }
-    if (hard_state_of(tenure).standing == log::Standing::Current) {
-      current.add(tenure.places);
+    if (hard_state_of(stored).standing == log::Standing::Current) {
+      current.add(stored.places);
     }
-    const RangeReplica* const replica = find(tenure.charter.ballot);
+    const RangeReplica* const replica = find(stored.config.ballot);
     status.is_founding =
-        status.is_founding || (founded_.contains(tenure.charter.ballot) && is_saving_);
-    if (replica != nullptr && tenure.charter.shape == range.shape) {
-      status.charter = tenure.charter;
+        status.is_founding || (founded_.contains(stored.config.ballot) && is_saving_);
+    if (replica != nullptr && stored.config.shape == range.shape) {
+      status.config = stored.config;
       status.leader = replica->log().news().leader;
       status.term = replica->log().hard_state().term;
     }
@@ -429,7 +429,7 @@ std::vector<RangeStatus> RangeLogs::statuses() const {
   std::vector<RangeStatus> statuses =
       directory_.has_followed_store() ? directory_.own_statuses() : std::vector<RangeStatus>();
   for (RangeStatus& status : statuses) {
-    if (const RangeReplica* const replica = find(status.charter.ballot)) {
+    if (const RangeReplica* const replica = find(status.config.ballot)) {
       status.lags = replica->log().lags();
     }
   }
@@ -438,7 +438,7 @@ std::vector<RangeStatus> RangeLogs::statuses() const {
 
 bool RangeLogs::are_up_to_date() const {
   return std::ranges::all_of(directory_.own_statuses(), [this](const RangeStatus& status) {
-    const RangeReplica* const replica = find(status.charter.ballot);
+    const RangeReplica* const replica = find(status.config.ballot);
     return replica != nullptr && replica->log().is_up_to_date();
   });
 }
@@ -461,7 +461,7 @@ bool RangeLogs::has_range_to_hand_over() const {
   return std::ranges::any_of(replicas_, [this](const auto& one) {
     const RangeReplica& replica = *one.second;
     return replica.is_running() && replica.log().is_leader() &&
-           std::ranges::any_of(replica.charter().voters, [this](NodeId voter) {
+           std::ranges::any_of(replica.config().voters, [this](NodeId voter) {
              const NodeStatus* const status = node_.peers.status(voter);
              return status != nullptr && !status->is_stopping;
            });

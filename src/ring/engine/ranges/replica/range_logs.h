@@ -1,4 +1,5 @@
-// RangeLogs: this node's replicas of the ranges' logs, from joining a log until it is fenced.
+// RangeLogs: this node's replicas of the ranges' logs, from joining a log until a later one
+// replaces it.
 //
 // Lifetime: The Node owns it.
 // Threads:  one.
@@ -32,7 +33,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   void tick() override;
   void pump() override;
   bool deliver(const Stamp& ballot, NodeId from, log::Message& message) override;
-  void on_store_opened(std::span<const StoredHardState> hard_states, std::vector<Tenure> reloaded);
+  void on_store_opened(std::span<const StoredHardState> hard_states,
+                       std::vector<StoredReplica> reloaded);
   void on_node_down(NodeId id);
   /// Lets the requests that are blocked on `key` try again, because it has changed outside a log.
   void on_unordered_write(std::string_view key);
@@ -69,15 +71,15 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool end_replicas(const PlaceSet& places, const Stamp& ballot);
   void resume_replicas();
   void check_catching_up();
-  void join(const LogRange& range, const Charter& charter);
+  void join(const LogRange& range, const LogConfig& config);
   void join_announced(const LogRange& range);
-  void join_founded(const LogRange& range, const Charter& charter);
+  void join_founded(const LogRange& range, const LogConfig& config);
   void on_fetched(const Stamp& ballot) const;
   void save();
   void start_replicas();
   void answer_surveys();
   SurveyReply describe(const Survey& request) const;
-  log::HardState hard_state_of(const Tenure& tenure) const;
+  log::HardState hard_state_of(const StoredReplica& stored) const;
   RangeStatus compose_status(const LogRange& range) const;
 
   NodeContext& node_;

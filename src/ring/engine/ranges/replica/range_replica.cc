@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/replica/work_observer.h"
 #include "ring/engine/repair/anti_entropy.h"
@@ -30,25 +30,25 @@ bool is_past_deadline(const NodeContext& node, const log::Submission& submission
 }  // namespace
 
 RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators,
-                           const Tenure& tenure, const LogRange& range, const log::Tuning& tuning,
-                           std::function<void()> on_fetched)
+                           const StoredReplica& stored, const LogRange& range,
+                           const log::Tuning& tuning, std::function<void()> on_fetched)
     : node_(node),
       status_exchange_(collaborators.status_exchange),
       puller_(collaborators.puller),
       anti_entropy_(collaborators.anti_entropy),
       transport_(collaborators.transport),
       work_observer_(collaborators.work_observer),
-      charter_(tenure.charter),
-      places_(tenure.places),
-      slot_(tenure.slot),
+      config_(stored.config),
+      places_(stored.places),
+      slot_(stored.slot),
       generation_(node.state.generation()),
       log_({.group = range.group,
             .self = range.group.find(node.self()).value_or(0),
             .tuning = tuning,
-            .hard_state = parse_hard_state(tenure.hard_state),
+            .hard_state = parse_hard_state(stored.hard_state),
             .seed = node.environment.random()},
            *this, *this, node.counters, node.environment.now()),
-      applier_(node, collaborators.replica, collaborators.unrepairable, charter_.ballot, slot_,
+      applier_(node, collaborators.replica, collaborators.unrepairable, config_.ballot, slot_,
                std::move(on_fetched)),
       waitlist_(
           [this](NodeId coordinator, std::uint64_t ticket) {
@@ -59,7 +59,7 @@ RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators
             const NodeId from = submission.id.coordinator;
             log_.on_message(from, std::move(submission), node_.environment.now());
           }),
-      executor_(node, collaborators.replica, charter_.ballot, slot_, waitlist_) {}
+      executor_(node, collaborators.replica, config_.ballot, slot_, waitlist_) {}
 
 bool RangeReplica::is_running() const {
   return !is_stopped_ && node_.state.is_current(generation_);
@@ -78,18 +78,18 @@ void RangeReplica::send(NodeId to, const log::Message& message) {
   const auto* const append = excerpts_.is_empty() ? nullptr : std::get_if<log::Append>(&message);
   if (std::optional<log::ShortAppend> shortened =
           append == nullptr ? std::nullopt : excerpts_.shorten(*append, to)) {
-    transport_.send(charter_.ballot, to, std::move(*shortened));
+    transport_.send(config_.ballot, to, std::move(*shortened));
     return;
   }
   if (const auto* const answer = std::get_if<log::Answer>(&message)) {
     excerpts_.forget({to, answer->number});
   }
-  transport_.send(charter_.ballot, to, message);
+  transport_.send(config_.ballot, to, message);
 }
 
 void RangeReplica::send_ahead(NodeId to, const log::Message& message) {
   if (is_running()) {
-    transport_.send(charter_.ballot, to, message, Channel::Control);
+    transport_.send(config_.ballot, to, message, Channel::Control);
   }
 }
 
@@ -159,7 +159,7 @@ void RangeReplica::step() {
 bool RangeReplica::needs_full_stores() const {
   std::size_t full = 0;
   std::size_t writable = 0;
-  for (const NodeId voter : charter_.voters) {
+  for (const NodeId voter : config_.voters) {
     if (node_.peers.is_responsive(voter)) {
       ++(node_.peers.refuses_writes(voter) ? full : writable);
     }
@@ -169,7 +169,7 @@ bool RangeReplica::needs_full_stores() const {
 
 /// A leader that lacks an unordered write would replace it with its next update of that key.
 bool RangeReplica::may_miss_unordered_writes() const {
-  return !log_.is_leader() && std::ranges::any_of(charter_.voters, [this](NodeId voter) {
+  return !log_.is_leader() && std::ranges::any_of(config_.voters, [this](NodeId voter) {
     const NodeStatus* const status = node_.peers.status(voter);
     return status != nullptr && status->log && !anti_entropy_.has_compared(voter) &&
            status->log->latest_unordered > node_.state.get().synced.time;
@@ -214,7 +214,7 @@ void RangeReplica::begin(log::Work& work) {
     if (work_observer_.is_idle()) {
       store(work);
     } else {
-      work_observer_.before_work(charter_.ballot, work, [self, &work](bool) { self->store(work); });
+      work_observer_.before_work(config_.ballot, work, [self, &work](bool) { self->store(work); });
     }
   });
 }
@@ -268,7 +268,7 @@ void RangeReplica::end(const log::Work& work) {
   slow_work_.reset();
   const bool is_inside = work.saves_hard_state;
   if (is_inside) {
-    work_observer_.after_work(charter_.ballot, work);
+    work_observer_.after_work(config_.ballot, work);
   }
   if (node_.state.is_current(generation_)) {
     log_.on_stored(node_.environment.now());
@@ -310,9 +310,9 @@ void RangeReplica::continue_copy() {
   }
   is_checked_ = true;
   copy_ = std::make_shared<LogCopy>(
-      LogCopy{.ballot = charter_.ballot,
+      LogCopy{.ballot = config_.ballot,
               .is_exact = node_.settings.has(Safeguard::ReplaceHigherVersions),
-              .origin = origin_of(charter_.ballot, log_.hard_state().term),
+              .origin = origin_of(config_.ballot, log_.hard_state().term),
               .term = log_.hard_state().term});
   const auto on_round = [this, self = shared_from_this(), round = copy_](bool is_done) {
     if (round->is_cancelled) {

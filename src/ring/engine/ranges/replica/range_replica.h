@@ -43,11 +43,11 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   };
 
   /// `on_fetched` is as in Applier.
-  RangeReplica(NodeContext& node, const Collaborators& collaborators, const Tenure& tenure,
+  RangeReplica(NodeContext& node, const Collaborators& collaborators, const StoredReplica& stored,
                const LogRange& range, const log::Tuning& tuning, std::function<void()> on_fetched);
   virtual ~RangeReplica() = default;
 
-  const Charter& charter() const noexcept { return charter_; }
+  const LogConfig& config() const noexcept { return config_; }
   const PlaceSet& places() const noexcept { return places_; }
   log::Replica& log() noexcept { return log_; }
   const log::Replica& log() const noexcept { return log_; }
@@ -98,7 +98,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   const AntiEntropy& anti_entropy_;
   LogTransport& transport_;
   WorkObserver& work_observer_;
-  Charter charter_;
+  LogConfig config_;
   PlaceSet places_;
   std::uint64_t slot_;
   std::uint64_t generation_;

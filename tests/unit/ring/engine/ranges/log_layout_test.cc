@@ -32,7 +32,7 @@ TEST(LogLayout, EachRackPrefersToLeadAnEqualShare) {
   const LogLayout logs = logs_of(three_racks_of_six(), "");
   std::map<std::uint32_t, int> led;
   for (const LogRange& range : logs.ranges) {
-    ++led[range.seats.front().rack];
+    ++led[range.members.front().rack];
   }
   EXPECT_EQ(led, (std::map<std::uint32_t, int>{{0, 2}, {1, 2}, {2, 2}}));
 }

@@ -12,22 +12,22 @@ using Nodes = std::vector<NodeId>;
 
 class LogFounding : public ::testing::Test {
  protected:
-  LogFounding() { census_.places.append({0, 99}); }
+  LogFounding() { result_.places.append({0, 99}); }
 
   void reply(NodeId node, log::Sequence entries, log::Standing standing = log::Standing::Current) {
     log::HardState hard_state{.standing = standing, .term = 1};
     while (hard_state.position.sequence < entries) {
       hard_state.advance({.position = {1, hard_state.position.sequence + 1}});
     }
-    const Tenure tenure{.charter = {.ballot = {.time = 1}, .voters = census_.voters},
-                        .places = census_.places,
-                        .hard_state = encode(hard_state)};
-    census_.replies[node] = {.is_complete = true, .tenures = {tenure}};
-    census_.absent.erase(node);
+    const StoredReplica stored{.config = {.ballot = {.time = 1}, .voters = result_.voters},
+                               .places = result_.places,
+                               .hard_state = encode(hard_state)};
+    result_.replies[node] = {.is_complete = true, .replicas = {stored}};
+    result_.absent.erase(node);
   }
-  FoundingPlan plan() const { return plan_founding(census_, {}); }
+  FoundingPlan plan() const { return plan_founding(result_, {}); }
 
-  Census census_{.founder = 1, .voters = {1, 2, 3}, .absent = {1, 2, 3}};
+  SurveyResult result_{.founder = 1, .voters = {1, 2, 3}, .absent = {1, 2, 3}};
 };
 
 TEST_F(LogFounding, NeedsAMajority) {
@@ -56,7 +56,7 @@ TEST_F(LogFounding, ContinuesFromTheHighestRememberedPosition) {
   EXPECT_EQ(plan().sources.front().node, 2U);
   EXPECT_TRUE(plan().sources.front().is_exact);
 
-  census_.replies[3].tenures.clear();  // Nothing is known about its data.
+  result_.replies[3].replicas.clear();  // Nothing is known about its data.
   ASSERT_EQ(plan().sources.size(), 2U);
   EXPECT_FALSE(plan().sources.front().is_exact);
 }
@@ -65,7 +65,7 @@ TEST_F(LogFounding, ContinuesFromALogThatOnlyACompetingFounderHasJoined) {
   reply(1, 7, log::Standing::Lost);
   reply(2, 7, log::Standing::Lost);
   reply(3, 0);
-  census_.replies[3].tenures.front().charter.ballot.time = 2;
+  result_.replies[3].replicas.front().config.ballot.time = 2;
   ASSERT_EQ(plan().sources.size(), 1U);
   EXPECT_EQ(plan().sources.front().node, 3U);
   EXPECT_TRUE(plan().sources.front().is_exact);

@@ -1,10 +1,10 @@
-#include "ring/engine/ranges/founding/tenures.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
 
 #include <gtest/gtest.h>
 
 #include "ring/model/codec.h"
 
-namespace kvferry::convergence::tenures_test {
+namespace kvferry::convergence::stored_replicas_test {
 namespace {
 
 constexpr NodeId kSelf = 1;
@@ -16,65 +16,65 @@ PlaceSet places(std::uint64_t first = 0, std::uint64_t last = 99) {
   return set;
 }
 
-Charter charter(std::uint64_t time) {
+LogConfig config(std::uint64_t time) {
   return {.ballot = {.time = time}, .voters = {kSelf, 2, 3}, .heirs = {kSelf}};
 }
 
 log::Standing join(LogState& state, std::uint64_t time) {
-  join_log(state, kSelf, {.charter = charter(time), .places = places(), .slot = kSlot});
-  return parse_hard_state(state.tenures.back().hard_state).standing;
+  join_log(state, kSelf, {.config = config(time), .places = places(), .slot = kSlot});
+  return parse_hard_state(state.replicas.back().hard_state).standing;
 }
 
-TEST(Tenures, AnHeirIsCurrentOnlyIfItStillHasTheFoundersFence) {
+TEST(StoredReplicas, AnHeirIsCurrentOnlyIfItStillHasTheFoundersFence) {
   LogState state;
   EXPECT_EQ(join(state, 1), log::Standing::Lost);
-  raise_fence(state, places(), charter(2).ballot);
+  raise_promise(state, places(), config(2).ballot);
   EXPECT_EQ(join(state, 2), log::Standing::Current);
   EXPECT_EQ(join(state, 3), log::Standing::Copying);
-  EXPECT_EQ(state.tenures.size(), 1U);
+  EXPECT_EQ(state.replicas.size(), 1U);
 }
 
-TEST(Tenures, ANodeJoinsNoLogTwiceAndNoneBelowAFence) {
+TEST(StoredReplicas, ANodeJoinsNoLogTwiceAndNoneBelowAFence) {
   LogState state;
-  raise_fence(state, places(50), charter(5).ballot);
-  EXPECT_TRUE(may_join(state, charter(4), places(0, 49)));
-  EXPECT_FALSE(may_join(state, charter(4), places(0, 50)));
-  EXPECT_TRUE(may_join(state, charter(5), places()));
+  raise_promise(state, places(50), config(5).ballot);
+  EXPECT_TRUE(may_join(state, config(4), places(0, 49)));
+  EXPECT_FALSE(may_join(state, config(4), places(0, 50)));
+  EXPECT_TRUE(may_join(state, config(5), places()));
   join(state, 5);
-  EXPECT_FALSE(may_join(state, charter(5), places()));
-  drop_tenures(state, places());
-  EXPECT_FALSE(may_join(state, charter(5), places()));
+  EXPECT_FALSE(may_join(state, config(5), places()));
+  drop_replicas(state, places());
+  EXPECT_FALSE(may_join(state, config(5), places()));
 }
 
-TEST(Tenures, ServersThatDisagreeLeaveACopyAtTheLowerPosition) {
+TEST(StoredReplicas, ServersThatDisagreeLeaveACopyAtTheLowerPosition) {
   LogState state;
   join(state, 1);
   log::HardState hard_state{.standing = log::Standing::Current, .term = 1};
-  std::vector<StoredHardState> stored;
+  std::vector<StoredHardState> hard_states;
   for (const log::Sequence sequence : {1U, 2U}) {
     hard_state.advance({.position = {1, sequence}});
-    stored.push_back({kSlot, encode(hard_state)});
+    hard_states.push_back({kSlot, encode(hard_state)});
   }
-  load_hard_states(state, stored);
-  hard_state = parse_hard_state(state.tenures.front().hard_state);
+  load_hard_states(state, hard_states);
+  hard_state = parse_hard_state(state.replicas.front().hard_state);
   EXPECT_EQ(hard_state.standing, log::Standing::Copying);
   EXPECT_EQ(hard_state.position, (log::Position{1, 1}));
 }
 
-TEST(Tenures, OnlyAnExactCopyKeepsARememberedPosition) {
+TEST(StoredReplicas, OnlyAnExactCopyKeepsARememberedPosition) {
   log::HardState hard_state{.standing = log::Standing::Current, .term = 1};
   hard_state.advance({.position = {1, 1}});
   LogState state;
   remember_positions(
-      state, {{.charter = charter(1), .places = places(), .hard_state = encode(hard_state)}}, {});
+      state, {{.config = config(1), .places = places(), .hard_state = encode(hard_state)}}, {});
   mark_inexact(state, places(), true);
-  ASSERT_EQ(state.tenures.size(), 1U);
-  EXPECT_TRUE(is_remembered(state.tenures.front()));
+  ASSERT_EQ(state.replicas.size(), 1U);
+  EXPECT_TRUE(is_remembered(state.replicas.front()));
   mark_inexact(state, places());
-  EXPECT_TRUE(state.tenures.empty());
+  EXPECT_TRUE(state.replicas.empty());
 }
 
-TEST(Tenures, DamagedMarksCountAsALoss) {
+TEST(StoredReplicas, DamagedMarksCountAsALoss) {
   log::HardState hard_state{.standing = log::Standing::Current};
   EXPECT_EQ(parse_hard_state(encode(hard_state)).standing, log::Standing::Current);
   EXPECT_EQ(parse_hard_state(encode(hard_state) + "x").standing, log::Standing::Lost);
@@ -83,4 +83,4 @@ TEST(Tenures, DamagedMarksCountAsALoss) {
 }
 
 }  // namespace
-}  // namespace kvferry::convergence::tenures_test
+}  // namespace kvferry::convergence::stored_replicas_test

@@ -1,0 +1,152 @@
+#include "ring/engine/ranges/founding/stored_replicas.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "core/base/check.h"
+#include "ring/model/codec.h"
+
+namespace kvferry::convergence {
+
+namespace {
+
+bool is_earlier_hard_state(const log::HardState& left, const log::HardState& right) {
+  return std::tie(left.position, left.term) < std::tie(right.position, right.term);
+}
+
+template <typename Holder>
+void take_places(std::vector<Holder>& holders, const PlaceSet& places) {
+  for (Holder& holder : holders) {
+    holder.places = holder.places.without(places);
+  }
+  std::erase_if(holders, [](const Holder& holder) { return holder.places.empty(); });
+}
+
+}  // namespace
+
+log::HardState parse_hard_state(std::string_view bytes) {
+  log::HardState hard_state;
+  return decode(bytes, hard_state) && hard_state.is_well_formed() ? hard_state : log::HardState{};
+}
+
+/// If the servers of a pool disagree, the last operation has reached only some of them. The replica
+/// has confirmed nothing of it, and its data is a mixture.
+void load_hard_states(LogState& state, std::span<const StoredHardState> hard_states) {
+  for (StoredReplica& stored : state.replicas) {
+    std::optional<log::HardState> found;
+    for (const auto& [slot, bytes] : hard_states) {
+      if (slot != stored.slot) {
+        continue;
+      }
+      log::HardState hard_state = parse_hard_state(bytes.empty() ? stored.hard_state : bytes);
+      if (found) {
+        const log::Standing least = hard_state.position == found->position ? log::Standing::Current
+                                                                           : log::Standing::Copying;
+        const log::Standing standing = std::max({least, hard_state.standing, found->standing});
+        hard_state = std::min(hard_state, *found, is_earlier_hard_state);
+        hard_state.standing = standing;
+      }
+      found = std::move(hard_state);
+    }
+    if (found) {
+      stored.hard_state = encode(*found);
+    }
+  }
+}
+
+void remember_positions(LogState& state, std::vector<StoredReplica> reloaded,
+                        std::span<const StoredHardState> hard_states) {
+  LogState earlier{.replicas = std::move(reloaded)};
+  load_hard_states(earlier, hard_states);
+  for (StoredReplica& stored : earlier.replicas) {
+    log::HardState hard_state = parse_hard_state(stored.hard_state);
+    const bool is_exact = hard_state.standing == log::Standing::Current || is_remembered(stored);
+    hard_state.standing = log::Standing::Lost;
+    stored.hard_state = encode(hard_state);
+    stored.slot = 0;
+    if (is_exact && is_remembered(stored)) {
+      state.replicas.push_back(std::move(stored));
+    }
+  }
+}
+
+bool is_remembered(const StoredReplica& stored) {
+  if (stored.slot != 0) {
+    return false;
+  }
+  const log::HardState hard_state = parse_hard_state(stored.hard_state);
+  return hard_state.standing == log::Standing::Lost && hard_state.position != log::Position{};
+}
+
+Stamp promise_at(const LogState& state, const PlaceSet& places) {
+  Stamp highest;
+  for (const Promise& promise : state.promises) {
+    highest =
+        promise.ballot > highest && promise.places.overlaps(places) ? promise.ballot : highest;
+  }
+  return highest;
+}
+
+void raise_promise(LogState& state, const PlaceSet& places, const Stamp& ballot) {
+  take_places(state.promises, places);
+  state.promises.push_back({ballot, places});
+}
+
+bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& places) {
+  return !config.ballot.is_zero() &&
+         std::ranges::none_of(state.replicas,
+                              [&](const StoredReplica& one) {
+                                return one.config.ballot == config.ballot && !is_remembered(one);
+                              }) &&
+         config.ballot >= promise_at(state, places);
+}
+
+/// A loss of data removes all promises and stored replicas. So a node that still has the founder's
+/// promise, or an intact replica of an earlier log, cannot have forgotten a vote in this one.
+void join_log(LogState& state, NodeId self, StoredReplica stored) {
+  const LogConfig& config = stored.config;
+  // A log below the promise has been promised never to commit again.
+  KVF_CHECK(config.ballot >= promise_at(state, stored.places));
+  const bool has_promised = promise_at(state, stored.places) == config.ballot;
+  const bool is_intact = std::ranges::any_of(state.replicas, [&](const StoredReplica& earlier) {
+    return earlier.places.overlaps(stored.places) &&
+           parse_hard_state(earlier.hard_state).standing < log::Standing::Emptied;
+  });
+  log::HardState hard_state{.time = config.ballot.time};
+  if (has_promised && std::ranges::count(config.heirs, self) != 0) {
+    hard_state.standing = log::Standing::Current;
+  } else if (has_promised || is_intact) {
+    hard_state.standing = log::Standing::Copying;
+  } else if (std::ranges::count(config.voters, self) == 0) {
+    hard_state.standing = log::Standing::Emptied;
+  }
+  stored.hard_state = encode(hard_state);
+  raise_promise(state, stored.places, config.ballot);
+  take_places(state.replicas, stored.places);
+  state.replicas.push_back(std::move(stored));
+}
+
+void mark_inexact(LogState& state, const PlaceSet& places, bool is_exact_copy) {
+  std::vector<StoredReplica> parts;
+  for (const StoredReplica& stored : state.replicas) {
+    if (stored.places.overlaps(places) && (is_exact_copy || !is_remembered(stored))) {
+      log::HardState hard_state = parse_hard_state(stored.hard_state);
+      hard_state.standing = std::max(hard_state.standing, log::Standing::Copying);
+      parts.push_back({.config = stored.config,
+                       .places = stored.places.intersection(places),
+                       .hard_state = encode(hard_state)});
+    }
+  }
+  take_places(state.replicas, places);
+  state.replicas.insert(state.replicas.end(), parts.begin(), parts.end());
+}
+
+void drop_replicas(LogState& state, const PlaceSet& places) {
+  take_places(state.replicas, places);
+  // The node must not join those logs again, since it has forgotten its votes in them.
+  const Stamp promise = promise_at(state, places);
+  raise_promise(state, places, {.time = promise.time + 1});
+}
+
+}  // namespace kvferry::convergence
