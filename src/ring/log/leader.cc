@@ -294,7 +294,7 @@ void Leader::step_pause() {
   if (waiters_.empty() || pause_->end - now <= context_.tuning.pause_max / 2) {
     pause_->has_handed_over = true;
     ++context_.counters.leader_handovers;
-    context_.send_ahead(pause_->successor, Handover{.term = context_.hard_state().term});
+    context_.send_ahead(pause_->successor, LeaderTransfer{.term = context_.hard_state().term});
   }
 }
 
@@ -315,7 +315,7 @@ bool Leader::yields_to_stall() {
   }
   const std::optional<MemberIndex> successor = find_successor(true);
   if (successor && fit >= context_.group.majority()) {
-    context_.send_ahead(*successor, Handover{.term = context_.hard_state().term});
+    context_.send_ahead(*successor, LeaderTransfer{.term = context_.hard_state().term});
     return true;
   }
   return false;

@@ -74,7 +74,7 @@ struct Progress {
 };
 
 /// From the leader: the receiver has all entries, and should start an election at once.
-struct Handover {
+struct LeaderTransfer {
   Term term = 0;
 
   static auto fields(auto& self) { return std::tie(self.term); }
@@ -237,9 +237,10 @@ struct ShortAppend {
 };
 
 /// The index of an alternative is the first byte of its encoding.
-using Message = std::variant<Heartbeat, Append, Progress, Handover, PositionRequest, PositionReply,
-                             VoteRequest, Vote, TermRequest, TermReply, Submission, LeaderRequest,
-                             LeaderNews, Answer, Turn, Withdrawal, Busy, ShortAppend>;
+using Message =
+    std::variant<Heartbeat, Append, Progress, LeaderTransfer, PositionRequest, PositionReply,
+                 VoteRequest, Vote, TermRequest, TermReply, Submission, LeaderRequest, LeaderNews,
+                 Answer, Turn, Withdrawal, Busy, ShortAppend>;
 
 void append_message(std::string& out, const Message& message);
 /// Returns nothing for a malformed message. It does not look into requests, replies or effects.

@@ -148,7 +148,7 @@ void Replica::handle(MemberIndex from, PositionRequest request) {
   }
 }
 
-void Replica::handle(MemberIndex /*from*/, Handover handover) {
+void Replica::handle(MemberIndex /*from*/, LeaderTransfer handover) {
   if (observe(handover.term) && follower_ && follower_->is_in_step() && context_.may_lead) {
     context_.journal.edit();
     handover_probe_ = context_.journal.save();

@@ -88,7 +88,7 @@ class Replica {
   void handle(MemberIndex from, Body& body);
   void handle(MemberIndex from, Progress progress);
   void handle(MemberIndex from, PositionRequest request);
-  void handle(MemberIndex from, Handover handover);
+  void handle(MemberIndex from, LeaderTransfer handover);
   void handle(MemberIndex from, VoteRequest& request);
   void handle(MemberIndex from, TermReply& reply) { registrar_.on_reply(from, reply); }
   void handle(MemberIndex from, Vote& vote);
@@ -103,8 +103,8 @@ class Replica {
   Elector elector_;
   std::optional<Leader> leader_;
   std::optional<Follower> follower_;
-  /// After a Handover, the replica campaigns if its store has taken this write in time. One that
-  /// refuses writes would only depose the leader.
+  /// After a LeaderTransfer, the replica campaigns if its store has taken this write in time. One
+  /// that refuses writes would only depose the leader.
   Ticket handover_probe_{};
   base::SteadyTime handover_end_{};
 };

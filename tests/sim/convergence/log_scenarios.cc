@@ -34,7 +34,7 @@ log::Term term_of(LogStage& stage) {
 void depose_leader(LogStage& stage) {
   stage.isolate(0);
   stage.run_for(Millis(5));
-  stage.forge(0, 1, log::Handover{term_of(stage)});
+  stage.forge(0, 1, log::LeaderTransfer{term_of(stage)});
   stage.elect(1);
 }
 
@@ -149,7 +149,7 @@ std::string run_forgotten_vote(std::uint64_t seed, Safeguard removed) {
   stage.cut(kCandidate, 0);
   stage.cut(kForgetful, 0);
   stage.run_for(Millis(5));
-  stage.forge(0, kCandidate, log::Handover{term_of(stage)});
+  stage.forge(0, kCandidate, log::LeaderTransfer{term_of(stage)});
   stage.run_for(Millis(20));
 
   stage.cut(kCandidate, kForgetful);

@@ -27,7 +27,7 @@ TEST(LogMessages, NumbersMustLeaveRoomToCount) {
   EXPECT_TRUE(parses(TermRequest{.incarnations = {0, 1}}));
   EXPECT_FALSE(parses(TermRequest{}));
   EXPECT_FALSE(parses(TermRequest{.incarnations = {0, ~std::uint64_t{0}}}));
-  EXPECT_FALSE(parses(Handover{.term = ~Term{0}}));
+  EXPECT_FALSE(parses(LeaderTransfer{.term = ~Term{0}}));
   EXPECT_FALSE(parses(Heartbeat{.term = 1, .last = {1, 1}}));
   EXPECT_FALSE(parses(LeaderRequest{}, 1));
 }
