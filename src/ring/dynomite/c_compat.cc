@@ -19,7 +19,7 @@ constexpr std::string_view kCModuleCommands[] = {
     "json.arrappend", "json.arrinsert", "json.arrlen", "json.del", "json.get",
     "json.mget",      "json.objkeys",   "json.objlen", "json.set", "json.type"};
 
-/// A key has to fit into one buffer of a C node, less this.
+/// On a C node, a key must be at least this much shorter than a buffer.
 constexpr std::size_t kCKeyMarginBytes = 74;
 
 bool is_c_command(const redis::Request& request) {
@@ -37,7 +37,7 @@ bool has_c_arguments(const redis::Request& request) {
   if (command.id == redis::Id::Mset) {
     return count % 2 == 0;
   }
-  // A C node cuts a reply behind its first inner array, and mixes up those that follow.
+  // A C node cuts a reply off after its first inner array, and then mismatches the later replies.
   if (command.id == redis::Id::Geopos) {
     return count <= 2;
   }
@@ -51,7 +51,7 @@ bool has_c_arguments(const redis::Request& request) {
   return arity <= 0 || arity == std::ssize(request.args);
 }
 
-/// How many numbers follow the keys; nothing for commands that a C node does not know.
+/// Returns how many numbers follow the keys, or nothing for a command that C nodes do not know.
 std::optional<int> c_number_count(memcache::Command command) {
   using enum memcache::Command;
   switch (command) {

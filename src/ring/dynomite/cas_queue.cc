@@ -10,7 +10,7 @@
 
 namespace kvferry::ring {
 
-/// The requests for one key, in their order. It removes itself when none is left.
+/// Queues the requests for one key. The line removes itself when it is empty.
 class CasQueue::Line final : public call::ReplySink {
  public:
   Line(CasQueue& home, std::string_view key) : home_(home), key_(key) {}
@@ -26,7 +26,7 @@ class CasQueue::Line final : public call::ReplySink {
     advance();
   }
 
-  /// Of the ring call that compares, which answers a write in one part.
+  /// Receives the reply to the comparison. It is a write, so its reply has only one part.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
     home_.calls_.release(call);
     Entry& entry = entries_.front();
@@ -49,7 +49,7 @@ class CasQueue::Line final : public call::ReplySink {
     std::vector<Replica> replicas;
   };
 
-  /// This may be gone when it returns.
+  /// The line may have been destroyed when this returns.
   void advance() {
     if (std::exchange(is_advancing_, true)) {
       return;
@@ -103,7 +103,7 @@ class CasQueue::Line final : public call::ReplySink {
   std::string key_;
   std::list<Entry> entries_;
   bool is_comparing_ = false;  // The first entry waits for its verdict.
-  bool is_advancing_ = false;  // Replies may come, and bring requests, while one is sent.
+  bool is_advancing_ = false;  // A reply may add requests while one is being sent.
 };
 
 CasQueue::CasQueue(call::CallPool& calls, std::function<RingCall&()> take_ring_call)

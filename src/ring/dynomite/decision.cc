@@ -44,7 +44,7 @@ void MissedWrites::add(const MissedWrites& other) {
   }
 }
 
-/// The entry of `node`, its times made to include the given ones.
+/// Returns the entry of `node`, after extending its time span to include the given times.
 MissedWrites::OfNode& MissedWrites::widen(std::string_view node, base::SteadyTime first,
                                           base::SteadyTime last) {
   const auto found = nodes_.find(node);

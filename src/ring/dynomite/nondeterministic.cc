@@ -9,7 +9,7 @@
 namespace kvferry::ring {
 namespace {
 
-/// Of the count of SPOP: its SREM must not have more words than a node takes in one request.
+/// Limits the count of SPOP, so that the resulting SREM fits into one request to a node.
 constexpr std::size_t kPopCountDigitsMax = 6;
 constexpr std::size_t kMinIdleTimeWord = 4;
 

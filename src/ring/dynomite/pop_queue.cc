@@ -24,7 +24,8 @@ class PopQueue::Pop final : public call::ReplySink {
     ask(request, {.is_write = true}, std::span(replicas_).first(1));
   }
 
-  /// Of ring calls, which answer a write in one part.
+  /// Receives the replies to the SPOP and the SREM. Both are writes, so each reply has only one
+  /// part.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
     PopQueue& queue = queue_;
     const call::ClientId client = call.origin.client;
@@ -46,7 +47,7 @@ class PopQueue::Pop final : public call::ReplySink {
   }
 
  private:
-  // This may be gone when any of these returns.
+  // Each of these calls may destroy this object.
 
   void ask(const redis::Request& request, const Quorum::Terms& terms,
            std::span<const Replica> replicas) {

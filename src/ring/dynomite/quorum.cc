@@ -8,7 +8,8 @@
 namespace kvferry::ring {
 namespace {
 
-/// These stand for forgotten values that were like the answer, and for the others.
+/// These replace the values that have been freed. They record only whether a value matched the
+/// answer.
 constexpr std::string_view kForgottenAlike = "+alike\r\n";
 constexpr std::string_view kForgottenOther = "+other\r\n";
 
@@ -25,7 +26,8 @@ void Quorum::begin(const Terms& terms, std::span<const Replica> replicas) {
   is_timed_out_ = has_errors_ = has_forgotten_ = false;
   find_datacenters();
   choose_first();
-  // All are chosen by now, so that a write goes to everybody whose turn it is, whatever is decided.
+  // Handle the known failures only after all replicas are chosen. Otherwise an early decision could
+  // keep a write from the remaining ones.
   for (std::uint32_t replica = 0; replica < votes_.size(); ++replica) {
     if (votes_[replica].phase == Phase::Chosen && replicas_[replica].failure != Failure::None) {
       on_failure(replica, replicas_[replica].failure);
@@ -81,7 +83,7 @@ Quorum::DatacenterVotes& Quorum::datacenter_of(std::uint32_t replica) {
   return *(behind - 1);
 }
 
-/// Who may take the place of `replica`, which has not done its part: the next one of its
+/// Returns the replica that may replace `replica`, which has failed. That is the next one in its
 /// datacenter.
 std::optional<std::uint32_t> Quorum::successor_of(std::uint32_t replica) {
   const Vote& vote = votes_[replica];
@@ -179,7 +181,8 @@ void Quorum::forget_values() {
   std::string().swap(composed_);
 }
 
-/// A store that refuses a write which another one takes, for want of memory say, has missed it.
+/// Counts a write as missed by each store that has refused it, for example for lack of memory,
+/// while another store has accepted it.
 void Quorum::note_refused_write() {
   if (std::ranges::none_of(votes_, &Vote::is_value)) {
     return;
@@ -193,7 +196,7 @@ void Quorum::note_refused_write() {
   }
 }
 
-/// Finds the first copy of the same datacenter that has said the same.
+/// Finds the first replica in the same datacenter that has sent an equal reply.
 void Quorum::join_alike(std::uint32_t replica) {
   Vote& vote = votes_[replica];
   vote.leader = replica;
@@ -230,7 +233,7 @@ void Quorum::decide_one(DatacenterVotes& dc) {
     }
     return;
   }
-  // Copies are asked one after the other, so the last one that is known has ended it.
+  // The replicas are asked one after the other, so the first real reply ends the request.
   const auto replied = std::ranges::find_if(votes_, [](const Vote& vote) {
     return vote.phase == Phase::Answered && vote.word != Word::Declined;
   });
@@ -255,7 +258,7 @@ void Quorum::decide_by_votes(DatacenterVotes& dc) {
     leader = votes_[at].alike > votes_[leader].alike ? at : leader;
   }
   const std::uint32_t most = votes_[leader].alike;
-  // Elements may agree where whole replies do not, so those are waited for.
+  // Replies that differ may still agree element by element, so wait for the remaining ones.
   const bool may_agree = most + open >= need || terms_.match == ReplyMatch::ByElement;
   if (most >= need) {
     const bool is_nearest = is_preferred && nearest.is_value() && nearest.leader == leader;
@@ -267,7 +270,7 @@ void Quorum::decide_by_votes(DatacenterVotes& dc) {
   }
 }
 
-/// The answer when enough copies have given a value, and too few the same one.
+/// Returns the answer if enough replicas have replied with a value, but too few with the same one.
 Quorum::Answer Quorum::answer_apart(const DatacenterVotes& dc, std::uint32_t need) {
   if (terms_.match == ReplyMatch::ByElement) {
     std::vector<std::string_view> values;
@@ -278,7 +281,7 @@ Quorum::Answer Quorum::answer_apart(const DatacenterVotes& dc, std::uint32_t nee
     }
     std::string composed;
     if (reconcile_elements(values, need, composed)) {
-      if (dc.first == 0) {  // Of other datacenters only the rule counts.
+      if (dc.first == 0) {  // The client receives only the local datacenter's reply.
         composed_ = std::move(composed);
       }
       return {.rule = Rule::Reconciled,
@@ -313,8 +316,8 @@ std::optional<std::uint32_t> Quorum::first_known(const DatacenterVotes& dc, bool
   return first;
 }
 
-/// Of all that went wrong: that the own store is gone, or the first thing that is known. Peers
-/// without a connection are known before the own store was asked.
+/// Returns the replica whose error the client receives. A failure of this node's own store comes
+/// first, although unconnected peers fail sooner. Otherwise it is the earliest error.
 std::uint32_t Quorum::told_error(const DatacenterVotes& dc) const {
   for (std::uint32_t at = dc.first; at < dc.first + dc.count; ++at) {
     if (replicas_[at].is_own && votes_[at].phase == Phase::Failed) {
@@ -322,7 +325,7 @@ std::uint32_t Quorum::told_error(const DatacenterVotes& dc) const {
     }
   }
   const std::uint32_t first = first_known(dc, false).value_or(dc.first);
-  // What a store says of the request is worth more than that a peer, however fast, has no store.
+  // Prefer a store's own error to a peer's report that it has no store, even if that came first.
   const std::span<const Vote> votes = votes_of(dc);
   const auto of_store = std::ranges::find(votes, Word::Error, &Vote::word);
   if (votes_[first].word == Word::Declined && of_store != votes.end()) {

@@ -168,7 +168,8 @@ void QuorumPath::send_nondeterministic(Call& call, const Request& request,
 RingCall& QuorumPath::take_ring_call() {
   RingCall& ring_call = ring_calls_.take_or_make(static_cast<RingCallHome&>(*this));
   if (!ring_calls_.free().empty()) {
-    base::prefetch(ring_calls_.free().back(), sizeof(RingCall));  // Requests come in rows.
+    base::prefetch(ring_calls_.free().back(),
+                   sizeof(RingCall));  // Another request usually follows.
   }
   ++live_;
   return ring_call;

@@ -96,7 +96,7 @@ bool are_expiries_alike(std::string_view left, std::string_view right, std::int6
          std::ranges::equal(first, second, are_close);
 }
 
-/// The first line without its end; the reply goes on behind it.
+/// Returns the first line of `reply`, without its line end.
 std::string_view first_line(std::string_view reply) {
   return reply.substr(0, reply.find("\r\n"));
 }

@@ -18,13 +18,14 @@ using call::ReplyPart;
 
 namespace {
 
-/// Replies that have grown beyond this are given back.
+/// A reply buffer that has grown beyond this size is freed instead of reused.
 constexpr std::size_t kReplyBytesKept = std::size_t{4} * 1024;
 
 constexpr std::string_view kTooLargeText =
     "kvferry: cannot compare replies larger than 64 MiB between replicas; read it at DC_ONE";
 
-/// Returns why the reply that ends with `part` is not one of the replica's store, or None.
+/// Returns the failure that the last part of a reply reports, or None if the replica's store has
+/// answered.
 Failure failure_of(const Replica& replica, const ReplyPart& part, bool is_redis) {
   if (replica.is_own) {
     return part.is_broken || is_store_outage(part.failure, is_redis) ? Failure::NoStore
@@ -42,7 +43,7 @@ bool is_whole_value(const ReplyPart& part) {
 void RingCall::start(Call& parent, const redis::Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
   is_redis_ = true;
-  // The names of commands that only a server knows do not last.
+  // The span outlives the request, so it may refer only to the names in the built-in command table.
   span_.command = request.command.id < redis::command_count()
                       ? redis::command(request.command.id).name
                       : "other";
@@ -57,13 +58,13 @@ void RingCall::start(Call& parent, const memcache::Request& request, const Quoru
     begin(parent, request, terms, replicas);
     return;
   }
-  // A route's way to make servers answer is not for nodes of the C implementation: they want to
-  // know each word.
+  // A route makes a server answer by spoiling the word "noreply". C nodes reject unknown words, so
+  // remove it.
   std::string scratch;
   const std::string_view bytes = backend::unmute(request, scratch);
   const std::size_t line_bytes = bytes.find('\n') + 1;
   if (!held_request().assign(bytes.substr(0, line_bytes), bytes.substr(line_bytes))) {
-    request_->borrow(request);  // Whatever a client has written must not end the node.
+    request_->borrow(request);  // A client's odd request must not stop the node.
   }
   begin(parent, request_->wire(), terms, replicas);
 }
@@ -131,7 +132,7 @@ void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& 
   proceed();
 }
 
-/// Returns the quorum, which is yet to begin.
+/// Returns the quorum, on which the caller must still call begin().
 Quorum& RingCall::open_ballot(std::span<const Replica> replicas) {
   if (ballot_ == nullptr) {
     ballot_ = std::make_unique<Ballot>();
@@ -143,8 +144,8 @@ Quorum& RingCall::open_ballot(std::span<const Replica> replicas) {
   return ballot_->quorum;
 }
 
-/// Asks who is to be asked by now, answers when it is decided. This may be in use for
-/// another request when it returns.
+/// Sends the request to the replicas that are due, and answers the client once the quorum has
+/// decided. This object may be serving another request when the function returns.
 void RingCall::proceed() {
   if (is_asking_) {
     return;
@@ -176,7 +177,7 @@ void RingCall::proceed_by_ballot() {
     home_.lingering_bytes() -= std::exchange(ballot_->lingering_bytes, 0);
     home_.nodes().on_decided({.span = span_, .quorum = quorum, .replicas = ballot_->replicas});
     finish(&quorum);
-    // Not before: the quorum views them.
+    // Clear the replies only now, because the quorum holds views of them.
     for (std::string& reply : ballot_->replies) {
       reply.clear();
       if (reply.capacity() > kReplyBytesKept) {
@@ -186,7 +187,8 @@ void RingCall::proceed_by_ballot() {
   }
 }
 
-/// A frozen replica would otherwise keep every value that is read until its timeout.
+/// Limits the memory of a call that has been answered. A frozen replica would otherwise keep the
+/// value of every read alive until its timeout.
 void RingCall::linger() {
   std::size_t& total = home_.lingering_bytes();
   total -= std::exchange(ballot_->lingering_bytes, 0);
@@ -255,7 +257,8 @@ void RingCall::send(const Quorum::Ask& ask, const Replica& replica,
   home_.nodes().target(replica.node, ask.is_forward).send(call, request);
 }
 
-/// Whether the reply that begins with `part` is the answer, whatever follows.
+/// Whether the reply that begins with `part` may be streamed to the client, because no other reply
+/// can replace it.
 bool RingCall::may_pass(const ReplyPart& part) const {
   return is_single_ && parent_ != nullptr && part.is_first && !part.is_last &&
          !memcache::is_error(part.code) && !ballot_->quorum.terms().is_cursor;
@@ -350,7 +353,7 @@ void RingCall::answer_parent() {
     return;
   }
   if (!failure) {
-    failure = to_call_failure(answer.failure);  // No call has failed that could say more.
+    failure = to_call_failure(answer.failure);  // No failed call has more details.
   }
   failure.may_have_run = calls_that_may_run_ != 0;
   Call& parent = *std::exchange(parent_, nullptr);

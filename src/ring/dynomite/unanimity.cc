@@ -33,7 +33,7 @@ bool Unanimity::begin(const Quorum::Terms& terms, std::span<const Replica> repli
 }
 
 bool Unanimity::agrees(std::uint32_t replica, std::string_view value) {
-  // Even the first one is often that of the request before.
+  // The first reply often equals that of the previous request, and then needs no copy.
   if (value != reply_) {
     if (heard_ != 0 || value.size() > kUnanimousReplyBytesMax) {
       return false;

@@ -63,10 +63,11 @@ bool is_witness(const Node& node, NodeId id, const Range& range) {
          (!node.directory.is_on() || (log != nullptr && log->is_current));
 }
 
-/// An acknowledged write is on a majority of a range's replicas in some datacenter, so any half of
-/// them have it. Of more than two it takes a majority, because the other half may be alive and
-/// accept updates at DC_ONE. Ranges that the member does not own count too, since it may be handing
-/// them over.
+/// Refuses to drop a member unless the reachable replicas have all acknowledged writes. Such a
+/// write is on a majority of a range's replicas in some datacenter, so any half of them include one
+/// that has it. With more than two replicas a majority must be reachable, because the other half
+/// may be alive and accept updates at DC_ONE. Ranges that the member does not own count too, since
+/// it may be handing them over.
 base::Result<void> check_witnesses(const Node& node, NodeId id, std::string_view verb) {
   const std::string& datacenter = node.context.roster.find(id)->entry.datacenter;
   if (node.directory.ordering().omits(datacenter) ||
@@ -121,7 +122,8 @@ base::Result<void> check_addition(const Node& node, const Change& change) {
   return {};
 }
 
-/// Without a list, the members merge their rosters, and nothing but this check asks for a majority.
+/// Changes the members of a ring that has no list. Its nodes merge their rosters without a vote, so
+/// only this function checks for a majority.
 base::Result<void> amend_roster(Node& node, const Change& change) {
   if (auto checked = check_change(node, change); !checked) {
     return checked;

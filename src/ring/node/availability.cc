@@ -20,7 +20,8 @@ int spare_of(std::uint32_t available, std::uint32_t needed) {
   return available < needed ? kRequestsFail : static_cast<int>(available - needed);
 }
 
-/// A node that was the last one of its datacenter, and has left, uses another.
+/// Returns the count of this node's datacenter, or that of another if this node was its last member
+/// and has left.
 const ReplicaCount& local_count(const NodePlan& plan, std::span<const ReplicaCount> counts) {
   const auto own = std::ranges::find(counts, plan.config.datacenter, &ReplicaCount::datacenter);
   return own == counts.end() ? counts.front() : *own;

@@ -69,7 +69,7 @@ DataWork profile_work(convergence::Hub& hub, bool is_redis) {
           for (const convergence::Library& library : hub.scripts().libraries.all()) {
             profile.libraries.push_back(library.code);
           }
-          std::erase(profile.libraries, "");  // Those are deleted.
+          std::erase(profile.libraries, "");  // A deleted library has no code.
           answer->set_reply(profile);
         });
     return true;

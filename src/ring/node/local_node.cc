@@ -24,7 +24,7 @@ bool is_redis(const NodeConfig& config) {
   return config.protocol == StoreProtocol::Redis;
 }
 
-/// The coordinator refuses any other request at once.
+/// Whether the request has arrived completely. The coordinator refuses it at once otherwise.
 bool is_whole(const redis::Request& request) {
   return request.is_complete();
 }
@@ -170,7 +170,8 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
   if (take_level(call, request) || refuse_if_not_member(call)) {
     return;
   }
-  // Clients of scripts may select others; nodes cannot tell each other of that.
+  // A client of a Lua script may select another database, but without convergence a request to a
+  // peer cannot name one.
   if (request.database != 0 && convergence_ == nullptr) [[unlikely]] {
     reject_redis(call, "ERR kvferry: a ring supports only database 0");
     return;

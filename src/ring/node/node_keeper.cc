@@ -16,7 +16,7 @@ namespace kvferry::ring {
 
 namespace {
 
-/// Nodes of the C implementation take no longer gossip than a buffer less this.
+/// C nodes accept only gossip that is at least this much shorter than a buffer.
 constexpr std::size_t kGossipMargin = 64;
 
 Moment now_of(const net::Loop& loop) {
@@ -234,7 +234,7 @@ NodeKeeper::Talk::Talk(NodeKeeper& keeper, const NodeConfig& config)
                .host = config.peer_address().host,
                .port = config.peer_address().port,
                .tokens = config.tokens},
-              // As nodes of the C implementation can bear it, who may be in the ring.
+              // The ring may have C nodes, so use only the options that they tolerate.
               {.interval = config.gossip_interval,
                .accepts_datacenters = false,
                .keeps_left_tokens = true},
@@ -281,7 +281,7 @@ void NodeKeeper::on_contacts(const std::vector<std::string>& hosts) {
   }
 }
 
-/// Makes the rings anew when others are in them than before.
+/// Rebuilds the rings if their members have changed.
 void NodeKeeper::follow_members() {
   const std::shared_ptr<const MembershipSnapshot> known = talk_->members.snapshot();
   if (std::exchange(talk_->version, known->version) != known->version && known->self() != nullptr) {
@@ -331,7 +331,7 @@ void NodeKeeper::tell_outsider(const GossipAddress& target, std::string_view pay
                                std::uint64_t random) {
   const net::Address address = find_address(target.host, target.port);
   if (!address.is_set()) {
-    return;  // It is told when it speaks again, by which time its name has been looked up.
+    return;  // The name will be resolved when that node sends its next gossip.
   }
   Outsider& outsider = talk_->outsiders[target.host];
   if (outsider.link == nullptr) {

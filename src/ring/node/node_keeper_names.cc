@@ -20,7 +20,7 @@ NodeKeeper::Name* NodeKeeper::find_name(const std::string& host, std::uint16_t p
   return known == names_.end() ? nullptr : known->get();
 }
 
-/// Not set as long as a name has no address; then it is looked up.
+/// Returns an unset address, and starts a lookup, if the name has not been resolved yet.
 net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t port) {
   if (auto address = net::Address::from_ip(host, port)) {
     return *address;

@@ -15,7 +15,8 @@
 namespace kvferry::ring {
 namespace {
 
-/// The ring of those of `nodes` that are in `members`; `self` is among them.
+/// Returns the ring that consists of the `nodes` whose indexes are in `members`. `self` must be one
+/// of them.
 base::Result<RingPart> make_part(const RingOptions& options, const std::vector<RingNode>& nodes,
                                  std::vector<std::uint32_t> members, std::uint32_t self) {
   std::vector<RingNode> chosen;
@@ -35,7 +36,7 @@ base::Result<RingPart> make_part(const RingOptions& options, const std::vector<R
 
 }  // namespace
 
-/// Those of nodes_of(): this node, then its seeds.
+/// Returns the places in the order of nodes_of(): this node, and then its seeds.
 std::vector<NodeKeeper::Place> NodeKeeper::places_of(const NodeConfig& config) {
   const NodeAddress& own = config.peer_address();
   std::vector<Place> places;
@@ -196,7 +197,7 @@ void NodeKeeper::publish_places(std::shared_ptr<NodePlan> plan, const base::Resu
       std::ranges::equal(plan->whole.ring->nodes(), plan_->whole.ring->nodes());
   if (has_same_members && plan->probes == plan_->probes &&
       std::ranges::equal(plan->discovered.ring->nodes(), plan_->discovered.ring->nodes())) {
-    return;  // Only what is known of their health has changed.
+    return;  // Only the health of the nodes has changed.
   }
   if (!has_same_members) {
     context_.log.write(base::LogLevel::Notice, "ring", "the ring has changed",

@@ -12,7 +12,7 @@ namespace {
 /// Nodes often start together, so the first one retries its connections after a short back-off.
 constexpr base::Millis kBackoffMin{100};
 
-/// Whether what is sent to a node of `place` has to be encrypted the way of the C implementation.
+/// Whether messages to `other` must use the encryption of the C implementation.
 bool is_secured(const NodeConfig& config, const RingNode& other) {
   const bool is_same_dc = other.datacenter == config.datacenter;
   switch (config.secure) {
@@ -28,7 +28,8 @@ bool is_secured(const NodeConfig& config, const RingNode& other) {
   return true;
 }
 
-/// Covers what decides whether a key has a version, and who orders its updates.
+/// Hashes the settings that decide whether a key has a version, and which datacenter orders its
+/// updates.
 std::uint64_t hash_of(const BucketTypes& buckets) {
   std::string rules;
   for (const BucketType& type : buckets.all()) {

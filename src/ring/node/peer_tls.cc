@@ -8,9 +8,10 @@
 namespace kvferry::ring {
 namespace {
 
-/// Opens contexts, and keeps the first thing that is wrong.
+/// Opens TLS contexts, and remembers the first error.
 struct PeerTlsOpener {
-  /// `datacenter` is that of the profile; empty: none. Null without a certificate.
+  /// Returns null if `files` has no certificate. `datacenter` is that of the profile, or empty for
+  /// none.
   net::TlsContextPtr open(const PeerTls& files, net::TlsRole role, const std::string& datacenter) {
     if (files.cert.empty() || error) {
       return nullptr;

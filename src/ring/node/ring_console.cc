@@ -17,7 +17,7 @@ namespace {
 using http::Request;
 using http::Response;
 
-/// Ours for each of Dynomite's levels; those beyond are Debug too.
+/// Maps Dynomite's log levels to ours. Any higher level also means Debug.
 constexpr std::array kDynomiteLogLevels = {
     base::LogLevel::Error,   base::LogLevel::Error,  base::LogLevel::Error, base::LogLevel::Error,
     base::LogLevel::Warning, base::LogLevel::Notice, base::LogLevel::Info,  base::LogLevel::Debug};
@@ -32,13 +32,13 @@ Response done() {
   return {.body = "OK\r\n"};
 }
 
-/// The number that `path` ends with, brought within the bounds; anything else counts as 0.
+/// Returns the number at the end of `path`, clamped to the bounds. Any other text counts as 0.
 std::uint32_t last_number(std::string_view path, std::uint32_t least, std::uint32_t most) {
   path.remove_prefix(path.rfind('/') + 1);
   return std::clamp(base::leading_number<std::uint32_t>(path), least, most);
 }
 
-/// The part of `path` behind `prefix` up to the next line, and what follows that.
+/// Splits the part of `path` after `prefix` at its first slash.
 std::pair<std::string_view, std::string_view> words_behind(std::string_view path,
                                                            std::string_view prefix) {
   path.remove_prefix(prefix.size());
@@ -91,7 +91,7 @@ Response change_state(NodeKeeper& node, const Request& request) {
   return done();
 }
 
-/// Has the connections to `host`, or to `all`, made anew.
+/// Reconnects to `host`, or to every peer if it is `all`.
 void reset_peers(NodeKeeper& node, std::string_view host) {
   PeerTuning tuning = node.plan()->tuning;
   for (const PeerPlace& place : node.plan()->places) {
@@ -109,7 +109,7 @@ Response hold_peer(NodeKeeper& node, const Request& request) {
         "use /peer/down/HOST, /peer/up/HOST or /peer/reset/HOST; the HOST 'all' brings all peers "
         "up and reconnects to them");
   }
-  // `all` lets all back in, whatever the verb.
+  // The host `all` readmits every peer, whatever the verb is.
   if (!node.hold_down(host, verb == "down" && host != "all")) {
     return {.status = 404, .body = "there is no such node\n"};
   }
@@ -146,7 +146,8 @@ void add_log_routes(admin::AdminServer& server, base::Log& log) {
 
 void add_info_routes(admin::AdminServer& server, NodeKeeper& node,
                      const std::function<admin::MetricsModel()>& collect) {
-  // Histograms themselves are never cleared, since Prometheus counts on them.
+  // Prometheus needs cumulative histograms, so remember their present values instead of clearing
+  // them.
   const auto cleared = std::make_shared<RingLatencies>();
   for (const char* const path : {"/info", "/stats"}) {
     server.add_route(

@@ -98,7 +98,7 @@ constexpr std::array<std::string_view, 34> kServerFields = {"server_eof",
                                                             "redis_req_sortedsets",
                                                             "redis_req_other"};
 
-/// Fields of the whole between the latencies and the pools.
+/// The top-level fields that come after the latencies and before the pools.
 constexpr std::array<std::string_view, 25> kMiddleFields = {
     "payload_size_max",           "payload_size_999th",
     "payload_size_99th",          "payload_size_95th",
@@ -116,7 +116,7 @@ constexpr std::array<std::string_view, 25> kMiddleFields = {
 
 using Values = std::map<std::string_view, std::uint64_t>;
 
-/// "a":1,"b":0 for `fields`, in their order.
+/// Writes `fields` in their order, in the form "a":1,"b":0.
 template <std::size_t Count>
 std::string fields_text(const std::array<std::string_view, Count>& fields, const Values& values) {
   std::string text;
@@ -151,7 +151,7 @@ std::string host_name() {
   return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
 }
 
-/// The nodes of the rack `number`, as /cluster_describe has them.
+/// Returns the nodes of the rack `number` in the format of /cluster_describe.
 std::string servers_of(const NodePlan& plan, std::uint32_t number) {
   const Ring& ring = *plan.whole.ring;
   std::vector<std::string> servers;
@@ -167,7 +167,8 @@ std::string servers_of(const NodePlan& plan, std::uint32_t number) {
   return fmt::format("{}", fmt::join(servers, ","));
 }
 
-/// What `now` has counted beyond `cleared`; all of it when its counts have begun anew since.
+/// Returns what `now` has counted since `cleared`, or all of it if the counts have been reset
+/// meanwhile.
 base::HistogramSum counted_since(base::HistogramSum now, const base::HistogramSum& cleared) {
   for (std::size_t bucket = 0; bucket < base::Histogram::kBuckets; ++bucket) {
     if (now.count(bucket) < cleared.count(bucket)) {
@@ -222,7 +223,7 @@ Values pool_values(const admin::MetricsModel& model) {
   return values;
 }
 
-/// The field that counts the command `name`: its own, or that of its group.
+/// Returns the field that counts the command `name`, which is its own or that of its group.
 std::string_view request_field_of(std::string_view name) {
   using FieldNames = std::map<std::string_view, std::string_view>;
   static const FieldNames kByName = {
@@ -243,7 +244,7 @@ std::string_view request_field_of(std::string_view name) {
   return group == kByGroup.end() ? "redis_req_other" : group->second;
 }
 
-/// Requests are those of this node's clients, whichever store has run them.
+/// Counts the requests of this node's clients, whichever store has run them.
 Values server_values(const admin::MetricsModel& model) {
   const auto backends = model.all("backends");
   Values values = {{"read_requests", figure_of(model, "ring", "reads")},

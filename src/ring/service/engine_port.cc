@@ -27,16 +27,16 @@ class EnginePort::Return : public std::enable_shared_from_this<Return> {
   Return(EnginePort& port, std::shared_ptr<net::Mailbox> mailbox)
       : port_(&port), mailbox_(std::move(mailbox)) {}
 
-  /// For the port's thread.
+  /// Only the port's thread calls this.
   void detach() noexcept { port_ = nullptr; }
 
-  /// For the first worker.
+  /// Only the first worker calls this.
   void run(EngineRunner& runner, std::vector<Job>& jobs) {
     for (Job& job : jobs) {
       std::visit([&](auto& work) { start(runner, job.slot, work); }, job.work);
     }
   }
-  /// For the first worker, if it has no engine.
+  /// The first worker calls this if it has no engine.
   void refuse(std::shared_ptr<std::vector<Job>> jobs) {
     mailbox_->post([self = shared_from_this(), jobs = std::move(jobs)] {
       for (const Job& job : *jobs) {

@@ -10,10 +10,11 @@ namespace {
 
 /// Updates that a peer sent just before it learned of the drain arrive within this time.
 constexpr base::Millis kDrainCheckInterval{20};
-/// A range that has no other leader by then elects one when this node has stopped.
+/// Limits the wait for leader transfers. A range that this node still leads then holds an election
+/// after the node has stopped.
 constexpr base::Millis kDrainTimeMax{1'500};
 
-/// The tails of the logs take at most this part of `memory_limit`, on top of it.
+/// The tails of the logs may take `memory_limit` divided by this number, in addition to that limit.
 constexpr std::size_t kMemoryLimitPerTail = 4;
 
 std::string name_of(const StorePlace& place) {
@@ -95,7 +96,7 @@ void EngineRunner::on_request(MessageType type, std::string_view payload, Respon
 }
 
 void EngineRunner::follow(const EnginePlan& plan) {
-  // The engine learns that a connection has closed while it still knows that link.
+  // Update the network first, so that the engine still knows each link whose closing it is told of.
   network_.set_peers(plan.peers, plan.timeout_factor);
   engine_.set_ring(plan.ring);
   store_->suspend(plan.suspended_because);

@@ -6,7 +6,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// A peer is only as reachable as its worse link, but one that has a link does run.
+/// Returns the state of the worse link. If either link is connected, however, the peer's process is
+/// running.
 LinkState combined(LinkState first, LinkState second) {
   const LinkState worse = std::min(first, second);
   return worse == LinkState::Refused && first != second ? LinkState::Down : worse;

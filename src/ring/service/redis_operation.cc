@@ -18,7 +18,7 @@
 namespace kvferry::convergence {
 namespace {
 
-/// No store rejects a time up to this one, even in seconds added to the present.
+/// Every store accepts an expiry up to this value, even as seconds from now.
 constexpr std::int64_t kSafeExpirySeconds = 2'000'000'000;
 constexpr std::int64_t kMsPerSecond = 1'000;
 

@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kCopiesPerRequest = 2;
 /// A free lane keeps a buffer of up to this size.
 constexpr std::size_t kLaneBytesKept = std::size_t{32} << 10;
-/// A smaller reply lowers a client's expected reply size by one of this many parts.
+/// After a smaller reply, a client's expected reply size shrinks by one part in this many.
 constexpr std::size_t kReadBytesDecay = 16;
 
 }  // namespace
@@ -50,7 +50,8 @@ bool RequestBatcher::Run::is_full() const noexcept {
          reply_bytes >= kBatchReplyBytesExpectedMax;
 }
 
-/// A write keeps its level and its path, because a harder one could leave its outcome unknown.
+/// Whether `item` may join the run. A write never gets a higher level or a log that it did not ask
+/// for, because a failure there could leave its outcome unknown.
 bool RequestBatcher::Run::takes(const Item& item, bool has_large_reads) const noexcept {
   const bool would_log_writes = item.needs_log() && !needs_log && has_writes();
   const bool would_mix_large_reads = has_large_reads && item.is_read() == has_writes();

@@ -11,7 +11,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// A follower delays no client and sees all keys of scripts. Among equals the nearest comes first.
+/// Orders the sources of a backup. Followers come first, because they delay no client and see all
+/// keys that scripts write. Among equals the nearest comes first.
 RangeProfile profile_range(const NodeContext& node, const LogDirectory& directory,
                            const LogRange& range) {
   RangeProfile profile{.name = name_of(range.range->places), .shape = range.shape};

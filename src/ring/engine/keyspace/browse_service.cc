@@ -73,8 +73,8 @@ class BrowseService::LogWait final : public log::PendingSubmission,
   StepDone done_;
 };
 
-/// No log brings the unordered writes from the time when this node was away, but any majority
-/// has them.
+/// Whether this node may have missed unordered writes while it was away. No log carries them, so it
+/// must have compared its keys with a majority.
 bool BrowseService::may_lack_unordered_writes(const Range& range) const {
   const std::uint32_t racks = node_.layout().rack_count(range.local_datacenter());
   std::uint32_t compared = 1;

@@ -74,7 +74,8 @@ class RingFlush final : public ClientRequest {
     join->close();
   }
 
-  /// The end of a log would leave the outcome of its open requests unknown.
+  /// Asks all members to hold new requests back first. A flush ends the logs, which would leave the
+  /// outcome of their open requests unknown.
   void hold_requests() {
     const auto join = Join::start([this, self = shared_from_this()](bool /*is_done*/) { flush(); });
     for (const NodeId member : members_) {

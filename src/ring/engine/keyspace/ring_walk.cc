@@ -111,7 +111,8 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
     ask(0);
   }
 
-  /// The levels and datacenters that do without a leader for other requests do so here too.
+  /// Whether a replica must catch up with the range's log before it reads a page. A scan does
+  /// without the log whenever other requests of its level would.
   bool awaits_logs(const Range& range) const {
     const bool is_dc_one = level_ == ring::Consistency::DcOne;
     if (!directory_.is_on()) {

@@ -9,7 +9,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// What a store's cursor of 32 bits leaves of 53. The hash takes all that the other fields do not.
+/// A cursor has 53 bits, of which the store's cursor takes 32. The other fields and a hash share
+/// the rest.
 constexpr std::uint64_t kCursorTagValues = std::uint64_t{1} << 21U;
 constexpr std::uint64_t kCursorCheckValuesMin = 4096;
 constexpr std::uint64_t kWalkCursorMax = std::numeric_limits<std::int64_t>::max();

@@ -12,7 +12,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// A pull may replace the content of a key without changing its version, above all version 0.
+/// Compares the digests as well as the versions, because a pull may replace a key's content without
+/// changing its version, especially version 0.
 bool is_as_expected(const KeyState& found, const KeyState& expected) {
   const bool needs_digest = found.is_present() && (expected.digest != 0 || found.version.is_zero());
   return found.version == expected.version &&

@@ -67,7 +67,8 @@ class Overwrite final : public ClientRequest {
     free_command();
   }
 
-  /// A Put to a silent replica keeps this object alive until it times out.
+  /// Frees the value early, because a Put to a silent replica keeps this object alive until it
+  /// times out.
   void free_command() {
     if (is_answered() && !is_sending_) {
       std::string().swap(request_.command);
@@ -79,7 +80,8 @@ class Overwrite final : public ClientRequest {
     free_command();
   }
 
-  /// Does what every reply calls for, even one that comes after the decision.
+  /// Observes the clock and stores a hint. This applies to every reply, even one that comes after
+  /// the decision.
   void note(NodeId owner, const Stamp& stamp, const PutReply* reply, bool may_have_run) {
     may_have_run_ = may_have_run_ || may_have_run || reply != nullptr;
     if (reply != nullptr) {

@@ -12,7 +12,8 @@ Proposer::Proposer(NodeContext& node, const Batch::Collaborators& for_batches,
                    const AntiEntropy& anti_entropy, LogFacts& logs)
     : node_(node), for_batches_(for_batches), anti_entropy_(anti_entropy), logs_(logs) {}
 
-/// Whether every half of the racks has all the data that the promises cover.
+/// Whether half of the racks may form a quorum. Each of them must then have all data that its
+/// promises cover.
 bool Proposer::is_half_safe(const Range& range) const {
   // The horizon moves once adoption has ended. Until then, a replica that has recovered may lack
   // keys without a version.

@@ -106,7 +106,7 @@ bool LogTransport::is_reachable() const {
          });
 }
 
-/// Returns 0 if there is no way.
+/// Returns `to` itself, a member that can relay a message to it, or 0 if there is neither.
 NodeId LogTransport::next_hop(NodeId to) const {
   if (is_prompt(to) && !suspected_until_.contains(to)) {
     return to;
@@ -199,7 +199,7 @@ bool LogTransport::complete(LogFrame& frame) {
   return true;
 }
 
-/// A log belongs to one epoch, so its ballot is enough to keep epochs apart.
+/// Checks no epoch. A log belongs to one epoch, so its ballot already keeps them apart.
 void LogTransport::deliver(LogFrame frame) {
   const Stamp& ballot = frame.header.ballot;
   if (std::holds_alternative<log::Answer>(frame.message) ||
@@ -264,7 +264,8 @@ void LogTransport::keep_ticking() {
   }
 }
 
-/// An earlier release would take the message for malformed, and so would one that relays it.
+/// Warns the peers that this node may pause. It skips nodes of an earlier release, as receivers and
+/// as relays, because they would report the message as malformed.
 void LogTransport::announce_busy(std::size_t arriving_bytes) {
   const std::optional<base::Millis> pause =
       node_.grace.review(arriving_bytes, node_.environment.now());

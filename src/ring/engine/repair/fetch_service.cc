@@ -65,8 +65,9 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
  private:
-  /// A copy for a log also removes the keys that its source lacks, so a source that has lost its
-  /// data must not answer. Such a loss ends its term, and removes its promises.
+  /// Whether this node still has the data that the log's copy expects. That copy also removes the
+  /// keys that its source lacks, so a source that has lost its data must not answer. Such a loss
+  /// ends its term, and removes its promises.
   bool is_source_for(const LeaderTerm& wanted) const {
     if (wanted.term == 0) {
       return std::ranges::count(node_.state.get().log.promises, wanted.ballot, &Promise::ballot) !=

@@ -102,8 +102,8 @@ bool Recovery::may_have_unversioned_keys() const {
   return node_.state.opening().has_data || phases_.has_waited();
 }
 
-/// A flush that has left no trace makes every record look like a tombstone. A round cannot notice
-/// that, because it compares only versions.
+/// Pulls the values of the records that have none. A store that was flushed unnoticed has kept only
+/// its records, and a round cannot find that, because it compares only versions.
 void Recovery::refill_from(const RunPtr& run, std::uint32_t first_segment) {
   if (first_segment >= node_.records.segment_count()) {
     if (!run->plan.horizon.is_zero() && may_have_unversioned_keys()) {
@@ -135,8 +135,9 @@ void Recovery::refill_from(const RunPtr& run, std::uint32_t first_segment) {
   });
 }
 
-/// Once the horizon has moved, every live key has a version. A key without one is left from before
-/// this store lost its records, and may have been deleted since.
+/// Checks the keys without a version against the sources. Once the horizon has moved, every live
+/// key has a version. A key without one is left from before this store lost its records, and may
+/// have been deleted since.
 void Recovery::scan_from(const RunPtr& run, const std::string& cursor) {
   node_.store.scan(cursor, [this, run](ScanPage&& page) {
     has_failed_scan_ = page.outcome == StoreOutcome::Rejected;

@@ -8,7 +8,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// A recovery takes its sources' horizon before it has their keys, so that horizon does not count.
+/// Returns the horizon that the node's data has reached. A recovering node takes its sources'
+/// horizon before it has their keys, so that one does not count.
 Stamp attained_horizon(const NodeState& state) {
   return state.synced >= state.horizon ? state.horizon : state.epoch;
 }

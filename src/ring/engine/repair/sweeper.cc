@@ -22,8 +22,8 @@ std::vector<std::string> keys_of(const std::vector<Record>& records) {
   return keys;
 }
 
-/// Deals with records that would otherwise stay for ever: a write that was in flight during a
-/// handover needs another one, and the horizon must be able to reach a stamp from a wrong clock.
+/// Prevents two kinds of record from staying forever. A write that was in flight during a handover
+/// needs another handover, and the horizon must be able to reach a stamp from a wrong clock.
 void note_leftovers(NodeContext& node, const std::vector<Record>& records) {
   for (const Record& record : records) {
     node.clock.observe(record.version.stamp);
@@ -54,7 +54,8 @@ struct PurgeVotes {
   }
 };
 
-/// A store that does not evict can only have lost a key that other replicas have by accident.
+/// Pulls the values that other replicas still have, unless this store evicts. Otherwise it can have
+/// lost them only by accident.
 void refill(NodeContext& node, Puller& puller, std::map<NodeId, std::vector<Record>> by_source,
             StepDone done) {
   const auto join = Join::start(std::move(done));

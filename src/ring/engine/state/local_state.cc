@@ -90,7 +90,8 @@ void LocalState::on_store_opened(StoreOpening opening) {
   }
 }
 
-/// The data in the store is as old as `stored`, so its epoch and horizon hold again.
+/// Takes over the stored state. The store's data is as old as that state, so its epoch and horizon
+/// apply again.
 void LocalState::load(const NodeState& stored) {
   const Phase phase = state_.phase;
   const LogPhase log_phase = std::max(state_.log.phase, stored.log.phase);
@@ -262,7 +263,8 @@ void LocalState::review(NodeId id, const NodeStatus& peer) {
   }
 }
 
-/// A flush spreads from nodes that vote. Any other node may have missed one, or have an old store.
+/// Follows the epoch of a peer that votes. Any other node may have missed a flush, or have an old
+/// store.
 void LocalState::review_epoch(NodeId id, const NodeStatus& peer) {
   const Stamp& theirs = peer.state.epoch;
   if (theirs == epoch_ || !peer.is_store_ready) {

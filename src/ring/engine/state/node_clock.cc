@@ -17,8 +17,8 @@ std::int64_t NodeClock::steady_ms() const {
   return std::chrono::floor<base::Millis>(environment_.now().time_since_epoch()).count();
 }
 
-/// Stamps never go back, so after a clock has been far ahead they would stand still until the true
-/// time reached them, and the horizon with them. At half speed, the true time still catches up.
+/// Advances the stamps at half speed while they are ahead of the wall clock. Stamps never go back,
+/// so they would otherwise stand still until the true time reached them, and so would the horizon.
 void NodeClock::tick() {
   const std::int64_t elapsed_ms = steady_ms() - std::exchange(ticked_at_ms_, steady_ms());
   observe(Stamp::at(ticked_stamp_.unix_ms() + (elapsed_ms / 2)));

@@ -11,7 +11,8 @@
 namespace kvferry::convergence {
 namespace {
 
-/// It is false for a node that has never opened its store.
+/// Whether the node's store survives a restart. It is false for a node that has never opened its
+/// store.
 bool has_persistent_store(NodeId id, const NodeStatus& status) {
   return std::ranges::any_of(status.incarnations, [id](const Incarnation& incarnation) {
     return incarnation.node == id && !incarnation.is_volatile;

@@ -113,8 +113,9 @@ void StatusExchange::follow_list() {
   check_own_incarnation();
 }
 
-/// A member that leaves stops as soon as all statuses show the new list. A node that then crashed
-/// without having saved that list could lack the majority to decide it again.
+/// Announces the old list until the new one is saved. A member that leaves stops as soon as all
+/// statuses show the new list. If this node then crashed without having saved it, the rest could
+/// lack the majority to decide it again.
 void StatusExchange::withhold_list_until_saved(std::uint64_t old_hash) {
   if (unsaved_lists_++ == 0) {
     saved_roster_hash_ = old_hash;
@@ -424,8 +425,8 @@ void StatusExchange::step() {
   phases_.end_start();
 }
 
-/// Peers reconnect to a returning leader at different times, and the late ones would meanwhile use
-/// its deputy. Two leaders can leave an update's outcome unknown, so all peers are told at once.
+/// Lets a returning node lead only once all peers have connected to it. Otherwise the late ones
+/// would still use its stand-in, and two leaders can leave an update's outcome unknown.
 void StatusExchange::step_arrival() {
   const auto is_awaited = [this](NodeId id) {
     const Peer& peer = node_.peers.at(id);
@@ -438,7 +439,8 @@ void StatusExchange::step_arrival() {
   }
 }
 
-/// A node that stopped before the others knew would stay their member, and hold back every purge.
+/// Reports that this node has left only once all members know it. Otherwise it would stay their
+/// member after it has stopped, and hold back every purge.
 void StatusExchange::step_departure() {
   const auto knows = [this](NodeId id) {
     const NodeStatus* const status = node_.peers.status(id);

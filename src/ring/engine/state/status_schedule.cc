@@ -163,7 +163,8 @@ bool StatusSchedule::review(NodeId id) {
   return std::exchange(peer.news_hash, hash) != hash || has_jumped;
 }
 
-/// Distant members learn of a silent failure only in this way. Further changes wait for tick().
+/// Announces the change at once, because distant members have no other way to learn of a silent
+/// failure. Further changes wait for tick().
 void StatusSchedule::on_reach_changed() {
   if (is_sparse() && node_.environment.now() >= next_alarm_at_) {
     next_alarm_at_ = node_.environment.now() + node_.settings.status_interval;

@@ -20,14 +20,15 @@ namespace kvferry::convergence {
 
 namespace {
 
-/// A flush of the ring begins new logs, so it cannot be a part of an entry. This has the same
-/// result.
+/// Replaces a flush inside a transaction. A real flush begins new logs, so it cannot be a part of
+/// an entry.
 constexpr std::string_view kFlushScript =
     "for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('UNLINK', key) end return {ok = "
     "'OK'}";
 
-/// A store's cursor is worthless on the next leader. A scan may return any number of elements, and
-/// some twice, so this one returns them all. The result is empty for any other request.
+/// Returns a command that scans all elements at once, or an empty string if `request` is no scan. A
+/// store's cursor would be invalid on the next leader, and a scan may return any number of
+/// elements.
 std::string complete_scan_of(const redis::Request& request) {
   using redis::Id;
   const redis::CommandId id = request.command.id;

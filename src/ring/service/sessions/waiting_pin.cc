@@ -19,7 +19,8 @@ namespace {
 /// A longer timeout would not fit into the clock.
 constexpr std::chrono::years kBlockingTimeMax{100};
 
-/// Any thread may ask. If the number has been closed or reused, its command has ended anyway.
+/// Whether the client has closed its connection. Any thread may call this. If the descriptor has
+/// been closed or reused, the command has ended anyway.
 bool is_hung_up(int fd) {
   pollfd socket{.fd = fd, .events = POLLRDHUP, .revents = 0};
   return fd > 0 && ::poll(&socket, 1, 0) > 0;
@@ -34,7 +35,8 @@ std::string_view first_stream_id(std::string_view reply) {
   return cursor.array(entries) && cursor.array(fields) && cursor.text(id) ? id : "0-0";
 }
 
-/// The errors of a repeated attempt would say that the command was wrong from the start.
+/// Replaces the errors of a repeated attempt by those that Redis sends to a blocked client. The
+/// originals would suggest that the command was wrong from the start.
 void explain_lost_group(std::string& reply) {
   if (reply.starts_with("-NOGROUP")) {
     reply = "-NOGROUP the consumer group this client was blocked on no longer exists\r\n";

@@ -108,7 +108,8 @@ class ReplicaCounter : public std::enable_shared_from_this<ReplicaCounter> {
     report();
   }
 
-  /// A deposed leader may lack acknowledged writes, so a majority must confirm the term.
+  /// Returns the end of the leader's log once a majority has confirmed its term. A deposed leader
+  /// may lack acknowledged writes.
   static std::optional<Point> find_end(std::span<const Seen> voters) {
     for (const Seen& leader : voters) {
       const auto confirms = [&leader](const Seen& seen) {

@@ -203,7 +203,8 @@ void Failover::step() {
   }
 }
 
-/// Nodes that restart together get a moment to appear, before their datacenter is abandoned.
+/// Starts the failover that a changed file asks for. It waits a moment before it abandons a
+/// datacenter, because its nodes may be restarting too.
 void Failover::follow_file() {
   base::Result<Ordering> next = plan(node_.settings.options.ordering_datacenter);
   if (next &&
@@ -237,7 +238,8 @@ bool Failover::allows_founding() const {
          (ordering().abandoned.empty() || node_.environment.now() - *known_since_ >= delay);
 }
 
-/// A round that began after the last of those overwrites had ended has found them all.
+/// Whether this node may still lack overwrites that its datacenter acknowledged before it began to
+/// order. A repair round that began after the last of them had ended has found them all.
 bool Failover::awaits_unordered() const {
   const Settings& settings = node_.settings;
   const auto is_awaited = [&](NodeId id) {

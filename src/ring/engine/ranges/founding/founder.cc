@@ -16,7 +16,8 @@ namespace kvferry::convergence {
 
 namespace {
 
-/// An election gets this many election timeouts, and so does each more preferred founder.
+/// A founder waits this many election timeouts for an election, and again for each voter that is
+/// preferred to it.
 constexpr int kTimeoutsPerTurn = 3;
 
 bool holds(const NodeStatus& status, const PlaceSet& places) {

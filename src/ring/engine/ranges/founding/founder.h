@@ -1,7 +1,6 @@
 // Founder: starts a new log for a range that has none, or whose log can elect no leader.
 //
-//   trial survey --> survey that ends the old logs --> copy, and check the sources -->
-//   configuration
+//   trial survey --> survey that ends the old logs --> copy, and check the sources --> LogConfig
 //
 // The trial changes nothing, so a node that cannot succeed disturbs no log. The other owners learn
 // of the configuration from the founder's status.

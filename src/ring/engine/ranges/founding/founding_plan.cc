@@ -12,7 +12,7 @@ namespace kvferry::convergence {
 
 namespace {
 
-/// Any set of this many voters has a member in common with every majority.
+/// Returns how many voters must answer, so that every majority includes one of them.
 std::size_t witnesses_of(const std::vector<NodeId>& voters) {
   return (voters.size() + 1) / 2;
 }
@@ -113,8 +113,8 @@ class PiecePlanner {
     return is_abandoned(config) ? std::vector<NodeId>(all.begin(), all.end()) : config.voters;
   }
 
-  /// Stores that restart with their files keep the writes of a later log, but not its
-  /// configuration.
+  /// Whether a log later than `ballot` may have existed without any voter remembering it. A store
+  /// that restarts from its files keeps the writes of such a log, but not its configuration.
   bool may_have_forgotten_log(const Stamp& ballot) const {
     const auto has_forgotten = [&](const auto& voter) {
       return voter.second > ballot && !is_witness(voter.first);
@@ -146,9 +146,10 @@ class PiecePlanner {
     return std::nullopt;
   }
 
-  /// The highest position has every committed entry of the lower ones, and no part of any other.
-  /// That helps only if each node that has answered knows its position. Some may have joined the
-  /// log of a competing founder already, or may not have restarted at all.
+  /// Returns the node with the highest position, which has every committed entry of the lower ones
+  /// and no partial entry. It returns nothing unless each node that has answered knows its
+  /// position. Some of them may have joined the log of a competing founder already, or may not have
+  /// restarted at all.
   std::optional<NodeId> find_highest_position() const {
     std::vector<std::tuple<Rank, bool, bool, NodeId>> known;
     known.reserve(result_.replies.size());

@@ -27,12 +27,14 @@ LogPhase ProtocolSwitch::phase() const {
   return node_.state.get().log.phase;
 }
 
-/// A gossip seed that starts alone must not switch a ring that it has yet to meet.
+/// Whether this node's phase binds its peers. A gossip seed that starts alone must not switch a
+/// ring that it has yet to meet.
 bool ProtocolSwitch::is_binding() const {
   return phase() != LogPhase::Off && !node_.state.get().is_solo;
 }
 
-/// Requests wait until the first logs are founded, so nothing may be left that would delay that.
+/// Whether this node could found its logs at once. Requests wait during the switch, so nothing may
+/// delay it.
 bool ProtocolSwitch::can_switch() const {
   const NodeState& state = node_.state.get();
   const auto is_compared = [this](NodeId id) {

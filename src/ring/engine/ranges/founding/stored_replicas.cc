@@ -106,7 +106,7 @@ bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& pl
 /// promise, or an intact replica of an earlier log, cannot have forgotten a vote in this one.
 void join_log(LogState& state, NodeId self, StoredReplica stored) {
   const LogConfig& config = stored.config;
-  // A log below the promise has been promised never to commit again.
+  // The node has promised to take no part in a log with a lower ballot.
   KVF_CHECK(config.ballot >= promise_at(state, stored.places));
   const bool has_promised = promise_at(state, stored.places) == config.ballot;
   const bool is_intact = std::ranges::any_of(state.replicas, [&](const StoredReplica& earlier) {

@@ -114,7 +114,8 @@ const KeyState& Executor::state_of(std::string_view key) const {
   return states_.at(static_cast<std::size_t>(found - watched_.begin()));
 }
 
-/// A key without a record has not changed, unless a purge or a flush can have removed a later one.
+/// Whether one of the watched keys has changed. A key without a record has not, unless a purge or a
+/// flush may have removed a later version.
 bool Executor::has_changed(std::string_view watched) const {
   bool is_changed = false;
   WatchedKey key;
@@ -154,7 +155,8 @@ std::string Executor::flatten(std::string_view requests) const {
   return flat;
 }
 
-/// A transaction that has not run is alone in its batch, and so finds no replies.
+/// Builds the reply to one request from the store's replies. A transaction that has not run is
+/// alone in its batch, and so finds none.
 std::string Executor::fold_one(const LogRequest& request, Decoder& replies) const {
   std::string folded;
   std::string_view reply;

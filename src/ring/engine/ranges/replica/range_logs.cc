@@ -14,7 +14,8 @@ namespace kvferry::convergence {
 
 namespace {
 
-/// Passing the other side first lets the last write of an abandoned replica end.
+/// Removes a replica's hard state. It first takes the other side of the SideLock, which waits for
+/// the last write of an abandoned replica.
 void remove_slot(NodeContext& node, std::uint64_t slot) {
   node.side_lock.enter(SideLock::Side::Keys, [&node, slot] {
     node.side_lock.enter(SideLock::Side::Logs, [&node, slot] {
@@ -209,7 +210,7 @@ bool RangeLogs::end_replicas(const PlaceSet& places, const Stamp& ballot) {
   return have_ended;
 }
 
-/// If the reason for stopping a replica has gone away, it goes on.
+/// Restarts each stopped replica whose log is valid after all.
 void RangeLogs::resume_replicas() {
   for (const auto& [ballot, replica] : replicas_) {
     if (!replica->is_running() && !replica->log().is_storing() &&

@@ -167,7 +167,8 @@ bool RangeReplica::needs_full_stores() const {
   return full != 0 && writable < log_.group().majority();
 }
 
-/// A leader that lacks an unordered write would replace it with its next update of that key.
+/// Whether a voter may have unordered writes that this node lacks. It must not lead then, because
+/// its next update of such a key would replace the write.
 bool RangeReplica::may_miss_unordered_writes() const {
   return !log_.is_leader() && std::ranges::any_of(config_.voters, [this](NodeId voter) {
     const NodeStatus* const status = node_.peers.status(voter);
@@ -184,8 +185,8 @@ void RangeReplica::review() {
   touch();
 }
 
-/// A batch that has outlasted one leader may be what has stalled its store, so it must not depose
-/// the next. Entries that have kept the leader busy may be as slow here.
+/// Gives slow work more time. A batch that has outlasted one leader may have stalled its store, and
+/// must not depose the next leader too. Entries that have kept the leader busy may be as slow here.
 base::Millis RangeReplica::extra_time_for(const log::Work& work) const {
   bool is_slow =
       !work.entries.empty() && node_.environment.now() < node_.grace.busy_until(work.leader) +
@@ -242,7 +243,8 @@ void RangeReplica::execute(log::Work& work) {
   });
 }
 
-/// A full store would wait forever for the deletes that follow a rejected entry. A copy gets them.
+/// Starts a copy if the store keeps rejecting entries. A full store would otherwise never reach the
+/// later entries that delete keys.
 void RangeReplica::on_applied(log::Work& work) {
   using Outcome = log::Work::Outcome;
   const base::SteadyTime now = node_.environment.now();
@@ -296,7 +298,8 @@ void RangeReplica::copy(NodeId leader, std::uint64_t time) {
   node_.wake();
 }
 
-/// A recovery comes first, because it also finds values and records that the store has lost singly.
+/// Starts a copy that is due, but only after the recovery, which also finds single values and
+/// records that the store has lost.
 void RangeReplica::continue_copy() {
   const bool is_due =
       copy_source_ != 0 && copy_ == nullptr && copy_retry_.is_due(node_.environment.now());

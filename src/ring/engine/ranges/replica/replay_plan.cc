@@ -41,7 +41,8 @@ class ReplayPlanner {
     return known == facts_.end() ? key.version : known->second.version;
   }
 
-  /// A later unordered write also counts, because it replaces the effect on every replica.
+  /// Whether the key already contains the effect. A later unordered write also counts, because it
+  /// replaces the effect on every replica.
   bool contains(const EffectKey& key) const {
     const auto known = facts_.find(key.name);
     if (known == facts_.end() || written_.contains(key.name)) {
