@@ -54,7 +54,10 @@ std::unique_ptr<Watcher> Watcher::start(SessionPort& session, Kind kind, watch::
       }
     });
   });
-  return watcher->feed_ == nullptr ? nullptr : std::move(watcher);
+  if (watcher->feed_ == nullptr) {
+    return nullptr;
+  }
+  return watcher;
 }
 
 Watcher::~Watcher() {

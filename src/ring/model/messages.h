@@ -425,7 +425,7 @@ struct Survey {
 
   std::uint64_t ring_hash = 0;
   PlaceSet places{};
-  Stamp ballot{};  // Unless it is zero, the receiver first stores a Fence and ends those replicas.
+  Stamp ballot{};  // Unless it is zero, the receiver stores a Promise and ends those replicas.
 
   static auto fields(auto& self) { return std::tie(self.ring_hash, self.places, self.ballot); }
 };
