@@ -39,7 +39,7 @@ endfunction()
 
 # These modules start, configure, repair and report on a server, and no data request passes through their code, apart from forwarding
 # calls. A release build compiles them with -O1, which takes two thirds of the time of -O2.
-set(KVFERRY_CONTROL_MODULES takeover topology ring_membership ring_discovery ring_hints ring_members ring_repair ring_backup
+set(KVFERRY_CONTROL_MODULES takeover topology ring_gossip ring_discovery ring_hints ring_members ring_repair ring_backup
   config mcrouter admin stats runtime embed cli)
 
 function(kvferry_library module)

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "fuzz/fuzz_support.h"
-#include "ring/membership/seeds.h"
+#include "ring/gossip/seeds.h"
 #include "server/cli/ring/node_plan.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -1,3 +1,3 @@
 kvferry_library(config
-  DEPS base net redis_commands acl placement backend route ring_membership
+  DEPS base net redis_commands acl placement backend route ring_gossip
   LIBS PkgConfig::yaml)

@@ -11,7 +11,7 @@
 
 #include "config/loader.h"
 #include "config/ring/dynomite_reader.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 
 namespace kvferry::config {
 

@@ -14,7 +14,7 @@ if(is_sanitized)
 endif()
 target_compile_options(sim_test PRIVATE ${sim_options})
 target_include_directories(sim_test PRIVATE "${PROJECT_SOURCE_DIR}")
-target_link_libraries(sim_test PRIVATE kvf_ring_service kvf_ring_membership kvf_tests_folder GTest::gtest GTest::gtest_main Threads::Threads)
+target_link_libraries(sim_test PRIVATE kvf_ring_service kvf_ring_gossip kvf_tests_folder GTest::gtest GTest::gtest_main Threads::Threads)
 kvferry_discover_tests(sim_test sim)
 
 add_subdirectory(convergence)

@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "ring/membership/gossip.h"
-#include "ring/membership/membership.h"
+#include "ring/gossip/gossip.h"
+#include "ring/gossip/membership.h"
 #include "tests/sim/network.h"
 #include "tests/sim/world.h"
 

@@ -22,7 +22,7 @@
 #include "config/problem.h"
 #include "config/reader.h"
 #include "config/syntax/yaml_tree.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 
 namespace kvferry::config {
 

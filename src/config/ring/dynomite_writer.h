@@ -8,7 +8,7 @@
 #include "config/model.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/writer.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 
 namespace kvferry::config {
 

@@ -1,3 +1,3 @@
 kvferry_library(ring_discovery
-  DEPS base net memcache http backend ring_membership
+  DEPS base net memcache http backend ring_gossip
   LIBS nlohmann_json::nlohmann_json)

@@ -26,7 +26,7 @@
 #include "core/base/clock.h"
 #include "core/base/result.h"
 #include "ring/discovery/etcd_messages.h"
-#include "ring/membership/seeds.h"
+#include "ring/gossip/seeds.h"
 
 namespace kvferry::ring {
 

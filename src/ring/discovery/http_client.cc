@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <utility>
 
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 
 namespace kvferry::ring {
 namespace {

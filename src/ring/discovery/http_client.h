@@ -17,7 +17,7 @@
 #include "core/net/loop.h"
 #include "core/net/resolver.h"
 #include "core/protocol/http/response_parser.h"
-#include "ring/membership/seed_options.h"
+#include "ring/gossip/seed_options.h"
 
 namespace kvferry::ring {
 

@@ -20,7 +20,7 @@
 #include "core/net/tls_context.h"
 #include "proxy/backend/backoff.h"
 #include "ring/discovery/http_client.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 
 namespace kvferry::ring {
 

@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "ring/membership/seeds.h"
+#include "ring/gossip/seeds.h"
 
 namespace kvferry::ring {
 

@@ -10,7 +10,7 @@
 
 #include "core/base/check.h"
 #include "core/protocol/http/query.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 #include "ring/node/convergence_json.h"
 
 namespace kvferry::ring {

@@ -13,8 +13,8 @@
 #include "core/net/address.h"
 #include "core/net/tls_context.h"
 #include "ring/dynomite/request_plan.h"
-#include "ring/membership/membership_states.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/membership_states.h"
+#include "ring/gossip/node_config.h"
 #include "ring/topology/ring.h"
 
 namespace kvferry::convergence {

@@ -6,7 +6,7 @@
 //   WRITES_ONLY   Writes wait in a backlog until the state changes. Reads are refused.
 //   RESUMING      Writes are served, starting with the backlog. Reads are refused.
 //
-// Source: ring/membership/membership_states.h.
+// Source: ring/gossip/membership_states.h.
 // Lifetime: calls in the backlog are answered in shut() at the latest.
 // Threads: one worker.
 #pragma once
@@ -19,8 +19,8 @@
 #include "core/call/target.h"
 #include "core/request/route_request.h"
 #include "ring/dynomite/failure.h"
-#include "ring/membership/membership_states.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/membership_states.h"
+#include "ring/gossip/node_config.h"
 
 namespace kvferry::ring {
 

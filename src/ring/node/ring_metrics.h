@@ -10,7 +10,7 @@
 
 #include "core/admin/metrics_model.h"
 #include "ring/discovery/provider.h"
-#include "ring/membership/membership.h"
+#include "ring/gossip/membership.h"
 #include "ring/model/report.h"
 #include "ring/node/availability.h"
 #include "ring/node/ring_figures.h"

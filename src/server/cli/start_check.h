@@ -12,7 +12,7 @@
 
 #include "config/model.h"
 #include "config/problem.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 
 namespace kvferry::cli {
 

@@ -15,7 +15,7 @@
 #include "core/admin/admin_server.h"
 #include "core/admin/metrics_model.h"
 #include "core/base/result.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 #include "ring/node/availability.h"
 #include "ring/node/convergence_console.h"
 #include "ring/node/node_keeper.h"

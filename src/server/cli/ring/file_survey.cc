@@ -9,7 +9,7 @@
 #include "core/base/printable.h"
 #include "ring/discovery/provider.h"
 #include "ring/discovery/seed_overlay.h"
-#include "ring/membership/seeds.h"
+#include "ring/gossip/seeds.h"
 
 namespace kvferry::cli {
 namespace {

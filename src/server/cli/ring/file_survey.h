@@ -4,7 +4,7 @@
 #pragma once
 
 #include "config/ring/dynomite_reader.h"
-#include "ring/membership/ring_survey.h"
+#include "ring/gossip/ring_survey.h"
 
 namespace kvferry::cli {
 

@@ -9,8 +9,8 @@
 #include "core/base/number_text.h"
 #include "core/base/text.h"
 #include "core/base/text_file.h"
-#include "ring/membership/node_config.h"
-#include "ring/membership/seeds.h"
+#include "ring/gossip/node_config.h"
+#include "ring/gossip/seeds.h"
 
 namespace kvferry::cli {
 namespace {

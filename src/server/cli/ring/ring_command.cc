@@ -10,7 +10,7 @@
 #include "core/base/json_text.h"
 #include "core/base/number_text.h"
 #include "core/base/printable.h"
-#include "ring/membership/ring_survey.h"
+#include "ring/gossip/ring_survey.h"
 #include "ring/topology/ring.h"
 #include "ring/topology/ring_changes.h"
 #include "server/cli/backup/backup_command.h"

@@ -14,7 +14,7 @@
 #include "config/syntax/suggest.h"
 #include "core/base/check.h"
 #include "core/base/printable.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 #include "ring/node/convergence_json.h"
 #include "server/cli/ring/console_client.h"
 #include "server/cli/ring/job_tracker.h"

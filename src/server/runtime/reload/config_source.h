@@ -12,7 +12,7 @@
 #include "config/problem.h"
 #include "core/base/log.h"
 #include "core/base/result.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 
 namespace kvferry::runtime {
 

@@ -16,7 +16,7 @@
 #include "core/base/printable.h"
 #include "core/base/text.h"
 #include "core/base/text_file.h"
-#include "ring/membership/seeds.h"
+#include "ring/gossip/seeds.h"
 #include "server/cli/ring/init/new_directory.h"
 #include "server/cli/ring/init/node_file.h"
 #include "server/cli/ring/init/ring_secrets.h"

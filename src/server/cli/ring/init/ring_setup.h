@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "core/base/result.h"
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 #include "ring/topology/ring.h"
 
 namespace kvferry::cli {

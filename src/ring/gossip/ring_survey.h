@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 #include "ring/topology/ring.h"
 
 namespace kvferry::ring {

@@ -1,4 +1,4 @@
-#include "ring/membership/phi.h"
+#include "ring/gossip/phi.h"
 
 #include <gtest/gtest.h>
 

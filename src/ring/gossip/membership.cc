@@ -1,4 +1,4 @@
-#include "ring/membership/membership.h"
+#include "ring/gossip/membership.h"
 
 #include <algorithm>
 #include <utility>

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "core/base/clock.h"
-#include "ring/membership/seed_options.h"
-#include "ring/membership/seeds.h"
+#include "ring/gossip/seed_options.h"
+#include "ring/gossip/seeds.h"
 #include "ring/topology/bucket_types.h"
 #include "ring/topology/consistency.h"
 #include "ring/topology/convergence_options.h"

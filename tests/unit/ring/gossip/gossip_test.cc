@@ -1,4 +1,4 @@
-#include "ring/membership/gossip.h"
+#include "ring/gossip/gossip.h"
 
 #include <map>
 #include <random>
@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/unit/ring/membership/membership_rig.h"
+#include "tests/unit/ring/gossip/membership_rig.h"
 
 namespace kvferry::ring::gossip_test {
 namespace {

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "ring/membership/membership.h"
+#include "ring/gossip/membership.h"
 
 namespace kvferry::ring {
 

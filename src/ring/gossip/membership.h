@@ -36,10 +36,10 @@
 
 #include "core/base/clock.h"
 #include "core/protocol/dnode/gossip.h"
-#include "ring/membership/membership_clock.h"
-#include "ring/membership/membership_states.h"
-#include "ring/membership/phi.h"
-#include "ring/membership/seeds.h"
+#include "ring/gossip/membership_clock.h"
+#include "ring/gossip/membership_states.h"
+#include "ring/gossip/phi.h"
+#include "ring/gossip/seeds.h"
 #include "ring/topology/token.h"
 
 namespace kvferry::ring {

@@ -1,3 +1,3 @@
-kvferry_library(ring_membership
+kvferry_library(ring_gossip
   DEPS base dnode ring_topology
   TEST_DEPS backend)

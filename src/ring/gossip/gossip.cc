@@ -1,4 +1,4 @@
-#include "ring/membership/gossip.h"
+#include "ring/gossip/gossip.h"
 
 #include <algorithm>
 #include <bit>

@@ -1,4 +1,4 @@
-#include "ring/membership/node_config.h"
+#include "ring/gossip/node_config.h"
 
 #include <gtest/gtest.h>
 

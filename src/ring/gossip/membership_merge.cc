@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "core/base/check.h"
-#include "ring/membership/membership.h"
+#include "ring/gossip/membership.h"
 
 namespace kvferry::ring {
 namespace {

@@ -1,4 +1,4 @@
-#include "ring/membership/ring_survey.h"
+#include "ring/gossip/ring_survey.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

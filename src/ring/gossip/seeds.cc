@@ -1,4 +1,4 @@
-#include "ring/membership/seeds.h"
+#include "ring/gossip/seeds.h"
 
 #include <algorithm>
 #include <array>

@@ -22,7 +22,7 @@
 #include <utility>
 #include <vector>
 
-#include "ring/membership/membership.h"
+#include "ring/gossip/membership.h"
 
 namespace kvferry::ring {
 

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "ring/membership/membership.h"
-#include "tests/unit/ring/membership/membership_rig.h"
+#include "ring/gossip/membership.h"
+#include "tests/unit/ring/gossip/membership_rig.h"
 
 namespace kvferry::ring::membership_merge_test {
 namespace {

@@ -1,4 +1,4 @@
-#include "ring/membership/ring_survey.h"
+#include "ring/gossip/ring_survey.h"
 
 #include <algorithm>
 #include <cstddef>

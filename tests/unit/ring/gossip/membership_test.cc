@@ -1,4 +1,4 @@
-#include "ring/membership/membership.h"
+#include "ring/gossip/membership.h"
 
 #include <memory>
 #include <string>
@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/unit/ring/membership/membership_rig.h"
+#include "tests/unit/ring/gossip/membership_rig.h"
 
 namespace kvferry::ring::membership_test {
 namespace {
