@@ -9,6 +9,7 @@
 
 #include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/request_writer.h"
