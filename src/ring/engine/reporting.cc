@@ -202,6 +202,13 @@ OrderingReport report_ordering(const Node& node) {
   return report;
 }
 
+bool needs_scan(const Node& node, Condition condition) {
+  if (condition == Condition::Adopting) {
+    return node.recovery.may_have_unversioned_keys();
+  }
+  return condition == Condition::Recovering && node.recovery.has_failed_scan();
+}
+
 std::string obstacle_of(const Node& node, Condition condition) {
   // It goes first, because the advice to use `force` is wrong for a member that only needs repair.
   if (std::string cause = node.context.members.notices().obstacle();
@@ -234,11 +241,7 @@ std::string obstacle_of(const Node& node, Condition condition) {
            "; bring it back, or accept the loss of what only it has with `kvferry ring force`";
   }
   const std::string& scan_refusal = node.context.state.figures().scan_refusal;
-  const bool needs_scan =
-      condition == Condition::Adopting
-          ? node.recovery.may_have_unversioned_keys()
-          : condition == Condition::Recovering && node.recovery.has_failed_scan();
-  if (needs_scan && !scan_refusal.empty()) {
+  if (needs_scan(node, condition) && !scan_refusal.empty()) {
     return "the node must look for keys without a version, but " + scan_refusal;
   }
   if (node.unrepairable.count() != 0) {

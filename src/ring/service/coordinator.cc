@@ -188,6 +188,7 @@ template <typename AnyRequest>
 void Coordinator::send_placed(Call& call, const AnyRequest& request, const Way& way) {
   ++(way.terms.is_write ? counts_.writes : counts_.reads);
   if (way.needs_engine()) {
+    KVF_CHECK(engine_ != nullptr);
     engine_->send(call, request, way, *this);
     return;
   }

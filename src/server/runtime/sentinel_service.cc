@@ -10,6 +10,16 @@
 #include "server/runtime/worker/worker_listeners.h"
 
 namespace kvferry::runtime {
+namespace {
+
+void set_admission(front::Service& service, const std::string& refusal, bool closes_clients) {
+  service.set_refusal(refusal);
+  if (closes_clients) {
+    service.for_each_session([](front::Session& session) { session.abort("no quorum"); });
+  }
+}
+
+}  // namespace
 
 base::Result<void> SentinelService::prepare(const ring::NodeConfig& node) {
   if (server_ != nullptr || !node.sentinel_listen.is_set()) {
@@ -89,12 +99,8 @@ void SentinelService::apply(const ring::ClientGuide::Admission& admission, std::
   const auto update = [closes, line = refusal_,
                        name = setup_.ring.config()->name](const Worker::Parts& parts) {
     for (const ServiceSlot& slot : parts.listeners.open()) {
-      if (slot.pool != name) {
-        continue;
-      }
-      slot.service->set_refusal(line);
-      if (closes) {
-        slot.service->for_each_session([](front::Session& session) { session.abort("no quorum"); });
+      if (slot.pool == name) {
+        set_admission(*slot.service, line, closes);
       }
     }
   };

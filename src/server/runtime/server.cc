@@ -73,6 +73,16 @@ base::Result<void> prepare_node(const std::optional<ring::NodeConfig>& node, Rin
   return sentinel.prepare(*node);
 }
 
+/// Returns the memory limit that suits the workers, and warns if `wanted_bytes` does not.
+std::uint64_t fit_memory_limit(const WorkerSet& workers, std::uint64_t wanted_bytes,
+                               base::Log& log) {
+  const WorkerSet::MemoryLimit limit = workers.fit_memory_limit(wanted_bytes);
+  if (!limit.warning.empty()) {
+    log.write(base::LogLevel::Warning, "app", limit.warning);
+  }
+  return limit.bytes;
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
@@ -431,11 +441,7 @@ base::Result<void> Server::apply(Configuration next) {
   pools_.commit(std::move(pools).value(), config());
   plans_.commit(std::move(listeners).value());
   stats_.on_certificates_loaded();
-  const WorkerSet::MemoryLimit memory_limit = workers_.fit_memory_limit(process.memory_limit_bytes);
-  if (!memory_limit.warning.empty()) {
-    log().write(base::LogLevel::Warning, "app", memory_limit.warning);
-  }
-  control_.budget->set_limit(memory_limit.bytes);
+  control_.budget->set_limit(fit_memory_limit(workers_, process.memory_limit_bytes, log()));
   store_.configure(process.store, std::move(snapshot_lock).value());
   log().set_level(process.log.level);
   users_.configure(std::move(users).value(), process.acl_file);

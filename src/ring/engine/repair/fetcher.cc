@@ -83,26 +83,29 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
     const std::size_t bytes = value.bytes.size();
     piece_.kind = cursors_[at_].empty() ? Piece::Kind::Last : Piece::Kind::More;
     piece_.value = std::move(value);
-    stage_piece(node_, key(), piece_,
-                [this, self = shared_from_this(), bytes](StoreOutcome outcome) {
-                  if (outcome == StoreOutcome::Done && piece_.kind == Piece::Kind::More) {
-                    ++piece_.index;
-                    if (is_background_) {
-                      node_.pace(bytes, [self] { self->ask(); });
-                    } else {
-                      ask();
-                    }
-                    return;
-                  }
-                  // The store rejects an unfinished value again when it is installed, and the
-                  // caller reports that.
-                  if (outcome != StoreOutcome::Done) {
-                    discard_pieces(node_, key(), piece_.id, piece_.index);
-                  }
-                  fetched().item.value = staged_value(piece_.id);
-                  cursors_[at_].clear();
-                  begin_next_value();
-                });
+    stage_piece(node_, key(), piece_, [self = shared_from_this(), bytes](StoreOutcome outcome) {
+      self->on_staged(outcome, bytes);
+    });
+  }
+
+  void on_staged(StoreOutcome outcome, std::size_t bytes) {
+    if (outcome == StoreOutcome::Done && piece_.kind == Piece::Kind::More) {
+      ++piece_.index;
+      if (is_background_) {
+        node_.pace(bytes, [self = shared_from_this()] { self->ask(); });
+      } else {
+        ask();
+      }
+      return;
+    }
+    // The store rejects an unfinished value again when it is installed, and the caller reports
+    // that.
+    if (outcome != StoreOutcome::Done) {
+      discard_pieces(node_, key(), piece_.id, piece_.index);
+    }
+    fetched().item.value = staged_value(piece_.id);
+    cursors_[at_].clear();
+    begin_next_value();
   }
 
   void ask() {

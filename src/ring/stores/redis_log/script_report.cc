@@ -5,6 +5,8 @@
 #include <set>
 
 #include "core/base/number_text.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/channel.h"
