@@ -291,6 +291,22 @@ def test_a_move_survives_a_dead_server_and_a_restart_and_can_be_undone(kvferry, 
         assert protocol.seeded(client) == seeded
 
 
+def test_a_move_resumes_without_clients_or_health_checks_when_a_server_returns(kvferry, protocol, start_server):
+    servers = [start_server() for _ in range(3)]
+    manual = Manual(protocol, servers)
+    before, during = (manual.adapt(document_block(MANUAL, name)).replace("check_interval: 1s", "server_failure_limit: 1")
+                      for name in ("resize-before", "resize-during"))
+    proxy = kvferry(before, ports=[manual.port])
+    with protocol.connect(manual.port) as client:
+        protocol.seed(client)
+    servers[2].kill()
+    proxy.reload(during)
+    wait_for(lambda: proxy.log().count("cannot move all keys") >= 2, PATIENCE_SECONDS, "two rounds have failed")
+    servers[2].start()
+    proxy.wait_log("all keys are moved", PATIENCE_SECONDS)
+    assert_each_key_is_on_one_server(protocol, servers)
+
+
 def test_a_transaction_that_outlasts_the_pause_does_not_run_on_the_old_server(kvferry, redis_server, redis_wire):
     servers = [redis_server() for _ in range(3)]
     manual = Manual(Redis, servers)

@@ -103,9 +103,14 @@ std::string_view KeyMover::obstacle() const {
     if (pool.shard_count() == 0) {
       return "the servers of a pool are not known yet";
     }
-    // The keys of an ejected server have other owners for a while.
-    if (std::ranges::any_of(std::span(pool.health).first(pool.shard_count()),
-                            [](const auto& health) { return health->is_down(); })) {
+    // The keys of an ejected server have other owners for a while. A server that returns by itself
+    // keeps its keys, and stays down until a request succeeds, so the mover must go on trying it.
+    const bool keeps_keys = backend::returns_by_itself(pool.options);
+    const auto is_out = [keeps_keys](const auto& health) {
+      return keeps_keys ? health->order() != backend::BackendHealth::Order::None
+                        : health->is_down();
+    };
+    if (std::ranges::any_of(std::span(pool.health).first(pool.shard_count()), is_out)) {
       return "a server is down";
     }
   }
