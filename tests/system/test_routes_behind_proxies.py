@@ -71,7 +71,10 @@ def test_no_write_is_lost_behind_another_proxy(request, kvferry, memcached, wire
         wait_for(lambda: pymemcache.Client(("127.0.0.1", far)).get_many(KEYS).keys() == set(KEYS[1:]), 10, "the writes arrive")
         return
     expected = b"".join(value_reply(key, b"value of " + key.encode()) for key in KEYS[1:]) + b"END\r\n"
-    client.ask(b"get %s\r\n" % " ".join(KEYS).encode(), expected)
+    # These routes answer before their slower child, whose set of key0 may still follow the faster child's delete.
+    has_slower_child = kind in ("allfastest", "allfirst")
+    client.ask(b"get %s\r\n" % " ".join(KEYS[1:] if has_slower_child else KEYS).encode(), expected)
+    wait_for(lambda: pymemcache.Client(("127.0.0.1", far)).get("key0") is None, 10, "the delete arrives")
     assert direct.ask_line(b"get key29\r\n").startswith(b"VALUE")
 
     with binary.BinaryClient(port) as packets:
