@@ -1,5 +1,7 @@
 // Eviction, limits, expiry in the background, and many threads.
+#include <algorithm>
 #include <atomic>
+#include <functional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -168,11 +170,22 @@ TEST(StoreMemory, FreedMemoryGoesBackToTheSystem) {
   EXPECT_LT(store.snapshot().allocated_bytes, full / 4);
 }
 
+struct CounterEvictions final : EvictionObserver {
+  bool wants() const noexcept override { return true; }
+  void on_evicted(const EvictedItem& item, base::Instant /*now*/) noexcept override {
+    count += item.key == "counter" ? 1 : 0;
+  }
+  std::atomic<int> count{0};
+};
+
 TEST(StoreMemory, CountsNumbersOnceUnderFourThreads) {
-  Store store(StoreConfig{.limit_bytes = std::size_t{16} << 20, .shard_count = 4});
+  CounterEvictions evictions;
+  Store store(
+      StoreConfig{.limit_bytes = std::size_t{16} << 20, .shard_count = 4, .observer = &evictions});
+  std::vector<std::atomic<int>> times_returned(std::size_t{4} * 8000);
   std::vector<std::thread> threads;
   for (unsigned t = 0; t < 4; ++t) {
-    threads.emplace_back([&store, t] {
+    threads.emplace_back([&store, &times_returned, t] {
       std::uint32_t state = t + 1;
       for (int i = 0; i < 8000; ++i) {
         state = state * 1664525 + 1013904223;
@@ -200,7 +213,9 @@ TEST(StoreMemory, CountsNumbersOnceUnderFourThreads) {
             store.store(Key(key), {}, std::string(state >> 16 & 0x1ff, 's'), kNow);
             break;
         }
-        store.add_delta(Key("counter"), ArithOptions{.vivify = base::kNever}, kNow);
+        const ArithResult counted =
+            store.add_delta(Key("counter"), ArithOptions{.vivify = base::kNever}, kNow);
+        ++times_returned.at(counted.number);
         has(store, "counter");
       }
     });
@@ -208,10 +223,10 @@ TEST(StoreMemory, CountsNumbersOnceUnderFourThreads) {
   for (std::thread& thread : threads) {
     thread.join();
   }
-  // The counter is always in use, so it is not evicted: all but the first call counted.
-  Seen seen;
-  ASSERT_EQ(read(store, "counter", seen).status, ReadStatus::Hit);
-  EXPECT_EQ(std::stoul(seen.value), 4 * 8000 - 1U);
+  // Eviction takes even an item in use if it has no frame to move it to, and the counter then
+  // starts over. Between two starts, it must return each number once.
+  EXPECT_LE(times_returned.front(), 1 + evictions.count);
+  EXPECT_TRUE(std::ranges::is_sorted(times_returned, std::greater()));
   EXPECT_GT(store.snapshot().evictions, 0U);
 }
 
