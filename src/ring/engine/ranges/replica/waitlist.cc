@@ -42,7 +42,7 @@ Waitlist::Waiter& Waitlist::add(const log::SubmissionId& id, const LogRequest& r
   const Id name(id.coordinator, attempt.ticket);
   Waiter& waiter = waiters_[name];
   if (waiter.lines.empty()) {
-    waiter.rank = {attempt.since, name};
+    waiter.rank = {place_of(name, attempt), name};
     std::string queue(attempt.queue);
     if (queue.empty()) {
       Encoder(queue).put(name.first);
@@ -53,6 +53,28 @@ Waitlist::Waiter& Waitlist::add(const log::SubmissionId& id, const LogRequest& r
     }
   }
   return waiter;
+}
+
+/// Puts a newcomer behind all parked waiters, even if its node's clock is behind theirs. The time
+/// at which a wait began decides only among waiters that this leader has inherited.
+std::uint64_t Waitlist::place_of(const Id& name, const Attempt& attempt) const {
+  if (!attempt.is_repeated) {
+    return std::max(attempt.since, last_place_ + 1);
+  }
+  const auto moved = moved_places_.find(name);
+  return moved == moved_places_.end() ? attempt.since : moved->second;
+}
+
+void Waitlist::park(Waiter& waiter, const log::SubmissionId& id, const Attempt& attempt) {
+  const auto& [place, name] = waiter.rank;
+  last_place_ = std::max(last_place_, place);
+  if (place != attempt.since) {
+    moved_places_[name] = place;
+  }
+  waiter.submission = {.id = id};
+  waiter.state = State::Parked;
+  waiter.is_late = false;
+  active_.erase(waiter.rank);
 }
 
 void Waitlist::on_submission(log::Submission submission, base::SteadyTime now) {
@@ -111,17 +133,19 @@ void Waitlist::on_executed(const log::Submission& submission, std::string_view r
     return;
   }
   if (is_miss) {
-    waiter.submission = {.id = submission.id};
-    waiter.state = State::Parked;
-    waiter.is_late = false;
-    active_.erase(waiter.rank);
+    park(waiter, submission.id, attempt);
   } else {
     withdraw(submission.id.coordinator, attempt.ticket);
   }
 }
 
 void Waitlist::withdraw(NodeId coordinator, std::uint64_t ticket) {
-  const auto found = waiters_.find({coordinator, ticket});
+  moved_places_.erase({coordinator, ticket});
+  unlist({coordinator, ticket});
+}
+
+void Waitlist::unlist(Id id) {
+  const auto found = waiters_.find(id);
   if (found == waiters_.end()) {
     return;
   }
@@ -161,8 +185,7 @@ void Waitlist::admit(Waiter& waiter, base::SteadyTime now) {
     line.busy_until = now + kTurnTimeMax;
   }
   admit_(std::move(waiter.submission));
-  const auto [coordinator, ticket] = waiter.rank.second;
-  withdraw(coordinator, ticket);
+  unlist(waiter.rank.second);
 }
 
 void Waitlist::call(Waiter& waiter, base::SteadyTime now) {
@@ -213,6 +236,7 @@ std::vector<log::SubmissionId> Waitlist::clear() {
   due_.clear();
   lines_.clear();
   waiters_.clear();
+  moved_places_.clear();
   return held;
 }
 

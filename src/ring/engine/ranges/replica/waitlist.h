@@ -56,7 +56,7 @@ class Waitlist {
 
  private:
   using Id = std::pair<NodeId, std::uint64_t>;
-  using Rank = std::pair<std::uint64_t, Id>;             // It begins with Attempt::since.
+  using Rank = std::pair<std::uint64_t, Id>;             // It begins with place_of().
   using LineName = std::pair<std::string, std::string>;  // A key and a queue.
   enum class State : std::uint8_t { Parked, Called, Held };
 
@@ -78,6 +78,9 @@ class Waitlist {
   };
 
   Waiter& add(const log::SubmissionId& id, const LogRequest& request, const Attempt& attempt);
+  std::uint64_t place_of(const Id& name, const Attempt& attempt) const;
+  void park(Waiter& waiter, const log::SubmissionId& id, const Attempt& attempt);
+  void unlist(Id id);
   void change_supply(std::string_view key, std::string_view command);
   void call_first(const Line& line, base::SteadyTime now);
   /// Returns the first waiter that is not late, or null.
@@ -92,7 +95,10 @@ class Waitlist {
   std::map<LineName, Line> lines_;
   std::set<LineName> due_;          // Those that have a supply.
   std::map<Rank, Waiter*> active_;  // The waiters that are not parked.
-  LineName sought_;                 // Scratch space.
+  /// The places that differ from Attempt::since. They outlast an attempt, unlike `waiters_`.
+  std::map<Id, std::uint64_t> moved_places_;
+  std::uint64_t last_place_ = 0;  // The highest of any waiter that has been parked.
+  LineName sought_;               // Scratch space.
 };
 
 }  // namespace kvferry::convergence

@@ -7,18 +7,22 @@ namespace {
 
 constexpr std::string_view kPushOne = "*3\r\n$5\r\nRPUSH\r\n$3\r\nkey\r\n$1\r\na\r\n";
 
-/// Each waiter has its ticket as its rank and as its coordinator.
+/// Each waiter has its ticket as the time at which it began, and as its coordinator.
 class WaitlistTest : public testing::Test {
  protected:
-  log::Submission attempt(std::uint64_t ticket) {
-    const std::string command = encode(Attempt{
-        .ticket = ticket, .queue = "list", .awaited_keys = 1, .command = "pop", .since = ticket});
+  log::Submission attempt(std::uint64_t ticket, bool is_repeated = true) {
+    const std::string command = encode(Attempt{.ticket = ticket,
+                                               .queue = "list",
+                                               .awaited_keys = 1,
+                                               .command = "pop",
+                                               .since = ticket,
+                                               .is_repeated = is_repeated});
     return {.id = {ticket, ++number_},
             .requests = encode(LogRequest{LogRequest::Kind::Attempt, {"key"}, command}),
             .is_compound = true};
   }
-  log::Submission park(std::uint64_t ticket) {
-    log::Submission submission = attempt(ticket);
+  log::Submission park(std::uint64_t ticket, bool is_repeated = true) {
+    log::Submission submission = attempt(ticket, is_repeated);
     list_.on_executed(submission, encode(std::string("*-1\r\n")));
     return submission;
   }
@@ -58,6 +62,22 @@ TEST_F(WaitlistTest, CallsNobodyElseAfterAMiss) {
   EXPECT_EQ(events_after(), "call1");
   park(1);
   EXPECT_EQ(events_after(kCallRepeatInterval), "");
+}
+
+TEST_F(WaitlistTest, KeepsTheOrderOfArrivalIfANodesClockIsBehind) {
+  park(9, /*is_repeated=*/false);
+  park(1, /*is_repeated=*/false);
+  list_.on_written("key");
+  EXPECT_EQ(events_after(), "call9call1");
+
+  list_.on_submission(attempt(1), now_);
+  list_.on_submission(attempt(9), now_);
+  EXPECT_EQ(events_after(), "admit9admit1");
+
+  park(9);
+  park(1);
+  list_.on_written("key", kPushOne);
+  EXPECT_EQ(events_after(), "call9");
 }
 
 TEST_F(WaitlistTest, CallsAsManyWaitersAsAPushHasElements) {
