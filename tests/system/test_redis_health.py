@@ -2,6 +2,7 @@
 
 import pytest
 
+from support.admin_port import AdminPort
 from support.kvferry import pool
 from support.process import wait_for
 
@@ -79,3 +80,16 @@ def test_a_server_that_the_breaker_spares_is_suspect(kvferry, redis_server, redi
     wait_for(lambda: has_state("suspect"), 30, "it is spared")
     server.thaw()
     wait_for(lambda: has_state("up"), 30, "it is used again")
+
+
+def test_a_server_that_requests_found_down_is_up_once_its_checks_pass(kvferry, redis_server, redis_wire):
+    server, admin = redis_server(), AdminPort()
+    keys = {**CHECKS, "fall": 1000, "server_failure_limit": 1}  # Checks alone never find it down.
+    proxy = kvferry("kvferry:\n" + admin.settings + pool("main", [server.address + ":1 only"], protocol="redis", **keys))
+    client = redis_wire(proxy.port())
+    assert client.command("SET", "key", "value") == b"+OK\r\n"
+    server.kill()
+    assert client.command("GET", "key").startswith(b"-")
+    admin.wait_state("only", "down")
+    server.start()
+    admin.wait_state("only", "up")

@@ -311,7 +311,7 @@ void ServerKeeper::on_down() {
 
 void ServerKeeper::react_to_down() {
   const bool returns_by_itself = backend::returns_by_itself(options_);
-  if ((returns_by_itself && !has_replicas()) ||
+  if ((returns_by_itself && !is_watched()) ||
       watch_.on_failures(context_.loop.now()) != WatchChange::Fallen) {
     return;
   }
