@@ -44,8 +44,13 @@ install(FILES "${root}/monitoring/alerts.yml" "${root}/monitoring/grafana-dashbo
   DESTINATION "${CMAKE_INSTALL_DATADIR}/kvferry/monitoring")
 
 # The documents keep their layout, so that their links to each other and to the examples work.
-install(FILES "${root}/README.md" TYPE DOC)
+foreach(document README.md CHANGELOG.md CONTRIBUTING.md LICENSE SECURITY.md bench/README.md monitoring/README.md
+    src/ring/dynomite/PROTOCOL.md src/ring/engine/PROTOCOL.md src/ring/members/PROTOCOL.md src/ring/hints/FORMATS.md
+    src/ring/model/FORMATS.md src/ring/stores/FORMATS.md tests/cases/README.md tests/cases/ring/README.md tests/sim/README.md
+    tools/lint/README.md)
+  get_filename_component(folder "${document}" DIRECTORY)
+  install(FILES "${root}/${document}" DESTINATION "${CMAKE_INSTALL_DOCDIR}/${folder}")
+endforeach()
 install(DIRECTORY "${root}/docs" "${root}/examples" TYPE DOC PATTERN demo EXCLUDE)
 install(PROGRAMS "${root}/examples/ring/demo" DESTINATION "${CMAKE_INSTALL_DOCDIR}/examples/ring")
-install(FILES "${root}/monitoring/README.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}/monitoring")
 install(DIRECTORY container kubernetes DESTINATION "${CMAKE_INSTALL_DOCDIR}/packaging")

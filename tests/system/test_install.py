@@ -91,6 +91,13 @@ def test_installed_examples_work_from_their_own_folder(prefix):
     assert (prefix / "share/kvferry/monitoring/alerts.yml").exists()
 
 
+def test_the_installed_manual_links_only_to_installed_files(prefix):
+    documents = prefix / "share/doc/kvferry"
+    for page in [documents / "README.md", *documents.glob("docs/*.md")]:
+        for target in re.findall(r"\]\(([\w./-]+)[#)]", page.read_text()):
+            assert (page.parent / target).exists(), "%s links to %s" % (page.name, target)
+
+
 def test_the_installed_unit_names_the_installed_program_and_has_a_user(prefix, tmp_path):
     unit = prefix / "lib/systemd/system/kvferry.service"
     assert set(re.findall(r"=(\S+/bin/kvferry) ", unit.read_text())) == {str(prefix / "bin/kvferry")}
