@@ -376,7 +376,9 @@ def test_hints_survive_a_kill(start_ring, tmp_path, is_damaged):
     file = ring.wait(saved_file, "the hints are saved")
     ring.kill(keeper)
     if is_damaged:
-        file.write_bytes(file.read_bytes().replace(b"key:10", b"kex:10"))
+        # Hints are saved in the order in which their writes gave up on the peer, so damage the eleventh, whatever its key.
+        *before, rest = file.read_bytes().split(b"key:", 11)
+        file.write_bytes(b"key:".join(before) + b"kex:" + rest)
     ring.start(keeper, **hint_keys)
     ring.wait(lambda: ring.report(keeper)["members"][2]["hint_bytes"], "the hints are loaded")
     assert ("a hint file is damaged or truncated" in keeper.server.log()) == is_damaged
