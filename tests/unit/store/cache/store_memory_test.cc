@@ -57,7 +57,7 @@ TEST(StoreMemory, AHotSetSurvivesAScan) {
 }
 
 TEST(StoreMemory, StaysWithinTheLimitWhateverTheSizes) {
-  for (const std::size_t size : {1, 100, 1000, 8000, 20'000, 90'000}) {
+  for (const std::size_t size : {1U, 100U, 1000U, 8000U, 20'000U, 90'000U}) {
     Store store(StoreConfig{.limit_bytes = std::size_t{2} << 20, .shard_count = 1});
     const std::string value(size, 'v');
     for (std::size_t i = 0; i < 60'000'000 / (size + 500); ++i) {
@@ -74,7 +74,7 @@ TEST(StoreMemory, StaysWithinTheLimitWhateverTheSizes) {
 TEST(StoreMemory, MemoryFollowsAChangeOfSizes) {
   Store store(StoreConfig{.limit_bytes = std::size_t{4} << 20, .shard_count = 1});
   char prefix[] = "a";
-  for (const std::size_t size : {100, 50'000, 100, 3000, 50'000, 8000}) {
+  for (const std::size_t size : {100U, 50'000U, 100U, 3000U, 50'000U, 8000U}) {
     ++prefix[0];
     const std::string value(size, 'v');
     const std::size_t fit = (std::size_t{4} << 20) * 6 / 10 / (size + 64);
