@@ -49,6 +49,8 @@ class PendingValue {
   /// Returns the piece that holds rest(), or null. The full pieces end there.
   const Piece* rest_piece() const noexcept { return has_rest() ? last_ : nullptr; }
   /// For the shard: gives up the full pieces to an item. Returns rest_piece().
+  /// REQUIRES: the shard's lock has been held since the item was linked, because only this call
+  /// ends the item's chain.
   [[nodiscard]] Piece* release_to_item() noexcept;
 
  private:

@@ -162,7 +162,7 @@ class alignas(64) Shard {
   static bool has_same_value(const Record& record, const ItemCopy& copy);
   static bool is_same(const Slot& slot, const ItemCopy& copy);
   EditStatus edit(const Key& key, const ItemCopy& copy, const EditOptions& options, NewRecord item,
-                  base::Instant now);
+                  base::Instant now) KVF_REQUIRES(lock_);
   /// Combines `options` with the fields of `old` that the operation keeps.
   static NewRecord new_record(const Record* old, const StoreOptions& options,
                               const Decision& decision);

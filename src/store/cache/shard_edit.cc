@@ -68,28 +68,27 @@ void Shard::copy(const Key& key, base::Instant now, ItemCopy& copy) {
 
 EditStatus Shard::replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
                           std::string_view value, base::Instant now) {
+  const ShardGuard guard(lock_);
   return edit(key, copy, options, NewRecord{.value_bytes = value.size(), .inline_value = value},
               now);
 }
 
 EditStatus Shard::replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
                           PendingValue& value, base::Instant now) {
+  const ShardGuard guard(lock_);
   const EditStatus status = edit(key, copy, options,
                                  NewRecord{.value_bytes = value.value_bytes(),
                                            .inline_value = value.rest(),
                                            .pieces = value.first()},
                                  now);
   if (status == EditStatus::Done) {
-    if (Piece* const spare = value.release_to_item(); spare != nullptr) {
-      release_pieces(spare);
-    }
+    space_.release_chain(value.release_to_item());
   }
   return status;
 }
 
 EditStatus Shard::edit(const Key& key, const ItemCopy& copy, const EditOptions& options,
                        NewRecord item, base::Instant now) {
-  const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
   const Slot slot = find(key, now, miss);

@@ -1,5 +1,7 @@
 // Operations that decide by a copy of the old item.
+#include <atomic>
 #include <string>
+#include <thread>
 
 #include <gtest/gtest.h>
 
@@ -64,6 +66,25 @@ TEST_F(StoreEditTest, ReplacesWhatIsStillTheSame) {
       EXPECT_EQ(stored(), value);
     }
   }
+}
+
+TEST_F(StoreEditTest, ShowsAnotherThreadOnlyWholeValues) {
+  const std::string value(kInlineBytesMax + 100, 'v');
+  put(value);
+  std::atomic<bool> is_done{false};
+  std::thread writer([&] {
+    for (int i = 0; i < 50'000; ++i) {
+      store_.copy(key_, kNow, copy_);
+      store_.replace(key_, copy_, {}, value, kNow);
+    }
+    is_done = true;
+  });
+  int wrong = 0;
+  while (!is_done) {
+    wrong += stored() == value ? 0 : 1;
+  }
+  writer.join();
+  EXPECT_EQ(wrong, 0);
 }
 
 TEST_F(StoreEditTest, MakesItemsWhereThereAreNone) {
