@@ -164,7 +164,8 @@ def test_a_new_primary_is_published_and_a_node_without_a_quorum_sends_its_client
             ring.kill(other)
             client.expect_closed()
             sentinel.expect_closed()
-        assert ring.refusal_of(last).startswith("LOADING this ring node cannot serve (no_quorum)")
+        refusal = ring.wait(lambda: ring.refusal_of(last), "the node turns clients away")
+        assert refusal.startswith("LOADING this ring node cannot serve (no_quorum)")
         assert ring.ask_sentinel(last, "HELLO", 3) is None and ring.readiness(last) == "no_quorum"
         ring.start_all([old, other])
         with ring.client(ring.wait_primary()) as client:
@@ -182,7 +183,8 @@ def test_a_follower_that_loses_its_peers_announces_nothing_and_admits_clients_ag
             with frozen(ring, first), frozen(ring, second):
                 assert sentinel.replies_before(b"") == [b""]
                 client.expect_closed()
-                assert "no_quorum" in ring.refusal_of(lone)
+                # Each worker closes its clients and begins to refuse by itself, so another one may still be a moment behind.
+                assert "no_quorum" in ring.wait(lambda: ring.refusal_of(lone), "the node turns clients away")
                 assert run("ring", "status", "127.0.0.1:%d" % lone.console_port).returncode == 1
                 lone.console("/set_consistency/read/dc_one")
                 ring.wait(lambda: not ring.refusal_of(lone), "the node admits clients")
