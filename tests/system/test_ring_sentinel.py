@@ -174,13 +174,14 @@ def test_a_new_primary_is_published_and_a_node_without_a_quorum_sends_its_client
 
 def test_a_follower_that_loses_its_peers_announces_nothing_and_admits_clients_again_at_dc_one(tmp_path):
     with SentinelRing(tmp_path, engine_in_turn(0), kind="embedded-redis") as ring:
-        lone = ring.others(ring.start_all().wait_preferred_leaders().wait_primary())[0]
-        first, second = ring.others(lone)
+        leader = ring.start_all().wait_preferred_leaders().wait_primary()
+        lone, other = ring.others(leader)
         with ring.sentinel(lone) as sentinel, ring.client(lone) as client:
             assert client.value("SET", "k", "v") == b"OK"
             ring.wait_stored({"k": b"v"}, [lone])
             assert sentinel.value("SUBSCRIBE", "+switch-master")[0] == b"subscribe"
-            with frozen(ring, first), frozen(ring, second):
+            # The leader stops last, or the two followers could elect and announce a new one in between.
+            with frozen(ring, other), frozen(ring, leader):
                 assert sentinel.replies_before(b"") == [b""]
                 client.expect_closed()
                 # Each worker closes its clients and begins to refuse by itself, so another one may still be a moment behind.
