@@ -49,6 +49,14 @@ class SentinelRing(FaultyRing, AdministeredRing):
             reply = reply_or_none(client, "PING")
         return str(reply) if isinstance(reply, ReplyError) else ""
 
+    def admitted_client(self, node):
+        """Returns a new client, or None if it is turned away. Each worker decides that for the connections that it accepts."""
+        client = self.client(node)
+        if reply_or_none(client, "PING") == b"PONG":
+            return client
+        client.close()
+        return None
+
     def readiness(self, node) -> str:
         with self.inside(node):
             return node.admin.request("readyz")[2].strip()

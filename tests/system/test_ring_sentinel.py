@@ -188,8 +188,7 @@ def test_a_follower_that_loses_its_peers_announces_nothing_and_admits_clients_ag
                 assert "no_quorum" in ring.wait(lambda: ring.refusal_of(lone), "the node turns clients away")
                 assert run("ring", "status", "127.0.0.1:%d" % lone.console_port).returncode == 1
                 lone.console("/set_consistency/read/dc_one")
-                ring.wait(lambda: not ring.refusal_of(lone), "the node admits clients")
-                with ring.client(lone) as reader:
+                with ring.wait(lambda: ring.admitted_client(lone), "the node admits clients") as reader:
                     assert reader.value("GET", "k") == b"v"
                 assert ring.ask_sentinel(lone, "PING") is None
 
