@@ -251,12 +251,13 @@ def test_all_nodes_name_the_addresses_that_a_node_has_behind_nat(tmp_path):
         def all_name_the_leader():
             return all(listed(node, "MASTERS") == {data[ring.leader()]} for node in ring.running())
 
-        ring.wait_healthy().wait(all_name_the_leader, "all nodes name the leader's outer address")
+        ring.wait_healthy().wait_preferred_leaders().wait(all_name_the_leader, "all nodes name the leader's outer address")
         for node in ring.nodes:
             assert listed(node, "SENTINELS", "ring") == {sentinels[other] for other in ring.others(node)}
-        with ring.sentinel(ring.others(ring.leader())[0]) as sentinel:
+        leader = ring.leader()
+        with ring.sentinel(ring.others(leader)[0]) as sentinel:
             assert sentinel.value("SUBSCRIBE", "+switch-master")[0] == b"subscribe"
-            ring.kill(ring.leader())
+            ring.kill(leader)
             message = value_of(sentinel.receive_reply())[2].decode()
         assert {(host, int(port)) for host, port in re.findall(r" (\S+) (\d+)", message)} < set(data.values())
         ring.wait(all_name_the_leader, "all nodes name the new leader's outer address")
