@@ -49,10 +49,10 @@ def test_links_uploads_and_dumps_log_in_to_each_server_with_its_own_login(kvferr
 
 def test_the_check_and_the_flush_before_a_return_log_in(kvferry, guarded, direct, wire):
     server = guarded()
+    # The item precedes the proxy, because a slow check may eject and flush the server before the freeze does.
+    direct(server).ask(storage("set", "old", b"v"), b"STORED\r\n")
     proxy = kvferry(pool("main", [server.port], check_interval="20ms", check_timeout="200ms", fall=1, on_down="rehash",
                          server_retry_timeout="50ms", on_return="flush", **OWN_LOGIN))
-    witness = direct(server)
-    witness.ask(storage("set", "old", b"v"), b"STORED\r\n")
     server.freeze()
     proxy.wait_log("backend ejected", PATIENCE_SECONDS)
     server.thaw()
