@@ -74,6 +74,14 @@ def fixture_running(setup, io, started, tmp_path_factory):
     return started[setup, io]
 
 
+def store_for_info(running, client, key: str):
+    """INFO describes one node's store, and a ring may acknowledge a write before that store has it."""
+    assert client.command("SET", key, "x") == b"+OK\r\n"
+    if running.setup.way.store:
+        line = b"db0:keys=%d," % client.value("DBSIZE")
+        wait_for(lambda: line in client.value("INFO", "keyspace"), WAIT_SECONDS, "the node's own store has the key")
+
+
 @pytest.mark.parametrize("setup, script, client", cases(arguments=clients_of))
 def test_a_client_works_with_its_default_options(running, script, client):
     variables = {"HOST": running.host, "PORT": str(running.port), "PASSWORD": running.password, "CA": running.ca}
@@ -85,7 +93,7 @@ def test_a_client_works_with_its_default_options(running, script, client):
 @on_each(REDIS)
 def test_the_redis_exporter_scrapes_without_an_error(running, cleanup):
     with running.redis() as client:
-        assert client.command("SET", "watched", "x") == b"+OK\r\n"
+        store_for_info(running, client, "watched")
     port, scheme = free_port(), "rediss" if running.ca else "redis"
     exporter = Process(["prometheus-redis-exporter", "-redis.addr", f"{scheme}://{running.host}:{running.port}",
                         "-redis.password", running.password, "-tls-ca-cert-file", running.ca,
@@ -104,7 +112,7 @@ def test_the_redis_exporter_scrapes_without_an_error(running, cleanup):
 @on_each(REDIS, lambda setup: not setup.way.is_proxy)
 def test_info_and_config_describe_one_server(running):
     with running.redis() as client:
-        assert client.command("SET", "counted", "x") == b"+OK\r\n"
+        store_for_info(running, client, "counted")
         for sections in ((), ("ALL",), ("keyspace",)):
             report = client.value("INFO", *sections)
             assert re.search(rb"# Keyspace\r\ndb0:keys=%d," % client.value("DBSIZE"), report), report
