@@ -9,10 +9,11 @@ import random
 import re
 
 from support.memcached import Memcached
+from support.process import wait_for
 from support.redis import RedisServer, RedisWire, ReplyError, request
 from support.redis_comparison import DOCUMENT, intended_differences, is_alike, reply_end
 from support.redis_requests import CONTAINERS, CONTENTS, ROWS, WRITTEN, by_chance, has_keys, name_of
-from support.ways import REDIS, WAYS
+from support.ways import REDIS, WAIT_SECONDS, WAYS
 from support.wire import Wire, shorten
 
 TRIES = 20  # Random requests for each type of key, among which a server accepts one.
@@ -141,12 +142,18 @@ class RedisSurvey:
             found.differences.append(f"{requests}: the server says {shorten(wanted)}, and kvferry {shorten(got)}")
 
 
+def line_unless_busy(client, line: str):
+    """A memcached refuses a dump during a crawl of its own, such as the one after its start."""
+    reply = client.ask_line(line.encode() + b"\r\n")
+    return None if reply.startswith(b"BUSY") else reply
+
+
 def memcached_reply(connect, line: str) -> bytes:
     """Returns the reply to one request, without the figures that each server has of its own."""
     with connect() as client:
         if line.startswith(("watch", "lru_crawler")):
             # These replies go on, and later versions of memcached begin a dump with OK.
-            return client.ask_line(line.encode() + b"\r\n").replace(b"END", b"OK")
+            return wait_for(lambda: line_unless_busy(client, line), WAIT_SECONDS, "the crawler is free").replace(b"END", b"OK")
         client.send(line.encode() + b"\r\nquit\r\n")
         reply = client.receive_all()
     reply = re.sub(rb"(?m)^STAT .*\n", b"", reply)
