@@ -87,9 +87,10 @@ def test_clients_write_while_their_first_sentinel_fails(tmp_path, fault, role):
 
 
 def leader_among(hosts: list) -> str:
+    """Returns an empty text during an election, such as that of a new ring's handover to its preferred leader."""
     report = json.loads(run("ring", "status", "--json", hosts[0] + ":22222").stdout)
     addresses = {member["name"]: member["address"] for member in report["members"]}
-    return addresses[report["ranges"][0]["leader"]].split(":")[0]
+    return addresses.get(report["ranges"][0]["leader"], "").split(":")[0]
 
 
 @pytest.mark.parametrize("options", [[], ["--passwords", "--client-tls"],
@@ -103,7 +104,7 @@ def test_predis_reads_writes_and_fails_over_on_a_new_ring(tmp_path, cleanup, opt
         cleanup.add(node.kill)
     for host in hosts:
         wait_healthy(host)
-    leader = leader_among(hosts)
+    leader = wait_for(lambda: leader_among(hosts), PATIENCE_SECONDS, "a node leads")
     variables = {"SENTINELS": ",".join(host + ":8103" for host in sorted(hosts, key=leader.__ne__))}
     if "--passwords" in options:
         variables["PASSWORD"] = (files / "app.pw").read_text().strip()
