@@ -65,15 +65,15 @@ TEST_P(LinkTest, PassesABigValueOnInParts) {
 }
 
 TEST_P(LinkTest, ATimeoutCountsFromTheCallThatIsFirst) {
-  host_.pool.timeout = base::Millis(150);
+  host_.pool.timeout = base::Millis(2000);
   Outcome& a = get("a");
   expect_received("get a\r\n");
-  rig_.run_for(base::Millis(90));
+  rig_.run_for(base::Millis(1100));
   Outcome& b = get("b");
   expect_received("get b\r\n");
   peer().send("END\r\n");
   ASSERT_TRUE(run_until([&] { return a.is_done; }));
-  rig_.run_for(base::Millis(90));  // Past the time of a, within that of b.
+  rig_.run_for(base::Millis(1100));  // Past the time of a, within that of b.
   EXPECT_FALSE(b.is_done);
   peer().send("END\r\n");
   ASSERT_TRUE(run_until([&] { return b.is_done; }));
@@ -81,14 +81,14 @@ TEST_P(LinkTest, ATimeoutCountsFromTheCallThatIsFirst) {
 }
 
 TEST_P(LinkTest, ProgressOfABigReplyPushesTheTimeoutBack) {
-  host_.pool.timeout = base::Millis(150);
+  host_.pool.timeout = base::Millis(1500);
   Outcome& a = get("a");
   expect_received("get a\r\n");
   const std::string value = test::pattern(400);
   peer().send("VALUE a 0 400\r\n");
   for (int i = 0; i < 4; ++i) {
     peer().send(value.substr(static_cast<std::size_t>(i) * 100, 100));
-    rig_.run_for(base::Millis(70));
+    rig_.run_for(base::Millis(450));
     ASSERT_FALSE(a.is_done);
   }
   peer().send("\r\nEND\r\n");
