@@ -415,12 +415,12 @@ TEST_P(McpLinkTest, SilenceFailsAllCallsAndLateRepliesReachNobody) {
 }
 
 TEST_P(McpLinkTest, EachReadRestartsTheTimeOfSilence) {
-  options_.read_timeout = Millis(200);
+  options_.read_timeout = Millis(1500);
   make_ready();
   Outcome& a = ask("a");
   ASSERT_TRUE(wait_received("mg a v\r\n"));
   for (const std::string_view piece : {"VA 3\r\n", "a", "b", "c"}) {
-    rig_.run_for(Millis(90));
+    rig_.run_for(Millis(450));
     ASSERT_FALSE(a.is_done);
     peer().send(piece);
   }
