@@ -85,7 +85,7 @@ TEST_P(LinkTimersTest, StrayBytesBehindALateReplyAnswerNobody) {
 }
 
 TEST_P(LinkTimersTest, AConnectionThatOwesAReplyForTooLongIsClosed) {
-  host_.pool.stall_timeout = base::Millis(300);
+  host_.pool.stall_timeout = base::Millis(1200);
   prove();
   time_out("a");
   Outcome& b = send(Command::Set, "set b 0 0 1\r\nx\r\n");
@@ -99,7 +99,7 @@ TEST_P(LinkTimersTest, AConnectionThatOwesAReplyForTooLongIsClosed) {
 }
 
 TEST_P(LinkTimersTest, AConnectionIsClosedForItsDebtThoughNobodyWaits) {
-  host_.pool.stall_timeout = base::Millis(200);
+  host_.pool.stall_timeout = base::Millis(1200);
   prove();
   time_out("a");
   ASSERT_TRUE(run_until([&] { return link_->phase() == Link::Phase::Down; }));
