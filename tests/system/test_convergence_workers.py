@@ -64,9 +64,12 @@ def test_a_pipeline_keeps_its_order_on_all_paths(tmp_path, io, read, write):
     with LoggedRing(tmp_path, io, read_consistency=read, write_consistency=write) as ring:
         ring.leader()
         for node in ring.nodes:
-            ring.wait_stored(dict.fromkeys("abs"))
+            # Each node has its own keys, because its store may still be applying the previous pipeline.
+            keys = {name: "%s:%s" % (node.rack, name) for name in "abs"}
+            pipeline = b"".join(request(*(keys.get(word, word) for word in text.split())) for text, _ in steps)
             with ring.client(node) as client:
-                client.ask(b"".join(request(*text.split()) for text, _ in steps), b"".join(reply for _, reply in steps))
+                client.ask(pipeline, b"".join(reply for _, reply in steps))
+            ring.wait_stored(dict.fromkeys(keys.values()))
 
 
 def test_every_node_learns_a_script_from_eval(tmp_path, io):
