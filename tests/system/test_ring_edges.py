@@ -2,6 +2,7 @@
 
 import threading
 import time
+from pathlib import Path
 
 import pytest
 
@@ -28,6 +29,12 @@ def transaction(client, *commands):
 
 def counter_of(ring, name: str) -> int:
     return sum(ring.report(node)["counters"][name] for node in ring.running())
+
+
+def unread_bytes(store) -> int:
+    """Returns the most that waits in any socket of a frozen store."""
+    rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()]
+    return max((int(row[4].split(":")[1], 16) for row in rows if row[1].endswith(":%04X" % store.port)), default=0)
 
 
 def test_a_transaction_takes_what_a_pipeline_does(ring):
@@ -154,14 +161,15 @@ def test_followers_that_are_late_for_a_renewal_can_still_lead(ring):
 
 
 def test_stores_that_restart_together_revive_no_half_of_a_transaction(ring):
+    padding = "x" * 10_000  # Its size tells the transaction from whatever else the leader sends to its store.
     leader = ring.leader()
     followers = ring.others(leader)
     with ring.client(leader) as client:
         assert [client.value("MSET", "from", 100, "to", 100), client.value("WAIT", 2, 0)] == [b"OK", 2]
         with store_frozen(ring, leader):
-            client.send(b"".join(request(*words)
-                                 for words in [["MULTI"], ["DECRBY", "from", 30], ["INCRBY", "to", 30], ["EXEC"]]))
-            time.sleep(0.25)
+            client.send(b"".join(request(*words) for words in [["MULTI"], ["DECRBY", "from", 30], ["INCRBY", "to", 30],
+                                                               ["EXISTS", padding], ["EXEC"]]))
+            ring.wait(lambda: unread_bytes(leader.store) > len(padding), "the transaction has reached the store")
             ring.kill(leader)
     ring.wait_stored({"to": b"130"}, [leader])
     with ring.client(followers[0]) as client:
