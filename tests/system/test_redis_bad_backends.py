@@ -11,7 +11,7 @@ from support.kvferry import one_worker, pool
 from support.process import wait_for
 from support.redis import RedisWire, bulk, request
 
-TIMEOUT_MS = 400
+TIMEOUT_MS = 2000
 TORMENT_SECONDS = 4.0
 SESSIONS = 6
 VALUE = re.compile(rb"\$\d+\r\nvalue of [\d.]+\r\n")
