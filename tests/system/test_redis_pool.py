@@ -316,7 +316,7 @@ def test_a_server_dies_and_comes_back_under_load(kvferry, two, redis_wire):
 
 
 def test_a_frozen_server_costs_its_keys_the_timeout(kvferry, two, redis_wire):
-    client = redis_wire(kvferry(redis_pool(two, timeout=300, auto_eject_hosts=False)).port())
+    client = redis_wire(kvferry(redis_pool(two, timeout=1500, auto_eject_hosts=False)).port())
     client.value("MSET", *(word for name in NAMES for word in (name, "v" + name)))
     lost = keys_on(two[0])
     two[0].freeze()
