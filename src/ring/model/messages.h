@@ -47,6 +47,11 @@ struct Incarnation {
 };
 
 /// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
+/// The fields that protocol 4 adds to a Status.
+struct StatusTail {
+  static auto fields(auto& /*self*/) { return std::tie(); }
+};
+
 struct Status {
   using Reply = Status;
   static constexpr MessageType kType = MessageType::Status;
@@ -65,12 +70,13 @@ struct Status {
   /// the highest ballot that the sender may have promised.
   NodeState state{};
   std::vector<Incarnation> incarnations{};
-  std::optional<LogStatus> log{};  // Only for a receiver that has offered protocol 2.
+  std::optional<LogStatus> log{};    // Only for a receiver that has offered protocol 2.
+  std::optional<StatusTail> tail{};  // Only with `log`, and for a receiver of protocol 4.
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
                     self.condition, self.is_store_ready, self.is_stopping, self.is_full,
-                    self.records, self.state, self.incarnations, self.log);
+                    self.records, self.state, self.incarnations, self.log, self.tail);
   }
 };
 

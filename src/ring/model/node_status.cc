@@ -6,10 +6,11 @@
 namespace kvferry::convergence {
 namespace {
 
-// A node ignores the incarnations of ids that it does not know. Two ids that no node has therefore
+// A node ignores the incarnations of ids that it does not know. Ids that no node has therefore
 // carry one number each, as the time of their stamp.
 constexpr NodeId kLogPhaseId = 2;
 constexpr NodeId kItemLimitId = 3;
+constexpr NodeId kTailOfferId = 4;
 
 /// A node that has switched flips this bit of its rules, so that a node of protocol 1 stops working
 /// with it.
@@ -45,6 +46,12 @@ Status to_wire(NodeStatus status) {
   if (status.ring_id != 0) {
     wire.state.owner = status.ring_id;
   }
+  if (wire.log) {
+    wire.tail = std::move(status.tail);
+  }
+  if (status.offers_tail) {
+    wire.incarnations.insert(wire.incarnations.begin(), {.node = kTailOfferId});
+  }
   if (status.item_bytes_max) {
     wire.incarnations.insert(wire.incarnations.begin(),
                              {.node = kItemLimitId, .stamp = {.time = *status.item_bytes_max}});
@@ -69,7 +76,9 @@ NodeStatus from_wire(Status wire) {
                     .records = wire.records,
                     .state = std::move(wire.state),
                     .incarnations = std::move(wire.incarnations),
-                    .log = std::move(wire.log)};
+                    .log = std::move(wire.log),
+                    .tail = std::move(wire.tail)};
+  status.offers_tail = take_number(status.incarnations, kTailOfferId).has_value();
   status.item_bytes_max = take_number(status.incarnations, kItemLimitId);
   if (const std::optional<std::uint64_t> phase = take_number(status.incarnations, kLogPhaseId)) {
     status.log_phase =

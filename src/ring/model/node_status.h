@@ -38,6 +38,9 @@ struct NodeStatus {
   /// How far the sender has switched to the logs. It is unset if the sender lacks protocol 2.
   std::optional<LogPhase> log_phase{};
   std::optional<LogStatus> log{};  // Only for a receiver that has announced a `log_phase`.
+  bool offers_tail = false;        // The sender speaks protocol 4.
+  /// It travels only with `log`, and to a receiver that offers it. A missing tail proves nothing.
+  std::optional<StatusTail> tail{};
 
   /// Whether the sender no longer works with nodes that lack protocol 2.
   bool has_switched() const noexcept { return log_phase.value_or(LogPhase::Off) != LogPhase::Off; }

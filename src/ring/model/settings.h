@@ -107,6 +107,8 @@ struct LogTuning {
 inline constexpr std::uint32_t kLogProtocol = 2;
 /// Protocol 3 adds the Hello, the ring id and the list of members. It orders keys as 2 does.
 inline constexpr std::uint32_t kListProtocol = 3;
+/// Protocol 4 adds what a majority needs to judge one member: the StatusTail of messages.h.
+inline constexpr std::uint32_t kTailProtocol = 4;
 
 struct Settings {
   ring::ConvergenceOptions options{};
@@ -130,7 +132,7 @@ struct Settings {
   /// Must exceed all timeouts above, so that no reply from before a purge is used after it.
   base::Millis purge_delay{120'000};
   unsigned segment_bits = kSegmentBits;    // A multiple of 4.
-  std::uint32_t protocol = kListProtocol;  // The highest that the node offers.
+  std::uint32_t protocol = kTailProtocol;  // The highest that the node offers.
   LogTuning log{};
   Safeguard removed_for_test = Safeguard::None;
 

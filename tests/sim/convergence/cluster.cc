@@ -208,8 +208,9 @@ bool Cluster::expects_logs() {
 
 bool Cluster::expects_list() {
   const std::vector<Machine*> all = members();
-  return all.size() > 1 &&
-         std::ranges::count(all, kListProtocol, &Machine::protocol) == std::ssize(all);
+  return all.size() > 1 && std::ranges::all_of(all, [](const Machine* one) {
+           return one->protocol >= kListProtocol;
+         });
 }
 
 bool Cluster::has_switched_to_logs() {

@@ -53,8 +53,8 @@ Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   settings.options.has_hints = run.chance(0.5);
   settings.options.repairs_reads = run.chance(0.5);
   settings.segment_bits = run.chance(0.01) ? 8 : 4;
-  settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kListProtocol;
-  if (settings.protocol == kListProtocol && run.chance(0.1)) {
+  settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kTailProtocol;
+  if (settings.protocol == kTailProtocol && run.chance(0.1)) {
     settings.protocol = kLogProtocol;
   }
   shrink_some_limits(run, settings.log);
@@ -391,7 +391,7 @@ std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard rem
 std::string run_random_mistake(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
   Run run(seed, statistics);
   Layout layout = random_layout(run, removed, Protocols::Any);
-  layout.settings.protocol = kListProtocol;
+  layout.settings.protocol = kTailProtocol;
   if (layout.datacenters == std::vector<std::vector<std::size_t>>{{1}}) {
     layout.datacenters = {{1, 1, 1}};  // A ring of one has no members to mistake.
   }

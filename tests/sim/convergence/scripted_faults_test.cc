@@ -26,7 +26,7 @@ class ConvergenceScript : public ::testing::TestWithParam<std::uint64_t> {};
 /// Odd seeds use logs.
 class EitherProtocol : public ConvergenceScript {
  protected:
-  static Settings settings() { return settings_of(GetParam() % 2 == 0 ? 1 : kListProtocol); }
+  static Settings settings() { return settings_of(GetParam() % 2 == 0 ? 1 : kTailProtocol); }
 };
 
 bool announces_departure(const Transmission& message) {

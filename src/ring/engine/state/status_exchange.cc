@@ -173,6 +173,7 @@ void StatusExchange::start_over(NodeId id) {
   peer.is_greeted = false;
   peer.knows_of_drain = false;
   peer.offers_logs = false;
+  peer.offers_tail = false;
   if (!node_.members.is_open(id) && !node_.members.is_opening(id)) {
     observer_.on_peer_down(id);
   }
@@ -303,6 +304,10 @@ Status StatusExchange::compose(NodeId receiver) {
   if (!has_roster && status.state.phase >= Phase::Switched && !node_.members.list().exists()) {
     status.state.roster = node_.roster.entries();
   }
+  status.offers_tail = node_.settings.protocol >= kTailProtocol;
+  if (status.offers_tail && peer != nullptr && peer->offers_tail) {
+    status.tail.emplace();
+  }
   observer_.extend_status(receiver, status);
   node_.status_schedule.on_composed(receiver, status);
   return to_wire(std::move(status));
@@ -333,6 +338,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
   if (!node_.status_schedule.is_sparse()) {
     on_peer_changed();
   }
+  peer.offers_tail = status.offers_tail;
   const Compatibility compatibility = observer_.absorb_status(sender, status);
   if (compatibility != Compatibility::Compatible) {
     note_incompatible(sender, std::move(status), compatibility);
