@@ -17,6 +17,9 @@ bool decode_state(Decoder& decoder, std::uint8_t format, NodeState& state) {
   if (is_read && format >= 3) {
     is_read = decoder.get(state.members);
   }
+  if (is_read && format >= 4) {
+    is_read = decoder.get(state.tail.emplace());
+  }
   return is_read;
 }
 
@@ -27,12 +30,15 @@ bool ends_with_checksum(std::string_view bytes, std::string_view rest) {
          checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum)));
 }
 
-/// Whether the state has what makes serialize() choose `format` over an earlier one.
-bool needs_format(const NodeState& state, std::uint8_t format) {
-  if (format == 2) {
-    return state.log.phase != LogPhase::Off;
+/// Returns the earliest format that holds all of the state.
+std::uint8_t format_of(const NodeState& state) {
+  if (state.tail) {
+    return kNodeStateFormat;
   }
-  return format < 3 || state.members.ring_id() != 0;
+  if (state.members.ring_id() != 0) {
+    return 3;
+  }
+  return state.log.phase == LogPhase::Off ? 1 : 2;
 }
 
 bool has_valid_fields(const NodeState& state) {
@@ -61,8 +67,7 @@ bool is_well_formed(const std::vector<StoredReplica>& replicas) noexcept {
 std::string serialize(const NodeState& state) {
   std::string bytes;
   Encoder encoder(bytes);
-  const std::uint8_t without_id = state.log.phase == LogPhase::Off ? 1 : 2;
-  const std::uint8_t format = state.members.ring_id() == 0 ? without_id : kNodeStateFormat;
+  const std::uint8_t format = format_of(state);
   encoder.put(format);
   encoder.put(state);
   if (format >= 2) {
@@ -74,6 +79,7 @@ std::string serialize(const NodeState& state) {
   if (format >= 3) {
     encoder.put(state.members);
   }
+  encoder.put(state.tail);
   encoder.put(hash_bytes(bytes));
   return bytes;
 }
@@ -89,7 +95,7 @@ base::Result<NodeState> parse_node_state(std::string_view bytes) {
   NodeState state;
   const bool is_undamaged =
       decode_state(decoder, format, state) && ends_with_checksum(bytes, decoder.rest());
-  if (!is_undamaged || !needs_format(state, format) || !has_valid_fields(state)) {
+  if (!is_undamaged || format != format_of(state) || !has_valid_fields(state)) {
     return base::Error(base::ErrorCode::InvalidInput, "the node's state in the store is damaged");
   }
   return state;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -15,6 +16,7 @@
 #include "ring/model/log_state.h"
 #include "ring/model/member_list.h"
 #include "ring/model/place_set.h"
+#include "ring/model/store_trace.h"
 #include "ring/model/version.h"
 
 namespace kvferry::convergence {
@@ -25,6 +27,14 @@ enum class Phase : std::uint8_t {
   Waiting,   // Requests take the unversioned path.
   Switched,  // This node versions its writes, and still applies plain writes from peers.
   Enforced,  // All members have switched, so plain writes are refused.
+};
+
+/// The fields that format 4 adds to a NodeState.
+struct StateTail {
+  StoreTrace trace{};
+
+  static auto fields(auto& self) { return std::tie(self.trace); }
+  friend bool operator==(const StateTail&, const StateTail&) = default;
 };
 
 struct NodeState {
@@ -49,7 +59,9 @@ struct NodeState {
   Ordering ordering{};
   std::string ordering_in_file{};  // The last `ordering_datacenter` that the node has acted on.
   bool syncs_writes = false;       // As in StoreOpening.
-  ListState members{};             // Only in format 3.
+  ListState members{};             // From format 3 on.
+  /// Only in format 4. It is set for good once all members have offered protocol 4.
+  std::optional<StateTail> tail{};
 
   static auto fields(auto& self) {
     return std::tie(self.owner, self.phase, self.incarnation, self.epoch, self.synced, self.horizon,
@@ -60,9 +72,10 @@ struct NodeState {
 };
 
 /// The first byte of a stored state. It is also the version of the records beside the state.
-/// A node writes format 1 until the ring has switched to logs, and format 2 until the ring draws
-/// its id, so that an earlier release can be put back as long as it could take part.
-inline constexpr std::uint8_t kNodeStateFormat = 3;
+/// A node writes format 1 until the ring has switched to logs, format 2 until the ring draws its
+/// id, and format 3 until all members offer protocol 4, so that an earlier release can be put back
+/// as long as it could take part.
+inline constexpr std::uint8_t kNodeStateFormat = 4;
 
 bool is_well_formed(const std::vector<StoredReplica>& replicas) noexcept;
 

@@ -426,9 +426,23 @@ void StatusExchange::step() {
     node_.clock.check(std::move(bases));
   }
   phases_.advance();
+  step_format();
   step_arrival();
   step_departure();
   phases_.end_start();
+}
+
+/// Switches to node state format 4 once no member needs an earlier release. A node without a list
+/// may be a gossip seed that has yet to meet its ring.
+void StatusExchange::step_format() {
+  if (node_.state.get().tail || node_.settings.protocol < kTailProtocol ||
+      !node_.state.is_ready() || !node_.members.list().exists()) {
+    return;
+  }
+  const auto offers_tail = [this](NodeId id) { return node_.peers.at(id).offers_tail; };
+  if (std::ranges::all_of(node_.roster.others(), offers_tail)) {
+    node_.state.edit().tail.emplace();
+  }
 }
 
 /// Lets a returning node lead only once all peers have connected to it. Otherwise the late ones

@@ -72,6 +72,7 @@ class StatusExchange final : public StatusSender {
   void check_own_incarnation();
   void withhold_list_until_saved(std::uint64_t old_hash);
 
+  void step_format();
   void step_arrival();
   void step_departure();
 

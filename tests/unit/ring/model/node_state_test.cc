@@ -106,6 +106,12 @@ TEST(NodeState, ReadsAndWritesTheFixtureOfFormatThree) {
   expect_fixture("node_state_format_3.bin", state_with_list());
 }
 
+TEST(NodeState, ReadsAndWritesTheFixtureOfFormatFour) {
+  NodeState state = state_with_list();
+  state.tail.emplace().trace = {.own = {{46, 47}, {48, 49}}, .seen = {{50, {{51, 52}, {53, 54}}}}};
+  expect_fixture("node_state_format_4.bin", state);
+}
+
 TEST(NodeState, KeepsAnEarlierFormatUntilTheRingDrawsItsId) {
   NodeState state = fixture_state();
   EXPECT_EQ(serialize(state).front(), 1);
@@ -147,10 +153,10 @@ TEST(NodeState, EveryFlippedBitAfterTheFormatIsDamage) {
 }
 
 TEST(NodeState, ALaterFormatIsNotMistakenForDamage) {
-  const base::Result<NodeState> state = parse_node_state("\4anything");
+  const base::Result<NodeState> state = parse_node_state("\5anything");
   ASSERT_FALSE(state);
   EXPECT_EQ(state.error().code(), base::ErrorCode::Unsupported);
-  EXPECT_THAT(state.error().text(), HasSubstr("format 4, which needs a later release"));
+  EXPECT_THAT(state.error().text(), HasSubstr("format 5, which needs a later release"));
 }
 
 TEST(NodeState, FormatZeroIsDamage) {
