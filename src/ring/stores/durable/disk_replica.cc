@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/check.h"
 #include "core/base/number_text.h"
 #include "ring/stores/durable/record_format.h"
 #include "ring/stores/resp_text.h"
@@ -208,15 +209,22 @@ StoreOutcome DiskReplica::install(const std::string& key, const Item& item) {
   return StoreOutcome::Done;
 }
 
-Listing DiskReplica::list(std::uint32_t segment) {
+Listing DiskReplica::list(std::uint32_t first, std::uint32_t last) {
+  KVF_CHECK(first <= last && first / kSegmentsPerPrefixByte == last / kSegmentsPerPrefixByte);
   Listing listing{.outcome = StoreOutcome::Done};
-  transaction_.scan_records(
-      segment_prefix(segment), {}, [&listing](std::string_view key, std::string_view value) {
-        if (const std::optional<TableEntry> entry = unpack_version_record(value)) {
-          listing.records.push_back({std::string(key.substr(kSegmentPrefixBytes)), entry->version});
-        }
-        return true;
-      });
+  const std::string begin = segment_prefix(first);
+  const std::string end = segment_prefix(last);
+  // The shared prefix ends a scan that would otherwise pass over all later deleted records.
+  const std::string shared = first == last ? begin : begin.substr(0, kSegmentPrefixBytes - 1);
+  transaction_.scan_records(shared, begin, [&](std::string_view key, std::string_view value) {
+    if (key.substr(0, kSegmentPrefixBytes) > end) {
+      return false;
+    }
+    if (const std::optional<TableEntry> entry = unpack_version_record(value)) {
+      listing.records.push_back({std::string(key.substr(kSegmentPrefixBytes)), entry->version});
+    }
+    return true;
+  });
   return listing;
 }
 

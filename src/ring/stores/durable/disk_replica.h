@@ -36,8 +36,9 @@ class DiskReplica {
   Written write(const Write& write);
   Loaded load(const std::string& key);
   StoreOutcome install(const std::string& key, const Item& item);
-  /// Returns the versions of the keys in one segment, which is a range of key hashes.
-  Listing list(std::uint32_t segment);
+  /// Returns the versions of the keys in the segments from `first` to `last`. A segment is a range
+  /// of key hashes. The prefixes of the two may differ only in their last byte.
+  Listing list(std::uint32_t first, std::uint32_t last);
   /// Returns one page of the keys that are present. A walk begins and ends with an empty cursor.
   ScanPage scan(std::string_view cursor);
 

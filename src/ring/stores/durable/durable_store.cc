@@ -4,6 +4,7 @@
 //
 // Opening has no time limit, because an upgrade in place keeps the database from the new process
 // until the old one has released it.
+#include <functional>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "ring/stores/durable/disk_log.h"
 #include "ring/stores/durable/disk_state.h"
 #include "ring/stores/durable/replica_jobs.h"
+#include "ring/stores/durable/segment_runs.h"
 #include "ring/stores/server_store.h"
 #include "store/durable/database.h"
 #include "store/durable/layout.h"
@@ -39,6 +41,7 @@ class DurableStore final : public ServerStore {
       : context_(context),
         database_(place.durable),
         jobs_(context.loop, place.durable, context.options.is_redis),
+        runs_(context.loop, std::bind_front(&DurableStore::list_run, this)),
         timer_(net::Timer::Callback::to<&DurableStore::on_tick>(this)) {}
 
   void open(StoreListener& listener) override {
@@ -110,8 +113,7 @@ class DurableStore final : public ServerStore {
            [name = key, content = item](DiskReplica& disk) { return disk.install(name, content); });
   }
   void list(std::uint32_t segment, Done<Listing> done) override {
-    submit(OnRefusal::CloseAsDamaged, std::move(done),
-           [segment](DiskReplica& disk) { return disk.list(segment); });
+    runs_.list(segment, std::move(done));
   }
   void scan(const std::string& cursor, Done<ScanPage> done) override {
     submit(OnRefusal::Reject, std::move(done),
@@ -170,6 +172,11 @@ class DurableStore final : public ServerStore {
                      finish(Result{StoreOutcome::Failed});
                    }
                  });
+  }
+
+  void list_run(std::uint32_t first, std::uint32_t last, Done<Listing> done) {
+    submit(OnRefusal::CloseAsDamaged, std::move(done),
+           [first, last](DiskReplica& disk) { return disk.list(first, last); });
   }
 
   void submit_execution(const std::shared_ptr<DiskLogWork>& work, Done<LogExecuted> done) {
@@ -274,6 +281,7 @@ class DurableStore final : public ServerStore {
     may_skip_fsync_ = false;
     tick_after(delay);
     listener_->on_store_closed(reason);
+    runs_.flush();  // The collected listings fail with the other jobs.
     jobs_.abandon();
   }
 
@@ -341,6 +349,7 @@ class DurableStore final : public ServerStore {
   const StoreContext& context_;
   const std::shared_ptr<durable::Database> database_;
   ReplicaJobs jobs_;
+  SegmentRuns runs_;
   net::Timer timer_;
   StoreListener* listener_ = nullptr;
   Stage stage_ = Stage::Closed;

@@ -30,6 +30,8 @@ inline constexpr std::string_view kTrustRecordKey = "T";
 inline constexpr std::string_view kVersionRecordPrefix = "V";
 /// The item's key follows this many bytes in the key of its version record.
 inline constexpr std::size_t kSegmentPrefixBytes = kVersionRecordPrefix.size() + 2;
+/// So many adjacent segments differ only in the last of those bytes.
+inline constexpr std::uint32_t kSegmentsPerPrefixByte = 256;
 
 struct DiskHeader {
   bool is_intact = false;          // Cleared by an opening that finds a loss, and set by a save.
