@@ -218,8 +218,8 @@ struct LogWork {
   /// requests that need memory, and apply() exceeds the store's limit if it can.
   bool is_forced = false;
   bool has_other_ranges = false;  // The ring has keys that a script of this range must not touch.
-  /// The smallest size limit of an item among the other nodes, or 0. A durable store's execute()
-  /// refuses a write above it, because followers that cannot apply an entry stall the range.
+  /// The smallest size limit of an item among the other nodes, or 0 if none is lower than this
+  /// store's. execute() refuses a write above it, because a follower could not apply the entry.
   std::uint64_t peer_item_bytes_max = 0;
   base::Millis extra_time{0};  // The work is known to be slow, so a server gets more time for it.
   /// If it is set, the effects of apply() need a key that expires then. A store that has reached

@@ -62,6 +62,7 @@ struct DividedWork {
             .steps = share.steps,
             .is_forced = true,
             .has_other_ranges = work.has_other_ranges,
+            .peer_item_bytes_max = work.peer_item_bytes_max,
             .extra_time = work.extra_time};
   }
 

@@ -6,6 +6,7 @@
 #include "core/base/check.h"
 #include "ring/stores/strings/application.h"
 #include "ring/stores/strings/execution.h"
+#include "ring/stores/strings/peer_limit.h"
 #include "ring/stores/table_store.h"
 
 namespace kvferry::convergence {
@@ -50,18 +51,25 @@ class TableRoom {
     }
     return bytes <= bytes_;
   }
-  /// Takes the room for each request in turn, and refuses those for which none is left.
-  Refusals admit(const LogWork& work, const Dialect& dialect) {
-    if (is_ample_ || !work.is_forced) {
+  /// Takes the room for each request in turn. It refuses those for which none is left, and those
+  /// whose value another node could not store.
+  Refusals admit(const LogWork& work, const Dialect& dialect, bool is_redis) {
+    const bool may_run_out = !is_ample_ && work.is_forced;
+    if (!may_run_out && work.peer_item_bytes_max == 0) {
       return {};
     }
-    return find_refusals(work.steps, [&](const StepCursor<LogRequest>& at) {
+    std::string error;
+    return find_refusals(work.steps, [&](const StepCursor<LogRequest>& at) -> std::string_view {
+      error = peer_limit_error(at.element(), work.peer_item_bytes_max, is_redis);
+      if (!error.empty() || !may_run_out) {
+        return error;
+      }
       const std::uint64_t bytes = new_record_bytes(table_, at.element());
       if (bytes > bytes_) {
         return dialect.error_of(Refusal::TableFull);
       }
       bytes_ -= bytes;
-      return std::string_view();
+      return {};
     });
   }
 
@@ -253,12 +261,13 @@ void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
     answer_later(LogExecuted{.outcome = StoreOutcome::Rejected, .is_full = true}, std::move(done));
     return;
   }
+  Refusals refusals = room.admit(work, dialect_, context_.options.is_redis);
   Items* const items = gate_.is_held() ? nullptr : direct_items(finished_groups_);
   if (items == nullptr) {
-    std::make_shared<Rounds>(*this, work, room.admit(work, dialect_), std::move(done))->send();
+    std::make_shared<Rounds>(*this, work, std::move(refusals), std::move(done))->send();
     return;
   }
-  StringExecution execution(work, context_.options.is_redis, unix_ms(), room.admit(work, dialect_));
+  StringExecution execution(work, context_.options.is_redis, unix_ms(), std::move(refusals));
   execution.run_all(*items, [](const StringExecution::Cursor& /*at*/) { return true; });
   items->set_isolated(false);
   if (!work.hard_state.empty()) {

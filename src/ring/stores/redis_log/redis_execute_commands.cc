@@ -7,6 +7,7 @@
 #include "ring/stores/redis_copy.h"
 #include "ring/stores/redis_log/redis_execute.h"
 #include "ring/stores/resp_text.h"
+#include "ring/stores/strings/peer_limit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -67,6 +68,11 @@ void RedisExecute::add_request(std::size_t step) {
   }
   if (!recorder_.tags(work_.has_other_ranges).empty() && has_sort_patterns(results_)) {
     request.refusal = kSortPatternError;
+    return;
+  }
+  if (std::string error = peer_limit_error(decoded_, work_.peer_item_bytes_max, true);
+      !error.empty()) {
+    request.refusal = texts_.emplace_back(std::move(error));
     return;
   }
   request.is_write = decoded_.kind != LogRequest::Kind::Read;

@@ -26,6 +26,13 @@ void for_each_watched(const log::Submission& submission, Visit visit) {
   }
 }
 
+/// Returns the other nodes' smallest size limit of an item, or 0 if the own store enforces it.
+std::uint64_t lower_peer_limit(NodeContext& node) {
+  const std::uint64_t own = node.state.figures().item_bytes_max;
+  const std::uint64_t theirs = node.peers.item_bytes_max();
+  return own != 0 && own <= theirs ? 0 : theirs;
+}
+
 }  // namespace
 
 Executor::Executor(NodeContext& node, LocalReplica& replica, const Stamp& ballot,
@@ -219,7 +226,7 @@ void Executor::execute(base::Callback<void()> done) {
                        .steps = steps_,
                        .is_forced = is_forced_,
                        .has_other_ranges = node_.layout().ranges().size() > 1,
-                       .peer_item_bytes_max = node_.peers.item_bytes_max(),
+                       .peer_item_bytes_max = lower_peer_limit(node_),
                        .extra_time = work.extra_time},
                       [this, done = std::move(done)](LogExecuted&& executed) mutable {
                         on_executed(std::move(executed));
