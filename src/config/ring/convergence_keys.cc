@@ -114,7 +114,8 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .most = kRepairIntervalMillisMax,
       .default_text = "5m",
       .hint = kRepairIntervalHint,
-      .doc = "Interval between purges of tombstones that all replicas have."},
+      .doc = "Interval between purges of tombstones that all replicas have. A node purges sooner "
+             "if they are many, or about to fill its store."},
      kConvergenceField<&ConvergenceOptions::sweep_interval>},
     {{.name = "scrub_interval",
       .type = ValueType::Duration,

@@ -81,6 +81,7 @@ void Node::run_jobs(bool has_news) {
     transport.step();
   }
   recovery.step();
+  pressure.step(is_full);
   anti_entropy.step();
   handover.step();
   scrubber.step();
@@ -134,6 +135,10 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
   if (status.log) {
     status.log->unreached = transport.unreached();
     status.log->ranges = logs.statuses();
+  }
+  if (status.tail) {
+    status.tail->needs_purge = pressure.needs_purge();
+    status.tail->saved_synced = anti_entropy.saved_synced();
   }
 }
 

@@ -36,6 +36,7 @@
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/repair/recovery.h"
 #include "ring/engine/repair/sweeper.h"
+#include "ring/engine/repair/tombstone_pressure.h"
 #include "ring/engine/repair/unrepairable_keys.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/engine/state/phases.h"
@@ -85,9 +86,10 @@ struct Node final : private JobRunner,
   Puller puller{context, replica, unrepairable, logs};
   HintSender hint_sender{context};
   Recovery recovery{context, phases, replica, puller};
-  AntiEntropy anti_entropy{context, unrepairable, puller, recovery, logs};
+  TombstonePressure pressure{context};
+  AntiEntropy anti_entropy{context, unrepairable, puller, recovery, logs, pressure};
   Handover handover{context, replica, logs, [this] { return owner_.request_departure(); }};
-  Sweeper sweeper{context, replica, puller, logs};
+  Sweeper sweeper{context, replica, puller, logs, pressure};
 
   Acceptor acceptor{context, replica, recovery};
   PaxosFollower follower{context, replica, puller, acceptor};

@@ -49,7 +49,10 @@ struct Incarnation {
 /// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
 /// The fields that protocol 4 adds to a Status.
 struct StatusTail {
-  static auto fields(auto& /*self*/) { return std::tie(); }
+  bool needs_purge = false;  // Tombstones are about to fill the sender's store.
+  Stamp saved_synced{};      // NodeState::synced, as far as the sender's store has recorded it.
+
+  static auto fields(auto& self) { return std::tie(self.needs_purge, self.saved_synced); }
 };
 
 struct Status {
@@ -122,7 +125,7 @@ struct Put {
 };
 
 struct ReadReply {
-  Vote vote{};
+  Vote vote{};                   // Its bound is the replica's horizon, or zero before protocol 4.
   std::vector<KeyState> keys{};  // Empty if the store did not run the command.
   std::string reply{};
 

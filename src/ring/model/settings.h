@@ -81,7 +81,8 @@ struct LogTuning {
   base::Millis election_stagger{80};
   /// A message that needs a reply is sent again after this time.
   base::Millis repeat_interval{50};
-  /// A leader hands the range to a more preferred voter once that has kept up for this long.
+  /// In a ring of several ranges, a leader hands its range to a more preferred voter once that has
+  /// kept up for this long.
   base::Millis handover_delay{2'000};
   /// How long a leader holds requests back for a handover, or a ring change waits for a leader.
   base::Millis pause_max{200};
@@ -129,6 +130,7 @@ struct Settings {
   /// How long plain writes get to finish before a node announces that it has switched over.
   base::Millis switch_delay{100};
   base::Millis horizon_lag{60'000};
+  base::Millis urgent_horizon_lag{1'000};  // While tombstones are about to fill a store.
   /// Must exceed all timeouts above, so that no reply from before a purge is used after it.
   base::Millis purge_delay{120'000};
   unsigned segment_bits = kSegmentBits;    // A multiple of 4.

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace kvferry::convergence {
@@ -17,6 +18,8 @@ struct StoreFigures {
   /// The limit that this node's configuration gives the same store under release 0.3.0 or earlier.
   /// Those releases do not announce theirs.
   std::uint64_t earlier_item_bytes_max = 0;
+  /// The room for further records, if they are in the node's memory and have a limit there.
+  std::optional<std::uint64_t> table_room_bytes{};
   /// Why the store refuses some or all writes; empty if it takes them.
   std::string write_refusal{};
   /// Why the store cannot list its keys, and what an operator can do; empty if it can.

@@ -303,6 +303,9 @@ class PoolStore final : public NodeStore {
         sum.item_bytes_max = part.item_bytes_max;
         sum.earlier_item_bytes_max = part.earlier_item_bytes_max;
       }
+      if (part.table_room_bytes) {
+        sum.table_room_bytes = sum.table_room_bytes.value_or(0) + *part.table_room_bytes;
+      }
       has_limit = has_limit && part.limit_bytes != 0;
       if (!part.write_refusal.empty()) {
         sum.write_refusal = labelled(member->index, part.write_refusal);

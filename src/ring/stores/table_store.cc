@@ -24,6 +24,9 @@ void TableStore::report_figures(StoreListener& listener, StoreFigures figures,
   if (table_bytes_max_ != 0 && table_.bytes() + entry_bytes_max > table_bytes_max_) {
     figures.write_refusal = "the version table is full; raise version_memory_limit";
   }
+  if (table_bytes_max_ != 0) {
+    figures.table_room_bytes = table_room_bytes();
+  }
   listener.on_store_measured(figures);
 }
 

@@ -125,7 +125,8 @@ class PaxosFollower::ReadOperation : public std::enable_shared_from_this<ReadOpe
   void finish(Admission admission, Inspection found) {
     ReadReply reply{.reply = std::move(found.reply)};
     if (found.outcome == StoreOutcome::Done && node_.state.is_current(generation_)) {
-      reply.vote = acceptor_.vote(request_.keys, admission, generation_, true, {});
+      reply.vote =
+          acceptor_.vote(request_.keys, admission, generation_, true, node_.state.get().horizon);
       reply.keys = std::move(found.keys);
     } else if (found.outcome != StoreOutcome::Rejected) {
       reply.reply.clear();

@@ -188,6 +188,10 @@ class QuorumRead final : public ClientRequest {
     const auto best = std::ranges::find_if(replies_, is_best);
     if (!has_tried_adoption_ && needs_adoption()) {
       adopt();
+    } else if (std::vector<Version> doubted = find_purged_versions();
+               !doubted.empty() && doubted != doubted_) {
+      doubted_ = std::move(doubted);
+      node_.environment.after(base::Millis(0), [self = shared_from_this()] { self->run(); });
     } else if (best != replies_.end()) {
       answer(Outcome::Done, std::move(best->reply));
     } else if (has_unversioned_key()) {
@@ -195,6 +199,25 @@ class QuorumRead final : public ClientRequest {
     } else {
       read_after_catching_up();
     }
+  }
+
+  /// Returns the best versions that may have been deleted. One replica may have replied before it
+  /// received the tombstone, and another after it had purged that. The keys must then be read
+  /// again, and a version that is still there was not deleted.
+  std::vector<Version> find_purged_versions() const {
+    std::vector<Version> versions;
+    for (std::size_t key = 0; key < request_.keys.size(); ++key) {
+      const Version& best = best_state(key).version;
+      const auto may_have_purged = [&](const ReadReply& reply) {
+        return !reply.keys.empty() && reply.keys[key].version.is_zero() &&
+               best.stamp <= reply.vote.bound;
+      };
+      if (!best.is_zero() && std::ranges::any_of(replies_, may_have_purged) &&
+          node_.settings.has(Safeguard::PurgeDelay)) {
+        versions.push_back(best);
+      }
+    }
+    return versions;
   }
 
   bool has_unversioned_key() const {
@@ -262,6 +285,7 @@ class QuorumRead final : public ClientRequest {
   const Range* range_ = nullptr;
   std::optional<QuorumTally> tally_;
   std::vector<ReadReply> replies_;  // By owner. Only those of voters have keys.
+  std::vector<Version> doubted_;    // They have made the request read its keys again.
   std::string store_error_;
   unsigned round_ = 0;
   bool is_decided_ = false;

@@ -8,18 +8,28 @@
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/repair/recovery.h"
 #include "ring/engine/repair/round.h"
+#include "ring/engine/repair/tombstone_pressure.h"
 #include "ring/engine/repair/unrepairable_keys.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// While a purge is urgent, a node starts at most this many rounds with a partner per status
+/// interval.
+constexpr int kUrgentRoundsPerStatus = 4;
+
+}  // namespace
 
 AntiEntropy::AntiEntropy(NodeContext& node, UnrepairableKeys& unrepairable, Puller& puller,
-                         const Recovery& recovery, LocalLogs& logs)
+                         const Recovery& recovery, LocalLogs& logs,
+                         const TombstonePressure& pressure)
     : node_(node),
       unrepairable_(unrepairable),
       puller_(puller),
       recovery_(recovery),
       logs_(logs),
+      pressure_(pressure),
       started_at_(node.environment.now()) {}
 
 void AntiEntropy::schedule_now(NodeId peer) {
@@ -42,8 +52,14 @@ void AntiEntropy::request_pass() {
 void AntiEntropy::step() {
   const bool is_new_ring = std::exchange(ring_hash_, node_.layout().hash()) != ring_hash_;
   if (std::exchange(generation_, node_.state.generation()) != generation_ || is_new_ring) {
+    saved_synced_ = {};
     for (auto& [peer, schedule] : schedules_) {
       schedule.synced = {};
+      schedule.due = {};
+    }
+  }
+  if (!std::exchange(was_urgent_, pressure_.is_urgent()) && was_urgent_) {
+    for (auto& [peer, schedule] : schedules_) {
       schedule.due = {};
     }
   }
@@ -77,14 +93,19 @@ void AntiEntropy::step() {
   }
 }
 
+base::Millis AntiEntropy::round_interval() const {
+  const base::Millis usual = node_.settings.options.repair_interval;
+  const base::Millis urgent = node_.settings.status_interval / kUrgentRoundsPerStatus;
+  return pressure_.is_urgent() ? std::min(usual, urgent) : usual;
+}
+
 void AntiEntropy::start_round(NodeId peer) {
   is_in_round_ = true;
   round_ = {};
   const base::SteadyTime began = node_.environment.now();
   Schedule& schedule = schedules_[peer];
-  schedule.due = began + node_.settings.options.repair_interval;
-  node_.environment.after(node_.settings.options.repair_interval,
-                          [this] { node_.wake_for_routine(); });
+  schedule.due = began + round_interval();
+  node_.environment.after(round_interval(), [this] { node_.wake_for_routine(); });
   RoundOptions options;
   options.places = node_.layout().owned();
   options.looks_twice = true;
@@ -139,11 +160,21 @@ void AntiEntropy::advance_synced() {
     synced = std::min(synced, schedules_[partner].synced);
   }
   // Every change is a write to the store, so small steps are left out.
-  const base::Millis least = node_.settings.options.repair_interval / 2;
+  const base::Millis least = round_interval() / 2;
   if (synced.unix_ms() - state.synced.unix_ms() >= least.count() && synced > state.synced) {
     node_.state.edit().synced = synced;
     unrepairable_.on_synced(synced);
+    node_.state.save([this, synced](bool is_saved) {
+      saved_synced_ = is_saved ? synced : saved_synced_;
+      if (pressure_.is_urgent() && !node_.status_schedule.is_sparse()) {
+        node_.announce();
+      }
+    });
   }
+}
+
+Stamp AntiEntropy::saved_synced() const {
+  return std::min(saved_synced_, node_.state.get().synced);
 }
 
 void AntiEntropy::advance_horizon() {
@@ -156,16 +187,25 @@ void AntiEntropy::advance_horizon() {
   if (node_.status_schedule.is_sparse() && now < horizon_due_) {
     return;
   }
-  horizon_due_ = now + node_.settings.options.repair_interval;
+  horizon_due_ = now + round_interval();
   Stamp lowest = state.synced;
+  Stamp lowest_saved = saved_synced();
   for (const NodeId id : node_.roster.others()) {
     const NodeStatus* const status = node_.peers.in_step(id);
     if (status == nullptr || !status->state.has_adopted) {
       return;
     }
     lowest = std::min(lowest, status->state.synced);
+    lowest_saved = std::min(lowest_saved, status->tail ? status->tail->saved_synced : Stamp{});
   }
-  const Stamp horizon = Stamp::at(lowest.unix_ms() - node_.settings.horizon_lag.count());
+  const Settings& settings = node_.settings;
+  Stamp horizon = Stamp::at(lowest.unix_ms() - settings.horizon_lag.count());
+  if (pressure_.is_urgent()) {
+    // Only saved values count. A member that crashed before its save would otherwise return behind
+    // the horizon, and take its store for outdated.
+    horizon =
+        std::max(horizon, Stamp::at(lowest_saved.unix_ms() - settings.urgent_horizon_lag.count()));
+  }
   if (horizon > state.horizon) {
     // Tombstones below the horizon are purged. A replica that had yet to receive one would keep the
     // deleted value, so the horizon stays behind the point up to which every replica is in sync.

@@ -21,13 +21,14 @@ namespace kvferry::convergence {
 class LocalLogs;
 class Puller;
 class Recovery;
+class TombstonePressure;
 class UnrepairableKeys;
 struct NodeContext;
 
 class AntiEntropy {
  public:
   AntiEntropy(NodeContext& node, UnrepairableKeys& unrepairable, Puller& puller,
-              const Recovery& recovery, LocalLogs& logs);
+              const Recovery& recovery, LocalLogs& logs, const TombstonePressure& pressure);
 
   /// Starts a round if one is due. The Node calls it whenever it wakes.
   void step();
@@ -41,6 +42,8 @@ class AntiEntropy {
   /// Whether it has completed a round with `peer` since they last connected.
   bool has_compared(NodeId peer) const;
   Progress progress() const;
+  /// As in StatusTail.
+  Stamp saved_synced() const;
   /// When the last complete round with `peer` began; the node's start if there was none.
   base::SteadyTime synced_at(NodeId peer) const;
 
@@ -54,6 +57,7 @@ class AntiEntropy {
     bool is_compared = false;
   };
 
+  base::Millis round_interval() const;
   void start_round(NodeId peer);
   void finish_pass();
   void advance_synced();
@@ -64,6 +68,8 @@ class AntiEntropy {
   Puller& puller_;
   const Recovery& recovery_;
   LocalLogs& logs_;
+  const TombstonePressure& pressure_;
+  Stamp saved_synced_;
   base::SteadyTime started_at_;
   std::map<NodeId, Schedule> schedules_;
   std::uint64_t ring_hash_ = 0;
@@ -74,6 +80,7 @@ class AntiEntropy {
   std::uint64_t passes_ = 0;
   std::uint64_t pass_size_ = 0;  // The partners of the requested pass; 0 if none is running.
   bool is_in_round_ = false;
+  bool was_urgent_ = false;
 };
 
 }  // namespace kvferry::convergence

@@ -40,6 +40,7 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     if (options_.log != nullptr) {
       request.leader = {.ballot = options_.log->ballot, .term = options_.log->term};
     }
+    purged_before_ = node_.counters.purged;
     asked_.clear();
     for (; !remaining_.empty() && asked_.size() < kKeysPerFetch; remaining_.pop_front()) {
       asked_.push_back(remaining_.front());
@@ -175,6 +176,9 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
           });
     } else if (!is_better(wanted.key, local, fetched) || !is_trusted(wanted, fetched)) {
       done(StoreOutcome::Done);
+    } else if (may_predate_purge(wanted.key, local, fetched)) {
+      result_.is_settled = false;
+      done(StoreOutcome::Done);
     } else if (fetched.outcome == Fetched::Outcome::TooLarge) {
       give_up(at, true);
       done(StoreOutcome::Rejected);
@@ -257,6 +261,19 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     return (fetched.is_complete || trusts_any_source(wanted.key)) && !is_behind;
   }
 
+  /// The source may have replied before it received a tombstone that this replica has purged since.
+  /// Its value would then revive the key, whereas its next reply is safe.
+  bool may_predate_purge(const std::string& key, const KeyState& local,
+                         const Fetched& fetched) const {
+    if (node_.counters.purged == purged_before_ || !node_.settings.has(Safeguard::PurgeDelay)) {
+      return false;
+    }
+    // A replica confirms no purge of a key while it recovers or copies that key.
+    const bool may_have_purged = options_.log == nullptr && puller_.replica_.is_complete(key);
+    return may_have_purged && local.version.is_zero() && !fetched.item.version.is_zero() &&
+           !puller_.replica_.is_above_horizon(fetched.item.version.stamp);
+  }
+
   bool trusts_any_source(const std::string& key) const {
     return options_.rights != nullptr &&
            options_.rights->trusts.contains(node_.layout().place_of(key));
@@ -295,6 +312,7 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
   Stamp incarnation_;                  // The source's, as known when the pull began.
   std::deque<std::size_t> remaining_;  // Indexes into wanted_.
   std::vector<std::size_t> asked_;     // The same, for the items of reply_.
+  std::uint64_t purged_before_ = 0;    // Counters::purged when `asked_` was sent.
   FetchReply reply_;
   PullResult result_;
   bool has_warned_ = false;  // About the keys of `reply_`.

@@ -8,6 +8,7 @@
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/repair/puller.h"
+#include "ring/engine/repair/tombstone_pressure.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
@@ -70,18 +71,27 @@ void refill(NodeContext& node, Puller& puller, std::map<NodeId, std::vector<Reco
 
 }  // namespace
 
-Sweeper::Sweeper(NodeContext& node, LocalReplica& replica, Puller& puller, LocalLogs& logs)
+Sweeper::Sweeper(NodeContext& node, LocalReplica& replica, Puller& puller, LocalLogs& logs,
+                 TombstonePressure& pressure)
     : node_(node),
       replica_(replica),
       puller_(puller),
       logs_(logs),
-      due_(node.environment.now() + node.settings.options.sweep_interval),
+      pressure_(pressure),
+      ended_at_(node.environment.now()),
       blocks_((node.records.segment_count() + kSegmentsPerStep - 1) / kSegmentsPerStep) {}
 
+bool Sweeper::is_due() const {
+  const auto pause = node_.environment.now() - ended_at_;
+  const bool is_worth_it = pause >= node_.settings.horizon_lag && pressure_.has_many_tombstones();
+  return pause >= node_.settings.options.sweep_interval || is_worth_it || pressure_.is_sweep_due();
+}
+
 void Sweeper::step() {
-  if (is_running_ || node_.environment.now() < due_ || !node_.state.is_whole()) {
+  if (is_running_ || !is_due() || !node_.state.is_whole()) {
     return;
   }
+  pressure_.on_sweep_began();
   is_running_ = true;
   generation_ = node_.state.generation();
   ring_hash_ = node_.layout().hash();
@@ -113,7 +123,8 @@ void Sweeper::sweep_from(std::size_t step) {
   if (!is_valid() || step >= blocks_.size()) {
     is_running_ = false;
     last_count_ = is_valid() ? count_ : last_count_;
-    due_ = node_.environment.now() + node_.settings.options.sweep_interval;
+    ended_at_ = node_.environment.now();
+    pressure_.on_sweep_ended();
     return;
   }
   const auto first =
@@ -170,9 +181,7 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
         confirmed.push_back(votes->purge.tombstones[i]);
       }
     }
-    if (!confirmed.empty()) {
-      commit_later(range, std::move(confirmed));
-    }
+    on_confirmed(range, std::move(confirmed));
     refill(node_, puller_, std::move(votes->with_data), std::move(done));
   });
   for (const Owner& owner : range.owners) {
@@ -185,10 +194,36 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
   join->close();
 }
 
-void Sweeper::commit_later(const Range& range, std::vector<Record> tombstones) {
+bool Sweeper::may_skip_delay() const {
+  return std::ranges::all_of(node_.roster.others(), [this](NodeId id) {
+    const Peer* const peer = node_.peers.find(id);
+    return peer != nullptr && peer->offers_tail && node_.settings.protocol >= kTailProtocol;
+  });
+}
+
+void Sweeper::on_confirmed(const Range& range, std::vector<Record> tombstones) {
+  const bool skips_delay = !tombstones.empty() && may_skip_delay();
+  std::vector<Record> at_once;
+  std::vector<Record> delayed;
+  for (Record& tombstone : tombstones) {
+    if (skips_delay && tombstone.version.is_logged()) {
+      at_once.push_back(std::move(tombstone));
+    } else {
+      delayed.push_back(std::move(tombstone));
+    }
+  }
+  count_ -= at_once.size();
+  commit_later(range, std::move(at_once), {});
+  const Settings& settings = node_.settings;
+  commit_later(range, std::move(delayed),
+               settings.has(Safeguard::PurgeDelay) ? settings.purge_delay : base::Millis(0));
+}
+
+void Sweeper::commit_later(const Range& range, std::vector<Record> tombstones, base::Millis delay) {
+  if (tombstones.empty()) {
+    return;
+  }
   pending_ += tombstones.size();
-  const base::Millis delay =
-      node_.settings.has(Safeguard::PurgeDelay) ? node_.settings.purge_delay : base::Millis(0);
   node_.environment.after(delay, [this, due = DuePurge{range.owners, std::move(tombstones),
                                                        generation_, ring_hash_}]() mutable {
     due_purges_.push_back(std::move(due));
@@ -258,6 +293,8 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
         // A replica that has copied a tombstone may still have to replay older entries of the key.
         // Only the tombstone's version makes it skip them, so it must keep that until it is done.
         const bool may_replay = !logs_.are_up_to_date();
+        const bool skips_delay = may_skip_delay();
+        std::size_t delayed = 0;
         for (std::size_t i = 0; i < found.keys.size(); ++i) {
           const auto& [key, version] = request.tombstones[i];
           const KeyState& state = found.keys[i];
@@ -272,12 +309,13 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
           } else {
             reply.answers.push_back(PurgeReply::Answer::Confirms);
             horizon = std::max(horizon, version.stamp);
+            delayed += skips_delay && version.is_logged() ? 0U : 1U;
           }
         }
-        if (std::ranges::count(reply.answers, PurgeReply::Answer::Confirms) >= kBulkTombstonesMin) {
+        if (delayed >= kBulkTombstonesMin) {
           Block& block = block_of(request.tombstones.front().key);
           block.confirmed_until = node_.environment.now() + (2 * node_.settings.purge_delay);
-          block.tombstones = request.tombstones.size();
+          block.tombstones = delayed;
         }
         if (horizon > node_.state.get().horizon) {
           node_.state.edit().horizon = horizon;

@@ -42,6 +42,12 @@ struct NodeContext : NodeRuntime {
         status_schedule(*this, peers, ports.status_sender),
         messenger(*this, state, peers, silence, status_schedule, ports.handler) {}
 
+  /// Every replica has received the unordered writes up to this stamp. The horizon itself does not
+  /// show that, because an urgent purge may move it past writes that are still on their way.
+  Stamp settled() const {
+    return Stamp::at(state.get().horizon.unix_ms() - settings.horizon_lag.count());
+  }
+
   members::Members members;
   LocalState state;
   RecordIndex records;

@@ -25,6 +25,9 @@ std::uint64_t hash_news(NodeStatus status) {
   status.state.roster.clear();
   status.incarnations.clear();
   status.item_bytes_max.reset();
+  if (status.tail) {
+    status.tail->saved_synced = {};
+  }
   if (status.log) {
     status.log->latest_unordered = 0;
     for (RangeStatus& range : status.log->ranges) {

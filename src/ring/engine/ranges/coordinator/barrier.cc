@@ -22,7 +22,7 @@ struct Barrier {
     }
     if (is_dc_one ? tally.is_complete() : tally.has_quorum()) {
       std::erase_if(highest, [this](const Record& one) {
-        return one.version.is_logged() || one.version.stamp <= horizon;
+        return one.version.is_logged() || one.version.stamp <= settled;
       });
       std::exchange(done, {})(std::move(highest));
     } else if (!is_dc_one && !tally.is_possible()) {
@@ -32,7 +32,7 @@ struct Barrier {
 
   std::shared_ptr<const Layout> layout;
   QuorumTally tally;
-  Stamp horizon;
+  Stamp settled;
   bool is_dc_one;
   base::Callback<void(std::optional<std::vector<Record>>&&)> done;
   std::vector<Record> highest{};
@@ -48,7 +48,7 @@ void find_unordered_writes(NodeContext& node, std::vector<std::string> keys,
   const auto barrier =
       std::make_shared<Barrier>(Barrier{.layout = node.roster.layout(),
                                         .tally = QuorumTally(range, demand),
-                                        .horizon = node.state.get().horizon,
+                                        .settled = node.settled(),
                                         .is_dc_one = level == ring::Consistency::DcOne,
                                         .done = std::move(done)});
   for (const std::string& key : keys) {

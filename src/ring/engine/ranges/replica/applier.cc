@@ -70,13 +70,13 @@ void Applier::find_doubtful_keys() {
   }
   const RecordIndex& records = node_.records;
   const bool doubts_all = !is_current() || !records.is_valid() || !node_.state.is_whole();
-  const std::uint64_t horizon = node_.state.get().horizon.time;
+  const std::uint64_t settled = node_.settled().time;
   const Expiry soon = rules().soon;
   const auto is_doubtful = [&](const EffectKey& key) {
     const std::uint64_t time = key.version.stamp.time;
     const bool is_overwrite = effect_.kind == Effect::Kind::Overwrite;
-    return (!key.version.is_logged() && time > (is_overwrite ? horizon : 0)) ||
-           records.may_be_unordered(key.name, std::max(horizon + 1, time));
+    return (!key.version.is_logged() && time > (is_overwrite ? settled : 0)) ||
+           records.may_be_unordered(key.name, std::max(settled + 1, time));
   };
   const Expiry far = soon + kSlowWorkTimeMax.count();
   const auto check = [&] {

@@ -326,7 +326,7 @@ void RangeReplica::continue_copy() {
       copy_source_ = 0;
       copy_retry_.reset();
       const std::uint64_t unordered = node_.records.latest_unordered();
-      log_.on_copied(unordered > node_.state.get().horizon.time ? unordered : 0);
+      log_.on_copied(unordered > node_.settled().time ? unordered : 0);
       touch();
     } else {
       copy_retry_.on_failure(node_.environment.now());

@@ -1,0 +1,113 @@
+#include "ring/engine/repair/tombstone_pressure.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A tombstone with a key of ordinary length takes about this much.
+constexpr std::uint64_t kTombstoneBytes = 128;
+/// A purge takes seconds, so it begins when the room is less than this many times the tombstones.
+constexpr std::uint64_t kRoomPerTombstoneByte = 2;
+/// A sweep reads all records, so it is worth its cost only if one in so many is a tombstone. A
+/// store that already refuses writes accepts a higher cost.
+constexpr std::uint64_t kRecordsPerTombstoneMax = 8;
+constexpr std::uint64_t kRecordsPerTombstoneMaxIfFull = 64;
+/// An urgent sweep is useful if it purges one in so many of the tombstones.
+constexpr std::uint64_t kTombstonesPerPurgedMax = 8;
+constexpr std::uint64_t kManyTombstonesMin = 10'000;
+
+/// Returns nothing if the place of the records has no limit.
+std::optional<std::uint64_t> room_for_records(const LocalState& state) {
+  const StoreFigures& figures = state.figures();
+  if (state.is_full()) {
+    return 0;
+  }
+  if (state.opening().is_volatile) {
+    return figures.table_room_bytes;
+  }
+  if (figures.limit_bytes == 0) {
+    return std::nullopt;
+  }
+  return figures.limit_bytes - std::min(figures.limit_bytes, figures.bytes);
+}
+
+}  // namespace
+
+std::uint64_t TombstonePressure::estimate_tombstones() const {
+  const std::uint64_t records = node_.records.is_valid() ? node_.records.count() : 0;
+  return records - std::min(records, node_.state.figures().items);
+}
+
+bool TombstonePressure::has_many_tombstones() const {
+  return estimate_tombstones() >= std::max(kManyTombstonesMin, node_.records.count() / 2);
+}
+
+bool TombstonePressure::is_crowded() const {
+  const std::uint64_t tombstones = estimate_tombstones();
+  const std::optional<std::uint64_t> room = room_for_records(node_.state);
+  if (!room || *room >= tombstones * kTombstoneBytes * kRoomPerTombstoneByte) {
+    return false;
+  }
+  const std::uint64_t share =
+      node_.state.is_full() ? kRecordsPerTombstoneMaxIfFull : kRecordsPerTombstoneMax;
+  return tombstones * share >= node_.records.count();
+}
+
+/// The horizon cannot pass a member that is away, and one of an earlier release does not expect it
+/// so close to the present.
+bool TombstonePressure::find_urgency() const {
+  bool is_needed = needs_purge_;
+  for (const NodeId id : node_.roster.others()) {
+    const NodeStatus* const status = node_.peers.in_step(id);
+    if (status == nullptr || !status->tail) {
+      return false;
+    }
+    is_needed = is_needed || status->tail->needs_purge;
+  }
+  return is_needed;
+}
+
+void TombstonePressure::step(bool has_news) {
+  const bool is_needed = node_.environment.now() >= rests_until_ && is_crowded();
+  const bool has_changed = std::exchange(needs_purge_, is_needed) != is_needed;
+  if (has_changed && is_needed) {
+    awaited_horizon_ = node_.clock.next();
+    node_.announce();
+  }
+  if (has_news || has_changed) {
+    is_urgent_ = find_urgency();
+  }
+}
+
+bool TombstonePressure::is_sweep_due() const {
+  return needs_purge_ && node_.state.get().horizon >= awaited_horizon_;
+}
+
+void TombstonePressure::on_sweep_began() {
+  purge_goal_ = 0;
+  if (is_sweep_due()) {
+    purge_goal_ = node_.counters.purged + 1 + (estimate_tombstones() / kTombstonesPerPurgedMax);
+    awaited_horizon_ = node_.clock.next();
+  }
+}
+
+/// Backs off if the tombstones stay, as those do whose values another replica has not evicted.
+void TombstonePressure::on_sweep_ended() {
+  if (purge_goal_ == 0) {
+    return;
+  }
+  if (node_.counters.purged >= purge_goal_) {
+    rest_ = {};
+    return;
+  }
+  const Settings& settings = node_.settings;
+  rest_ = std::min(std::max(2 * rest_, settings.status_interval), settings.options.sweep_interval);
+  rests_until_ = node_.environment.now() + rest_;
+}
+
+}  // namespace kvferry::convergence
