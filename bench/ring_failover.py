@@ -18,7 +18,7 @@ from support.serial_history import SerialWorkload  # noqa: E402
 
 FAULTS = ["killed", "frozen", "store_frozen", "cut_off", "cut_from_one", "restarted", "upgraded_in_place"]
 WAIT_SECONDS_MAX = 1.0
-# A node that has returned takes its range back within this time.
+# A node that has returned has caught up within this time.
 SETTLING_SECONDS = 3.0
 PAUSE_SECONDS = 0.005
 

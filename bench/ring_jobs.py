@@ -19,7 +19,7 @@ from support.faulty_ring import FaultyRing  # noqa: E402
 from support.frameworks import QUEUES, JobQueue, url_of  # noqa: E402
 from support.redis import RedisServer, RedisWire, request, value_of  # noqa: E402
 
-# The preferred node has become the leader within this time.
+# A new ring has finished its first comparisons of keys within this time.
 SETTLING_SECONDS = 3.0
 WARM_UP_JOBS = 200
 

@@ -18,6 +18,7 @@ from support.redis import RedisServer
 from support.serial_history import LISTS, STRINGS, SerialClient
 
 HANDOVER_SECONDS = 2.5  # A little more than LogTuning::handover_delay.
+ELECTION_SECONDS = 0.8  # Any follower campaigns after this time without a leader.
 # The length of a long transaction. A sanitized leader would be silent for longer than the election timeout over the full one.
 MANY_COMMANDS = 1000 if IS_SANITIZED else 20_000
 
@@ -139,6 +140,27 @@ class FaultyRing(ConvergingRing):
         def leads(node):
             return any(each["leader"] == name_of(node) for each in self.report(node)["ranges"])
         return self.wait(lambda: next(filter(leads, self.running()), None), "a node leads")
+
+    def give_lead_to(self, node):
+        """Makes the node lead the only range of three racks, without a restart.
+
+        The two others are frozen until the node campaigns, so it is the first to ask the one that is thawed for its vote.
+        """
+        def leader_known_to_node():
+            return self.report(node)["ranges"][0]["leader"]
+
+        def has_lead():
+            leader = self.wait_healthy().leader()
+            if leader is not node:
+                voter, = [other for other in self.others(node) if other is not leader]
+                with frozen(self, leader):
+                    with frozen(self, voter):
+                        time.sleep(ELECTION_SECONDS)
+                    self.wait(lambda: leader_known_to_node() in (name_of(node), name_of(voter)), "another node leads")
+            return leader is node
+
+        self.wait(has_lead, "%s leads" % name_of(node))
+        return self
 
     def serial_client(self, node, level="DC_QUORUM", commands=None) -> SerialClient:
         return SerialClient(functools.partial(self.client, node, level), commands or self.commands, name_of(node) + " " + level)

@@ -60,8 +60,7 @@ def test_a_wrong_clock_expires_no_key_early(tmp_path, node_minutes, store_minute
         ring.kill(wrong)
         wrong.machine.set_clock(node_minutes)
         wrong.store.machine.set_clock(store_minutes)
-        ring.start_all([wrong])
-        ring.wait(lambda: ring.leader() is wrong, "the node leads again")
+        ring.start_all([wrong]).give_lead_to(wrong)
         for node in ring.nodes:
             with ring.client(node) as client:
                 assert [client.value("SET", node.rack, 7, "EX", 55), client.value("INCR", node.rack)] == [b"OK", 8]

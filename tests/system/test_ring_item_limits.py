@@ -1,4 +1,4 @@
-"""The item size limit of a durable ring rises node by node, and meanwhile no node accepts a value that another could not store.
+"""The item size limit of a ring rises node by node, and meanwhile no node accepts a value that another could not store.
 
 KVFERRY_OLD_BINARY may name release 0.3.0, whose default limit is lower.
 """
@@ -10,6 +10,10 @@ import pytest
 
 from support.faulty_ring import FaultyRing, restarted
 from support.kvferry import program
+from support.memcached import Memcached
+from support.pooled_ring import DurableStore
+from support.ring import engine_in_turn
+from support.wire import storage
 
 LARGE = os.urandom(2_000_000)
 OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
@@ -36,7 +40,7 @@ def test_a_large_value_is_refused_until_every_node_takes_it(tmp_path, io, binary
         for count, node in enumerate(earlier, 1):
             with restarted(ring, node):
                 pass
-            ring.wait(lambda: ring.wait_healthy().leader() is first, "the node with the higher limit leads")
+            ring.give_lead_to(first)
             with ring.client(node) as client:
                 for words in (("SET", "report", LARGE), ("SETRANGE", "report", len(LARGE) - 1, "x")):
                     refusal = client.value(*words)
@@ -46,3 +50,42 @@ def test_a_large_value_is_refused_until_every_node_takes_it(tmp_path, io, binary
             pass
         with ring.wait_healthy().client(last) as client:
             assert client.value("SET", "report", LARGE) == b"OK" and client.value("WAIT", 2, 0) == 2
+
+
+def test_a_leader_in_memory_refuses_a_value_that_its_followers_could_not_hold(tmp_path):
+    with LimitedRing(tmp_path, engine_in_turn(0), kind="embedded-redis") as ring:
+        first, *others = ring.nodes
+        for node in others:
+            ring.start(node)
+        ring.store_keys = "  store: {item_size_max: 4mb}\n"
+        with ring.start_all([first]).give_lead_to(first).client(first) as client:
+            for words in (("SET", "report", LARGE), ("MSET", "small", 1, "report", LARGE)):
+                assert "2000000 bytes, but on another node an item may have 1048576" in str(client.value(*words))
+            assert [client.value("MULTI"), client.value("SET", "small", 1), client.value("SET", "report", LARGE)][0] == b"OK"
+            assert "on another node" in str(client.value("EXEC"))
+            assert client.value("EXISTS", "small", "report") == 0
+            assert client.value("SET", "report", LARGE[:1_000_000]) == b"OK"
+        ring.wait_stored({"report": LARGE[:1_000_000]})
+
+
+def test_a_memcached_leader_refuses_a_value_that_its_followers_could_not_hold(tmp_path):
+    limits = iter(["4m", "1m", "1m"])
+    with FaultyRing(tmp_path, engine_in_turn(1), kind="memcached", store=lambda at: Memcached(at, "-I", next(limits))) as ring:
+        first = ring.nodes[0]
+        with ring.start_all().give_lead_to(first).strings(first) as client:
+            refusal = client.wire.ask_line(storage("set", "report", LARGE))
+            assert refusal.startswith(b"SERVER_ERROR kvferry: the value has 2000000 bytes, but on another node")
+            assert client.get("report") is None and client.set("report", LARGE[:1_000_000])
+        ring.wait_stored({"report": LARGE[:1_000_000]})
+
+
+def test_a_redis_leader_refuses_a_value_that_its_durable_followers_could_not_hold(tmp_path):
+    with LimitedRing(tmp_path, engine_in_turn(0)) as ring:
+        first, *others = ring.nodes
+        ring.store_keys = "  store: {item_size_max: 1mb}\n"
+        for node in others:
+            node.store.stop()
+            node.store = DurableStore(tmp_path)
+        with ring.start_all().give_lead_to(first).client(first) as client:
+            assert "2000000 bytes, but on another node an item may have 1048576" in str(client.value("SET", "report", LARGE))
+            assert client.value("INCR", "visits") == 1 and client.value("EXISTS", "report") == 0

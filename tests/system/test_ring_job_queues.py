@@ -68,12 +68,11 @@ def stores_are_equal(ring) -> bool:
 def test_no_acknowledged_job_is_lost(tmp_path, io, framework):
     port = free_port()
     with FaultyRing(tmp_path, io) as ring:
-        # The middle rack prefers to lead the only range.
         own, leader, follower = ring.start_all().nodes
         with (haproxy(tmp_path, BALANCER % (port, own.client_port, leader.client_port), port),
               JobQueue(framework, tmp_path, url_of(port)) as queue):
             def strike(fault, node, count=JOBS // (ROUNDS * FAULTS_PER_ROUND)):
-                ring.wait(lambda: ring.leader() is leader, "the preferred node leads")
+                ring.give_lead_to(leader)
                 run_jobs_through(fault(ring, node), ring, queue, count)
 
             queue.start_worker()

@@ -107,10 +107,10 @@ def check_reading_the_string(ring, leader, follower):
         with undisturbed(ring, follower, ("INCR", "beside")), ring.client(follower) as client:
             assert client.value("GET", "large").count(b"0123456789") == STRING_BYTES // 10
         blocked = max((entry[2] for entry in store.value("SLOWLOG", "GET", 128)), default=0) / 1e6
-    ring.wait_preferred_leaders()
+    ring.wait_healthy()
     print("The GET blocked the leader's store for %.2f s." % blocked)
-    # The slow log omits the time that Redis waits for a CPU. One election hands the range over, and one returns it.
-    check_new_elections(ring, elections, (0, 2) if blocked > STALL_SECONDS / 2 else (0,))
+    # The slow log omits the time that Redis waits for a CPU. One election hands the range over.
+    check_new_elections(ring, elections, (0, 1) if blocked > STALL_SECONDS / 2 else (0,))
 
 
 @pytest.mark.parametrize("write, size", [(write_string, STRING_BYTES), (write_members, MEMBERS)], ids=["string", "sorted set"])

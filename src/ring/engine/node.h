@@ -105,11 +105,12 @@ struct Node final : private JobRunner,
   ProtocolSwitch protocol{context,      status_exchange, unrepairable,
                           anti_entropy, directory,       failover};
 
-  RangeLogs logs{
-      context,
-      directory,
-      {puller, directory, fence, failover, protocol},
-      {status_exchange, replica, unrepairable, puller, anti_entropy, transport, exports}};
+  FatalEntries fatal_entries{context.settings.log};
+  RangeLogs logs{context,
+                 directory,
+                 {puller, directory, fence, failover, protocol},
+                 {status_exchange, replica, unrepairable, puller, anti_entropy, transport, exports,
+                  fatal_entries}};
 
   Routes routes{context, directory, transport, logs};
   UnorderedRunner unordered{context, hint_sender, update_sender, directory, protocol};

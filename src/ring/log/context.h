@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "ring/log/journal.h"
+#include "ring/log/return_backoff.h"
 #include "ring/model/report.h"
 
 namespace kvferry::convergence::log {
@@ -23,6 +24,7 @@ struct Context {
   bool is_closed = false;  // The range has changed, so the leader takes no new requests.
   /// An unordered update on some voter may have discarded the effects of entries up to this one.
   Sequence discarded = 0;
+  ReturnBackoff returns{};  // It outlasts the terms in which this replica leads.
 
   const HardState& hard_state() const noexcept { return journal.hard_state(); }
   NodeId id() const noexcept { return group.members[self].id; }

@@ -32,7 +32,7 @@ bool Follower::is_up_to_date() const {
 }
 
 bool Follower::expects_handover() const {
-  return context_.self < leader_ && reported_.may_lead &&
+  return context_.tuning.balances_leaders && context_.self < leader_ && reported_.may_lead &&
          context_.now - willing_since_ < context_.tuning.handover_delay * kHandoverDelaysMax;
 }
 

@@ -54,6 +54,8 @@ inline constexpr base::Millis kBusyWaitMax{600'000};
 struct Tuning : LogTuning {
   base::Millis submission_timeout{10'000};  // No coordinator waits longer.
   base::Millis home_grace{50};              // See Submission::home.
+  /// Whether the lead returns to a preferred voter. With one range there is nothing to balance.
+  bool balances_leaders = true;
   Safeguard removed_for_test = Safeguard::None;
 
   /// Whether `safeguard` is in force. Outside tests, every safeguard is.

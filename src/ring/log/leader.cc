@@ -15,6 +15,8 @@ namespace {
 constexpr int kWorkPerPause = 4;
 /// A leader steps down if its store has not taken the first entry within this many stall timeouts.
 constexpr int kStallsBeforeFirstEntryMax = 4;
+/// Further retries share their works, because each work may cost an fsync.
+constexpr std::size_t kLoneRetriesMax = 32;
 
 }  // namespace
 
@@ -106,6 +108,12 @@ void Leader::execute_queued() {
   for (std::size_t bytes = 0; !queued_.empty() && bytes < tuning.work_bytes_max;
        queued_.pop_front()) {
     Submission& submission = queued_.front();
+    // A retry may be what broke the last leader's store. It runs alone, so that no other submission
+    // is blamed if it breaks this store too.
+    const bool runs_alone = submission.has_outlasted_leader() && lone_retries_ < kLoneRetriesMax;
+    if (runs_alone && !journal.work().jobs.empty()) {
+      break;
+    }
     const bool follows_write = assigned_ != context_.hard_state().position.sequence;
     if (follows_write && is_held) {
       break;
@@ -115,7 +123,8 @@ void Leader::execute_queued() {
         journal.storage().may_write_watched(journal.work(), submission)) {
       break;
     }
-    bytes += submission.requests.size();
+    lone_retries_ += runs_alone ? 1 : 0;
+    bytes += runs_alone ? tuning.work_bytes_max : submission.requests.size();
     if (!submission.is_read) {
       ++assigned_;
     } else if (needs_round(submission)) {
@@ -262,9 +271,12 @@ bool Leader::is_busy() const {
 }
 
 std::optional<MemberIndex> Leader::find_successor(bool is_leaving) const {
-  const base::Millis delay = is_leaving ? base::Millis(0) : context_.tuning.handover_delay;
-  for (MemberIndex index = 0; index < (is_leaving ? context_.group.members.size() : context_.self);
+  const Tuning& tuning = context_.tuning;
+  const MemberIndex preferred_end = tuning.balances_leaders ? context_.self : 0;
+  for (MemberIndex index = 0; index < (is_leaving ? context_.group.members.size() : preferred_end);
        ++index) {
+    const base::Millis delay =
+        is_leaving ? base::Millis(0) : context_.returns.delay_of(index, context_.now, tuning);
     const auto& fit_since = tracker_.of(index).fit_since;
     if (context_.group.is_voter(index) && fit_since && context_.now - *fit_since >= delay) {
       return index;
@@ -294,6 +306,9 @@ void Leader::step_pause() {
   if (waiters_.empty() || pause_->end - now <= context_.tuning.pause_max / 2) {
     pause_->has_handed_over = true;
     ++context_.counters.leader_handovers;
+    if (context_.may_lead) {
+      context_.returns.on_returned(pause_->successor, now, context_.tuning);
+    }
     context_.send_ahead(pause_->successor, LeaderTransfer{.term = context_.hard_state().term});
   }
 }
@@ -303,18 +318,23 @@ base::SteadyTime::duration Leader::stall_since(base::SteadyTime began) const {
   return context_.now - std::max(began, context_.outbox.grace().busy_until(context_.id()));
 }
 
+bool Leader::is_dispensable(base::Millis duration) const {
+  std::size_t fit = 0;
+  for (MemberIndex index = 0; index < context_.group.members.size(); ++index) {
+    const auto& fit_since = tracker_.of(index).fit_since;
+    const bool is_fit = fit_since && context_.now - *fit_since >= duration;
+    fit += context_.group.is_voter(index) && is_fit ? 1U : 0U;
+  }
+  return fit >= context_.group.majority();
+}
+
 bool Leader::yields_to_stall() {
   const Journal& journal = context_.journal;
   if (journal.is_idle() || stall_since(journal.began_at()) < context_.tuning.stall_timeout) {
     return false;
   }
-  std::size_t fit = 0;
-  for (MemberIndex index = 0; index < context_.group.members.size(); ++index) {
-    const auto& fit_since = tracker_.of(index).fit_since;
-    fit += context_.group.is_voter(index) && fit_since && *fit_since < journal.began_at() ? 1U : 0U;
-  }
   const std::optional<MemberIndex> successor = find_successor(true);
-  if (successor && fit >= context_.group.majority()) {
+  if (successor && is_dispensable(context_.tuning.stall_timeout)) {
     context_.send_ahead(*successor, LeaderTransfer{.term = context_.hard_state().term});
     return true;
   }

@@ -37,6 +37,8 @@ class Leader {
   LeaderNews news() const;
   const ProgressTracker& tracker() const noexcept { return tracker_; }
   bool is_busy() const;
+  /// Whether the other voters have formed a majority without this one for at least `duration`.
+  bool is_dispensable(base::Millis duration) const;
   /// Returns the submissions that wait for the store, and so have had no effect.
   std::vector<SubmissionId> unbegun() const;
 
@@ -83,6 +85,7 @@ class Leader {
   /// Returns whether the waiter is finished, because it has its answer or has expired.
   bool try_answer(Waiter& waiter, const Confirmed& confirmed);
   void answer_waiters();
+  /// Returns a voter that should take the lead: any fit one, or a preferred one that is due.
   std::optional<MemberIndex> find_successor(bool is_leaving) const;
   void step_pause();
   base::SteadyTime::duration stall_since(base::SteadyTime began) const;
@@ -95,6 +98,7 @@ class Leader {
   Sequence assigned_ = 0;  // The last entry that the store has been given.
   Round work_round_{};     // For the reads that the store is running.
   std::deque<Submission> queued_;
+  std::size_t lone_retries_ = 0;  // The submissions of this term that have had a work of their own.
   std::vector<Waiter> waiters_;
   std::unordered_set<SubmissionId, SubmissionIdHash> open_;
   std::optional<Pause> pause_;

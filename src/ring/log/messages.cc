@@ -35,7 +35,7 @@ bool is_sound(const LeaderNews& news) {
   return is_sound(news.position, kTermMax);
 }
 bool is_sound(const Answer& answer) {
-  return answer.kind <= Answer::Kind::Unknown && is_sound(answer.news);
+  return answer.kind <= Answer::Kind::StoreLost && is_sound(answer.news);
 }
 bool is_sound(const auto& /*message*/) {
   return true;

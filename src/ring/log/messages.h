@@ -155,6 +155,9 @@ struct Submission {
   /// The leader's node inspects those before the work, so no write of them precedes it there.
   bool has_watched_keys = false;
 
+  /// Whether the leader of an earlier term may have begun the requests, and has not answered.
+  bool has_outlasted_leader() const noexcept { return after.term < term; }
+
   static auto fields(auto& self) {
     return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read, self.is_bulk,
                     self.confirms_term, self.home, self.needs, self.deadline_unix_ms, self.requests,
@@ -182,6 +185,9 @@ struct Answer {
               // effect.
     TooOld,   // The same, because the leader's tail does not reach back to Submission::after.
     Unknown,  // The entry is committed, but an unordered update may have discarded its effects.
+    /// A store has lost its connection while it ran the requests or their effects, and `replies`
+    /// has the error. The attempt may still take effect. This kind needs protocol 4.
+    StoreLost,
   };
 
   std::uint64_t number = 0;  // Of the SubmissionId.

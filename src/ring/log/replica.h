@@ -69,6 +69,8 @@ class Replica {
   bool is_reading() const noexcept { return context_.journal.is_reading(); }
   /// Whether it leads, and a client or a follower that keeps up still waits for an entry.
   bool is_busy() const { return leader_ && leader_->is_busy(); }
+  /// Whether it leads, and the other voters could not go on without it.
+  bool is_indispensable() const { return leader_ && !leader_->is_dispensable({}); }
   /// Whether it leads, or has all that its leader had at one of the last two heartbeats.
   bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
   bool expects_handover() const { return follower_ && follower_->expects_handover(); }

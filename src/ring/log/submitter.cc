@@ -45,6 +45,12 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
     finish(found, {.kind = Outcome::Kind::Done, .replies = std::move(answer.replies)});
     return;
   }
+  if (answer.kind == Answer::Kind::StoreLost) {
+    if (++open.store_losses >= kStoreLossesMax) {
+      finish(found, {.kind = Outcome::Kind::BreaksStores, .replies = std::move(answer.replies)});
+    }
+    return;
+  }
   --open.attempts;
   // The outcome is unknown if the write may have been discarded, or if the leader cannot tell twice
   // in a row whether an earlier attempt has run.

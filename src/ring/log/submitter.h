@@ -16,11 +16,16 @@
 
 namespace kvferry::convergence::log {
 
+/// One store may have failed for another reason. A submission that has broken this many is the
+/// likely cause, and must not reach the last replicas too.
+inline constexpr unsigned kStoreLossesMax = 2;
+
 struct Outcome {
   enum class Kind : std::uint8_t {
     Done,
     NotExecuted,
-    Unknown,  // The batch takes effect wholly or not at all, now or later, and at most once.
+    Unknown,       // The batch takes effect wholly or not at all, now or later, and at most once.
+    BreaksStores,  // The same, and the batch must not run again. `replies` has a store's error.
   };
 
   Kind kind = Kind::NotExecuted;
@@ -85,6 +90,7 @@ class Submitter {
     base::SteadyTime began{};
     base::SteadyTime resend_at{};
     unsigned attempts = 0;  // Those that have not been refused, and so may have an effect.
+    unsigned store_losses = 0;
     bool was_too_old = false;
   };
   using OpenMap = std::map<std::uint64_t, Open>;  // By the number of the submission.

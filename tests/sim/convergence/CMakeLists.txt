@@ -7,6 +7,7 @@ add_executable(convergence_sim_test
   describe.cc
   fake_network.cc
   fake_store.cc
+  fake_store_limits.cc
   fake_store_log.cc
   fake_store_pieces.cc
   faults.cc
@@ -32,9 +33,12 @@ add_executable(convergence_sim_test
   failover_test.cc
   history_test.cc
   members_test.cc
+  hard_requests_test.cc
+  leadership_test.cc
   scale_test.cc
   scripted_faults_test.cc
-  serial_history_test.cc)
+  serial_history_test.cc
+  urgent_purge_test.cc)
 kvferry_batched(convergence_sim_test)
 target_compile_definitions(convergence_sim_test PRIVATE KVF_SIM_SANITIZED=${is_sanitized})
 target_compile_options(convergence_sim_test PRIVATE ${sim_options})

@@ -128,13 +128,12 @@ TEST_P(LogAvailability, ClientsOfOtherNodesWaitAtMostASecondForAFailedLeader) {
   }
 }
 
-TEST_P(LogAvailability, ARollingRestartFailsNothingAndThePreferredReplicaLeadsAgain) {
+TEST_P(LogAvailability, ARollingRestartFailsNothing) {
   LogStage stage(GetParam(), real_layout());
   for (MemberIndex seat = 0; seat < 3; ++seat) {
     EXPECT_LT(longest_wait_in_restart(stage, seat), LogTuning().election_timeout.count() / 2);
   }
   EXPECT_EQ(stage.finish(), "");
-  EXPECT_EQ(stage.cluster.leader(), &stage.node(0));
 }
 
 TEST_P(LogAvailability, ARollingUpgradeFailsNothingAndSwitchesToTheLog) {
@@ -400,7 +399,7 @@ TEST_P(LogAvailability, NewsOfATermWithoutALeaderDoesNotHideThePresentOne) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(LogAvailability, AFollowerThatLagsIsSentOnlyAWindowAndIsNotMadeLeader) {
+TEST_P(LogAvailability, AFollowerThatLagsIsSentOnlyAWindowAndHoldsNoRequestUp) {
   constexpr std::size_t kWindowBytes = 1'000;
   Layout layout = real_layout();
   layout.settings.log.window_bytes_max = kWindowBytes;
@@ -451,16 +450,6 @@ TEST_P(LogAvailability, TheWindowHoldsNoUncommittedEntryBackFromAFollowerThatHas
   stage.run_for(Millis(50));
   EXPECT_EQ(entries_sent, kRequests);
   stage.drops = {};
-  EXPECT_EQ(stage.finish(), "");
-}
-
-TEST_P(LogAvailability, ANodeReportsThatItsRangeHasYetToReturn) {
-  LogStage stage(GetParam(), real_layout());
-  inject(stage, Fault::Freeze, 0);
-  stage.run_for(kFaultTime + Millis(1'000));
-  EXPECT_NE(stage.report(0).blocked_by.find("preferred leader"), std::string::npos);
-  stage.await("a settled report", [&] { return stage.report(0).blocked_by.empty(); });
-  EXPECT_EQ(stage.cluster.leader(), &stage.node(0));
   EXPECT_EQ(stage.finish(), "");
 }
 

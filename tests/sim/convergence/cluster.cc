@@ -38,6 +38,7 @@ Settings fast_settings() {
   settings.own_rack_grace = Millis(10);
   settings.switch_delay = Millis(20);
   settings.horizon_lag = Millis(400);
+  settings.urgent_horizon_lag = Millis(20);
   settings.purge_delay = Millis(600);
   settings.segment_bits = 4;
   settings.log = {.heartbeat_interval = Millis(40),
@@ -134,6 +135,7 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
   machine.server.name = machine.node.name;
   machine.server.reorders = layout_.stores_reorder;
   machine.server.piece_bytes = layout_.piece_bytes;
+  machine.server.limits.is_nearly_full = layout_.are_stores_nearly_full;
   machine.server.clock_offset_ms =
       static_cast<std::int64_t>(run_.below(kStoreClockErrorMax.count()));
   if (run_.is_traced()) {

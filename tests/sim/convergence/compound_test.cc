@@ -172,6 +172,8 @@ class ForwardedAttempts : public CompoundRequests {
 
   ForwardedAttempts() : CompoundRequests(kForwarder + 1) {
     stage_.cluster.kill(stage_.node(kForwarder));
+    stage_.run_for(
+        Millis(50));  // The members lose their links, or the new process looks like a twin.
     change_connections(&Fabric::block);
     stage_.cluster.start(stage_.node(kForwarder));
     stage_.run_for(Millis(3'000));

@@ -138,6 +138,9 @@ void FakeStore::execute_call(std::uint64_t id) {
   Call& call = *found->second;
   call.execute();
   call.is_executed = true;
+  if (connection_ != Connection::Open) {
+    return;  // The call has broken the connection.
+  }
   base::SteadyTime time = run_.now() + latency();
   for (unsigned stripe = 0; stripe < kStripeCount; ++stripe) {
     if ((call.stripes >> stripe & 1) != 0) {
@@ -223,6 +226,7 @@ void FakeStore::try_to_open() {
     opening.hard_states.push_back({slot, bytes});
   }
   run_.trace(server_.name + (image.is_intact ? " opens its store" : " opens a changed store"));
+  report_limits();
   listener_->on_store_opened(std::move(opening));
 }
 
@@ -398,8 +402,12 @@ void FakeStore::submit_work(const LogWork& work, Done<Result> done,
     done(std::move(result));
   };
   const std::vector<std::string> keys = keys_in<Part>(work);
-  submit(stripes_of(keys), std::span(keys).first(changes * keys.size()), std::move(checked),
-         [this, work, action] { return (this->*action)(work); });
+  if constexpr (std::is_same_v<Part, LogRequest>) {
+    slow_down(work, keys);
+  }
+  submit(
+      stripes_of(keys), std::span(keys).first(changes * keys.size()), std::move(checked),
+      [this, work, action, keys] { return break_over(keys) ? Result{} : (this->*action)(work); });
 }
 
 void FakeStore::execute(const LogWork& work, Done<LogExecuted> done) {
@@ -447,7 +455,7 @@ void FakeStore::install(const std::string& key, const Item& item, Done<StoreOutc
 }
 
 void FakeStore::load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) {
-  submit(stripes_of({&key, 1}), {}, std::move(done),
+  submit(stripes_of({&key, 1}), {}, delay_load(std::move(done)),
          [this, key, cursor = std::optional<std::string>(terms.cursor)] {
            return load_now(key, cursor);
          });

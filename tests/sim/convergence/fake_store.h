@@ -27,6 +27,18 @@ struct StoreImage {
   bool is_intact = false;
 };
 
+/// What a store cannot do, or does slowly. The defaults set no limit.
+struct StoreLimits {
+  /// Of a command. Both this and `is_nearly_full` are reported when the store opens.
+  std::uint64_t item_bytes_max = 0;
+  bool is_nearly_full = false;
+  std::string fatal_key{};  // The work of a log that names it breaks the connection.
+  std::string slow_key{};   // A leader's work that names it takes `slow_time`.
+  base::Millis slow_time{};
+  base::Millis next_load_time{};  // The result of the next load() arrives so much later.
+  unsigned broken_connections = 0;
+};
+
 struct StoreServer {
   std::string name{};
   StoreImage image{};
@@ -38,6 +50,8 @@ struct StoreServer {
   bool is_slow = false;
   std::size_t piece_bytes = 0;  // A larger value is copied in pieces, unless it is 0.
   double stall_chance = 0;      // Of each call, and again of its reply.
+
+  StoreLimits limits{};
 
   /// Returns the entry as a client would see it at the true time `unix_ms`.
   Entry find(const std::string& key, std::int64_t unix_ms) const;
@@ -136,6 +150,14 @@ class FakeStore final : public Store {
   Loaded load_now(const std::string& key, const std::optional<std::string>& cursor);
   StoreOutcome stage_now(const Piece& piece);
   Written write_now(const OwnedWrite& write);
+
+  // These apply the StoreLimits.
+  void report_limits();
+  void slow_down(const LogWork& work, std::span<const std::string> keys);
+  /// Returns whether the keys have broken the connection.
+  bool break_over(std::span<const std::string> keys);
+  bool is_too_large(std::string_view command, const LogWork& work) const;
+  Done<Loaded> delay_load(Done<Loaded> done);
 
   static bool changes_keys(const LogWork& work);
   LogExecuted execute_now(const LogWork& work);

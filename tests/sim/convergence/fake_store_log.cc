@@ -68,7 +68,9 @@ LogExecuted FakeStore::execute_now(const LogWork& work) {
   for (const LogStep& step : work.steps) {
     executed.steps.emplace_back();
     for (const std::vector<LogRequest>& parts : transactions_in(step.bytes)) {
-      const bool is_refused = server_.is_full && std::ranges::any_of(parts, needs_memory);
+      const bool is_refused = std::ranges::any_of(parts, [&](const LogRequest& part) {
+        return needs_memory(part) && (server_.is_full || is_too_large(part.command, work));
+      });
       for (const LogRequest& request : parts) {
         KVF_CHECK(request.kind == LogRequest::Kind::Read ||
                   (!step.version.is_zero() && !work.hard_state.empty()));
@@ -128,7 +130,7 @@ LogApplied FakeStore::apply_now(const LogWork& work) {
   std::size_t number = 0;
   for (const LogStep& step : work.steps) {
     KVF_CHECK(for_each_in(step.bytes, effect, [&] {
-      if (!apply_effect(effect)) {
+      if (is_too_large(effect.command, work) || !apply_effect(effect)) {
         run_.count("effects that missed a key");
         applied.missed.push_back(number);
       }

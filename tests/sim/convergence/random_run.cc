@@ -16,6 +16,7 @@ using base::Millis;
 using ring::Consistency;
 
 constexpr Millis kDuelLength{500};
+constexpr std::uint64_t kSeedsPerNearlyFullRing = 5;
 
 void shrink_some_limits(Run& run, LogTuning& tuning) {
   for (std::size_t* const bytes :
@@ -383,6 +384,7 @@ std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard rem
                        Protocols protocols) {
   Run run(seed, statistics);
   Layout layout = random_layout(run, removed, protocols);
+  layout.are_stores_nearly_full = seed % kSeedsPerNearlyFullRing == 0;
   const std::vector<std::string> keys = random_keys(run);
   RandomRun(run, std::move(layout), keys).play(protocols);
   return run.violation();

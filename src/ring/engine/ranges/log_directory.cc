@@ -36,9 +36,11 @@ bool LogDirectory::is_on() const {
 log::Tuning LogDirectory::tuning() const {
   const Settings& settings = node_.settings;
   log::Tuning tuning{settings.log, std::max(settings.remote_timeout, settings.retry_window),
-                     settings.own_rack_grace, settings.removed_for_test};
+                     settings.own_rack_grace};
+  tuning.removed_for_test = settings.removed_for_test;
   const auto own = std::ranges::count(node_.layout().ranges(), true, &Range::is_own);
   tuning.tail_bytes_max /= static_cast<std::size_t>(std::max<std::ptrdiff_t>(own, 1));
+  tuning.balances_leaders = node_.layout().ranges().size() > 1;
   return tuning;
 }
 
@@ -55,6 +57,22 @@ const RangeStatus* LogDirectory::status_of(NodeId id, const LogRange& range) con
     }
   }
   return nullptr;
+}
+
+void LogDirectory::set_own_statuses(std::vector<RangeStatus> statuses) {
+  own_statuses_ = std::move(statuses);
+  std::erase_if(last_leaders_,
+                [this](const auto& one) { return layout()->find(one.first) == nullptr; });
+  for (const RangeStatus& status : own_statuses_) {
+    if (!status.config.ballot.is_zero()) {
+      last_leaders_[status.config.shape] = status.leader;
+    }
+  }
+}
+
+NodeId LogDirectory::last_leader_of(const LogRange& range) const {
+  const auto found = last_leaders_.find(range.shape);
+  return found == last_leaders_.end() ? 0 : found->second;
 }
 
 bool LogDirectory::has_majority(std::span<const NodeId> voters) const {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -58,7 +59,9 @@ class LogDirectory final : public LogFacts {
 
   /// What this node announces about its own ranges. Only RangeLogs changes it.
   const std::vector<RangeStatus>& own_statuses() const noexcept { return own_statuses_; }
-  void set_own_statuses(std::vector<RangeStatus> statuses) { own_statuses_ = std::move(statuses); }
+  void set_own_statuses(std::vector<RangeStatus> statuses);
+  /// Returns the leader that this node knew while it last took part in a log of the range, or 0.
+  NodeId last_leader_of(const LogRange& range) const;
   /// Those statuses are void from a new LocalState::generation() until RangeLogs has followed it.
   bool has_followed_store() const;
   /// Returns whether the generation is new.
@@ -69,6 +72,7 @@ class LogDirectory final : public LogFacts {
   Ordering ordering_;
   mutable std::shared_ptr<const LogLayout> layout_;
   std::vector<RangeStatus> own_statuses_;
+  std::map<std::uint64_t, NodeId> last_leaders_;  // By shape.
   std::uint64_t generation_ = 0;
 };
 

@@ -30,6 +30,16 @@ bool is_data(const log::Message& message) {
          std::holds_alternative<log::Withdrawal>(message);
 }
 
+bool needs_tail_protocol(const log::Message& message) {
+  const auto* const answer = std::get_if<log::Answer>(&message);
+  return answer != nullptr && answer->kind == log::Answer::Kind::StoreLost;
+}
+
+bool offers_tail(const NodeContext& node, NodeId id) {
+  const Peer* const peer = node.peers.find(id);
+  return peer != nullptr && peer->offers_tail;
+}
+
 bool has_sound_content(const log::Submission& submission) {
   const std::optional<RequestTraits> traits = examine(submission.requests);
   return traits && (traits->is_read || !submission.is_read) &&
@@ -135,6 +145,10 @@ void LogTransport::send(const Stamp& ballot, NodeId to, const log::Message& mess
     return;
   }
   const NodeId hop = next_hop(to);
+  // An earlier release would report the message as malformed, also as a relay.
+  if (needs_tail_protocol(message) && !(offers_tail(node_, to) && offers_tail(node_, hop))) {
+    return;
+  }
   node_.status_schedule.watch(hop);
   header.suspects_link = hop != to && !is_prompt(to);
   bytes_.clear();

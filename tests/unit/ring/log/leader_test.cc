@@ -294,8 +294,8 @@ TEST(LogLeader, RunsATransactionApartFromTheWritesThatItMayWatch) {
     rig.campaign(1);
     rig.node(1).is_stalled = true;
     rig.submit(1, 1, "keeps the store busy");
-    rig.submit(1, 2, "SET");
-    rig.submit(1, 3, "EXEC", {.has_watched_keys = watches});
+    rig.submit(1, 2, "SET", {.after = {1, 1}});
+    rig.submit(1, 3, "EXEC", {.after = {1, 1}, .has_watched_keys = watches});
     rig.node(1).is_stalled = false;
     rig.run();
     EXPECT_EQ(rig.node(1).most_jobs, watches ? 1U : 2U);

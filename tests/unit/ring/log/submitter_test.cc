@@ -80,6 +80,18 @@ TEST(LogSubmitter, ThePositionMovesOnOnceEveryAttemptHasBeenRefused) {
   EXPECT_EQ(coordinator.attempts.at(1).after, (Position{2, 9}));
 }
 
+TEST(LogSubmitter, ASubmissionEndsOnceTwoStoresHaveLostTheirConnectionOverIt) {
+  Coordinator coordinator;
+  coordinator.submit();
+  coordinator.hear_of(1, {1, 5});
+  coordinator.receive(Answer::Kind::StoreLost);
+  coordinator.hear_of(2, {2, 9});
+  EXPECT_EQ(coordinator.attempts.at(1).after, (Position{1, 5}));
+  EXPECT_EQ(coordinator.client->outcome, std::nullopt);
+  coordinator.receive(Answer::Kind::StoreLost);
+  EXPECT_EQ(coordinator.client->outcome, Outcome::Kind::BreaksStores);
+}
+
 TEST(LogSubmitter, AnAbandonedWriteHasAnUnknownOutcome) {
   Coordinator coordinator;
   coordinator.submit();

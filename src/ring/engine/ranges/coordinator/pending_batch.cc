@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "core/base/printable.h"
 #include "ring/engine/ranges/coordinator/barrier.h"
 #include "ring/engine/ranges/coordinator/batch_plan.h"
 #include "ring/engine/ranges/coordinator/routes.h"
@@ -327,6 +328,12 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
 
   void finish(log::Outcome outcome) override {
     batch_.requests = std::move(outcome.requests);
+    if (outcome.kind == log::Outcome::Kind::BreaksStores) {
+      fail(batch_.is_read() ? Outcome::NotExecuted : Outcome::Unknown,
+           "two stores have lost their connection while they ran this request: " +
+               base::printable(outcome.replies));
+      return;
+    }
     if (outcome.kind != log::Outcome::Kind::Done) {
       may_have_run_ = may_have_run_ || outcome.kind == log::Outcome::Kind::Unknown;
       if (may_have_run_ && !may_repeat(describe_batch())) {

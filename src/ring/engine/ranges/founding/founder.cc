@@ -82,6 +82,17 @@ std::optional<base::Millis> Founder::patience() const {
   if (!led.is_zero() && led >= promise) {
     return std::nullopt;
   }
+  const NodeId last_leader = ballot.is_zero() ? directory_.last_leader_of(range_) : 0;
+  // After a flush, the range's leader founds the next log, so that clients keep their primary. It
+  // first lets the other voters empty their stores, because they answer no survey until then.
+  if (last_leader == node_.self()) {
+    const auto is_awaited = [this](NodeId id) {
+      return node_.peers.is_responsive(id) && directory_.status_of(id, range_) == nullptr;
+    };
+    return node_.settings.log.election_timeout *
+           (std::ranges::any_of(range_.voters, is_awaited) ? 1 : 0);
+  }
+  rank += last_leader != 0 && node_.peers.is_responsive(last_leader) && !is_forced_ ? 1 : 0;
   return node_.settings.log.election_timeout *
          ((rank * kTimeoutsPerTurn) + (ballot.is_zero() ? 0 : 1));
 }

@@ -38,6 +38,7 @@ RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators
       anti_entropy_(collaborators.anti_entropy),
       transport_(collaborators.transport),
       work_observer_(collaborators.work_observer),
+      fatal_entries_(collaborators.fatal_entries),
       config_(stored.config),
       places_(stored.places),
       slot_(stored.slot),
@@ -103,6 +104,10 @@ void RangeReplica::touch() {
 }
 
 void RangeReplica::on_message(NodeId from, log::Message message) {
+  if (fatal_entries_.ignores(config_.ballot, log_.hard_state().position, from,
+                             node_.environment.now())) {
+    return;
+  }
   auto* const submission = std::get_if<log::Submission>(&message);
   if (submission != nullptr && is_past_deadline(node_, *submission)) {
     submission->term = 0;  // No leader accepts term 0.
@@ -182,7 +187,21 @@ void RangeReplica::review() {
   log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&
                     !may_miss_unordered_writes());
   continue_copy();
+  review_stall();
   touch();
+}
+
+/// Keeps the coordinators waiting for a slow command while no other voter can take the range over.
+void RangeReplica::review_stall() {
+  const base::SteadyTime now = node_.environment.now();
+  if (!patient_since_ || now - *patient_since_ < node_.settings.log.stall_timeout) {
+    return;
+  }
+  if (!log_.is_indispensable()) {
+    slow_work_.reset();
+  } else if (slow_work_ == nullptr) {
+    slow_work_ = node_.grace.begin_work(*patient_since_ + kSlowWorkTimeMax);
+  }
 }
 
 /// Gives slow work more time. A batch that has outlasted one leader may have stalled its store, and
@@ -193,7 +212,7 @@ base::Millis RangeReplica::extra_time_for(const log::Work& work) const {
                                                              node_.settings.log.stall_timeout;
   std::size_t bytes = 0;
   for (const auto& [submission, entry] : work.jobs) {
-    is_slow = is_slow || submission.after.term < submission.term;
+    is_slow = is_slow || submission.has_outlasted_leader();
     bytes += submission.requests.size();
   }
   for (const log::Entry& entry : work.entries) {
@@ -206,6 +225,12 @@ void RangeReplica::begin(log::Work& work) {
   work.extra_time = extra_time_for(work);
   if (work.extra_time > node_.settings.log.heartbeat_interval) {
     slow_work_ = node_.grace.begin_work(node_.environment.now() + work.extra_time);
+  }
+  // No other voter could run a slow command in this leader's place, so its store gets the time.
+  const bool has_requests = !work.jobs.empty() && !work.jobs.back().submission.requests.empty();
+  if (has_requests && work.extra_time < kSlowWorkTimeMax && log_.is_indispensable()) {
+    work.extra_time += kSlowWorkTimeMax;
+    patient_since_ = node_.environment.now();
   }
   if (!work.saves_hard_state) {
     execute(work);
@@ -266,8 +291,34 @@ void RangeReplica::on_applied(log::Work& work) {
   end(work);
 }
 
+void RangeReplica::report_store_loss(const log::Work& work) {
+  const auto report = [this](const log::SubmissionId& id) {
+    if (id != log::SubmissionId{}) {
+      transport_.send(config_.ballot, id.coordinator,
+                      log::Answer{.number = id.number,
+                                  .kind = log::Answer::Kind::StoreLost,
+                                  .replies = node_.state.closed_reason()});
+    }
+  };
+  for (const log::Job& job : work.jobs) {
+    report(job.submission.id);
+  }
+  // A follower's first loss is not reported, because the leader's store has survived the requests.
+  if (!work.entries.empty() && std::ranges::count(config_.voters, node_.self()) != 0 &&
+      fatal_entries_.on_store_lost(config_.ballot, work.entries.front().position, work.leader,
+                                   node_.environment.now())) {
+    for (const log::Entry& entry : work.entries) {
+      report(entry.submission);
+    }
+  }
+}
+
 void RangeReplica::end(const log::Work& work) {
   slow_work_.reset();
+  patient_since_.reset();
+  if (node_.state.is_closed()) {
+    report_store_loss(work);
+  }
   const bool is_inside = work.saves_hard_state;
   if (is_inside) {
     work_observer_.after_work(config_.ballot, work);

@@ -15,6 +15,7 @@
 #include "ring/engine/ranges/log_layout.h"
 #include "ring/engine/ranges/replica/applier.h"
 #include "ring/engine/ranges/replica/executor.h"
+#include "ring/engine/ranges/replica/fatal_entries.h"
 #include "ring/engine/repair/puller.h"
 #include "ring/log/replica.h"
 
@@ -40,6 +41,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
     const AntiEntropy& anti_entropy;
     LogTransport& transport;
     WorkObserver& work_observer;
+    FatalEntries& fatal_entries;
   };
 
   /// `on_fetched` is as in Applier.
@@ -84,6 +86,9 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   bool may_miss_unordered_writes() const;
   /// Returns how much longer than usual the store may take for `work`.
   base::Millis extra_time_for(const log::Work& work) const;
+  void review_stall();
+  /// Tells the coordinators that the store has closed during `work`.
+  void report_store_loss(const log::Work& work);
   void fetch_needs(NodeId from, log::Submission submission);
   /// Runs work that saves the hard state, with the SideLock held.
   void store(log::Work& work);
@@ -98,6 +103,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   const AntiEntropy& anti_entropy_;
   LogTransport& transport_;
   WorkObserver& work_observer_;
+  FatalEntries& fatal_entries_;
   LogConfig config_;
   PlaceSet places_;
   std::uint64_t slot_;
@@ -113,6 +119,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   std::shared_ptr<LogCopy> copy_;   // Set while a round is running.
   RetryTimer copy_retry_;
   Grace::Work slow_work_;
+  /// When the store began the present requests, if they may run for long without being known to.
+  std::optional<base::SteadyTime> patient_since_;
   std::optional<base::SteadyTime> rejected_since_;
   base::LogThrottle copy_throttle_;
 

@@ -1,0 +1,45 @@
+// ReturnBackoff: how long a preferred voter must keep up before a leader returns the range to it.
+//
+// Each loss of a leader stops the range's clients for an election. A voter that has lost the lead
+// again soon after its return therefore waits longer each time.
+//
+// Threads: one.
+#pragma once
+
+#include <algorithm>
+#include <map>
+
+#include "ring/log/group.h"
+
+namespace kvferry::convergence::log {
+
+class ReturnBackoff {
+ public:
+  base::Millis delay_of(MemberIndex voter, base::SteadyTime now, const Tuning& tuning) const {
+    const auto found = returns_.find(voter);
+    const bool is_recent = found != returns_.end() &&
+                           now - found->second.at < tuning.handover_delay * kDelaysRemembered;
+    return is_recent ? found->second.next_delay : tuning.handover_delay;
+  }
+
+  void on_returned(MemberIndex voter, base::SteadyTime now, const Tuning& tuning) {
+    const base::Millis longer = delay_of(voter, now, tuning) * kGrowth;
+    returns_[voter] = {.at = now,
+                       .next_delay = std::min(longer, tuning.handover_delay * kDelaysMax)};
+  }
+
+ private:
+  static constexpr int kGrowth = 4;
+  // These two count in Tuning::handover_delay.
+  static constexpr int kDelaysMax = 128;
+  static constexpr int kDelaysRemembered = 300;
+
+  struct Return {
+    base::SteadyTime at{};
+    base::Millis next_delay{};
+  };
+
+  std::map<MemberIndex, Return> returns_;
+};
+
+}  // namespace kvferry::convergence::log

@@ -1,0 +1,61 @@
+// How FakeStore behaves at its StoreLimits.
+#include <algorithm>
+#include <utility>
+
+#include "tests/sim/convergence/fake_store.h"
+
+namespace kvferry::convergence::sim {
+namespace {
+
+/// The default `timeout` of a ring's store.
+constexpr base::Millis kStoreTimeout{5'000};
+
+}  // namespace
+
+void FakeStore::report_limits() {
+  const StoreLimits& limits = server_.limits;
+  const std::uint64_t bytes = limits.is_nearly_full ? 1 : 0;
+  listener_->on_store_measured(
+      {.bytes = bytes, .limit_bytes = bytes, .item_bytes_max = limits.item_bytes_max});
+}
+
+void FakeStore::slow_down(const LogWork& work, std::span<const std::string> keys) {
+  const StoreLimits& limits = server_.limits;
+  if (std::ranges::count(keys, limits.slow_key) == 0) {
+    return;
+  }
+  const base::Millis timeout = kStoreTimeout + work.extra_time;
+  last_execution_ = std::max(last_execution_, run_.now() + std::min(limits.slow_time, 2 * timeout));
+  if (limits.slow_time > timeout) {
+    loop_.after(timeout, [this] { disconnect(); });
+  }
+}
+
+bool FakeStore::break_over(std::span<const std::string> keys) {
+  if (std::ranges::count(keys, server_.limits.fatal_key) == 0) {
+    return false;
+  }
+  server_.limits.broken_connections += connection_ == Connection::Open ? 1U : 0U;
+  disconnect();
+  return true;
+}
+
+bool FakeStore::is_too_large(std::string_view command, const LogWork& work) const {
+  const auto exceeds = [&](std::uint64_t limit) { return limit != 0 && command.size() > limit; };
+  return exceeds(server_.limits.item_bytes_max) || exceeds(work.peer_item_bytes_max);
+}
+
+/// This stands for a fetch whose further keys are slow to load.
+Store::Done<Loaded> FakeStore::delay_load(Done<Loaded> done) {
+  const base::Millis delay = std::exchange(server_.limits.next_load_time, {});
+  if (delay == base::Millis(0)) {
+    return done;
+  }
+  return [this, delay, done = std::move(done)](Loaded&& loaded) mutable {
+    loop_.after(delay, [done = std::move(done), result = std::move(loaded)]() mutable {
+      done(std::move(result));
+    });
+  };
+}
+
+}  // namespace kvferry::convergence::sim
