@@ -51,7 +51,7 @@ std::string sealed(std::string_view frame) {
   constexpr std::size_t kFramingBytesMax = 100;
   std::string bytes(frame.size() + kFramingBytesMax, '\0');
   const FilePtr file(fmemopen(bytes.data(), bytes.size(), "w"));
-  BackupWriter writer(file.get(), "", 0);
+  BackupWriter writer(file.get(), "", {});
   writer.add(static_cast<BackupFrame>(frame.front()), frame.substr(1));
   require(writer.finish().has_value());
   return bytes.substr(0, writer.mark().bytes);

@@ -141,7 +141,7 @@ def test_a_damaged_or_cut_file_changes_nothing_and_format_1_restores(start, sour
     ring, sound = start(ONE_NODE), FIXTURE.read_bytes()
     node = ring.nodes[0]
     for content, words in [(sound[:-13], "cut short"), (b"", "cut short"), (sound + b"\n", "bytes follow"),
-                           (b"REDIS0010", "RDB file"), (b"KVFRINGB\3\0\0\0", "has format 3"),
+                           (b"REDIS0010", "RDB file"), (b"KVFRINGB\4\0\0\0", "has format 4"),
                            (sound[:-99] + bytes([sound[-99] ^ 1]) + sound[-98:], "checksum")]:
         file.write_bytes(content)
         error = fails("restore", node, file)

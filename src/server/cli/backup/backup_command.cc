@@ -88,13 +88,16 @@ int run_transfer(std::string_view verb, const TransferRequest& request) {
   if (!console) {
     return give_up(kExitTransferWithoutNode, console.error().text());
   }
-  if (const auto status = (*console)->status(); !status || !status->report) {
+  const auto status = (*console)->status();
+  const std::optional<convergence::Report> report = status ? status->report : std::nullopt;
+  if (!report) {
     return give_up(kExitTransferWithoutNode,
                    status ? std::string(ring::kConvergenceOffText) : status.error().text());
   }
   RingClient client(**console, request.address.to_string(), *token);
-  const auto done = request.is_restore ? restore_ring(client, request.options, line)
-                                       : back_up_ring(client, request.options.path, line);
+  const auto done = request.is_restore
+                        ? restore_ring(client, request.options, report->ring_id, line)
+                        : back_up_ring(client, request.options.path, report->ring_id, line);
   return done ? 0 : give_up(kExitTransferFailed, done.error().text());
 }
 

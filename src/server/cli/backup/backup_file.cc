@@ -45,11 +45,12 @@ bool is_sound_backup_key(const convergence::BackupKey& key) {
 
 bool is_sound_backup_frame(BackupFrame kind, std::string_view payload) {
   convergence::BackupKey key;
+  BackupHeader header;
   BackedUpRange range;
   bool are_sound = true;
   switch (kind) {
     case BackupFrame::Header:
-      return payload.size() == sizeof(std::int64_t);
+      return convergence::decode(payload, header);
     case BackupFrame::Library:
       return !payload.empty();
     case BackupFrame::Keys:
@@ -76,11 +77,11 @@ base::Error backup_damage(std::uint64_t offset, std::string_view what) {
 
 }  // namespace
 
-BackupWriter::BackupWriter(std::FILE* file, std::string name, std::int64_t unix_ms)
+BackupWriter::BackupWriter(std::FILE* file, std::string name, const BackupHeader& header)
     : file_(file), name_(std::move(name)) {
   write(kBackupMagic);
   write(convergence::encode(kBackupFormat));
-  add(BackupFrame::Header, convergence::encode(unix_ms));
+  add(BackupFrame::Header, convergence::encode(header));
 }
 
 void BackupWriter::write(std::string_view bytes) {

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -17,15 +18,23 @@
 
 namespace kvferry::cli {
 
-/// Version 2 added pieces, and hashes with expiring fields.
-inline constexpr std::uint32_t kBackupFormat = 2;
+/// Version 2 added pieces, and hashes with expiring fields. Version 3 added the ring's id.
+inline constexpr std::uint32_t kBackupFormat = 3;
 
 enum class BackupFrame : std::uint8_t {
-  Header = 1,   // The Unix milliseconds at which the backup began.
+  Header = 1,   // A BackupHeader.
   Library = 2,  // The code of a function library.
   Keys = 3,     // A chunk, as in ring/model/backup.h.
   Range = 4,    // A BackedUpRange, which follows its keys.
   End = 5,      // Empty.
+};
+
+struct BackupHeader {
+  std::int64_t unix_ms = 0;  // When the backup began.
+  /// As in a node's report. It is missing before format 3, and if the source has no id.
+  std::optional<std::string> ring_id{};
+
+  static auto fields(auto& self) { return std::tie(self.unix_ms, self.ring_id); }
 };
 
 struct BackedUpRange {
@@ -49,7 +58,7 @@ struct BackupMark {
 class BackupWriter {
  public:
   /// Writes the preamble and the header. `name` stands for the file in errors.
-  BackupWriter(std::FILE* file, std::string name, std::int64_t unix_ms);
+  BackupWriter(std::FILE* file, std::string name, const BackupHeader& header);
 
   void add(BackupFrame kind, std::string_view payload);
   const BackupMark& mark() const noexcept { return mark_; }

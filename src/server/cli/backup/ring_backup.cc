@@ -140,7 +140,8 @@ class RingBackup {
 
 }  // namespace
 
-base::Result<void> back_up_ring(RingClient& client, const std::string& path, ProgressLine& line) {
+base::Result<void> back_up_ring(RingClient& client, const std::string& path,
+                                const std::string& ring_id, ProgressLine& line) {
   const auto ring = client.profile();
   if (!ring) {
     return ring.error();
@@ -150,7 +151,8 @@ base::Result<void> back_up_ring(RingClient& client, const std::string& path, Pro
   if (!file) {
     return file.error();
   }
-  BackupWriter writer(*file, path, ring->unix_ms);
+  BackupWriter writer(*file, path,
+                      {ring->unix_ms, ring_id.empty() ? std::nullopt : std::optional(ring_id)});
   RingBackup backup(client, *ring, writer, line);
   if (const auto copied = backup.run(); !copied) {
     return base::Error(copied.error().code(), copied.error().text() + ". No backup was written.");

@@ -11,6 +11,8 @@
 namespace kvferry::cli {
 
 /// A range whose replica fails begins again on another one. `path` changes only if all succeed.
-base::Result<void> back_up_ring(RingClient& client, const std::string& path, ProgressLine& line);
+/// `ring_id` is as in the node's report.
+base::Result<void> back_up_ring(RingClient& client, const std::string& path,
+                                const std::string& ring_id, ProgressLine& line);
 
 }  // namespace kvferry::cli

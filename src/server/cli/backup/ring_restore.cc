@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "core/base/printable.h"
 #include "ring/model/batch.h"
 #include "server/cli/backup/backup_file.h"
 #include "server/cli/backup/redis_source.h"
@@ -46,11 +47,12 @@ class RingRestore {
         check_(ring, client.random_id()),
         spool_(fmt::format("{}/kvferry-restore-{:x}", spool_folder(), client.random_id())) {}
 
-  base::Result<void> run() {
+  base::Result<void> run(const std::string& ring_id) {
     if (const auto checked = check(); !checked) {
       return base::Error(checked.error().code(),
                          checked.error().text() + ". Nothing was restored.");
     }
+    warn_of_other_ring(ring_id);
     if (options_.only_checks) {
       line_.print("restore: the source is intact, and the ring accepts its " +
                   contents_text(keys_, libraries_));
@@ -97,6 +99,18 @@ class RingRestore {
     return {};
   }
 
+  /// A backup may go to any ring, but one that overwrites another ring's keys may be the wrong
+  /// file.
+  void warn_of_other_ring(const std::string& ring_id) {
+    const std::string source = header_.ring_id.value_or(ring_id);
+    if (source != ring_id && (options_.may_replace || options_.only_checks)) {
+      line_.print(
+          fmt::format("warning: {} is a backup of another ring, {}; this ring {}", name_,
+                      base::terminal_safe(source),
+                      ring_id.empty() ? "has no id" : "is " + base::terminal_safe(ring_id)));
+    }
+  }
+
   base::Result<void> open_file() {
     name_ = options_.path;
     struct stat facts{};
@@ -121,7 +135,7 @@ class RingRestore {
       return unless_refused(file.error().text() + "; set TMPDIR to a writable directory");
     }
     file_ = *file;
-    BackupWriter writer(file_, name_, ring_.unix_ms);
+    BackupWriter writer(file_, name_, {.unix_ms = ring_.unix_ms});
     auto copied = copy_redis(server, writer, line_);
     size_bytes_ = writer.mark().bytes;
     return copied;
@@ -147,6 +161,8 @@ class RingRestore {
       } else if (*frame == BackupFrame::Library) {
         ++libraries_;
         visited = (this->*visit)(Kind::Library, reader.payload());
+      } else if (*frame == BackupFrame::Header) {
+        convergence::decode(reader.payload(), header_);
       }
       if (!visited || *frame == BackupFrame::End) {
         return visited;
@@ -277,6 +293,7 @@ class RingRestore {
   FilePtr opened_;
   std::FILE* file_ = nullptr;  // One of the two above.
   std::string name_;
+  BackupHeader header_;
   std::uint64_t size_bytes_ = 0;
 
   std::uint64_t keys_ = 0;
@@ -287,7 +304,7 @@ class RingRestore {
 }  // namespace
 
 base::Result<void> restore_ring(RingClient& client, const RestoreOptions& options,
-                                ProgressLine& line) {
+                                const std::string& ring_id, ProgressLine& line) {
   auto ring = client.profile();
   // Wait for new figures, because a ring that has just been emptied may still report its keys.
   if (ring && !options.may_replace && !options.only_checks &&
@@ -298,7 +315,7 @@ base::Result<void> restore_ring(RingClient& client, const RestoreOptions& option
   if (!ring) {
     return ring.error();
   }
-  return RingRestore(client, *ring, options, line).run();
+  return RingRestore(client, *ring, options, line).run(ring_id);
 }
 
 }  // namespace kvferry::cli

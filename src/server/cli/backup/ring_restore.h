@@ -20,7 +20,8 @@ struct RestoreOptions {
   bool only_checks = false;
 };
 
+/// `ring_id` is as in the node's report.
 base::Result<void> restore_ring(RingClient& client, const RestoreOptions& options,
-                                ProgressLine& line);
+                                const std::string& ring_id, ProgressLine& line);
 
 }  // namespace kvferry::cli

@@ -24,7 +24,7 @@ std::string content_of(const std::string& path) {
   return content.str();
 }
 
-std::string fixture(const std::string& name = "format2.kvb") {
+std::string fixture(const std::string& name = "format3.kvb") {
   return content_of(test::tests_folder() + "/data/ring_backup/" + name);
 }
 
@@ -42,10 +42,10 @@ Frames frames_of(std::string bytes) {
 }
 
 /// It also writes and cuts another frame before each one.
-std::string file_of(const Frames& frames, std::int64_t unix_ms = 0) {
+std::string file_of(const Frames& frames, const BackupHeader& header = {}) {
   const test::TempFolder folder;
   StagedFile staged(folder.file("backup"));
-  BackupWriter writer(staged.open().value(), "backup", unix_ms);
+  BackupWriter writer(staged.open().value(), "backup", header);
   for (const auto& [kind, payload] : frames) {
     const BackupMark mark = writer.mark();
     writer.add(BackupFrame::Library, std::string(999, 'x'));
@@ -58,16 +58,18 @@ std::string file_of(const Frames& frames, std::int64_t unix_ms = 0) {
   return content_of(folder.file("backup"));
 }
 
-TEST(BackupFile, Format1IsStillRead) {
+TEST(BackupFile, EarlierFormatsAreStillRead) {
+  EXPECT_GE(frames_of(fixture("format2.kvb")).size(), 4U);
   EXPECT_GE(frames_of(fixture("format1.kvb")).size(), 4U);
 }
 
-TEST(BackupFile, TheWriterReproducesFormat2) {
+TEST(BackupFile, TheWriterReproducesFormat3) {
   const Frames frames = frames_of(fixture());
   ASSERT_GE(frames.size(), 4U);
-  std::int64_t unix_ms = 0;
-  ASSERT_TRUE(convergence::decode(frames.front().second, unix_ms));
-  EXPECT_EQ(file_of({frames.begin() + 1, frames.end()}, unix_ms), fixture());
+  BackupHeader header;
+  ASSERT_TRUE(convergence::decode(frames.front().second, header));
+  EXPECT_EQ(header.ring_id.value_or("").size(), 16U);
+  EXPECT_EQ(file_of({frames.begin() + 1, frames.end()}, header), fixture());
 }
 
 TEST(BackupFile, EveryCutAndEveryFlippedBitIsRefused) {
@@ -100,7 +102,7 @@ TEST(BackupFile, AMalformedKeyIsRefusedDespiteItsChecksum) {
 TEST(BackupFile, AFullDiskIsReported) {
   std::string room(64, '\0');
   const FilePtr file(fmemopen(room.data(), room.size(), "w"));
-  BackupWriter writer(file.get(), "backup", 0);
+  BackupWriter writer(file.get(), "backup", {});
   writer.add(BackupFrame::Library, std::string(99, 'x'));
   EXPECT_FALSE(writer.finish());
 }
