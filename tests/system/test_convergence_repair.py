@@ -124,7 +124,7 @@ def test_no_read_misses_while_two_replicas_are_gone_or_recovering(start_ring):
 
 
 @pytest.mark.parametrize("kind", ["memcached", "embedded-redis"])
-def test_recovery_does_not_wait_for_a_dead_node_whose_versions_died_with_it(start_ring, kind):
+def test_recovery_waits_for_a_cache_until_it_has_answered_that_it_is_empty(start_ring, kind):
     ring = start_ring(kind=kind)
     intact, dead, emptied = ring.nodes
     values = ring.fill(intact, 20)
@@ -132,11 +132,12 @@ def test_recovery_does_not_wait_for_a_dead_node_whose_versions_died_with_it(star
     with Reader(ring, intact, values):
         ring.take_down(dead)
         ring.empty_store(emptied)
-        with Reader(ring, emptied, values):
-            ring.wait_serving().wait_stored(values)
+        ring.wait(lambda: "recovery needs" in ring.report(emptied)["blocked_by"], "recovery is blocked")
         ring.start(dead)
-        with Reader(ring, dead, values):
-            ring.wait_serving().wait_stored(values)
+        ring.wait_serving().wait_stored(values)
+    for node in (dead, emptied):
+        with ring.strings(node) as client:
+            assert {key: client.get(key) for key in values} == values
 
 
 def test_force_ends_a_recovery_that_waits_for_a_dead_node(start_ring):

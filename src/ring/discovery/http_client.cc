@@ -117,7 +117,8 @@ base::Result<void> HttpClient::take_lines(std::size_t searched_bytes) {
 }
 
 void HttpClient::on_end() {
-  constexpr std::size_t kShownBytesMax = 200;
+  // The refusal of an operator's command ends with its advice, which must not be cut off.
+  constexpr std::size_t kShownBytesMax = 1024;
   const http::ResponseParser& parser = exchange_->parser;
   if (!parser.may_end()) {
     fail({base::ErrorCode::InvalidInput, "the connection closed before the response was complete"});

@@ -10,6 +10,7 @@
 #include "ring/engine/members_host.h"
 #include "ring/engine/node.h"
 #include "ring/engine/peer_requests.h"
+#include "ring/engine/quorum_advice.h"
 #include "ring/engine/ranges/coordinator/replica_count.h"
 #include "ring/engine/reporting.h"
 #include "ring/engine/state/join.h"
@@ -29,6 +30,24 @@ void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome ou
   }
 }
 
+base::Result<void> force_recovery(Node& node) {
+  // Forcing gives up a missing replica's data, and not its vote.
+  if (const std::string cause = advise_on_lost_majority(node);
+      !cause.empty() && node.context.state.is_whole()) {
+    return refusal("forcing the recovery cannot help: " + cause);
+  }
+  if (node.condition() != Condition::Recovering && node.logs.obstacle().empty()) {
+    return refusal("this node is not recovering");
+  }
+  // A node that its peers do not know would count as complete without having copied anything.
+  if (const std::string cause = node.phases.disagreement(); !cause.empty()) {
+    return refusal("forcing the recovery cannot help: " + cause);
+  }
+  node.recovery.force();
+  node.logs.force();
+  return {};
+}
+
 }  // namespace
 
 /// Joins the Node to the classes of this folder that look at all of it.
@@ -39,6 +58,10 @@ class Engine::Assembly final : private NodeOwner {
         node_(surroundings, {*this, members_host_, *handler_}, settings, ring) {}
 
   Node& node() noexcept { return node_; }
+  void configure(const RingDescription& ring) {
+    members_host_.configure(ring);
+    node_.status_exchange.configure(ring);
+  }
   const Routing& routing() const noexcept { return routing_; }
 
  private:
@@ -66,7 +89,7 @@ Engine::Engine(const Surroundings& surroundings, const Settings& settings,
                const RingDescription& ring)
     : assembly_(std::make_unique<Assembly>(surroundings, settings, ring)),
       node_(assembly_->node()) {
-  node_.status_exchange.configure(ring);
+  assembly_->configure(ring);
   node_.context.store.open(node_.context.state);
   node_.context.wake_after(kStartingTimeMax);
   node_.tick();
@@ -76,7 +99,7 @@ Engine::~Engine() = default;
 
 void Engine::set_ring(const RingDescription& ring) {
   node_.context.buckets = ring.buckets;
-  node_.status_exchange.configure(ring);
+  assembly_->configure(ring);
 }
 
 void Engine::on_link(NodeId link, LinkState state) {
@@ -189,16 +212,7 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     default:
       break;
   }
-  if (node.condition() != Condition::Recovering && node.logs.obstacle().empty()) {
-    return refusal("this node is not recovering");
-  }
-  // A node that its peers do not know would count as complete without having copied anything.
-  if (const std::string cause = node.phases.disagreement(); !cause.empty()) {
-    return refusal("forcing the recovery cannot help: " + cause);
-  }
-  node.recovery.force();
-  node.logs.force();
-  return {};
+  return force_recovery(node);
 }
 
 bool Engine::has_requested_changes() const {

@@ -113,13 +113,43 @@ base::Result<void> check_addition(const Node& node, const Change& change) {
                ? check_witnesses(node, id_of(change.entry), "add")
                : base::Result<void>();
   }
-  RosterEntry entry = change.entry;
-  entry.standing = Standing::Member;
-  entry.joined = {.time = known == nullptr ? 0 : known->entry.joined.time + 1};
-  if (const auto merged = Roster(node.context.roster).merge({&entry, 1}); !merged) {
-    return merged.error();
+  if (const auto layout = node.context.roster.lay_out_with(change.entry); !layout) {
+    return layout.error();
   }
   return {};
+}
+
+/// Whether the member is up, and has yet to copy some of its keys or to learn which those are.
+bool is_still_copying(const Node& node, NodeId id) {
+  if (id == node.context.self()) {
+    return node.condition() == Condition::Recovering;
+  }
+  const NodeStatus* const status = node.context.peers.status(id);
+  return status != nullptr && (status->condition == Condition::Recovering ||
+                               status->ring_hash != node.context.layout().hash());
+}
+
+/// Returns an owner without which the range would lack a majority in the newcomer's datacenter
+/// until the newcomer has caught up, or 0.
+NodeId find_missing_owner(const Node& node, const Range& range, const Owner& newcomer) {
+  NodeId missing = 0;
+  int owners = 0;
+  int ready = 0;
+  for (const Owner& owner : range.owners) {
+    if (owner.datacenter != newcomer.datacenter) {
+      continue;
+    }
+    ++owners;
+    if (owner.id == newcomer.id) {
+      continue;
+    }
+    if (node.context.peers.is_responsive(owner.id)) {
+      ++ready;
+    } else {
+      missing = owner.id;
+    }
+  }
+  return 2 * ready > owners ? 0 : missing;
 }
 
 /// Changes the members of a ring that has no list. Its nodes merge their rosters without a vote, so
@@ -208,6 +238,37 @@ base::Result<void> check_change(const Node& node, const Change& change) {
     default:
       return {};
   }
+}
+
+std::string delay_of_addition(const Node& node, const Change& change) {
+  const NodeId id = id_of(change.entry);
+  const ListedMember* const listed = node.context.members.list().find(id);
+  // The others may be waiting for the writes that only a removed member has.
+  const bool returns =
+      listed != nullptr && listed->was_removed && listed->address == change.address;
+  if (change.is_forced || returns) {
+    return {};
+  }
+  for (const auto& [member, known] : node.context.roster.all()) {
+    if (known.entry.standing == Standing::Member && is_still_copying(node, member)) {
+      return "members are added one at a time, and " + node.context.name(member) +
+             " is still copying its keys; wait until `kvferry ring status` succeeds";
+    }
+  }
+  if (node.context.peers.is_settling()) {
+    return "this node is still connecting to the members; wait a moment";
+  }
+  const auto layout = node.context.roster.lay_out_with(change.entry);
+  for (const Range& range : layout ? (*layout)->ranges() : std::span<const Range>()) {
+    const Owner* const newcomer = range.find(id);
+    const NodeId missing = newcomer == nullptr ? 0 : find_missing_owner(node, range, *newcomer);
+    if (missing != 0) {
+      return "it does not replace " + node.context.name(missing) +
+             ", without which its keys would have no majority; give it that member's rack and "
+             "tokens, or first bring that member back or remove it";
+    }
+  }
+  return {};
 }
 
 base::Result<void> request_change(Node& node, const Change& change) {

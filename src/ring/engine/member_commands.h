@@ -4,6 +4,8 @@
 // Threads: one.
 #pragma once
 
+#include <string>
+
 #include "core/base/result.h"
 #include "ring/members/change.h"
 #include "ring/model/report.h"
@@ -18,5 +20,7 @@ base::Result<void> change_members(Node& node, const OperatorCommand& command);
 base::Result<void> request_change(Node& node, const members::Change& change);
 /// It runs when a change is requested, and again just before it is proposed.
 base::Result<void> check_change(const Node& node, const members::Change& change);
+/// As members::Host::delay_of_addition().
+std::string delay_of_addition(const Node& node, const members::Change& change);
 
 }  // namespace kvferry::convergence

@@ -9,6 +9,28 @@
 
 namespace kvferry::convergence {
 
+void MembersHost::configure(const RingDescription& ring) {
+  const ring::RingOptions& options = ring.ring->options();
+  const std::string& ordering = node_.context.settings.options.ordering_datacenter;
+  configured_ = {.hash = static_cast<std::uint8_t>(options.hash),
+                 .distribution = static_cast<std::uint8_t>(options.distribution),
+                 .hash_tag = options.hash_tag,
+                 .buckets_hash = ring.buckets_hash,
+                 .ordering_datacenter = ordering.substr(0, kAddressBytesMax),
+                 .reads_at_dc_one = ring.read_level == ring::Consistency::DcOne,
+                 .writes_at_dc_one = ring.write_level == ring::Consistency::DcOne};
+}
+
+members::Profile MembersHost::profile() const {
+  members::Profile profile = configured_;
+  profile.proposes_failover = node_.failover.is_proposed_by_file();
+  if (node_.context.state.is_ready()) {
+    profile.servers = node_.context.state.figures().processes;
+    profile.servers.resize(std::min(profile.servers.size(), members::kProfileServersMax));
+  }
+  return profile;
+}
+
 members::LocalFacts MembersHost::facts() const {
   const LocalState& local = node_.context.state;
   const NodeState& state = local.get();
@@ -22,7 +44,9 @@ members::LocalFacts MembersHost::facts() const {
           .is_versioned = is_versioned,
           .has_versions = is_versioned && (has_records || !state.complete.empty()),
           .is_solo = state.is_solo,
-          .is_overdue = node_.context.is_overdue()};
+          .is_overdue = node_.context.is_overdue(),
+          .has_records = has_records,
+          .profile = profile()};
 }
 
 std::vector<RosterEntry> MembersHost::roster() const {
@@ -61,6 +85,10 @@ bool MembersHost::do_all_agree() const {
 
 base::Result<void> MembersHost::check(const members::Change& change) const {
   return check_change(node_, change);
+}
+
+std::string MembersHost::delay_of_addition(const members::Change& change) const {
+  return convergence::delay_of_addition(node_, change);
 }
 
 Stamp MembersHost::next_stamp(const Stamp& lower) {

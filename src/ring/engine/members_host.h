@@ -9,10 +9,14 @@
 namespace kvferry::convergence {
 
 struct Node;
+struct RingDescription;
 
 class MembersHost final : public members::Host {
  public:
   explicit MembersHost(Node& node) noexcept : node_(node) {}
+
+  /// Takes the settings of the node's profile.
+  void configure(const RingDescription& ring);
 
   members::LocalFacts facts() const override;
   std::vector<RosterEntry> roster() const override;
@@ -22,6 +26,7 @@ class MembersHost final : public members::Host {
   bool is_abandoned(std::string_view datacenter) const override;
   bool do_all_agree() const override;
   base::Result<void> check(const members::Change& change) const override;
+  std::string delay_of_addition(const members::Change& change) const override;
   Stamp next_stamp(const Stamp& lower) override;
 
   void send(NodeId link, const members::Hello& hello,
@@ -37,7 +42,10 @@ class MembersHost final : public members::Host {
   void wake_after(base::Millis delay) override;
 
  private:
+  members::Profile profile() const;
+
   Node& node_;
+  members::Profile configured_;
 };
 
 }  // namespace kvferry::convergence

@@ -5,7 +5,9 @@
 #include <fmt/format.h>
 
 #include "ring/engine/node.h"
+#include "ring/engine/quorum_advice.h"
 #include "ring/engine/ranges/replica/log_report.h"
+#include "ring/engine/setting_notices.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -40,6 +42,25 @@ Condition shown_condition_of(const Node& node) {
              : condition;
 }
 
+std::string_view exclusion_of(const Node& node) {
+  switch (shown_condition_of(node)) {
+    case Condition::Foreign:
+      return "its store and its seeds belong to different rings";
+    case Condition::Replaced:
+      return "another host has replaced it";
+    default:
+      break;
+  }
+  if (node.context.members.role() != members::Role::Unconfirmed) {
+    return {};
+  }
+  if (!node.context.members.list().exists()) {
+    return "its seeds name no other member";
+  }
+  // The members normally connect to a node that has just started.
+  return node.context.is_overdue() ? "the members have not reached it at its listed address" : "";
+}
+
 MemberReport report_member(const Node& node, NodeId id, const Roster::Member& member) {
   MemberReport report{
       .name = member.name,
@@ -61,6 +82,8 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
     report.records = status->records;
   } else if (peer != nullptr && peer->link == LinkState::Incapable) {
     report.condition = Condition::Off;
+  } else if (has_other_settings(node.context, id)) {
+    report.condition = Condition::Mismatched;
   } else if (!node.context.members.is_excluded()) {
     report.condition = node.context.members.notices().condition_at(id);
   }
@@ -183,7 +206,8 @@ std::string ordering_obstacle(const Node& node) {
   for (const std::string& one : names) {
     if (!one.empty() && one != ring::kLocalOrdering &&
         std::ranges::count(datacenters, one, &ring::Ring::Datacenter::name) == 0) {
-      return "updates fail because the ordering_datacenter " + one + " has no member";
+      return "updates fail because the ordering_datacenter " + one +
+             " has no member; correct it in all files, and restart the nodes";
     }
   }
   return node.failover.obstacle();
@@ -209,6 +233,24 @@ bool needs_scan(const Node& node, Condition condition) {
   return condition == Condition::Recovering && node.recovery.has_failed_scan();
 }
 
+/// Explains why the ring does not serve well, although nothing is wrong with this node.
+std::string ring_obstacle(const Node& node, Condition condition) {
+  std::string cause = node.fence.is_fenced() ? node.fence.obstacle() : ordering_obstacle(node);
+  if (cause.empty() && condition == Condition::Serving && node.context.members.list().exists()) {
+    cause = node.phases.disagreement();
+  }
+  if (cause.empty() && node.context.state.is_whole()) {
+    cause = advise_on_lost_majority(node);
+    cause = cause.empty() ? advise_on_blocked_peer(node) : cause;
+  }
+  if (!cause.empty() || condition != Condition::Serving) {
+    return cause;
+  }
+  cause = peer_obstacle(node);
+  return cause.empty() ? log_obstacle(node.context, node.directory, node.logs, node.protocol)
+                       : cause;
+}
+
 std::string obstacle_of(const Node& node, Condition condition) {
   // It goes first, because the advice to use `force` is wrong for a member that only needs repair.
   if (std::string cause = node.context.members.notices().obstacle();
@@ -217,6 +259,9 @@ std::string obstacle_of(const Node& node, Condition condition) {
   }
   if (condition == Condition::StoreDown) {
     return "the store cannot be used: " + node.context.state.closed_reason();
+  }
+  if (std::string cause = settings_obstacle(node.context); !cause.empty()) {
+    return cause;
   }
   if (has_become_unreachable(node)) {
     return "no other node can connect to this one; check that its firewall admits them to "
@@ -256,16 +301,7 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (!node.handover.obstacle().empty()) {
     return node.handover.obstacle();
   }
-  std::string cause = node.fence.is_fenced() ? node.fence.obstacle() : ordering_obstacle(node);
-  if (cause.empty() && condition == Condition::Serving && node.context.members.list().exists()) {
-    cause = node.phases.disagreement();
-  }
-  if (!cause.empty() || condition != Condition::Serving) {
-    return cause;
-  }
-  cause = peer_obstacle(node);
-  return cause.empty() ? log_obstacle(node.context, node.directory, node.logs, node.protocol)
-                       : cause;
+  return ring_obstacle(node, condition);
 }
 
 }  // namespace
@@ -279,7 +315,7 @@ Routing routing_of(const Node& node) {
           node.context.members.is_verifying() ? Phase::Starting : node.context.state.get().phase,
       .refuses_requests = node.phases.is_undecided(),
       .directory = node.context.members.directory(),
-      .is_excluded = node.context.members.role() >= members::Role::Replaced,
+      .exclusion = exclusion_of(node),
       .is_store_ready = node.context.state.is_ready() && !node.context.members.is_excluded(),
       .is_up_to_date = node.context.state.is_whole() && !node.context.members.is_excluded() &&
                        node.directory.is_on() && node.logs.are_up_to_date(),
@@ -351,6 +387,7 @@ Report report_of(const Node& node) {
   if (node.context.state.is_full() && report.store.write_refusal.empty()) {
     report.store.write_refusal = "it has just rejected a write; check its memory and size limits";
   }
+  add_setting_notices(node.context, report.notices);
   report.refuses_requests = node.phases.is_undecided() || node.context.members.is_excluded();
   report.replicas = replicas_of(node);
   report.protocol = node.directory.is_on() ? kLogProtocol : 1;

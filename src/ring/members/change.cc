@@ -64,6 +64,13 @@ void apply_one(ListedMember& member, const Change& change, const Stamp& now) {
 
 }  // namespace
 
+const ListedMember* find_member_at(const MemberList& list, std::string_view address) {
+  const auto found = std::ranges::find_if(list.members, [address](const ListedMember& member) {
+    return !member.has_left() && member.address == address;
+  });
+  return found == list.members.end() ? nullptr : &*found;
+}
+
 bool is_replacement(const MemberList& list, const Change& change) {
   return change.kind == Change::Kind::Add && list.find_present(id_of(change.entry)) != nullptr;
 }

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "ring/model/member_list.h"
 
@@ -31,6 +32,8 @@ struct Change {
   friend bool operator==(const Change&, const Change&) = default;
 };
 
+/// Returns the present member that is listed at the address, or null.
+const ListedMember* find_member_at(const MemberList& list, std::string_view address);
 /// Whether the change gives the place of a present member to another host.
 bool is_replacement(const MemberList& list, const Change& change);
 /// Whether the list already shows the result of the change, or makes it pointless.

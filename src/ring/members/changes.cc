@@ -108,11 +108,50 @@ std::string Changes::obstacle_of_newcomer(const Change& change) const {
   if (answer->role == Role::Replaced && !change.is_commanded && !answer->held_address.empty()) {
     return "it was replaced; stop it, or run `kvferry ring join` on it";
   }
-  if (!is_replacement(context_.list(), change)) {
-    return answer->can_join ? ""
-                            : "it cannot use its store, or its hash, hash_tag, distribution, "
-                              "ordering_datacenter or bucket types differ; see its status";
+  return is_replacement(context_.list(), change) ? obstacle_of_successor(change, *answer)
+                                                 : obstacle_of_further_member(change, *answer);
+}
+
+/// Returns the member whose host the newcomer is, or null. That member could never answer again
+/// once its host had joined under a second name, and would still count in every quorum.
+const ListedMember* Changes::find_renamed_member(const Change& change, const Hello& answer) const {
+  const MemberList& list = context_.list();
+  if (const ListedMember* const listed = find_member_at(list, change.address)) {
+    return listed;
   }
+  // Two spellings of an address may lead to one process.
+  for (const auto& [link, contact] : contacts_.all()) {
+    const bool is_same_process = contact.is_answered() && contact.process() == answer.process();
+    if (is_same_process && link == contact.node && list.find_present(link) != nullptr) {
+      return list.find_present(link);
+    }
+  }
+  // A host that gets a new address at each start is known only by its store. An operator may still
+  // add it, because a copy of a member's store is no proof that the member has gone.
+  return answer.profile && !change.is_commanded
+             ? find_member_at(list, answer.profile->store_held_at)
+             : nullptr;
+}
+
+std::string Changes::obstacle_of_further_member(const Change& change, const Hello& answer) const {
+  if (const ListedMember* const member = find_renamed_member(change, answer)) {
+    return "it has the address or the store of the member " + name_of(member->entry) +
+           "; correct the datacenter, rack and tokens in its file, or remove that member first";
+  }
+  if (answer.can_join) {
+    return context_.host.delay_of_addition(change);
+  }
+  const std::string settings =
+      name_differences(context_.facts.profile, answer.profile ? &*answer.profile : nullptr);
+  if (!answer.profile) {
+    return "it cannot use its store, or has another " + settings + "; see its status";
+  }
+  return settings.empty() ? "it cannot use its store, or reaches no member; see its status"
+                          : "it has another " + settings + "; correct its file, and restart it";
+}
+
+std::string Changes::obstacle_of_successor(const Change& change, const Hello& answer) const {
+  const NodeId id = id_of(change.entry);
   const Contact* const member = contacts_.find(id);
   const Hello* const holder = member == nullptr ? nullptr : member->present_answer();
   const bool is_untried = member == nullptr || member->is_pending();
@@ -120,8 +159,10 @@ std::string Changes::obstacle_of_newcomer(const Change& change) const {
   const bool is_learning = holder != nullptr && holder->role == Role::Unconfirmed &&
                            holder->ring_id() == context_.ring_id() &&
                            holder->list.version < context_.list().version;
-  // A member that has only moved keeps its place, and the node is about to reach it there.
-  const bool has_moved = answer->held_address == context_.list().find(id)->address;
+  // A member that has only moved keeps its place if discovery gives its new address, because the
+  // node is about to reach it there. Otherwise only this change can bring it back.
+  const bool has_moved = answer.held_address == context_.list().find(id)->address &&
+                         context_.discovered_address(id) == change.address;
   return is_untried || is_learning || has_moved
              ? "this node is looking for the member; wait a moment"
              : "";
@@ -275,8 +316,12 @@ void Changes::step() {
     // Replacements go alone, because they may need no majority. A new member always needs one, so
     // it waits for the next generation.
     std::erase_if(changes, std::not_fn(replaces));
-  } else if (const std::optional<Change> move = find_move()) {
-    changes.push_back(*move);
+  } else {
+    // Members are added one at a time, because a range whose owners are all new cannot serve.
+    changes.resize(std::min<std::size_t>(changes.size(), 1));
+    if (const std::optional<Change> move = find_move()) {
+      changes.push_back(*move);
+    }
   }
   // An accepted list may have been decided by a proposer that has stopped since. A round without a
   // change completes it, or drops it.

@@ -47,6 +47,9 @@ class Changes {
 
  private:
   std::string obstacle_of_newcomer(const Change& change) const;
+  std::string obstacle_of_further_member(const Change& change, const Hello& answer) const;
+  std::string obstacle_of_successor(const Change& change, const Hello& answer) const;
+  const ListedMember* find_renamed_member(const Change& change, const Hello& answer) const;
   std::string obstacle_of_ring(const Change& change) const;
   bool is_reachable(NodeId id) const;
   bool leaves_no_voter_out(const std::vector<Change>& changes) const;

@@ -47,6 +47,7 @@ bool Identity::on_store_opened(const NodeState* stored, bool is_own, bool is_int
     first_opening_ = has_records ? FirstOpening::WithRecords : FirstOpening::Empty;
   }
   had_versions_ = stored != nullptr && shows_versions(*stored, has_records);
+  store_held_at_ = stored == nullptr || is_own ? "" : stored->members.held_address;
   if (stored == nullptr) {
     return true;
   }
@@ -202,6 +203,31 @@ void Identity::review_displacement() {
   }
 }
 
+/// Notes whether a ring counts this node as its member, while the node began empty and reaches no
+/// other one. It must not serve as a ring of its own then, or both would grant the same lock. The
+/// claim stands until some seed answers, because the callers may be cut off later.
+void Identity::review_claim() {
+  const auto is_answered = [](const auto& one) { return one.second.is_answered(); };
+  if (context_.ring_id() != 0 || std::ranges::any_of(contacts_.all(), is_answered)) {
+    is_claimed_ = false;
+    return;
+  }
+  const auto claims = [this](const Caller& caller) {
+    const Hello& hello = caller.hello;
+    if (!hello.list.exists() || hello.role != Role::Member) {
+      return false;
+    }
+    // A ring also calls the hosts that a wrong seed names, which must not stop a ring of one. An
+    // earlier release does not say why it calls, so it stops only a node that has no keys.
+    return hello.profile ? hello.profile->lists_receiver
+                         : hello.format == kFirstHelloFormat && !context_.facts.has_records;
+  };
+  const bool is_alone = context_.discovered.empty() || context_.facts.is_solo;
+  if (is_alone && began_empty() && std::ranges::any_of(contacts_.callers(), claims)) {
+    is_claimed_ = true;
+  }
+}
+
 Role Identity::find_role() {
   // A store is foreign if most seeds belong to another ring, and no member has confirmed its own.
   // One seed is not enough, because that may be the stranger.
@@ -214,7 +240,7 @@ Role Identity::find_role() {
     return Role::Foreign;
   }
   if (!context_.list().exists()) {
-    return Role::Member;
+    return is_claimed_ ? Role::Unconfirmed : Role::Member;
   }
   const ListedMember* const listed = context_.list().find_present(context_.self);
   if (listed == nullptr) {
@@ -287,6 +313,7 @@ void Identity::review() {
     is_confirmed_ = is_confirmed_ || confirms_own_ring(contact);
   }
   review_displacement();
+  review_claim();
   context_.role = find_role();
 }
 
@@ -373,12 +400,14 @@ bool Identity::may_merge_with(const Contact& contact) const {
   if (contact.link() == LinkState::Incapable) {
     return context_.facts.is_solo;  // Such a ring has yet to switch convergence on.
   }
+  // A member must not join again under a mistyped name.
+  if (std::ranges::any_of(contacts_.all(), [&](const auto& other) {
+        return other.first == other.second.node && other.second.address == contact.address;
+      })) {
+    return false;
+  }
   if (contact.is_answered() && contact.is_earlier_release()) {
-    // The node refuses an address that a member already has. An earlier release does not give its
-    // name, so that member could otherwise join again under a mistyped one.
-    return context_.ring_id() == 0 && std::ranges::none_of(contacts_.all(), [&](const auto& other) {
-             return other.first == other.second.node && other.second.address == contact.address;
-           });
+    return context_.ring_id() == 0;
   }
   const Hello* const answer = contact.present_answer();
   if (answer == nullptr || answer->ring_id() != context_.ring_id() || answer->is_excluded()) {

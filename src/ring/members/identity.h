@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <string>
 
 #include "ring/members/contacts.h"
 #include "ring/members/ports.h"
@@ -34,6 +35,9 @@ class Identity {
   bool on_store_opened(const NodeState* stored, bool is_own, bool is_intact, bool has_records);
   /// Whether the store holds the versions of some ring, so that the node is not empty.
   bool has_versions() const noexcept { return context_.facts.has_versions || had_versions_; }
+
+  /// As in Profile.
+  const std::string& store_held_at() const noexcept { return store_held_at_; }
 
   /// Returns a list that this node should take from the answers, or null.
   const MemberList* find_better_list() const;
@@ -70,6 +74,7 @@ class Identity {
   std::optional<RingId> find_ring_to_join() const;
   bool may_adopt(const MemberList& list, std::optional<RingId> ring_to_join) const;
   void review_displacement();
+  void review_claim();
   void follow_into_ring(const Contact& contact);
   bool confirms_own_ring(const Contact& member) const;
   Role find_role();
@@ -77,12 +82,14 @@ class Identity {
   Context& context_;
   const Contacts& contacts_;
   Stamp stored_incarnation_;  // What the store had when this process first read it.
+  std::string store_held_at_;
   std::optional<RingId> ring_to_join_;
   /// The processes that had versions but no id when this node trusted them.
   std::set<std::uint32_t> sources_;
   FirstOpening first_opening_ = FirstOpening::Pending;
   bool had_versions_ = false;  // The store had versions when it was last opened.
   bool is_displaced_ = false;
+  bool is_claimed_ = false;  // See review_claim().
   bool has_foreign_store_ = false;
   bool is_confirmed_ = false;
 };

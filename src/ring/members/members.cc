@@ -372,7 +372,8 @@ Hello Members::compose() const {
   const LocalFacts& facts = context_.facts;
   const bool lacks_id = context_.ring_id() == 0;
   const auto is_usable = [this](const auto& one) { return context_.host.is_responsive(one.first); };
-  return {.clock = context_.host.next_stamp({}),
+  return {.format = context_.settings.protocol < kTailProtocol ? kFirstHelloFormat : kHelloFormat,
+          .clock = context_.host.next_stamp({}),
           .entry = context_.own,
           .address = context_.own_address,
           .store = context_.settings.store_name.substr(0, kAddressBytesMax),
@@ -401,6 +402,11 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
   hello.seen_process =
       seen != nullptr && seen->ring_id() == context_.ring_id() ? seen->process() : 0;
   hello.admits = theirs != nullptr && admits(claim_of(*theirs));
+  if (theirs != nullptr && std::min(theirs->format, hello.format) > kFirstHelloFormat) {
+    Profile& profile = hello.profile.emplace(context_.facts.profile);
+    profile.store_held_at = identity_.store_held_at();
+    profile.lists_receiver = list().find_present(receiver) != nullptr;
+  }
 }
 
 void Members::ask(NodeId link, Contact& contact, Hello hello) {
@@ -477,6 +483,9 @@ Directory Members::make_directory() const {
 }
 
 void Members::tick() {
+  if (context_.host.facts().profile != context_.facts.profile) {
+    touch();
+  }
   contacts_.forget_callers_before(context_.environment.now() -
                                   (context_.settings.status_interval * kCallerIntervalsMax));
   for (auto& [link, contact] : contacts_.all()) {
@@ -541,6 +550,15 @@ std::string Members::address_of(NodeId member) const {
     return listed->address;
   }
   return std::string(context_.discovered_address(member));
+}
+
+const Profile* Members::profile_of(NodeId member) const {
+  if (member == context_.self) {
+    return &context_.facts.profile;
+  }
+  const Contact* const contact = contacts_.find(member);
+  const Hello* const answer = is_open(member) ? contact->present_answer() : nullptr;
+  return answer != nullptr && answer->profile ? &*answer->profile : nullptr;
 }
 
 bool Members::is_dialing(NodeId member) const {

@@ -80,6 +80,8 @@ class Members {
                ? contact->answer()->client_ports
                : ClientPorts{};
   }
+  /// Returns this node's own profile, or that of an open member that has sent one, or else null.
+  const Profile* profile_of(NodeId member) const;
   /// Whether the member's connection goes to that address already.
   bool is_dialing(NodeId member) const;
   /// Returns null while discovery alone names the members.

@@ -12,10 +12,12 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
   };
   Hello hello;
   Decoder decoder(bytes);
-  if (!decoder.get(hello)) {
+  const auto get_all = [&decoder](auto&... field) { return (decoder.get(field) && ...); };
+  if (!std::apply(get_all, Hello::first_fields(hello)) ||
+      (hello.format > kFirstHelloFormat && !decoder.get(hello.profile))) {
     return problem("the hello is incomplete");
   }
-  if (hello.format == 0 || (hello.format == kHelloFormat && !decoder.rest().empty())) {
+  if (hello.format == 0 || (hello.format <= kHelloFormat && !decoder.rest().empty())) {
     return problem("the hello does not have the length of its format");
   }
   if (hello.process() == 0 || hello.role > Role::Foreign || !is_well_formed(hello.entry)) {
@@ -27,6 +29,9 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
       kAddressBytesMax) {
     return problem("the hello has a name or address of more than " +
                    std::to_string(kAddressBytesMax) + " bytes");
+  }
+  if (hello.profile && !is_well_formed(*hello.profile)) {
+    return problem("the profile in the hello has too long a name, or too many servers");
   }
   const bool lacks_id = hello.list.exists() && hello.ring_id() == 0;
   if (lacks_id || (!hello.list.members.empty() && !is_well_formed(hello.list))) {

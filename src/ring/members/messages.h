@@ -5,11 +5,13 @@
 
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
 
 #include "core/base/result.h"
+#include "ring/members/profile.h"
 #include "ring/model/client_ports.h"
 #include "ring/model/environment.h"
 #include "ring/model/member_list.h"
@@ -19,14 +21,16 @@ namespace kvferry::convergence::members {
 /// Marks the Envelope of a Hello. No ring reaches this epoch, and an earlier release refuses a
 /// message of another epoch without a complaint.
 inline constexpr Stamp kHelloEpoch{.time = std::numeric_limits<std::uint64_t>::max()};
-/// A later format may only append fields.
-inline constexpr std::uint8_t kHelloFormat = 1;
+/// A later format may only append fields. A node of protocol 4 sends format 2, and appends its
+/// Profile for a receiver that has sent that format too.
+inline constexpr std::uint8_t kHelloFormat = 2;
+inline constexpr std::uint8_t kFirstHelloFormat = 1;
 
 /// What a process is to the ring, by its own knowledge.
 enum class Role : std::uint8_t {
   Member,
   Outside,      // Its name is not that of a present member. It passes its clients' requests on.
-  Unconfirmed,  // Its name is that of a member, but no node has reached it at the listed address.
+  Unconfirmed,  // Its name is that of a member, but it and the members have not reached each other.
   Replaced,     // Another host has its place.
   Foreign,      // Its store belongs to another ring than its seeds do.
 };
@@ -57,12 +61,17 @@ struct Hello {
   std::string dialed{};            // In a request, the address to which the sender has connected.
   std::uint32_t seen_process = 0;  // The process that answers for the receiver's name, or 0.
   bool admits = false;             // The sender would answer the receiver's Status.
+  std::optional<Profile> profile{};
 
   RingId ring_id() const noexcept { return list.version.ring_id; }
   std::uint32_t process() const noexcept { return clock.origin; }
   bool is_excluded() const noexcept { return role > Role::Outside; }
 
   static auto fields(auto& self) {
+    return std::tuple_cat(first_fields(self), std::tie(self.profile));
+  }
+  /// Returns the fields of format 1.
+  static auto first_fields(auto& self) {
     return std::tie(self.format, self.clock, self.entry, self.address, self.store, self.list,
                     self.pending_id, self.held_address, self.incarnation, self.role,
                     self.has_versions, self.is_solo, self.can_join, self.asks_to_join,

@@ -16,18 +16,40 @@ Notice notice_of(Kind kind, std::string node, std::string address, std::string_v
   return {kind, std::move(node), std::move(address), fmt::format("{} {}", subject, text)};
 }
 
+/// The node cannot tell whether its store or its seeds are wrong, so the advice that erases nothing
+/// comes first.
 std::string foreign_store_text(std::string_view store) {
   return fmt::format(
-      "has the store of another ring ({}), which it neither uses nor changes; stop that node, give "
-      "it an empty store and start it again, or correct its seeds",
+      "has the store of another ring than its seeds name ({}), which it neither uses nor changes; "
+      "correct its seeds if they are wrong, and otherwise stop that node, give it an empty store "
+      "and start it again",
       store);
 }
+
+constexpr std::string_view kClaimedText =
+    "is called as a member of a ring, but its seeds name no other member, so it refuses requests; "
+    "correct its seeds, or if it should be a ring of its own, remove it from that ring and restart "
+    "it";
 
 constexpr std::string_view kReplacedText =
     "has been replaced by another host, and stays out of the ring; stop it, or to give it its "
     "place back, stop its successor and run `kvferry ring join` on it";
 
 }  // namespace
+
+std::string Notices::advise_outsider() const {
+  const ListedMember* member = find_member_at(context_.list(), context_.own_address);
+  if (member == nullptr) {
+    member = find_member_at(context_.list(), identity_.store_held_at());
+  }
+  if (member == nullptr) {
+    return "is not a member yet; run `kvferry ring add` on a member";
+  }
+  return fmt::format(
+      "is not a member, but has the address or the store of {}; correct the datacenter, rack and "
+      "tokens in its file, or remove that member and run `kvferry ring add`",
+      name_of(member->entry));
+}
 
 std::optional<Notice> Notices::about_self() const {
   const auto own = [this](Kind kind, std::string_view text) {
@@ -40,13 +62,16 @@ std::optional<Notice> Notices::about_self() const {
     case Role::Replaced:
       return own(Kind::Replaced, kReplacedText);
     case Role::Unconfirmed:
+      if (listed == nullptr) {
+        return own(Kind::Proposed, kClaimedText);
+      }
       return own(Kind::Proposed,
                  fmt::format("has not been reached at {}, where the ring lists that member; if it "
                              "is a replacement, run `kvferry ring add` on a member",
                              listed->address));
     case Role::Outside:
       if (listed == nullptr) {
-        return own(Kind::Proposed, "is not a member yet; run `kvferry ring add` on a member");
+        return own(Kind::Proposed, advise_outsider());
       }
       break;
     case Role::Member:
@@ -81,12 +106,22 @@ std::optional<Notice> Notices::about(const Contact& contact) const {
   if (answer->role == Role::Foreign) {
     return there(Kind::ForeignStore, foreign_store_text(answer->store));
   }
+  if (answer->role == Role::Unconfirmed && !answer->list.exists()) {
+    return there(Kind::Stranger, kClaimedText);
+  }
   const bool has_own_data = answer->is_solo && context_.ring_id() != 0;
   if (identity_.is_stranger(contact) || has_own_data) {
     return there(Kind::Stranger,
                  fmt::format("belongs to another ring, with its store in {}; correct the seeds, or "
                              "stop that node and give it an empty store",
                              answer->store));
+  }
+  // add_proposals() reports a probe that leads to another node.
+  if (id_of(answer->entry) != contact.node && contacts_.find(contact.node) == &contact) {
+    return there(Kind::Settings,
+                 fmt::format("answers as {}; correct the datacenter, rack and tokens in its file "
+                             "and restart it, or correct the seeds if it has moved",
+                             name_of(answer->entry)));
   }
   if (answer->role == Role::Replaced) {
     return there(Kind::Replaced, kReplacedText);
@@ -111,8 +146,11 @@ std::optional<Notice> Notices::about(const Hello& caller) const {
   if (caller.role == Role::Replaced) {
     return there(Kind::Replaced, kReplacedText);
   }
-  if (caller.role == Role::Unconfirmed ||
-      (caller.role == Role::Outside && context_.list().find(id_of(caller.entry)) == nullptr)) {
+  // A member's host that calls under another name is reported at that member's address.
+  const bool is_newcomer = caller.role == Role::Outside &&
+                           context_.list().find(id_of(caller.entry)) == nullptr &&
+                           find_member_at(context_.list(), caller.address) == nullptr;
+  if (caller.role == Role::Unconfirmed || is_newcomer) {
     return there(Kind::Proposed,
                  "calls this ring and is not a member; add it with `kvferry ring add`, or stop it");
   }
@@ -228,6 +266,9 @@ Condition Notices::condition_at(NodeId member) const {
   const std::optional<Notice> notice = contact == nullptr ? std::nullopt : about(*contact);
   if (notice && notice->kind == Kind::ForeignStore) {
     return Condition::Foreign;
+  }
+  if (notice && notice->kind == Kind::Settings) {
+    return Condition::Mismatched;
   }
   return notice && notice->kind == Kind::Stranger ? Condition::Stranger : Condition::Down;
 }

@@ -24,7 +24,8 @@ class Notices {
   std::vector<Notice> all() const;
   /// Explains why this node, or a member that it reaches, cannot take part; empty if all can.
   std::string obstacle() const;
-  /// Returns Foreign or Stranger if such a process answers at the member's address, or else Down.
+  /// Returns Foreign, Stranger or Mismatched if such a process answers at the member's address, or
+  /// else Down.
   Condition condition_at(NodeId member) const;
   /// Returns a member whose address the seeds lack or give wrongly, or null.
   const ListedMember* find_stale_seed() const;
@@ -32,6 +33,7 @@ class Notices {
  private:
   std::optional<Notice> about_self() const;
   std::optional<Notice> about(const Contact& contact) const;
+  std::string advise_outsider() const;
   std::optional<Notice> about(const Hello& caller) const;
   void add_proposals(std::vector<Notice>& notices) const;
   void add_stale_seeds(std::vector<Notice>& notices) const;

@@ -29,6 +29,8 @@ struct LocalFacts {
   bool has_versions = false;  // It has also been complete, or holds records.
   bool is_solo = false;       // As in NodeState.
   bool is_overdue = false;    // The node has waited long enough for its first answers.
+  bool has_records = false;
+  Profile profile{};  // Without the fields that this module knows itself.
 };
 
 struct HelloResult {
@@ -52,6 +54,8 @@ class Host {
   virtual bool do_all_agree() const = 0;
   /// Refuses a change that would lose data or leave no valid ring. The error is for the operator.
   virtual base::Result<void> check(const Change& change) const = 0;
+  /// Explains why a further member must wait for the present ones; empty if it need not.
+  virtual std::string delay_of_addition(const Change& change) const = 0;
   /// Returns a stamp that exceeds `lower`, all earlier results and all known incarnations.
   virtual Stamp next_stamp(const Stamp& lower) = 0;
 

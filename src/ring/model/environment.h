@@ -74,7 +74,7 @@ constexpr Channel channel_of(MessageType type) noexcept {
 
 enum class LinkState : std::uint8_t {
   Untried,    // The first connection attempt has not ended yet.
-  Refused,    // The peer's machine refuses connections, so the node does not run.
+  Refused,    // Connections are refused: the node does not run, or a firewall rejects them.
   TlsFailed,  // The peer runs, but the TLS handshake fails.
   Down,       // At least one channel is not connected.
   Incapable,  // The peer answers, but does not have convergence on.

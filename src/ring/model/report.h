@@ -30,16 +30,17 @@ enum class Condition : std::uint8_t {
   Leaving,  // It hands its ranges over.
   Left,     // It owns nothing, and can be stopped.
   // A Status carries none of the following.
-  Foreign,   // Its store belongs to another ring.
-  Replaced,  // Another host has its place.
-  Proposed,  // The members have not added it.
-  Down,      // Only of peers: this node cannot reach it.
-  Off,       // Only of peers: it runs without `convergence: on`.
-  Stranger,  // Only of peers: a node of another ring answers at its address.
+  Foreign,     // Its store belongs to another ring.
+  Replaced,    // Another host has its place.
+  Proposed,    // The members have not added it.
+  Down,        // Only of peers: this node cannot reach it.
+  Off,         // Only of peers: it runs without `convergence: on`.
+  Stranger,    // Only of peers: a node of another ring answers at its address.
+  Mismatched,  // Only of peers: it answers under another name, or with other ring settings.
 };
-inline constexpr std::array<std::string_view, 14> kConditionNames = {
-    "starting", "waiting", "store_down", "recovering", "adopting", "serving", "leaving",
-    "left",     "foreign", "replaced",   "proposed",   "down",     "off",     "stranger"};
+inline constexpr std::array<std::string_view, 15> kConditionNames = {
+    "starting", "waiting",  "store_down", "recovering", "adopting", "serving",  "leaving",   "left",
+    "foreign",  "replaced", "proposed",   "down",       "off",      "stranger", "mismatched"};
 
 constexpr std::string_view name_of(Condition condition) noexcept {
   return kConditionNames.at(static_cast<std::size_t>(condition));
@@ -163,6 +164,8 @@ struct Notice {
     StaleSeeds,
     Tls,
     Certificate,
+    Settings,
+    SharedStore,
   };
 
   Kind kind = Kind::Stranger;
@@ -171,8 +174,9 @@ struct Notice {
   std::string text{};  // A sentence with the host, the problem and the way out.
 };
 
-inline constexpr std::array<std::string_view, 7> kNoticeNames = {
-    "foreign_store", "stranger", "replaced", "proposed", "stale_seeds", "tls", "certificate"};
+inline constexpr std::array<std::string_view, 9> kNoticeNames = {
+    "foreign_store", "stranger",    "replaced", "proposed",    "stale_seeds",
+    "tls",           "certificate", "settings", "shared_store"};
 
 struct Report {
   std::string name{};

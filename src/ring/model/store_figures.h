@@ -6,8 +6,19 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <tuple>
+#include <vector>
 
 namespace kvferry::convergence {
+
+/// A server that cannot record which node uses it, so that the nodes compare these values instead.
+struct ServerProcess {
+  std::uint64_t hash = 0;  // Of its process id, its start time, and its port or path.
+  std::string host{};      // Its IP address; empty for loopback or a Unix socket.
+
+  static auto fields(auto& self) { return std::tie(self.hash, self.host); }
+  friend bool operator==(const ServerProcess&, const ServerProcess&) = default;
+};
 
 struct StoreFigures {
   std::uint64_t items = 0;
@@ -24,6 +35,7 @@ struct StoreFigures {
   std::string write_refusal{};
   /// Why the store cannot list its keys, and what an operator can do; empty if it can.
   std::string scan_refusal{};
+  std::vector<ServerProcess> processes{};  // Only of memcached servers.
 };
 
 }  // namespace kvferry::convergence

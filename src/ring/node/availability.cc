@@ -39,8 +39,9 @@ int spare_at(Consistency level, ReplicaField available, const NodePlan& plan,
 
 int spare_in_ordering_datacenter(const NodePlan& plan, const convergence::OrderingReport& ordering,
                                  std::span<const ReplicaCount> counts) {
-  const std::string& name =
-      ordering.failovers == 0 ? plan.config.convergence.ordering_datacenter : ordering.datacenter;
+  const std::string& name = ordering.datacenter.empty()
+                                ? plan.config.convergence.ordering_datacenter
+                                : ordering.datacenter;
   const bool is_local = name == kLocalOrdering || (name.empty() && counts.size() == 1);
   const auto count = std::ranges::find(
       counts, is_local ? local_count(plan, counts).datacenter : name, &ReplicaCount::datacenter);
@@ -117,7 +118,7 @@ bool awaits_ordered_start(const NodePlan& plan, const PeerSet& reachable,
 std::string_view unready_state_of(const NodePlan& plan, const convergence::Report* report,
                                   const ReplicaCount& local, bool is_starting_in_order) {
   using enum convergence::Condition;
-  if (plan.is_excluded && report != nullptr) {
+  if (!plan.exclusion.empty() && report != nullptr) {
     return convergence::name_of(report->condition);
   }
   if (!plan.is_member() || (report == nullptr && plan.state != NodeState::Normal)) {

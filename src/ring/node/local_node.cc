@@ -130,7 +130,13 @@ bool LocalNode::refuse_if_not_member(call::Call& call) const {
   if (plan.is_member()) [[likely]] {
     return false;
   }
-  fail_call(call, Failure::Refused, is_redis(plan.config));
+  if (plan.exclusion.empty()) {
+    fail_call(call, Failure::Refused, is_redis(plan.config));
+    return true;
+  }
+  const std::string text = "kvferry: this node is kept out of the ring, because " +
+                           std::string(plan.exclusion) + "; see `kvferry ring status` on it";
+  fail_call(call, text, to_call_failure(Failure::Refused), is_redis(plan.config));
   return true;
 }
 

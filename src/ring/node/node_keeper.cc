@@ -151,15 +151,16 @@ void NodeKeeper::set_state(NodeState state) {
   context_.publish();
 }
 
-void NodeKeeper::set_membership(bool knows_members, bool has_lost_token, bool is_excluded) {
+void NodeKeeper::set_membership(bool knows_members, bool has_lost_token,
+                                std::string_view exclusion) {
   if (knows_members == plan_->knows_members && has_lost_token == plan_->has_lost_token &&
-      is_excluded == plan_->is_excluded) {
+      exclusion == plan_->exclusion) {
     return;
   }
   auto plan = std::make_shared<NodePlan>(*plan_);
   plan->knows_members = knows_members;
   plan->has_lost_token = has_lost_token;
-  plan->is_excluded = is_excluded;
+  plan->exclusion = exclusion;
   plan->state = shown_state(plan->state, *plan);
   plan_ = std::move(plan);
   context_.publish();
@@ -294,7 +295,7 @@ void NodeKeeper::follow_members() {
                        "requests; stop it, or claim the tokens again with /state/normal",
                        {{"node", config().label()}});
   }
-  set_membership(plan_->knows_members, has_lost_token, plan_->is_excluded);
+  set_membership(plan_->knows_members, has_lost_token, plan_->exclusion);
 }
 
 /// Once a majority decides on the members, a claim in gossip is only a proposal.
@@ -374,7 +375,7 @@ base::Result<void> NodeKeeper::open_provider(NodePlan& plan) {
 /// ring shrinks, and starts only when its ring is complete.
 void NodeKeeper::follow_provider(const Peers& peers) {
   if (!peers) {
-    set_membership(plan_->knows_members, true, plan_->is_excluded);
+    set_membership(plan_->knows_members, true, plan_->exclusion);
   }
   NodeConfig told = config();
   told.seeds = peers.value_or(std::vector<Seed>());
@@ -384,7 +385,7 @@ void NodeKeeper::follow_provider(const Peers& peers) {
     change_places(places_of(told));
   }
   if (peers) {
-    set_membership(true, has_lost_token_to_gossip(), plan_->is_excluded);
+    set_membership(true, has_lost_token_to_gossip(), plan_->exclusion);
   }
 }
 

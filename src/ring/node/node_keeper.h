@@ -81,7 +81,8 @@ class NodeKeeper {
   void on_peer_failed(const PeerPlace& peer);
 
   /// Takes what the convergence engine has decided; see convergence::Routing.
-  void follow_engine(std::shared_ptr<const convergence::Directory> directory, bool is_excluded);
+  void follow_engine(std::shared_ptr<const convergence::Directory> directory,
+                     std::string_view exclusion);
 
   // Operators' commands.
 
@@ -163,7 +164,7 @@ class NodeKeeper {
   bool has_lost_token_to_gossip() const;
   /// Publishes these flags of NodePlan if one has changed. NORMAL becomes JOINING while the node is
   /// not a member, and the other states stay.
-  void set_membership(bool knows_members, bool has_lost_token, bool is_excluded);
+  void set_membership(bool knows_members, bool has_lost_token, std::string_view exclusion);
   void merge_seeds(const std::vector<Seed>& seeds);
   void send_round(const GossipRound& round, std::uint64_t random);
   void tell_outsider(const GossipAddress& target, std::string_view payload, std::uint64_t random);

@@ -174,15 +174,14 @@ void NodeKeeper::change_places(std::vector<Place> places) {
 }
 
 void NodeKeeper::follow_engine(std::shared_ptr<const convergence::Directory> directory,
-                               bool is_excluded) {
+                               std::string_view exclusion) {
   if (std::exchange(directory_, std::move(directory)) != directory_) {
     auto plan = std::make_shared<NodePlan>(*plan_);
     const base::Result<void> made = set_places(*plan);
     publish_places(std::move(plan), made);
   }
   set_membership(plan_->knows_members,
-                 talk_ == nullptr ? plan_->has_lost_token : has_lost_token_to_gossip(),
-                 is_excluded);
+                 talk_ == nullptr ? plan_->has_lost_token : has_lost_token_to_gossip(), exclusion);
 }
 
 void NodeKeeper::publish_places(std::shared_ptr<NodePlan> plan, const base::Result<void>& made) {

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/net/address.h"
@@ -96,10 +97,10 @@ struct NodePlan {
   bool knows_members = true;
   /// Another node holds this node's place in the ring, according to gossip or etcd.
   bool has_lost_token = false;
-  bool is_excluded = false;  // The engine has found the node foreign or replaced.
+  std::string_view exclusion{};  // As in convergence::Routing.
 
   /// A node that is not a member refuses all requests of clients and peers, whatever its state.
-  bool is_member() const noexcept { return knows_members && !has_lost_token && !is_excluded; }
+  bool is_member() const noexcept { return knows_members && !has_lost_token && exclusion.empty(); }
 };
 
 }  // namespace kvferry::ring

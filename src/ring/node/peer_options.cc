@@ -49,7 +49,7 @@ std::string suspension_of(const NodePlan& plan) {
   // A node that does not know the members yet is JOINING, and the engine waits for them itself.
   // So is an excluded node, whose engine must notice when its store is emptied.
   if (plan.state == NodeState::Normal || !plan.knows_members ||
-      (plan.is_excluded && plan.state == NodeState::Joining)) {
+      (!plan.exclusion.empty() && plan.state == NodeState::Joining)) {
     return {};
   }
   return "the node's state is " + std::string(dnode::name_of(plan.state)) +
@@ -104,7 +104,9 @@ convergence::EnginePlan engine_plan_of(const NodePlan& plan) {
                                           .buckets = buckets,
                                           .buckets_hash = hash_of(buckets),
                                           .is_known = plan.knows_members,
-                                          .own_address = own.names_host() ? own.to_string() : ""},
+                                          .own_address = own.names_host() ? own.to_string() : "",
+                                          .read_level = plan.levels.read,
+                                          .write_level = plan.levels.write},
                                  .timeout_factor = plan.tuning.timeout_factor,
                                  .suspended_because = suspension_of(plan)};
   const auto connect = [&](convergence::NodeId link, const RingNode& node, const PeerPlace& place) {

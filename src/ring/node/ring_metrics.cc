@@ -278,7 +278,7 @@ constexpr auto kConvergenceMetrics = metric_table<Report>(
          "The generation of the list of members; 0 while the ring has no id"},
         {notice_counts, "", "kvferry_ring_notices",
          "Hosts that `kvferry ring status` names: `foreign_store`, `stranger`, `replaced`, "
-         "`proposed`, `stale_seeds`, `tls` or `certificate`",
+         "`proposed`, `stale_seeds`, `tls`, `certificate`, `settings` or `shared_store`",
          "kind"},
         {notice_texts, "notices"},
         {[](const Report& report) { return !report.blocked_by.empty(); }, "",

@@ -43,7 +43,8 @@ NodeStoreOptions store_options_of(const EngineSetup& setup, const EnginePlan& pl
   return {.is_redis = setup.is_redis,
           .version_db = options.version_db,
           .table_bytes_max = options.version_memory_limit_bytes,
-
+          .state_owner = state_owner_of(id_of(plan.ring.ring->nodes()[plan.ring.self]),
+                                        plan.ring.ring->options()),
           .hash_tag = plan.ring.ring->options().hash_tag,
           .scripts = &hub.scripts()};
 }

@@ -48,6 +48,14 @@ struct MemcachedIdentity {
   }
 };
 
+ServerProcess process_at(const net::Address& address, const MemcachedIdentity& identity) {
+  const std::string text = address.to_string();
+  const std::size_t port_at = address.is_unix() ? 0 : text.rfind(':');
+  const bool is_loopback = text.starts_with("127.") || text.starts_with("[::1]");
+  return {.hash = hash_bytes(encode(identity.started_at) + text.substr(port_at), identity.pid),
+          .host = is_loopback ? "" : text.substr(0, port_at)};
+}
+
 class MemcachedStore final : public TableStore, private StoreChannel, private backend::SessionHost {
  public:
   MemcachedStore(const StoreContext& context, const pool::PoolSnapshot& pool, std::size_t index)
@@ -157,6 +165,7 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
       close("the server has not yet closed an earlier connection that may still change items");
       return;
     }
+    process_ = process_at(session_.endpoint().address, MemcachedIdentity::in(stats, settings));
     adopt_identity(stats, settings);
     std::string deletes;
     const std::size_t count = append_unsettled_deletes(deletes);
@@ -209,7 +218,8 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
                     .item_bytes_max = stat_number(settings, "STAT item_size_max"),
                     .scan_refusal = can_list_keys_ ? ""
                                                    : "memcached does not list its keys; restart it "
-                                                     "without -X and with its LRU crawler"},
+                                                     "without -X and with its LRU crawler",
+                    .processes = {process_}},
                    server_count_);
   }
 
@@ -241,6 +251,7 @@ class MemcachedStore final : public TableStore, private StoreChannel, private ba
   backend::ServerSession session_;
   MemcachedDump dump_;
   MemcachedIdentity identity_;
+  ServerProcess process_;
   base::SteadyTime asked_at_{};
   bool can_list_keys_ = true;
   bool has_extstore_ = false;

@@ -306,6 +306,7 @@ class PoolStore final : public NodeStore {
       if (part.table_room_bytes) {
         sum.table_room_bytes = sum.table_room_bytes.value_or(0) + *part.table_room_bytes;
       }
+      sum.processes.insert(sum.processes.end(), part.processes.begin(), part.processes.end());
       has_limit = has_limit && part.limit_bytes != 0;
       if (!part.write_refusal.empty()) {
         sum.write_refusal = labelled(member->index, part.write_refusal);

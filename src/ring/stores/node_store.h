@@ -46,6 +46,7 @@ struct NodeStoreOptions {
   bool is_redis = true;  // The ring's protocol; otherwise memcached's.
   std::uint32_t version_db = 15;
   std::uint64_t table_bytes_max = 0;  // `version_memory_limit`; 0 means the store's own limit.
+  std::uint64_t state_owner = 0;      // The NodeState::owner of this node's states; 0 accepts any.
 
   std::string hash_tag{};            // The ring's.
   ScriptCatalog* scripts = nullptr;  // It outlives the store. Null gives the store its own.

@@ -81,13 +81,19 @@ void add_unsettled_keys(std::string_view reply, std::vector<std::string>& keys) 
 
 }  // namespace
 
+RedisIdentity::RedisIdentity(RedisLink& link, OnOpened on_opened, OnMeasured on_measured)
+    : link_(link),
+      on_opened_(on_opened),
+      on_measured_(on_measured),
+      tenancy_(connection_name(link), link.context.options.state_owner) {}
+
 void RedisIdentity::open() {
   link_.has_expiring_keys = false;
   std::string commands = link_.select_data + link_.select_versions;
-  append_command(commands, {"CLIENT", "SETNAME", connection_name(link_)});
   append_command(commands, {"INFO", "server", "persistence"});
   append_command(commands, {"CLIENT", "ID"});
   append_command(commands, {"CLIENT", "LIST", "TYPE", "normal"});
+  append_command(commands, {"GET", kStateKey});  // The next step reports an error of this one.
   const bool may_lack_databases =
       link_.server_database(link_.databases_max - 1) > link_.context.options.version_db;
   if (may_lack_databases) {
@@ -95,8 +101,8 @@ void RedisIdentity::open() {
   }
   link_.session.send(commands);
   link_.session.expect(may_lack_databases ? 7 : 6, {}, [this](Replies replies) {
-    if (!replies.is_lost && link_.accept({.all = replies.all.first(6)})) {
-      on_greeted({.all = replies.all.subspan(3)});
+    if (!replies.is_lost && link_.accept({.all = replies.all.first(5)})) {
+      on_greeted({.all = replies.all.subspan(2)});
     }
   });
 }
@@ -114,21 +120,22 @@ void RedisIdentity::on_greeted(Replies replies) {
     link_.session.close("the server is starting; wait until it has loaded its data");
     return;
   }
+  const Decimal own_id(resp::integer_of(replies.next()).value_or(0));
+  const std::string_view clients = resp::bulk_of(replies.next()).value_or("");
+  const auto earlier =
+      tenancy_.claim(own_id.text(), clients, resp::bulk_of(replies.next()).value_or(""));
+  if (!earlier) {
+    link_.session.close(earlier.error().text());
+    return;
+  }
   forbids_config_ = false;
   ask_for_fsync(info);
-  const Decimal own_id(resp::integer_of(replies.next()).value_or(0));
-  const std::string name = connection_name(link_);
   std::string commands;
-  std::size_t kills = 0;
-  for (std::string_view clients = resp::bulk_of(replies.next()).value_or(""); !clients.empty();) {
-    const std::string_view line = clients.substr(0, clients.find('\n'));
-    clients.remove_prefix(std::min(clients.size(), line.size() + 1));
-    const std::string_view id = field_of(line, "id=", ' ');
-    if (field_of(line, "name=", ' ') == name && id != own_id.text()) {
-      append_command(commands, {"CLIENT", "KILL", "ID", id});
-      ++kills;
-    }
+  append_command(commands, {"CLIENT", "SETNAME", tenancy_.name()});
+  for (const std::string& id : *earlier) {
+    append_command(commands, {"CLIENT", "KILL", "ID", id});
   }
+  const std::size_t skipped = 1 + earlier->size();
   append_command(commands, {"EVAL", kPermissionScript, "0", kPieceCommands});
   append_command(commands, {"EVAL", kPermissionScript, "0", kNeededCommands});
   append_identity_reads(commands);
@@ -141,9 +148,9 @@ void RedisIdentity::on_greeted(Replies replies) {
   append_write_probe(commands);
   asked_at_ = std::chrono::steady_clock::now();
   link_.session.send(commands);
-  link_.session.expect(kills + 10, {}, [this, kills](Replies identity) {
-    if (!identity.is_lost && link_.accept({.all = identity.all.first(kills + 9)})) {
-      on_identified({.all = identity.all.subspan(kills)});
+  link_.session.expect(skipped + 10, {}, [this, skipped](Replies identity) {
+    if (!identity.is_lost && link_.accept({.all = identity.all.first(skipped + 9)})) {
+      on_identified({.all = identity.all.subspan(skipped)});
     }
   });
 }

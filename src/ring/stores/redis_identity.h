@@ -2,8 +2,9 @@
 //
 // An opening takes three round trips:
 //
-// 1. Log in, name the connection, and list the server's clients.
-// 2. Kill earlier connections of that name, then read the server's identity and the state key.
+// 1. Log in, list the server's clients, and check that no other node uses it (redis_tenancy.h).
+// 2. Name the connection, kill earlier ones of that name, then read the server's identity and the
+//    state key.
 // 3. Write the state key with that identity, write the records of pending keys, and remove records
 //    that can no longer be trusted.
 //
@@ -25,6 +26,7 @@
 
 #include "core/base/delegate.h"
 #include "ring/stores/redis_link.h"
+#include "ring/stores/redis_tenancy.h"
 #include "ring/stores/saved_state.h"
 
 namespace kvferry::convergence {
@@ -35,8 +37,7 @@ class RedisIdentity {
   /// Also receives the server's clock in Unix milliseconds, and the error of that reading.
   using OnMeasured = base::Delegate<void(const StoreFigures&, std::int64_t, base::Millis)>;
 
-  RedisIdentity(RedisLink& link, OnOpened on_opened, OnMeasured on_measured) noexcept
-      : link_(link), on_opened_(on_opened), on_measured_(on_measured) {}
+  RedisIdentity(RedisLink& link, OnOpened on_opened, OnMeasured on_measured);
 
   /// Runs the handshake on a new connection.
   void open();
@@ -79,6 +80,7 @@ class RedisIdentity {
   RedisLink& link_;
   const OnOpened on_opened_;
   const OnMeasured on_measured_;
+  RedisTenancy tenancy_;
   StoreOpening opening_;
   std::vector<Record> pending_;  // The records that the opening still has to write.
   /// The identity for which the records are valid, once all commands sent so far have run. The

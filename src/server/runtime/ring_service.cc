@@ -85,8 +85,8 @@ void RingService::commit(const ring::NodeConfig& node, admin::DataAccess access)
   }
   if (convergence_ != nullptr) {
     convergence_->subscribe([this, mailbox = control_.loop->mailbox()](const auto& routing) {
-      mailbox->post([this, directory = routing.directory, is_excluded = routing.is_excluded] {
-        node_->follow_engine(directory, is_excluded);
+      mailbox->post([this, directory = routing.directory, exclusion = routing.exclusion] {
+        node_->follow_engine(directory, exclusion);
       });
     });
   }

@@ -31,6 +31,7 @@ add_executable(convergence_sim_test
   compound_test.cc
   convergence_sim_test.cc
   failover_test.cc
+  files_test.cc
   history_test.cc
   members_test.cc
   hard_requests_test.cc

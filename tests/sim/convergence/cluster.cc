@@ -165,6 +165,8 @@ void Cluster::start(Machine& machine) {
   run_.trace(machine.node.name + " STARTS");
   Settings settings = layout_.settings;
   settings.protocol = machine.protocol;
+  settings.options.ordering_datacenter =
+      machine.ordering_in_file.value_or(settings.options.ordering_datacenter);
   processes_.push_back(std::make_unique<Process>(run_, fabric_, machine, ledger_, settings,
                                                  describe_ring(machine, nullptr)));
   machine.process = processes_.back().get();

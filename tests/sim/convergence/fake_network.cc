@@ -182,7 +182,11 @@ void FakeNetwork::connect(NodeId peer) {
   if (server == nullptr || !server->loop_.is_running() ||
       !is_reachable(address_.machine, server->address_.machine)) {
     connect_after(peer, run_.up_to(kReconnectDelayMax));
-    report(peer, fabric_.refusers_.contains(link.address) ? LinkState::Refused : LinkState::Down);
+    const bool is_rejected =
+        server != nullptr && fabric_.is_blocked(Fabric::Barrier::Connections, address_.machine,
+                                                server->address_.machine);
+    const bool is_refused = is_rejected || fabric_.refusers_.contains(link.address);
+    report(peer, is_refused ? LinkState::Refused : LinkState::Down);
     return;
   }
   link.connection = &fabric_.connect(*this, *server, peer);

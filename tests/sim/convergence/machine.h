@@ -37,6 +37,7 @@ struct Machine {
   bool is_capable = true;                              // Its configuration has `convergence: on`.
   bool is_listed = true;                               // Discovery reports it.
   std::optional<std::vector<ring::RingNode>> seeds{};  // They replace what discovery reports.
+  std::optional<std::string> ordering_in_file{};  // It replaces the layout's `ordering_datacenter`.
   bool has_lost_data = false;
   bool has_foreign_store = false;
   bool has_store_without_id = false;  // It was restored from before the ring got its id.

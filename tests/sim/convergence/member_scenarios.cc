@@ -27,11 +27,12 @@ void give_foreign_store(MemberStage& stage, Machine& machine, ForeignRing foreig
 }
 
 /// MemberIndex 0 decides on a new member with the vote of seat 1, and is cut off before it can say
-/// so.
+/// so. These scripts force their additions, which would otherwise wait for the member that is cut
+/// off. A forced change still goes through Paxos while a majority answers.
 void decide_in_silence(MemberStage& stage, const Machine& newcomer) {
   stage.set_cut(stage.node(0), stage.node(2), true);
   stage.run_for(Millis(100));
-  std::ignore = stage.add(0, newcomer);
+  std::ignore = stage.add(0, newcomer, true);
   stage.hook = [&](Transmission& message) {
     const bool announces =
         message.type == MessageType::Hello && message.from == stage.node(0).address.machine;
@@ -212,7 +213,7 @@ std::string run_silent_decision(std::uint64_t seed, Safeguard removed) {
   stage.forbid_forks();
   decide_in_silence(stage, first);
   stage.run_for(Millis(100));
-  std::ignore = stage.add(2, second);
+  std::ignore = stage.add(2, second, true);
   stage.await("the next generation", [&] { return stage.report(2).generation > 1; });
   stage.run_for(Millis(10));
   return stage.run.violation();
@@ -230,7 +231,7 @@ std::string run_forgotten_acceptance(std::uint64_t seed, Safeguard removed) {
   stage.cluster.restart_store(stage.node(1), {});
   stage.cluster.start(stage.node(1));
   stage.run_for(Seconds(3));
-  std::ignore = stage.add(2, second);
+  std::ignore = stage.add(2, second, true);
   stage.run_for(Seconds(3));
   return stage.run.violation();
 }

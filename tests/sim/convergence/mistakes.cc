@@ -135,6 +135,9 @@ bool Mistakes::make(Mistake mistake, Machine& machine) {
       return take_out(machine, mistake == Mistake::LeaveAtAnyTime);
     case Mistake::ReplaceAnyMember:
       return replace_any(machine);
+    case Mistake::OtherOrdering:
+    case Mistake::RackTypo:
+      return restart_with_wrong_file(machine, mistake == Mistake::RackTypo);
   }
   return false;
 }
@@ -295,6 +298,41 @@ void Mistakes::mistype_seeds(Machine& machine) {
     machine.seeds.reset();
     cluster_.announce(machine);
   };
+}
+
+bool Mistakes::restart_with_wrong_file(Machine& machine, bool has_rack_typo) {
+  if (!cluster_.layout().keeps_records && !cluster_.may_lose_data(machine)) {
+    return false;
+  }
+  cluster_.kill(machine, run_.chance(0.5));
+  machine.has_lost_data = machine.has_lost_data || !cluster_.layout().keeps_records;
+  cluster_.changing_member = &machine;
+  if (!has_rack_typo) {
+    machine.ordering_in_file = "dc1";
+    cluster_.start(machine);
+    correction_ = [this, &machine] {
+      cluster_.kill(machine);
+      machine.ordering_in_file.reset();
+      cluster_.start(machine);
+    };
+    return true;
+  }
+  Machine& renamed = add_newcomer(machine, true);
+  renamed.node.rack += "x";
+  renamed.node.name = machine.node.name;
+  renamed.id = id_of(renamed.node);
+  renamed.server.image = machine.server.image;
+  renamed.is_listed = true;
+  machine.may_start = false;
+  cluster_.start(renamed);
+  announce_all();
+  correction_ = [this, &machine, &renamed] {
+    retire(renamed);
+    machine.may_start = true;
+    cluster_.start(machine);
+    announce_all();
+  };
+  return true;
 }
 
 void Mistakes::command(Machine& machine, const OperatorCommand& command) {

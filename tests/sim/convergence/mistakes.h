@@ -24,9 +24,11 @@ enum class Mistake : std::uint8_t {
   RemoveAnyMember,
   ReplaceAnyMember,  // The member may be alive.
   LeaveAtAnyTime,
-  RivalChanges,  // Two nodes are told to add different hosts at once.
+  RivalChanges,   // Two nodes are told to add different hosts at once.
+  OtherOrdering,  // One member restarts with another `ordering_datacenter`,
+  RackTypo,       // or with a mistyped rack, which discovery reports.
 };
-inline constexpr std::size_t kMistakeCount = static_cast<std::size_t>(Mistake::RivalChanges) + 1;
+inline constexpr std::size_t kMistakeCount = static_cast<std::size_t>(Mistake::RackTypo) + 1;
 
 struct ForeignRing {
   bool has_id = true;       // Otherwise an earlier release has run it.
@@ -57,6 +59,7 @@ class Mistakes {
   bool use_foreign_store(Machine& machine, bool restarts_node);
   bool replace(Machine& machine, bool has_foreign_store);
   void start_outsider(const Machine& like, StoreImage image);
+  bool restart_with_wrong_file(Machine& machine, bool has_rack_typo);
   void mistype_seeds(Machine& machine);
   Machine& add_newcomer(const Machine& like, bool has_same_name);
   bool add_nodes(Machine& machine, int count);

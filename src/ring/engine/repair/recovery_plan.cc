@@ -71,8 +71,7 @@ class RecoveryPlanner {
     bool has_all = true;
     for (const NodeId id : node_.roster.others()) {
       const Peer* const peer = node_.peers.find(id);
-      if (peer == nullptr || !peer->is_local || node_.peers.has_lost_records(id) ||
-          std::ranges::count(sources_, id) != 0) {
+      if (peer == nullptr || !peer->is_local || std::ranges::count(sources_, id) != 0) {
         continue;
       }
       const NodeStatus* const last = node_.peers.status(id);

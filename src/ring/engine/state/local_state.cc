@@ -28,7 +28,7 @@ LocalState::LocalState(NodeRuntime& node, members::Members& members, LocalStateH
     : node_(node),
       members_(members),
       host_(host),
-      state_{.owner = hash_bytes(encode(node.self()), node.placement_hash)} {}
+      state_{.owner = state_owner_of(node.self(), node.layout().ring().options())} {}
 
 namespace {
 

@@ -19,6 +19,10 @@ NodeId id_of(const ring::RingNode& node) {
   return id_of(entry_of(node));
 }
 
+std::uint64_t state_owner_of(NodeId node, const ring::RingOptions& options) {
+  return hash_bytes(encode(node), hash_placement(options));
+}
+
 NodeRuntime::NodeRuntime(const Surroundings& surroundings, JobRunner& jobs, Settings settings_in,
                          const RingDescription& ring)
     : environment(surroundings.environment),

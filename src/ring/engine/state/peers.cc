@@ -108,11 +108,6 @@ bool Peers::is_stopped(NodeId id) const {
   return peer != nullptr && peer->link == LinkState::Refused && members_.is_dialing(id);
 }
 
-bool Peers::has_lost_records(NodeId id) const {
-  const auto known = incarnations_.find(id);
-  return is_stopped(id) && known != incarnations_.end() && known->second.is_volatile;
-}
-
 bool Peers::has_voter_in(const Stamp& epoch) const {
   return std::ranges::any_of(peers_, [&](const auto& entry) {
     const std::optional<NodeStatus>& last = entry.second.status;

@@ -77,11 +77,9 @@ class Peers {
   bool can_reach(const Range& range, const Demand& demand) const;
   /// Whether the first contact with some member is still in progress.
   bool is_settling() const;
-  /// Whether the member's machine refuses connections.
+  /// Whether connections to the member are refused. That proves nothing about its data, because a
+  /// firewall or a proxy may refuse them while it runs.
   bool is_stopped(NodeId id) const;
-  /// Whether the node's process has ended and taken its records along, so that it has nothing that
-  /// a recovery could wait for.
-  bool has_lost_records(NodeId id) const;
   /// Whether some peer last reported that it votes for some keys in `epoch`, the stamp of a flush.
   bool has_voter_in(const Stamp& epoch) const;
 

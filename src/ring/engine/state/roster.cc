@@ -88,6 +88,12 @@ base::Result<std::shared_ptr<const Layout>> Roster::lay_out(const Members& membe
   return Layout::make(options_, active, members.at(self_).entry);
 }
 
+base::Result<std::shared_ptr<const Layout>> Roster::lay_out_with(const RosterEntry& entry) const {
+  Members members = members_;
+  members.try_emplace(id_of(entry), Member{.entry = entry});
+  return lay_out(members, id_of(entry));
+}
+
 base::Result<Roster::Change> Roster::replace(Members members, std::uint64_t hash, PlaceSet missed) {
   if (hash == 0) {
     for (const auto& [id, member] : members) {

@@ -62,6 +62,9 @@ class Roster {
   std::uint64_t hash() const noexcept { return hash_; }
   const std::shared_ptr<const Layout>& layout() const noexcept { return layout_; }
 
+  /// Returns the layout that the ring would have with `entry` as a further member.
+  base::Result<std::shared_ptr<const Layout>> lay_out_with(const RosterEntry& entry) const;
+
  private:
   using Members = std::map<NodeId, Member>;
 

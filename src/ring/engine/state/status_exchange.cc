@@ -27,8 +27,8 @@ void report_mismatch(const NodeContext& node, NodeId sender, Compatibility compa
            compatibility == Compatibility::LacksLogs
                ? "this node counts as down: the ring has switched to protocol 2, which its release "
                  "lacks; upgrade it"
-               : "this node counts as down: its hash, hash_tag, distribution, ordering_datacenter "
-                 "or bucket types differ",
+               : "this node takes no part, because its ring settings differ; `kvferry ring status` "
+                 "names the setting",
            {{"node", node.name(sender)}});
 }
 

@@ -17,11 +17,14 @@
 #include "ring/model/settings.h"
 #include "ring/model/store.h"
 #include "ring/topology/bucket_types.h"
+#include "ring/topology/consistency.h"
 #include "ring/topology/ring.h"
 
 namespace kvferry::convergence {
 
 NodeId id_of(const ring::RingNode& node);
+/// Returns the NodeState::owner of the states that this node writes.
+std::uint64_t state_owner_of(NodeId node, const ring::RingOptions& options);
 
 /// What the workers need to know to route requests.
 struct Routing {
@@ -33,7 +36,8 @@ struct Routing {
   std::vector<NodeId> incomplete{};
   /// The members and the other addresses to connect to. It is null while discovery alone decides.
   std::shared_ptr<const Directory> directory{};
-  bool is_excluded = false;      // The node is foreign or replaced, and must refuse every request.
+  /// Why the node must refuse every request, or empty. It has static storage.
+  std::string_view exclusion{};
   bool is_store_ready = false;   // The store is open, and belongs to this ring.
   bool is_up_to_date = false;    // It also follows or leads the log of each own range.
   bool has_member_list = false;  // All members therefore speak protocol 3.
@@ -79,6 +83,9 @@ struct RingDescription {
   std::string own_address{};  // Where peers can reach this node; empty if its file does not say.
   /// The connections that the Network maintains. They follow Routing::directory with a delay.
   std::vector<Destination> links{};
+  /// The node's own levels, which the engine only compares with those of its peers.
+  ring::Consistency read_level = ring::Consistency::DcQuorum;
+  ring::Consistency write_level = ring::Consistency::DcQuorum;
 };
 
 /// Receives the payload of a reply to a peer, which is valid during the call.

@@ -38,6 +38,10 @@ bool is_out_of_reach(const convergence::MemberReport& member) {
   return member.condition > Condition::Left;
 }
 
+bool lacks_own_leader(const convergence::RangeReport& range) {
+  return range.is_own && range.leader.empty();
+}
+
 /// Explains why a repair that has ended may have left keys behind; empty if it has not.
 std::string repair_gap(const Report& report) {
   for (const convergence::MemberReport& member : report.members) {
@@ -78,7 +82,9 @@ JobTracker::Step JobTracker::observe(const Report& report, base::SteadyTime now)
   blocked_since_ =
       report.blocked_by.empty() ? std::nullopt : std::optional(blocked_since_.value_or(now));
   if (finding.activity == Activity::Waiting && now - activity_since_ < kObstacleTimeMin) {
-    return {.text = "waiting for the new node and the members to agree"};
+    const bool is_forced = command_.kind == OperatorCommand::Kind::Force;
+    return {.text = is_forced ? "waiting for a leader"
+                              : "waiting for the new node and the members to agree"};
   }
   if (finding.activity != Activity::Done) {
     const bool is_blocked = now - blocked_since_.value_or(now) >= kObstacleTimeMin;
@@ -162,6 +168,10 @@ JobTracker::Finding JobTracker::examine_recovery(const Report& report) const {
   const std::string state = fmt::format("{} is {}", report.name, name_of(report.condition));
   switch (report.condition) {
     case Condition::Serving:
+      // A node that has recovered still fails requests while one of its ranges has no leader.
+      if (is_forced && std::ranges::any_of(report.ranges, lacks_own_leader)) {
+        return {Activity::Waiting, "the node has recovered, but " + report.blocked_by};
+      }
       return {Activity::Done, fmt::format("{}; records: {}", state, report.records)};
     case Condition::Recovering:
       return {Activity::Working, fmt::format("recovering, {}, records: {}",

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "core/base/printable.h"
+#include "ring/engine/state/layout.h"
 #include "server/cli/ring/terminal_text.h"
 
 namespace kvferry::cli {
@@ -99,7 +100,18 @@ std::string leader_cell(const RangeReport& range) {
   return range.leader.empty() ? "none" : base::terminal_safe(range.leader);
 }
 
-std::string followers_cell(const RangeReport& range) {
+/// A replica that takes no part is not always down, so it gets the state of its member.
+std::string_view role_cell(const RangeReplicaReport& replica, const convergence::Report& report) {
+  const auto member =
+      std::ranges::find(report.members, replica.name, &convergence::MemberReport::name);
+  if (replica.role == RangeReplicaReport::Role::Down && member != report.members.end() &&
+      member->condition > Condition::Left) {
+    return name_of(member->condition);
+  }
+  return convergence::kRoleNames.at(static_cast<std::size_t>(replica.role));
+}
+
+std::string followers_cell(const RangeReport& range, const convergence::Report& report) {
   std::string text;
   for (const RangeReplicaReport& replica : range.replicas) {
     if (replica.role == RangeReplicaReport::Role::Leader) {
@@ -107,8 +119,7 @@ std::string followers_cell(const RangeReport& range) {
     }
     text += (text.empty() ? "" : ", ") + base::terminal_safe(replica.name);
     if (replica.role != RangeReplicaReport::Role::Follower) {
-      text +=
-          fmt::format(" {}", convergence::kRoleNames.at(static_cast<std::size_t>(replica.role)));
+      text += fmt::format(" {}", role_cell(replica, report));
     }
     if (replica.behind_entries) {
       text += fmt::format(" ({})", *replica.behind_entries);
@@ -130,7 +141,7 @@ std::string leader_counts_table(const std::vector<RangeReport>& ranges) {
 }
 
 std::string ranges_text(const convergence::Report& report) {
-  if (report.condition > Condition::Left) {
+  if (report.condition >= Condition::Left) {
     return "The node is outside the ring, and does not know its leaders.\n";
   }
   if (report.ranges.empty()) {
@@ -156,7 +167,8 @@ std::string ranges_text(const convergence::Report& report) {
   std::vector<TableRow> rows = {{"RANGE", "TERM", "LEADER", "FOLLOWERS (ENTRIES BEHIND)"}};
   for (const RangeReport* range : shown) {
     rows.push_back({base::terminal_safe(range->name) + (range->is_own ? " *" : ""),
-                    std::to_string(range->term), leader_cell(*range), followers_cell(*range)});
+                    std::to_string(range->term), leader_cell(*range),
+                    followers_cell(*range, report)});
   }
   return table_text(rows, "<><<") + omitted;
 }
@@ -199,9 +211,12 @@ std::string ordering_text(const convergence::OrderingReport& ordering) {
 /// Returns advice about members that are down. It is empty if the node's own reports name a cause,
 /// which may call for another remedy.
 std::string down_members_text(const convergence::Report& report) {
-  const auto down =
-      std::ranges::count(report.members, Condition::Down, &convergence::MemberReport::condition);
-  if (down == 0 || !report.blocked_by.empty() || !report.notices.empty()) {
+  const auto lacks_advice = [&](const convergence::MemberReport& member) {
+    return member.condition == Condition::Down &&
+           std::ranges::count(report.notices, member.name, &convergence::Notice::node) == 0;
+  };
+  if (!report.blocked_by.empty() || report.condition == Condition::Left ||
+      std::ranges::none_of(report.members, lacks_advice)) {
     return {};
   }
   return "warning: start the members that are down, or replace them with 'kvferry ring add'; take "
@@ -216,12 +231,43 @@ std::string store_problems_text(const convergence::Report& report) {
                           member.is_self ? base::terminal_safe(report.store.write_refusal)
                                          : "that node's status has the cause");
     }
+    if (member.condition == Condition::StoreDown && !member.is_self) {
+      text += fmt::format("warning: {} cannot use its store; that node's status has the cause\n",
+                          base::terminal_safe(member.name));
+    }
   }
   if (report.store.evictions != 0) {
     text += fmt::format(
         "warning: this node's store has evicted {} keys; unless the ring is a cache, give the "
         "store more than {}\n",
         report.store.evictions, size_text(report.store.limit_bytes));
+  }
+  return text;
+}
+
+std::string_view verdict_of(const convergence::Report& report) {
+  if (report.condition == Condition::Left) {
+    return "ask a member about the ring's health, and stop this node or run 'kvferry ring join' on "
+           "it";
+  }
+  return is_healthy(report) ? "the ring is healthy" : "the ring is not healthy";
+}
+
+/// Warns of a node that is added beside a member that is down, because it may have been meant to
+/// replace that one.
+std::string addition_warning_text(const ring::RingNode& seed, const convergence::Report& before) {
+  const std::string name = convergence::name_of(convergence::entry_of(seed));
+  std::string text;
+  for (const convergence::MemberReport& member : before.members) {
+    if (member.name == name && member.condition != Condition::Left) {
+      return {};
+    }
+    if (member.condition == Condition::Down && member.name.starts_with(seed.datacenter + "/")) {
+      text = fmt::format(
+          "warning: {} is a further member, and does not replace {}, which is down; a replacement "
+          "needs that member's rack and tokens\n",
+          base::terminal_safe(name), base::terminal_safe(member.name));
+    }
   }
   return text;
 }
@@ -237,9 +283,8 @@ bool is_healthy(const convergence::Report& report) {
 
 std::string status_text(const convergence::Report& report) {
   std::string text = member_table(report) + "\n" + ranges_text(report);
-  text +=
-      fmt::format("\n{} (*) is in state {}; the ring is {}.\n", base::terminal_safe(report.name),
-                  name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
+  text += fmt::format("\n{} (*) is in state {}; {}.\n", base::terminal_safe(report.name),
+                      name_of(report.condition), verdict_of(report));
   text += ordering_text(report.ordering);
   text += running_jobs_text(report);
   text += down_members_text(report);
@@ -289,6 +334,9 @@ std::string change_warning_text(const convergence::OperatorCommand& command,
         "warning: acknowledged writes that only the unreachable members have are lost.\n"
         "If those members still run, stop them: they may acknowledge further writes, which are "
         "lost too.\n";
+  }
+  if (command.kind == Kind::Add || command.kind == Kind::ForcedAdd) {
+    return text + addition_warning_text(command.seed, before);
   }
   const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;
   const auto subject = std::ranges::find_if(before.members, [&](const auto& member) {

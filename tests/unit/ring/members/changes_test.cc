@@ -108,6 +108,7 @@ TEST(Replacement, SparesAMemberThatHasOnlyMoved) {
   Rig rig(list_of("abc"));
   rig.stop('c');
   rig.start("moved", restarted(hello_of('c', list_of("abc"))));
+  rig.seeds['c'] = "moved";
   ASSERT_TRUE(rig.node.request(addition('c', "moved")));
   rig.run();
   EXPECT_EQ(rig.node.list(), list_of("abc"));

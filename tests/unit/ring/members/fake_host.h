@@ -48,6 +48,7 @@ class FakeHost final : public Host, public Environment {
     }
     return {};
   }
+  std::string delay_of_addition(const Change& /*change*/) const override { return delay; }
   Stamp next_stamp(const Stamp& lower) override {
     clock_.time = std::max(clock_.time, lower.time) + 1;
     return clock_;
@@ -91,6 +92,7 @@ class FakeHost final : public Host, public Environment {
   std::string abandoned;  // A datacenter.
   bool all_agree = false;
   std::string objection;  // Unless it is empty, check() refuses every change with it.
+  std::string delay;      // Unless it is empty, every addition waits for it.
   base::SteadyTime time{base::Seconds(1)};
 
   // What the node has asked of its host.

@@ -34,9 +34,24 @@ TEST(Hello, EveryTruncationIsRejected) {
 
 TEST(Hello, OnlyALaterFormatMayAppendFields) {
   Hello hello = sound_hello();
+  hello.format = kFirstHelloFormat;
+  EXPECT_THAT(problem_of(encode(hello) + "x"), HasSubstr("length"));
+  hello.format = kHelloFormat;
+  hello.profile.emplace();
   EXPECT_THAT(problem_of(encode(hello) + "x"), HasSubstr("length"));
   ++hello.format;
   EXPECT_EQ(problem_of(encode(hello) + "x"), "");
+}
+
+TEST(Hello, AProfileHasLimits) {
+  Hello hello = sound_hello();
+  Profile& profile = hello.profile.emplace();
+  profile.servers.resize(kProfileServersMax);
+  EXPECT_EQ(parse_hello(encode(hello)).value().profile, hello.profile);
+  profile.servers.emplace_back();
+  EXPECT_THAT(problem_of(encode(hello)), HasSubstr("too many servers"));
+  profile = {.hash_tag = std::string(kAddressBytesMax + 1, 'x')};
+  EXPECT_THAT(problem_of(encode(hello)), HasSubstr("too long a name"));
 }
 
 TEST(Hello, AnAddressHasALimit) {

@@ -127,8 +127,10 @@ base::Result<void> Failover::start(const std::string& datacenter, bool is_forced
 void Failover::on_store_opened() {
   const NodeState& state = node_.state.get();
   const std::string& in_file = node_.settings.options.ordering_datacenter;
-  if (other_rules_hash_ != 0 && names_datacenter(state.ordering.datacenter) &&
-      state.ordering.rank() >= ordering().rank()) {
+  // A ring without logs cannot fail over, so only its files can correct a wrong name.
+  const bool is_decided =
+      state.log.phase != LogPhase::Off && names_datacenter(state.ordering.datacenter);
+  if (other_rules_hash_ != 0 && is_decided && state.ordering.rank() >= ordering().rank()) {
     directory_.set_ordering(state.ordering);
     follows_file_ = !ordering().is_commanded && in_file != state.ordering_in_file &&
                     in_file != ordering().datacenter;
@@ -192,7 +194,7 @@ void Failover::store() {
 }
 
 void Failover::step() {
-  if (follows_file_ && !node_.peers.is_settling()) {
+  if (follows_file_ && !node_.peers.is_settling() && do_files_agree()) {
     follow_file();
   }
   if (ordering().stage != Ordering::Stage::Complete && directory_.is_on()) {
@@ -203,7 +205,36 @@ void Failover::step() {
   }
 }
 
-/// Starts the failover that a changed file asks for. It waits a moment before it abandons a
+/// Whether enough files name the datacenter of this node's file. One file may be a mistake, and a
+/// forced failover lets both sides of a partition serve. So all reachable nodes of that datacenter
+/// must have the name, they must be a majority of it, and a second file must have changed, because
+/// files that an earlier failover has overridden may still have the name.
+bool Failover::do_files_agree() const {
+  const std::string& name = node_.settings.options.ordering_datacenter;
+  std::size_t members = 0;
+  std::size_t agreeing = 0;
+  bool is_seconded = false;
+  for (const auto& [id, member] : node_.roster.all()) {
+    // The other settings of a peer that is up are equal, so the hash compares only the name.
+    const NodeStatus* const status = node_.peers.status(id);
+    const bool has_name =
+        id == node_.self() || (status != nullptr && status->rules_hash == node_.rules_hash);
+    const members::Profile* const profile =
+        status == nullptr ? nullptr : node_.members.profile_of(id);
+    is_seconded = is_seconded || (has_name && profile != nullptr && profile->proposes_failover);
+    if (member.entry.datacenter != name || member.entry.standing == Standing::Left) {
+      continue;
+    }
+    if (status != nullptr && !has_name) {
+      return false;
+    }
+    ++members;
+    agreeing += has_name ? 1U : 0U;
+  }
+  return is_seconded && 2 * agreeing > members;
+}
+
+/// Starts the failover that the changed files ask for. It waits a moment before it abandons a
 /// datacenter, because its nodes may be restarting too.
 void Failover::follow_file() {
   base::Result<Ordering> next = plan(node_.settings.options.ordering_datacenter);
@@ -264,10 +295,10 @@ bool Failover::may_lack_unordered_writes(const LogRange& range) const {
 }
 
 std::string Failover::obstacle() const {
-  if (follows_file_) {
+  if (follows_file_ && do_files_agree()) {
     const base::Result<Ordering> next = plan(node_.settings.options.ordering_datacenter);
-    return "this node's file names another ordering_datacenter than before" +
-           (next ? "; wait for the failover" : ", but " + next.error().text());
+    return "the files name another ordering_datacenter than before" +
+           std::string(next ? "; wait for the failover" : ", but " + next.error().text());
   }
   if (ordering().stage != Ordering::Stage::Moving) {
     return {};

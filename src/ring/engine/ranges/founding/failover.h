@@ -48,6 +48,8 @@ class Failover {
   bool allows_founding() const;
   /// Whether a voter may lack overwrites that its datacenter acknowledged before it began to order.
   bool may_lack_unordered_writes(const LogRange& range) const;
+  /// Whether this node's file has come to name another datacenter than the one that orders.
+  bool is_proposed_by_file() const noexcept { return follows_file_; }
   /// Explains what a failover is waiting for, or is empty.
   std::string obstacle() const;
 
@@ -62,6 +64,7 @@ class Failover {
   base::Result<Ordering> plan(const std::string& datacenter) const;
   void adopt(Ordering next);
   void store();
+  bool do_files_agree() const;
   void follow_file();
   void advance();
   bool awaits_unordered() const;
@@ -73,7 +76,7 @@ class Failover {
   const std::uint64_t other_rules_hash_;
   base::SteadyTime adopted_at_;
   std::optional<base::SteadyTime> known_since_;  // To a majority in each datacenter.
-  bool follows_file_ = false;                    // The file has changed, and a failover is due.
+  bool follows_file_ = false;                    // The file has changed, and proposes a failover.
   bool awaits_unordered_ = false;
 };
 

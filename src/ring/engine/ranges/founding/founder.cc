@@ -107,7 +107,9 @@ void Founder::step() {
     obstacle_.clear();
     retry_.reset();
     has_awaited_election_ = false;
-    is_forced_ = false;
+    // A leader that cannot bring this replica back is about to step down, and the operator's
+    // command must outlast it.
+    is_forced_ = is_forced_ && directory_.lags_behind_log(*range_.range);
     return;
   }
   const base::SteadyTime now = node_.environment.now();
@@ -152,7 +154,7 @@ void Founder::complete(SurveyResult& result) const {
       continue;
     }
     const bool may_have_voted = is_moving || node_.peers.at(id).is_local;
-    if (may_have_voted && !node_.peers.has_lost_records(id)) {
+    if (may_have_voted) {
       result.absent.insert(id);
     }
   }

@@ -77,7 +77,8 @@ std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
                   : "";
   }
   if (const std::string cause = logs.obstacle(); !cause.empty()) {
-    return cause + "; bring it back, or accept the loss of what only it has with `force`";
+    return cause +
+           "; bring it back, or accept the loss of what only it has with `kvferry ring force`";
   }
   if (directory.ordering().stage == Ordering::Stage::Moving) {
     return {};  // The report names the failover instead.

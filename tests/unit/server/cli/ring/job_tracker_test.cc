@@ -116,6 +116,16 @@ TEST_F(JobTrackerTest, AForceEndsWithTheRecovery) {
   EXPECT_EQ(state_after(tracker), State::Finished);
 }
 
+TEST_F(JobTrackerTest, AForceFailsWithTheNodesAdviceIfARangeGetsNoLeader) {
+  JobTracker tracker = start(Kind::Force);
+  report_.condition = Condition::Serving;
+  report_.ranges = {{.is_own = true}};
+  report_.blocked_by = "remove the lost members";
+  EXPECT_EQ(state_after(tracker), State::Running);
+  EXPECT_EQ(state_after(tracker, JobTracker::kAdmissionTimeMax), State::Failed);
+  EXPECT_THAT(text_, HasSubstr("remove the lost members"));
+}
+
 TEST_F(JobTrackerTest, AForceOfAWaitingNodeEndsAtOnce) {
   report_.condition = Condition::Waiting;
   JobTracker tracker = start(Kind::Force);

@@ -1,0 +1,144 @@
+#include "ring/engine/setting_notices.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+namespace {
+
+using members::Profile;
+using Profiles = std::vector<std::pair<NodeId, const Profile*>>;
+
+/// `text` continues a sentence that begins with the member's name and address.
+Notice member_notice(const NodeContext& node, Notice::Kind kind, NodeId id, std::string_view text) {
+  const Roster::Member& member = *node.roster.find(id);
+  return {kind, member.name, member.address, fmt::format("{} {}", node.name(id), text)};
+}
+
+Notice mismatch_notice(const NodeContext& node, NodeId id) {
+  const Profile& own = *node.members.profile_of(node.self());
+  std::string settings = members::name_differences(own, node.members.profile_of(id));
+  if (settings.empty()) {
+    settings = members::name_differences(own, nullptr);  // Its next profile is on its way.
+  }
+  return member_notice(node, Notice::Kind::Settings, id,
+                       fmt::format("has another {} than this node, so the two do not work "
+                                   "together; correct the file that is wrong, and restart its node",
+                                   settings));
+}
+
+/// Warns of DC_ONE where another node of the same datacenter asks for more. The clients of one
+/// datacenter use any of its nodes, whereas datacenters may differ on purpose.
+void add_level_notices(const NodeContext& node, const Profiles& profiles, bool Profile::* is_dc_one,
+                       std::string_view key, std::vector<Notice>& notices) {
+  std::map<std::string_view, NodeId> stricter;  // By datacenter.
+  for (const auto& [id, profile] : profiles) {
+    if (!(profile->*is_dc_one)) {
+      stricter.try_emplace(node.roster.find(id)->entry.datacenter, id);
+    }
+  }
+  for (const auto& [id, profile] : profiles) {
+    const auto other = stricter.find(node.roster.find(id)->entry.datacenter);
+    if (profile->*is_dc_one && other != stricter.end()) {
+      notices.push_back(member_notice(
+          node, Notice::Kind::Settings, id,
+          fmt::format("has the {} DC_ONE, unlike {}, so its clients can read old values or lose "
+                      "writes; give all nodes the same level, and reload them",
+                      key, node.name(other->second))));
+    }
+  }
+}
+
+/// Returns the member's host, or an empty one for loopback, which only nodes of one machine share.
+std::string_view machine_of(const NodeContext& node, NodeId id) {
+  const std::string_view address = node.roster.find(id)->address;
+  const std::string_view host = address.substr(0, address.rfind(':'));
+  return host.starts_with("127.") || host == "localhost" || host == "[::1]" ? "" : host;
+}
+
+/// Whether two servers with equal hashes are one. Containers give their servers equal process ids
+/// and ports, so those that start together differ only in their hosts.
+bool is_one_server(const NodeContext& node, const std::pair<NodeId, const ServerProcess*>& first,
+                   const std::pair<NodeId, const ServerProcess*>& second) {
+  const std::string& first_host = first.second->host;
+  const std::string& second_host = second.second->host;
+  if (first_host.empty() && second_host.empty()) {
+    return machine_of(node, first.first) == machine_of(node, second.first);
+  }
+  return first_host.empty() || second_host.empty() || first_host == second_host;
+}
+
+void add_shared_store_notices(const NodeContext& node, const Profiles& profiles,
+                              std::vector<Notice>& notices) {
+  std::map<std::uint64_t, std::vector<std::pair<NodeId, const ServerProcess*>>> users;
+  for (const auto& [member, profile] : profiles) {
+    NodeId partner = 0;
+    for (const ServerProcess& server : profile->servers) {
+      const std::pair<NodeId, const ServerProcess*> user(member, &server);
+      auto& earlier = users[server.hash];
+      const auto same = std::ranges::find_if(earlier, [&](const auto& other) {
+        return other.first != user.first && is_one_server(node, user, other);
+      });
+      partner = same == earlier.end() ? partner : same->first;
+      earlier.push_back(user);
+    }
+    if (partner != 0) {
+      notices.push_back(member_notice(
+          node, Notice::Kind::SharedStore, member,
+          fmt::format("uses the same memcached server as {}, so the two are one replica, and "
+                      "overwrite each other's items; give each node its own server",
+                      node.name(partner))));
+    }
+  }
+}
+
+}  // namespace
+
+bool has_other_settings(const NodeContext& node, NodeId id) {
+  const Peer* const peer = node.peers.find(id);
+  return peer != nullptr && peer->status && peer->compatibility == Compatibility::OtherRules;
+}
+
+std::string settings_obstacle(const NodeContext& node) {
+  for (const NodeId id : node.roster.others()) {
+    if (has_other_settings(node, id)) {
+      return mismatch_notice(node, id).text;
+    }
+  }
+  return {};
+}
+
+void add_setting_notices(const NodeContext& node, std::vector<Notice>& notices) {
+  Profiles profiles;
+  for (const auto& [id, member] : node.roster.all()) {
+    const Profile* const profile = node.members.profile_of(id);
+    if (member.entry.standing == Standing::Left) {
+      continue;
+    }
+    if (has_other_settings(node, id)) {
+      notices.push_back(mismatch_notice(node, id));
+    } else if (profile != nullptr) {
+      profiles.emplace_back(id, profile);
+    }
+  }
+  for (const auto& [id, profile] : profiles) {
+    if (profile->proposes_failover) {
+      notices.push_back(member_notice(
+          node, Notice::Kind::Settings, id,
+          fmt::format("has the ordering_datacenter {0} in its file, which the ring does not "
+                      "follow; correct the file and restart the node, or run `kvferry ring "
+                      "failover ADDRESS {0}`",
+                      profile->ordering_datacenter)));
+    }
+  }
+  add_level_notices(node, profiles, &Profile::reads_at_dc_one, "read_consistency", notices);
+  add_level_notices(node, profiles, &Profile::writes_at_dc_one, "write_consistency", notices);
+  add_shared_store_notices(node, profiles, notices);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,80 @@
+#include "ring/stores/redis_tenancy.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "core/base/number_text.h"
+#include "ring/model/node_state.h"
+#include "ring/stores/redis_info.h"
+#include "ring/stores/saved_state.h"
+
+namespace kvferry::convergence {
+namespace {
+
+base::Error server_in_use(std::string_view address, std::string_view last_step) {
+  return {base::ErrorCode::Refused,
+          "another node, which has connected from " + std::string(address) +
+              ", uses this server; give each node its own server, or its own redis_db and "
+              "version_db" +
+              std::string(last_step)};
+}
+
+}  // namespace
+
+bool RedisTenancy::is_of_another_node(std::string_view state) const {
+  const std::optional<RedisState> server = unwrap_state<RedisState>(state);
+  const std::optional<PoolState> pool =
+      server ? unwrap_state<PoolState>(server->state) : std::nullopt;
+  if (!pool || state_owner_ == 0) {
+    return false;
+  }
+  const base::Result<NodeState> node = parse_node_state(pool->state);
+  return node && node->owner != state_owner_;
+}
+
+base::Result<std::vector<std::string>> RedisTenancy::claim(std::string_view own_id,
+                                                           std::string_view clients,
+                                                           std::string_view state) {
+  std::vector<std::string> named;
+  std::vector<std::string> own;
+  std::string_view other;
+  std::string_view active;
+  while (!clients.empty()) {
+    const std::string_view line = clients.substr(0, clients.find('\n'));
+    clients.remove_prefix(std::min(clients.size(), line.size() + 1));
+    const std::string_view id = field_of(line, "id=", ' ');
+    if (field_of(line, "name=", ' ') != name_ || id == own_id) {
+      continue;
+    }
+    named.emplace_back(id);
+    if (std::ranges::count(own_ids_, id) != 0) {
+      own.emplace_back(id);
+      continue;
+    }
+    other = field_of(line, "addr=", ' ');
+    if (base::leading_number(field_of(line, "idle=", ' ')) <= kTenantIdleSecondsMax) {
+      active = other;
+    }
+  }
+  // The owner is remembered, because this node would otherwise take the server as soon as the owner
+  // restarts. A state without a connected owner is no obstacle, so that a node can be renamed.
+  if (!is_of_another_node(state)) {
+    tenant_.clear();
+  } else if (!other.empty()) {
+    tenant_ = other;
+  }
+  if (!tenant_.empty()) {
+    return server_in_use(tenant_, ", and restart this node");
+  }
+  // A copy of this node's file gives another host the same name, so its state looks like this
+  // node's. The connection of this node's last process falls idle instead.
+  if (!active.empty() && !state.empty()) {
+    return server_in_use(active, "");
+  }
+  own_ids_ = std::move(own);
+  own_ids_.emplace_back(own_id);
+  return named;
+}
+
+}  // namespace kvferry::convergence

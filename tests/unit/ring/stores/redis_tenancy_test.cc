@@ -1,0 +1,61 @@
+#include "ring/stores/redis_tenancy.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "ring/model/node_state.h"
+#include "ring/stores/saved_state.h"
+
+namespace kvferry::convergence::redis_tenancy_test {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+constexpr std::uint64_t kOwn = 1;
+constexpr std::uint64_t kOther = 2;
+constexpr std::uint64_t kLongIdle = kTenantIdleSecondsMax + 1;
+
+std::string state_of(std::uint64_t owner) {
+  return wrap_state(
+      RedisState{.state = wrap_state(PoolState{.state = serialize(NodeState{.owner = owner})})});
+}
+
+std::string client(int id, std::uint64_t idle_seconds, const std::string& name = "ring") {
+  return "id=" + std::to_string(id) + " addr=10.0.0.2:7 name=" + name +
+         " idle=" + std::to_string(idle_seconds) + " db=15\n";
+}
+
+TEST(RedisTenancy, KillsOnlyIdleConnectionsOfItsNameAndItsOwnEarlierOnes) {
+  RedisTenancy tenancy("ring", kOwn);
+  const std::string others = client(1, kLongIdle) + client(2, 0, "application");
+  EXPECT_THAT(tenancy.claim("3", others, state_of(kOwn)).value(), ElementsAre("1"));
+  EXPECT_THAT(tenancy.claim("4", client(3, 0), state_of(kOwn)).value(), ElementsAre("3"));
+  EXPECT_THAT(tenancy.claim("5", client(3, 0) + client(4, 0), state_of(kOwn)).value(),
+              ElementsAre("3", "4"));
+}
+
+TEST(RedisTenancy, LeavesTheServerToAnotherNodeEvenWhileThatIsPausedOrRestarts) {
+  RedisTenancy tenancy("ring", kOwn);
+  const auto refused = tenancy.claim("2", client(1, kLongIdle), state_of(kOther));
+  ASSERT_FALSE(refused);
+  EXPECT_THAT(refused.error().text(), HasSubstr("10.0.0.2:7"));
+  EXPECT_FALSE(tenancy.claim("3", "", state_of(kOther)));
+  EXPECT_TRUE(tenancy.claim("4", "", "")) << "an emptied server belongs to no node";
+}
+
+TEST(RedisTenancy, LetsARenamedNodeOpenItsServerAgainAndAgain) {
+  RedisTenancy tenancy("ring", kOwn);
+  EXPECT_THAT(tenancy.claim("1", "", state_of(kOther)).value(), IsEmpty());
+  EXPECT_THAT(tenancy.claim("2", client(1, 0), state_of(kOther)).value(), ElementsAre("1"));
+}
+
+TEST(RedisTenancy, WaitsForAnActiveProcessOfTheSameName) {
+  RedisTenancy tenancy("ring", kOwn);
+  EXPECT_FALSE(tenancy.claim("2", client(1, kTenantIdleSecondsMax), state_of(kOwn)));
+  EXPECT_TRUE(tenancy.claim("3", client(1, kLongIdle), state_of(kOwn)));
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::redis_tenancy_test
