@@ -1,5 +1,7 @@
 // The lead of a range moves only if that helps.
+#include <algorithm>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -58,6 +60,21 @@ TEST_P(Leadership, StaysInPlaceThroughAFlushOnAnyNode) {
     EXPECT_EQ(count_elections(stage), elections + 1);
   }
   EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Leadership, AFlushFailsNoWriteThatArrivesMeanwhile) {
+  constexpr base::Micros kPause{100};
+  LogStage stage(GetParam(), real_layout());
+  for (const MemberIndex seat : {0U, 1U, 2U, 0U, 1U, 2U}) {
+    const Clients::Request* const flush = stage.simulation.clients().flush(stage.node(seat));
+    std::vector<const Clients::Request*> writes;
+    while (!flush->outcome) {
+      writes.push_back(&stage.send(seat, Kind::Set));
+      stage.run.world().run_for(kPause);
+    }
+    stage.run_for(Millis(2'000));
+    EXPECT_TRUE(std::ranges::all_of(writes, &Clients::Request::has_succeeded));
+  }
 }
 
 TEST_P(Leadership, ReturnsToThePreferredVoterInARingOfSeveralRanges) {

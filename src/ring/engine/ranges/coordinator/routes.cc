@@ -42,7 +42,10 @@ void Routes::hold(base::Callback<void()> done) {
 }
 
 bool Routes::is_holding() const {
-  return node_.environment.now() < held_until_ && held_epoch_ == node_.state.epoch();
+  // The routes lead to the old logs until step() has seen the new epoch. A write that took one of
+  // them could end with an unknown outcome.
+  const Stamp& epoch = node_.state.epoch();
+  return node_.environment.now() < held_until_ && (held_epoch_ == epoch || epoch_ != epoch);
 }
 
 void Routes::await_open_batches(base::SteadyTime end, base::Callback<void()> done) {
