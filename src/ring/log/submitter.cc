@@ -46,8 +46,9 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
     return;
   }
   if (answer.kind == Answer::Kind::StoreLost) {
+    open.store_error = std::move(answer.replies);
     if (++open.store_losses >= kStoreLossesMax) {
-      finish(found, {.kind = Outcome::Kind::BreaksStores, .replies = std::move(answer.replies)});
+      finish(found, {.kind = Outcome::Kind::BreaksStores});
     }
     return;
   }
@@ -69,6 +70,7 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
 void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
   auto node = open_.extract(open);
   outcome.requests = std::move(std::get<Submission>(node.mapped().message).requests);
+  outcome.store_error = std::move(node.mapped().store_error);
   node.mapped().pending->finish(std::move(outcome));
 }
 

@@ -25,12 +25,13 @@ struct Outcome {
     Done,
     NotExecuted,
     Unknown,       // The batch takes effect wholly or not at all, now or later, and at most once.
-    BreaksStores,  // The same, and the batch must not run again. `replies` has a store's error.
+    BreaksStores,  // The same, and the batch must not run again.
   };
 
   Kind kind = Kind::NotExecuted;
   std::string replies{};
-  std::string requests{};  // Those of the submission, which its owner gets back.
+  std::string requests{};     // Those of the submission, which its owner gets back.
+  std::string store_error{};  // Of the last store that has lost its connection over the batch.
 };
 
 /// The owner of one submission.
@@ -91,6 +92,7 @@ class Submitter {
     base::SteadyTime resend_at{};
     unsigned attempts = 0;  // Those that have not been refused, and so may have an effect.
     unsigned store_losses = 0;
+    std::string store_error{};
     bool was_too_old = false;
   };
   using OpenMap = std::map<std::uint64_t, Open>;  // By the number of the submission.

@@ -319,6 +319,9 @@ class Store {
   virtual bool may_write_other_keys(std::string_view /*command*/) const { return true; }
   /// Runs requests in order, as the leader of a range.
   virtual void execute(const LogWork& work, Done<LogExecuted> done) = 0;
+  /// Gives an outstanding execute() this much more time, because it has turned out to be slow. Only
+  /// a store whose commands can be slow needs it.
+  virtual void extend_timeout(base::Millis /*extra_time*/) {}
   /// Runs effects in order, as a follower. Except for an Overwrite, it first deletes each key that
   /// has a version and the expiry kAbsent. After KeepsExpiry it sets the key's expiry time again,
   /// if there is one, because the key may have expired just before.

@@ -117,6 +117,11 @@ class PoolStore final : public NodeStore {
       group_->execute(work, std::move(done));
     }
   }
+  void extend_timeout(base::Millis extra_time) override {
+    for (std::size_t i = 0; is_open() && i < members_.size(); ++i) {
+      group_->server(i).extend_timeout(extra_time);
+    }
+  }
   void apply(const LogWork& work, Done<LogApplied> done) override {
     // Effects that are stored without their position would be applied again after a restart.
     const auto is_empty = [](const LogStep& step) { return step.bytes.empty(); };

@@ -94,6 +94,10 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     flush();
     idle_of(executions_, identity_, recorder_, clock_shift()).start(work, std::move(done));
   }
+  /// The time of an empty group counts until the groups before it have their replies.
+  void extend_timeout(base::Millis extra_time) override {
+    link_.session.reserved().expect(0, extra_time, [](Replies /*replies*/) {});
+  }
   void apply(const LogWork& work, Done<LogApplied> done) override {
     if (!admit_work(work, effect_, done)) {
       return;

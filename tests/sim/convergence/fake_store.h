@@ -87,6 +87,7 @@ class FakeStore final : public Store {
   std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view reply) const override;
   void execute(const LogWork& work, Done<LogExecuted> done) override;
+  void extend_timeout(base::Millis extra_time) override { slow_deadline_ += extra_time; }
   void apply(const LogWork& work, Done<LogApplied> done) override;
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override;
@@ -154,6 +155,7 @@ class FakeStore final : public Store {
   // These apply the StoreLimits.
   void report_limits();
   void slow_down(const LogWork& work, std::span<const std::string> keys);
+  void watch_slow_work(base::SteadyTime end);
   /// Returns whether the keys have broken the connection.
   bool break_over(std::span<const std::string> keys);
   bool is_too_large(std::string_view command, const LogWork& work) const;
@@ -188,6 +190,7 @@ class FakeStore final : public Store {
   };
   std::map<std::uint64_t, StagedValue> staged_values_;
   base::SteadyTime last_execution_;
+  base::SteadyTime slow_deadline_;  // The connection times out if slow work lasts beyond it.
   std::array<base::SteadyTime, kStripeCount> last_completion_{};
 };
 

@@ -24,11 +24,21 @@ void FakeStore::slow_down(const LogWork& work, std::span<const std::string> keys
   if (std::ranges::count(keys, limits.slow_key) == 0) {
     return;
   }
-  const base::Millis timeout = kStoreTimeout + work.extra_time;
-  last_execution_ = std::max(last_execution_, run_.now() + std::min(limits.slow_time, 2 * timeout));
-  if (limits.slow_time > timeout) {
-    loop_.after(timeout, [this] { disconnect(); });
+  slow_deadline_ = run_.now() + kStoreTimeout + work.extra_time;
+  last_execution_ = std::max(last_execution_, run_.now() + limits.slow_time);
+  watch_slow_work(last_execution_);
+}
+
+void FakeStore::watch_slow_work(base::SteadyTime end) {
+  if (end <= slow_deadline_) {
+    return;
   }
+  if (run_.now() >= slow_deadline_) {
+    disconnect();
+    return;
+  }
+  loop_.after(std::chrono::ceil<base::Micros>(slow_deadline_ - run_.now()),
+              [this, end] { watch_slow_work(end); });
 }
 
 bool FakeStore::break_over(std::span<const std::string> keys) {

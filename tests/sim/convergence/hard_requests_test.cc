@@ -113,7 +113,6 @@ TEST_P(HardRequest, GetsItsReplyHoweverFewVotersAreLeft) {
     for (MemberIndex seat = racks - stopped; seat < racks; ++seat) {
       stage.cluster.kill(stage.node(seat));
     }
-    stage.run_for(Millis(1'000));
     make_slow(stage, Millis(12'000));
     const Element element = stage.ask(racks / 2, Kind::Append, "c").command.element;
     EXPECT_EQ(stage.finish(), "") << racks << " racks, " << stopped << " stopped";

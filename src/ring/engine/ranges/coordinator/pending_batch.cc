@@ -328,10 +328,11 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
 
   void finish(log::Outcome outcome) override {
     batch_.requests = std::move(outcome.requests);
+    if (!outcome.store_error.empty()) {
+      store_error_ = std::move(outcome.store_error);
+    }
     if (outcome.kind == log::Outcome::Kind::BreaksStores) {
-      fail(batch_.is_read() ? Outcome::NotExecuted : Outcome::Unknown,
-           "two stores have lost their connection while they ran this request: " +
-               base::printable(outcome.replies));
+      fail(batch_.is_read() ? Outcome::NotExecuted : Outcome::Unknown);
       return;
     }
     if (outcome.kind != log::Outcome::Kind::Done) {
@@ -364,6 +365,10 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     if (cause.empty() && range_ != nullptr && lacks_writable_stores()) {
       const std::string& own = node_.state.figures().write_refusal;
       cause = "too many stores refuse writes" + (own.empty() ? "" : ": " + own);
+    }
+    if (cause.empty() && !store_error_.empty()) {
+      cause = "a store has lost its connection while it ran this request: " +
+              base::printable(store_error_);
     }
     if (cause.empty() && is_fenced()) {
       cause = "this datacenter is fenced until it reaches another one";
@@ -438,6 +443,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   std::vector<OperationResult> results_;  // Only if the requests end separately.
   std::optional<std::size_t> stopped_at_;
 
+  std::string store_error_;  // As in log::Outcome.
   bool may_have_run_ = false;
 };
 

@@ -191,16 +191,19 @@ void RangeReplica::review() {
   touch();
 }
 
-/// Keeps the coordinators waiting for a slow command while no other voter can take the range over.
+/// Waits for a slow command while no other voter could run it in this leader's place. The store
+/// then gets more time, and the coordinators learn that the node is busy.
 void RangeReplica::review_stall() {
   const base::SteadyTime now = node_.environment.now();
-  if (!patient_since_ || now - *patient_since_ < node_.settings.log.stall_timeout) {
+  if (!executing_since_ || now - *executing_since_ < node_.settings.log.stall_timeout) {
     return;
   }
   if (!log_.is_indispensable()) {
     slow_work_.reset();
   } else if (slow_work_ == nullptr) {
-    slow_work_ = node_.grace.begin_work(*patient_since_ + kSlowWorkTimeMax);
+    slow_work_ = node_.grace.begin_work(*executing_since_ + kSlowWorkTimeMax);
+    node_.store.extend_timeout(
+        std::chrono::ceil<base::Millis>(std::max(*executing_since_ + kSlowWorkTimeMax, now) - now));
   }
 }
 
@@ -226,11 +229,9 @@ void RangeReplica::begin(log::Work& work) {
   if (work.extra_time > node_.settings.log.heartbeat_interval) {
     slow_work_ = node_.grace.begin_work(node_.environment.now() + work.extra_time);
   }
-  // No other voter could run a slow command in this leader's place, so its store gets the time.
   const bool has_requests = !work.jobs.empty() && !work.jobs.back().submission.requests.empty();
-  if (has_requests && work.extra_time < kSlowWorkTimeMax && log_.is_indispensable()) {
-    work.extra_time += kSlowWorkTimeMax;
-    patient_since_ = node_.environment.now();
+  if (has_requests && slow_work_ == nullptr) {
+    executing_since_ = node_.environment.now();
   }
   if (!work.saves_hard_state) {
     execute(work);
@@ -315,7 +316,7 @@ void RangeReplica::report_store_loss(const log::Work& work) {
 
 void RangeReplica::end(const log::Work& work) {
   slow_work_.reset();
-  patient_since_.reset();
+  executing_since_.reset();
   if (node_.state.is_closed()) {
     report_store_loss(work);
   }

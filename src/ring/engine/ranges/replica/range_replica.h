@@ -119,8 +119,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   std::shared_ptr<LogCopy> copy_;   // Set while a round is running.
   RetryTimer copy_retry_;
   Grace::Work slow_work_;
-  /// When the store began the present requests, if they may run for long without being known to.
-  std::optional<base::SteadyTime> patient_since_;
+  /// When the store began the present requests, unless they are known to be slow.
+  std::optional<base::SteadyTime> executing_since_;
   std::optional<base::SteadyTime> rejected_since_;
   base::LogThrottle copy_throttle_;
 
