@@ -14,6 +14,7 @@ namespace kvferry::cli {
 namespace {
 
 constexpr std::string_view kBackupMagic = "KVFRINGB";
+constexpr std::uint32_t kFirstFormatWithId = 3;
 
 struct BackupFrameHead {
   static constexpr std::size_t kBytes = 13;
@@ -43,14 +44,15 @@ bool is_sound_backup_key(const convergence::BackupKey& key) {
           convergence::collection_digest(encoding, key.value).has_value());
 }
 
-bool is_sound_backup_frame(BackupFrame kind, std::string_view payload) {
+bool is_sound_backup_frame(BackupFrame kind, std::string_view payload, std::uint32_t format) {
   convergence::BackupKey key;
   BackupHeader header;
   BackedUpRange range;
   bool are_sound = true;
   switch (kind) {
     case BackupFrame::Header:
-      return convergence::decode(payload, header);
+      return convergence::decode(payload, header) &&
+             (format >= kFirstFormatWithId || !header.ring_id);
     case BackupFrame::Library:
       return !payload.empty();
     case BackupFrame::Keys:
@@ -156,16 +158,15 @@ base::Result<void> BackupReader::read_preamble() {
         is_rdb ? "is an RDB file; load it into a server, and restore from redis://HOST:PORT"
                : "was not written by `kvferry ring backup`");
   }
-  std::uint32_t format = 0;
-  if (auto got = read(sizeof(format)); !got) {
+  if (auto got = read(sizeof(format_)); !got) {
     return got;
   }
-  if (!convergence::decode(payload_, format) || format == 0 || format > kBackupFormat) {
+  if (!convergence::decode(payload_, format_) || format_ == 0 || format_ > kBackupFormat) {
     return base::Error(
         base::ErrorCode::Unsupported,
         fmt::format(
             "has format {}, and this program reads up to format {}; use the release that wrote it",
-            format, kBackupFormat));
+            format_, kBackupFormat));
   }
   return {};
 }
@@ -192,7 +193,7 @@ base::Result<BackupFrame> BackupReader::next() {
     return backup_damage(before.bytes, "a frame has the wrong checksum");
   }
   if (is_first != (head.kind == BackupFrame::Header) ||
-      !is_sound_backup_frame(head.kind, payload_)) {
+      !is_sound_backup_frame(head.kind, payload_, format_)) {
     return backup_damage(before.bytes, "a frame is malformed");
   }
   if (head.kind == BackupFrame::End && mark_.bytes != size_bytes_) {

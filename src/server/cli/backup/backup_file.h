@@ -96,6 +96,7 @@ class BackupReader {
 
   std::FILE* file_;
   std::uint64_t size_bytes_;
+  std::uint32_t format_ = 0;
   BackupMark mark_;
   std::string payload_;
 };
