@@ -1,6 +1,7 @@
 #include "ring/engine/engine.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "ring/engine/backup/ring_profile.h"
@@ -45,6 +46,23 @@ base::Result<void> force_recovery(Node& node) {
   }
   node.recovery.force();
   node.logs.force();
+  return {};
+}
+
+/// Keeps this node's history instead of that of the members whose stores dispute it.
+base::Result<void> choose_history(NodeContext& node) {
+  const std::set<NodeId>& rivals = node.members.traces().rivals();
+  if (!node.state.is_whole() && !(node.state.is_ready() && node.state.opening().has_records)) {
+    return refusal("this node does not have its keys, so choose another node of its history");
+  }
+  const auto is_rival = [&rivals](const Owner& owner) { return rivals.contains(owner.id); };
+  for (const Range& range : node.layout().ranges()) {
+    if (std::ranges::all_of(range.owners, is_rival)) {
+      return refusal("no member of this node's history has the range " + name_of(range.places) +
+                     ", so choosing it would erase that range; choose the other history");
+    }
+  }
+  node.members.choose_own_history();
   return {};
 }
 
@@ -170,6 +188,14 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     return {};
   }
   const members::Role role = node.context.members.role();
+  if (command.kind == Kind::Force && role != members::Role::Replaced) {
+    if (!node.context.members.traces().rivals().empty()) {
+      return choose_history(node.context);
+    }
+    if (node.logs.choose()) {
+      return {};
+    }
+  }
   if (command.kind == Kind::Join && role != members::Role::Member &&
       role != members::Role::Foreign) {
     return change_members(node, command);
@@ -282,7 +308,7 @@ std::uint64_t Engine::peer_changes() const {
 
 bool Engine::is_drained() const {
   return node_.status_exchange.has_announced_drain() && node_.proposer.is_idle() &&
-         !node_.logs.has_range_to_hand_over();
+         !node_.logs.has_range_to_hand_over() && !node_.logs.has_unsaved_commit();
 }
 
 }  // namespace kvferry::convergence

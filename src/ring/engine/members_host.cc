@@ -46,7 +46,10 @@ members::LocalFacts MembersHost::facts() const {
           .is_solo = state.is_solo,
           .is_overdue = node_.context.is_overdue(),
           .has_records = has_records,
-          .profile = profile()};
+          .profile = profile(),
+          .has_data = !state.complete.empty(),
+          .failovers = node_.directory.ordering().generation,
+          .is_failover_forced = !node_.directory.ordering().abandoned.empty()};
 }
 
 std::vector<RosterEntry> MembersHost::roster() const {
@@ -115,6 +118,16 @@ void MembersHost::save(base::Callback<void(bool)> done) {
   if (done) {
     node_.context.state.save(std::move(done));
   }
+}
+
+void MembersHost::lose_data(std::string_view reason) {
+  ++node_.context.counters.store_resets;
+  node_.context.state.lose_data(reason);
+}
+
+void MembersHost::empty_store() {
+  node_.failover.forget();
+  node_.context.state.start_empty();
 }
 
 void MembersHost::on_list() {

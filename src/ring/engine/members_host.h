@@ -36,6 +36,8 @@ class MembersHost final : public members::Host {
   void reconnect_now(NodeId link) override;
   void save(base::Callback<void(bool)> done) override;
 
+  void lose_data(std::string_view reason) override;
+  void empty_store() override;
   void on_list() override;
   void on_discovered(const RosterEntry& entry) override;
   void on_open_changed(NodeId id) override;

@@ -263,6 +263,9 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (std::string cause = settings_obstacle(node.context); !cause.empty()) {
     return cause;
   }
+  if (std::string cause = fork_obstacle(node.context, node.directory, node.logs); !cause.empty()) {
+    return cause;
+  }
   if (has_become_unreachable(node)) {
     return "no other node can connect to this one; check that its firewall admits them to "
            "dyn_listen";

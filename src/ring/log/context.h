@@ -20,6 +20,8 @@ struct Context {
   Journal journal;
   std::uint64_t random;  // A different start for each process.
   base::SteadyTime now{};
+  const Stamp ballot{};  // Identifies the log.
+  bool is_stopping = false;
   bool may_lead = true;
   bool is_closed = false;  // The range has changed, so the leader takes no new requests.
   /// An unordered update on some voter may have discarded the effects of entries up to this one.

@@ -195,7 +195,8 @@ bool Elector::step() {
     context_.send_to_other_voters(VoteRequest{.term = term_,
                                               .is_pre_vote = stage_ == Stage::PreVote,
                                               .position = hard_state.position,
-                                              .incarnations = hard_state.incarnations});
+                                              .incarnations = hard_state.incarnations,
+                                              .provenance = hard_state.provenance});
   }
   return false;
 }

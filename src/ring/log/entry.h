@@ -6,11 +6,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
 
 #include "core/base/check.h"
+#include "ring/log/history.h"
 #include "ring/log/position.h"
 #include "ring/model/version.h"
 
@@ -66,6 +68,8 @@ struct HardState {
   std::uint64_t time = 0;  // No entry up to `position` is later.
   Lineage lineage{};
   Incarnations incarnations{};
+  /// An earlier release cannot read it, so it is set only with node state format 4.
+  std::optional<Provenance> provenance{};
 
   /// Moves to `entry`, which must follow the position.
   void advance(const Entry& entry) {
@@ -74,17 +78,30 @@ struct HardState {
     position = entry.position;
     time = std::max(time, entry.time);
   }
+  /// Records that the term `name` has committed its entries up to `sequence`. Returns whether that
+  /// is news, which it is not for a term without an id.
+  bool commit(const TermName& name, Sequence sequence) {
+    const Span* const span = provenance ? provenance->history.find_latest(name) : nullptr;
+    if (!provenance || span == nullptr) {
+      return false;
+    }
+    const Span committed{.name = name, .id = span->id, .last = sequence};
+    const bool is_news = committed > provenance->committed;
+    provenance->committed = std::max(provenance->committed, committed);
+    return is_news;
+  }
   /// Whether a decoded hard state has the form that the log assumes.
   bool is_well_formed() const noexcept {
     const bool is_in_range =
         standing <= Standing::Lost && term <= kTermMax && position.sequence <= kCounterMax;
     const bool has_lineage = lineage.is_well_formed() && lineage.ends_with(position);
-    return is_in_range && has_lineage && position.term <= term;
+    const bool has_history = !provenance || provenance->history.is_well_formed();
+    return is_in_range && has_lineage && has_history && position.term <= term;
   }
 
   static auto fields(auto& self) {
     return std::tie(self.standing, self.term, self.voted_for, self.position, self.time,
-                    self.lineage, self.incarnations);
+                    self.lineage, self.incarnations, self.provenance);
   }
 };
 

@@ -117,6 +117,17 @@ void Follower::leave_log() {
   context_.journal.storage().forget_leader();
 }
 
+/// Whether the leader's log has the replica's position. Equal numbers prove that only if both mean
+/// the same term, which two copies of one store need not.
+bool Follower::has_same_entries(const Heartbeat& heartbeat) const {
+  const HardState& hard_state = context_.hard_state();
+  const TermName name{context_.ballot, hard_state.position.term};
+  const bool has_other_id =
+      hard_state.provenance && heartbeat.provenance &&
+      hard_state.provenance->history.differs_in(name, heartbeat.provenance->history);
+  return heartbeat.lineage.contains(hard_state.position) && !has_other_id;
+}
+
 void Follower::join(const Heartbeat& heartbeat) {
   Journal& journal = context_.journal;
   const HardState& hard_state = journal.hard_state();
@@ -124,7 +135,7 @@ void Follower::join(const Heartbeat& heartbeat) {
   // A position outside the leader's log means that the store has applied entries that were never
   // committed. The store cannot undo them, so the replica rolls back by copying the leader's keys.
   const bool is_contained =
-      heartbeat.lineage.contains(hard_state.position) || !context_.tuning.has(Safeguard::Rollback);
+      has_same_entries(heartbeat) || !context_.tuning.has(Safeguard::Rollback);
   if (hard_state.standing == Standing::Current && is_contained &&
       hard_state.position.sequence >= heartbeat.oldest) {
     stage_ = Stage::InStep;
@@ -237,11 +248,21 @@ void Follower::answer_own_clients(const Work& work) {
   }
 }
 
+/// Whether an entry of the leader's term is committed once this replica has stored it. The leader
+/// has stored it before, and sends other datacenters only committed entries.
+bool Follower::commits_by_storing() const {
+  return is_in_step() &&
+         (context_.group.majority() <= 2 || !context_.group.is_voter(context_.self));
+}
+
 void Follower::step() {
   Journal& journal = context_.journal;
   if (heartbeat_) {
     if (stage_ == Stage::Joining && journal.is_idle()) {
       join(*heartbeat_);
+    }
+    if (stage_ != Stage::Joining) {
+      guard_.follow(*heartbeat_, is_in_step());
     }
     step_copy(*heartbeat_);
   }
@@ -253,6 +274,8 @@ void Follower::step() {
     std::move(arrived_.begin(), end, std::back_inserter(journal.work().entries));
     arrived_.erase(arrived_.begin(), end);
     journal.work().leader = context_.group.members[leader_].id;
+    journal.work().commits =
+        commits_by_storing() ? TermName{context_.ballot, context_.hard_state().term} : TermName{};
     journal.begin(context_.now);
   }
   if (stage_ != Stage::Joining) {

@@ -22,14 +22,15 @@
 #include <optional>
 #include <vector>
 
+#include "ring/log/commit_guard.h"
 #include "ring/log/context.h"
 
 namespace kvferry::convergence::log {
 
 class Follower {
  public:
-  Follower(Context& context, MemberIndex leader) noexcept
-      : context_(context), leader_(leader), heard_at_(context.now) {}
+  Follower(Context& context, CommitGuard& guard, MemberIndex leader) noexcept
+      : context_(context), guard_(guard), leader_(leader), heard_at_(context.now) {}
 
   /// All messages come from the leader, and belong to its term.
   void on_message(Heartbeat&& heartbeat);
@@ -55,6 +56,8 @@ class Follower {
   bool hears_leader() const { return context_.now - heard_at_ <= context_.silence_max(leader_); }
   Sequence applied() const { return context_.journal.tail().last().sequence; }
   bool is_next(const Position& position) const;
+  bool has_same_entries(const Heartbeat& heartbeat) const;
+  bool commits_by_storing() const;
   void leave_log();
   void join(const Heartbeat& heartbeat);
   void step_copy(const Heartbeat& heartbeat);
@@ -62,6 +65,7 @@ class Follower {
   void report();
 
   Context& context_;
+  CommitGuard& guard_;
   MemberIndex leader_;
   Stage stage_ = Stage::Joining;
   std::optional<Heartbeat> heartbeat_;  // The latest that has an entry of this term.

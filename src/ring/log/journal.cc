@@ -10,6 +10,12 @@ namespace kvferry::convergence::log {
 Journal::Journal(Storage& storage, HardState hard_state)
     : storage_(storage), hard_state_(std::move(hard_state)), tail_(hard_state_.position) {}
 
+bool Journal::note_committed(const TermName& name, Sequence sequence) {
+  const bool is_news = hard_state_.commit(name, sequence);
+  is_commit_unsaved_ = is_commit_unsaved_ || is_news;
+  return is_news;
+}
+
 void Journal::mark_copying() {
   if (hard_state_.standing == Standing::Current) {
     edit().standing = Standing::Copying;
@@ -34,6 +40,7 @@ void Journal::begin(base::SteadyTime now) {
   work_.saves_hard_state =
       !is_stored(edits_) || !work_.entries.empty() ||
       std::ranges::any_of(work_.jobs, [](const Job& job) { return !job.submission.is_read; });
+  is_commit_unsaved_ = is_commit_unsaved_ && !work_.saves_hard_state;
   work_.outcome = Work::Outcome::Done;
   work_.ahead_time = 0;
   work_.discarded = 0;

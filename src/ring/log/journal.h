@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "ring/log/ports.h"
@@ -32,6 +33,13 @@ class Journal {
     edits_ = Ticket{static_cast<std::uint64_t>(edits_) + 1};
     return hard_state_;
   }
+  /// A change is saved with the next operation, and starts none. The history matters only for the
+  /// entries that are saved with it, and a lower committed position is still true.
+  std::optional<Provenance>& provenance() noexcept { return hard_state_.provenance; }
+  /// Works like HardState::commit(), and starts no operation either.
+  bool note_committed(const TermName& name, Sequence sequence);
+  /// Whether the store is idle, and lacks the committed position.
+  bool has_unsaved_commit() const noexcept { return is_commit_unsaved_ && is_saved(); }
   void mark_copying();
   bool is_marked_copying() const noexcept {
     return hard_state_.standing != Standing::Current && is_stored(copying_since_);
@@ -77,6 +85,7 @@ class Journal {
   Ticket working_edits_{};
   Ticket stored_edits_{};
   Stage stage_ = Stage::Idle;
+  bool is_commit_unsaved_ = false;
 };
 
 }  // namespace kvferry::convergence::log

@@ -53,6 +53,11 @@ bool is_valid(const Body& body) {
       return false;
     }
   }
+  if constexpr (requires { body.provenance; }) {
+    if (body.provenance && !body.provenance->history.is_well_formed()) {
+      return false;
+    }
+  }
   return is_sound(body);
 }
 

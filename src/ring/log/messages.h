@@ -34,10 +34,11 @@ struct Heartbeat {
   Position last{};         // Its store contains this entry,
   std::uint64_t time = 0;  // and none up to it is later.
   Sequence stable = 0;     // All members have stored this entry.
+  std::optional<Provenance> provenance{};  // It needs protocol 4.
 
   static auto fields(auto& self) {
     return std::tie(self.term, self.round, self.lineage, self.oldest, self.sent, self.last,
-                    self.time, self.stable);
+                    self.time, self.stable, self.provenance);
   }
 };
 
@@ -100,9 +101,10 @@ struct VoteRequest {
   bool is_pre_vote = false;  // A pre-vote asks what the vote would be, and changes nothing.
   Position position{};
   Incarnations incarnations{};
+  std::optional<Provenance> provenance{};  // It needs protocol 4.
 
   static auto fields(auto& self) {
-    return std::tie(self.term, self.is_pre_vote, self.position, self.incarnations);
+    return std::tie(self.term, self.is_pre_vote, self.position, self.incarnations, self.provenance);
   }
 };
 

@@ -51,6 +51,8 @@ struct Work {
   std::vector<Entry> entries{};  // The store skips the effects that its keys already contain.
   NodeId leader = 0;             // It has sent the entries.
   base::Millis extra_time{0};    // The Storage sets it, as in LogWork.
+  /// The entries of this term are committed once the store has them. It is zero for none.
+  TermName commits{};
 
   Outcome outcome = Outcome::Done;
   std::uint64_t ahead_time = 0;  // No key that was fetched for the entries contains a later one.
@@ -68,6 +70,9 @@ struct Work {
     }
     for (const Entry& entry : entries) {
       to.advance(entry);
+    }
+    if (!entries.empty() && to.position.term == commits.term) {
+      to.commit(commits, to.position.sequence);
     }
   }
 };

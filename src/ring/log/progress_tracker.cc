@@ -137,7 +137,8 @@ void ProgressTracker::send_heartbeat(MemberIndex index, Sequence oldest) {
                       .oldest = oldest,
                       .last = context_.journal.tail().last(),
                       .time = context_.hard_state().time,
-                      .stable = stable()};
+                      .stable = stable(),
+                      .provenance = context_.hard_state().provenance};
   context_.send_ahead(index, heartbeat);
   // Only a heartbeat that travels behind the entries can show that some were lost.
   if (follower.stored < follower.sent) {

@@ -25,7 +25,8 @@ Replica::Replica(ReplicaSetup setup, Storage& storage, Outbox& outbox, Counters&
                .journal = Journal(storage,
                                   with_all_incarnations(std::move(setup.hard_state), setup.group)),
                .random = setup.seed,
-               .now = now},
+               .now = now,
+               .ballot = setup.ballot},
       registrar_(context_),
       elector_(context_) {}
 
@@ -50,6 +51,22 @@ std::vector<Sequence> Replica::lags() const {
     lags.push_back(index == context_.self ? 0 : last - leader_->tracker().of(index).confirmed);
   }
   return lags;
+}
+
+NodeId Replica::rival() const {
+  const std::optional<MemberIndex> rival = guard_.rival();
+  return rival ? context_.group.members[*rival].id : 0;
+}
+
+/// The replica takes neither entries nor a term from such a history, and gives it no vote.
+bool Replica::is_from_fork(MemberIndex from, const Message& message) {
+  if (const auto* const heartbeat = std::get_if<Heartbeat>(&message)) {
+    return !guard_.admits(from, *heartbeat);
+  }
+  if (const auto* const request = std::get_if<VoteRequest>(&message)) {
+    return guard_.refuses(request->provenance);
+  }
+  return guard_.rival() == from && std::holds_alternative<Append>(message);
 }
 
 /// A role and a vote belong to one term. A later term may have another leader, so both end here.
@@ -112,7 +129,9 @@ void Replica::on_message(NodeId from, Message message, base::SteadyTime now) {
     context_.outbox.send_ahead(from, news());
   } else if (sender && *sender != context_.self &&
              (!is_lost || std::holds_alternative<TermReply>(message))) {
-    std::visit([&take, member = *sender](auto& body) { take(member, body); }, message);
+    if (!is_from_fork(*sender, message)) {
+      std::visit([&take, member = *sender](auto& body) { take(member, body); }, message);
+    }
   }
 }
 
@@ -124,7 +143,7 @@ void Replica::handle(MemberIndex from, Body& body) {
       context_.send_ahead(from, Progress{.term = hard_state().term});
     } else if (!leader_ && context_.group.is_voter(from)) {
       if (!follower_) {
-        follower_.emplace(context_, from);
+        follower_.emplace(context_, guard_, from);
       }
       elector_.on_leader_heard(from);
       follower_->on_message(std::move(body));
@@ -221,6 +240,9 @@ void Replica::step(base::SteadyTime now) {
     leader_.emplace(context_);
     context_.outbox.send(context_.id(), news());
   }
+  if (leader_) {
+    guard_.lead(leader_->tracker().confirmed(), leader_->tracker().stable());
+  }
   if (leader_ && !leader_->step()) {
     drop_roles();
   }
@@ -228,6 +250,7 @@ void Replica::step(base::SteadyTime now) {
   if (follower_) {
     follower_->step();
   }
+  guard_.step();
   context_.journal.step(now, context_.tuning);
 }
 

@@ -11,6 +11,7 @@
 #include <optional>
 #include <vector>
 
+#include "ring/log/commit_guard.h"
 #include "ring/log/elector.h"
 #include "ring/log/follower.h"
 #include "ring/log/leader.h"
@@ -24,6 +25,7 @@ struct ReplicaSetup {
   Tuning tuning{};
   HardState hard_state{};  // As stored. The default is for a store that has lost data.
   std::uint64_t seed = 0;  // Random.
+  Stamp ballot{};          // Identifies the log.
 };
 
 class Replica {
@@ -50,6 +52,13 @@ class Replica {
 
   /// With false, the replica hands the range over, and leads again only if no other one can.
   void set_may_lead(bool may_lead) noexcept { context_.may_lead = may_lead; }
+  /// With true, the replica saves each committed position at once.
+  void set_stopping(bool is_stopping) noexcept { context_.is_stopping = is_stopping; }
+  /// Makes the replica remember its history and its committed position from now on.
+  void guard_commits() { guard_.enable(); }
+  /// Returns the leader whose history lacks an entry that this replica knows to be committed, or 0.
+  NodeId rival() const;
+  bool has_unsaved_commit() const noexcept { return context_.journal.has_unsaved_commit(); }
 
   const HardState& hard_state() const noexcept { return context_.hard_state(); }
   /// Starts an election without waiting, as the founder of a log does. The replica must neither
@@ -95,12 +104,15 @@ class Replica {
   void handle(MemberIndex from, TermReply& reply) { registrar_.on_reply(from, reply); }
   void handle(MemberIndex from, Vote& vote);
 
+  /// Whether a message comes from a history that this replica must stay out of.
+  bool is_from_fork(MemberIndex from, const Message& message);
   /// Enters `term` if it is later than the own one. Returns whether it is the own one now.
   bool observe(Term term);
 
   void refuse(const SubmissionId& id);
 
   Context context_;
+  CommitGuard guard_{context_};
   Registrar registrar_;
   Elector elector_;
   std::optional<Leader> leader_;

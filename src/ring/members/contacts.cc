@@ -35,6 +35,14 @@ bool Contact::begin_hello(std::uint64_t hash) {
 void Contact::keep(const Hello& hello) {
   answer_ = hello;
   answer_->list.members.clear();
+  drop_withdrawn_offer();
+}
+
+/// A process goes back to an earlier list when it gives its history up.
+void Contact::drop_withdrawn_offer() {
+  if (answer_ && offered_.version > answer_->list.version) {
+    forget_offer();
+  }
 }
 
 void Contact::on_hello_answered(const Hello& reply) {
@@ -48,6 +56,8 @@ void Contact::on_hello_answered(const Hello& reply) {
   // Requests and replies travel on different connections, and may overtake each other.
   if (!answer_ || answer_->process() != reply.process() || answer_->clock < reply.clock) {
     keep(reply);
+  } else if (reply.clock < answer_->clock) {
+    drop_withdrawn_offer();
   }
   process_ = reply.process();
 }

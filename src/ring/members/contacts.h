@@ -66,6 +66,8 @@ class Contact {
   /// Returns whether a Status reply is from the process that the contact is open to.
   bool on_status_reply(std::uint32_t process);
 
+  /// Drops offered(), which the node must not take even after the process has gone.
+  void forget_offer() { offered_ = {}; }
   /// Records whether the process is the member. The stage follows only with update_stage().
   void set_trusted(bool is_trusted) noexcept { is_trusted_ = is_trusted; }
   /// Moves between Answered and Open, and returns whether the stage has changed.
@@ -104,6 +106,7 @@ class Contact {
   enum class Stage : std::uint8_t { Down, Connected, Answered, Open };
 
   void keep(const Hello& hello);
+  void drop_withdrawn_offer();
 
   Stage stage_ = Stage::Down;
   LinkState link_ = LinkState::Untried;

@@ -14,6 +14,17 @@ bool shows_versions(const NodeState& stored, bool has_records) {
   return stored.phase >= Phase::Switched && (has_records || !stored.complete.empty());
 }
 
+/// Returns the last Hello of the claim's process, even from a connection that has ended, or null.
+const Hello* find_hello(const Contacts& contacts, const Claim& claim) {
+  const Contact* const contact = contacts.find(claim.node);
+  if (contact != nullptr && contact->answer() != nullptr && contact->process() == claim.process) {
+    return contact->answer();
+  }
+  const auto caller = std::ranges::find(contacts.callers(), claim.process,
+                                        [](const Caller& one) { return one.hello.process(); });
+  return caller == contacts.callers().end() ? nullptr : &caller->hello;
+}
+
 }  // namespace
 
 /// Whether the store belongs to another ring than this process. Using it would spread that ring's
@@ -236,6 +247,9 @@ Role Identity::find_role() {
       has_ring && !is_confirmed_ ? find_majority() : std::nullopt;
   const bool is_outvoted = majority && majority != context_.ring_id() &&
                            majority != context_.state.ring_id() && !may_give_up_solo_data();
+  if (traces_.is_outvoted() && !is_displaced_) {
+    return Role::Foreign;
+  }
   if (has_foreign_store_ || (is_outvoted && context_.settings.has(Safeguard::RefuseIfForeign))) {
     return Role::Foreign;
   }
@@ -340,7 +354,7 @@ bool Identity::trusts(const Contact& contact) const {
   if (!compares_ids) {
     return true;
   }
-  if (answer.is_excluded() || !may_follow) {
+  if (answer.is_excluded() || !may_follow || traces_.refuses(answer)) {
     return false;
   }
   if (own == 0 || answer.ring_id() == 0) {
@@ -362,7 +376,9 @@ bool Identity::admits(const Claim& claim) const {
       context_.settings.protocol < kListProtocol) {
     return true;
   }
-  if (context_.is_excluded() || claim.node == context_.self) {
+  const Hello* const hello = find_hello(contacts_, claim);
+  if (context_.is_excluded() || claim.node == context_.self ||
+      (hello != nullptr && traces_.refuses(*hello))) {
     return false;
   }
   const RingId own = context_.ring_id();

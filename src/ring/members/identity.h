@@ -12,6 +12,7 @@
 
 #include "ring/members/contacts.h"
 #include "ring/members/ports.h"
+#include "ring/members/traces.h"
 #include "ring/model/node_state.h"
 
 namespace kvferry::convergence::members {
@@ -27,8 +28,8 @@ struct Claim {
 
 class Identity {
  public:
-  Identity(Context& context, const Contacts& contacts) noexcept
-      : context_(context), contacts_(contacts) {}
+  Identity(Context& context, const Contacts& contacts, const Traces& traces) noexcept
+      : context_(context), contacts_(contacts), traces_(traces) {}
 
   /// Takes over what the store says about its ring. It returns false, and takes nothing, if this
   /// process already belongs to another ring. `stored` is null for a store without a state.
@@ -81,6 +82,7 @@ class Identity {
 
   Context& context_;
   const Contacts& contacts_;
+  const Traces& traces_;
   Stamp stored_incarnation_;  // What the store had when this process first read it.
   std::string store_held_at_;
   std::optional<RingId> ring_to_join_;

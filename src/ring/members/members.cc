@@ -75,6 +75,10 @@ bool Members::on_store_opened(const NodeState* stored, bool is_own, bool is_inta
   context_.facts = context_.host.facts();
   touch();
   const bool is_usable = identity_.on_store_opened(stored, is_own, is_intact, has_records);
+  if (is_usable) {
+    traces_.on_store_opened(is_own ? stored : nullptr, is_intact);
+    review_traces();
+  }
   // The node closes its links to peers that the store shows to be strangers. It may have followed
   // one while it could not read the store, and that peer's statuses must be gone before the store
   // is used.
@@ -121,6 +125,7 @@ Hello Members::on_hello(const Hello& request) {
     take_request_to_join(request);
   }
   context_.facts = context_.host.facts();
+  note_trace(request);
   identity_.review();
   touch();
 
@@ -227,6 +232,7 @@ void Members::step() {
     return;
   }
   context_.facts = context_.host.facts();
+  step_history();
   if (const MemberList* const better = identity_.find_better_list()) {
     take(*better);
   }
@@ -401,7 +407,10 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
       member != nullptr && is_dialing(receiver) ? member->present_answer() : nullptr;
   hello.seen_process =
       seen != nullptr && seen->ring_id() == context_.ring_id() ? seen->process() : 0;
-  hello.admits = theirs != nullptr && admits(claim_of(*theirs));
+  hello.admits = theirs != nullptr && admits(claim_of(*theirs)) && !traces_.refuses(*theirs);
+  if (hello.format > kFirstHelloFormat) {
+    traces_.extend(hello, receiver, theirs);
+  }
   if (theirs != nullptr && std::min(theirs->format, hello.format) > kFirstHelloFormat) {
     Profile& profile = hello.profile.emplace(context_.facts.profile);
     profile.store_held_at = identity_.store_held_at();
@@ -429,6 +438,8 @@ void Members::on_answer(NodeId link, std::uint64_t connection, HelloResult resul
   }
   if (result.hello != nullptr) {
     contacts_.on_reply(*contact, *result.hello);
+    context_.facts = context_.host.facts();
+    note_trace(*result.hello);
   } else if (result.is_refused) {
     contact->on_hello_refused();
   } else {
@@ -483,7 +494,9 @@ Directory Members::make_directory() const {
 }
 
 void Members::tick() {
-  if (context_.host.facts().profile != context_.facts.profile) {
+  // The peers count this node as a supporter only while it has data.
+  const LocalFacts facts = context_.host.facts();
+  if (facts.profile != context_.facts.profile || facts.has_data != context_.facts.has_data) {
     touch();
   }
   contacts_.forget_callers_before(context_.environment.now() -

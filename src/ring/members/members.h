@@ -87,11 +87,21 @@ class Members {
   /// Returns null while discovery alone names the members.
   const std::shared_ptr<const Directory>& directory() const noexcept { return directory_; }
   const Notices& notices() const noexcept { return notices_; }
+  Traces& traces() noexcept { return traces_; }
+  const Traces& traces() const noexcept { return traces_; }
+  /// Records the mark that a member has announced in its status.
+  void on_mark(NodeId member, const Mark& mark);
+  /// Makes the members whose stores have another history take this node's.
+  void choose_own_history();
 
  private:
   void touch();
   void take(const MemberList& list);
   bool is_alias(const ListedMember& listed, const std::string& address) const;
+  void step_history();
+  void review_traces();
+  void note_trace(const Hello& hello);
+  void give_up_history(const Hello& chosen);
   void review_aliases();
   void review_contacts();
   void review_memory();
@@ -108,13 +118,15 @@ class Members {
 
   Context context_;
   Contacts contacts_;
-  Identity identity_{context_, contacts_};
+  Traces traces_{context_, contacts_};
+  Identity identity_{context_, contacts_, traces_};
   Changes changes_;
-  Notices notices_{context_, contacts_, identity_, changes_};
+  Notices notices_{context_, contacts_, identity_, changes_, traces_};
   /// The members that this node reaches at discovery's address, which is not the listed one.
   std::set<NodeId> aliases_;
   std::shared_ptr<const Directory> directory_;
   std::optional<base::SteadyTime> asks_to_join_until_;
+  std::optional<Hello> chosen_;    // From a member to whose history this node must yield.
   std::set<std::string> noticed_;  // The texts of the last tick(),
   std::set<std::string> logged_;   // and those of them that are in the log.
   bool is_at_rest_ = false;        // step() has nothing to do until the next event.

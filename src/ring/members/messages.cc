@@ -14,7 +14,7 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
   Decoder decoder(bytes);
   const auto get_all = [&decoder](auto&... field) { return (decoder.get(field) && ...); };
   if (!std::apply(get_all, Hello::first_fields(hello)) ||
-      (hello.format > kFirstHelloFormat && !decoder.get(hello.profile))) {
+      (hello.format > kFirstHelloFormat && !get_all(hello.trace, hello.profile))) {
     return problem("the hello is incomplete");
   }
   if (hello.format == 0 || (hello.format <= kHelloFormat && !decoder.rest().empty())) {
@@ -32,6 +32,9 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
   }
   if (hello.profile && !is_well_formed(*hello.profile)) {
     return problem("the profile in the hello has too long a name, or too many servers");
+  }
+  if (hello.trace && hello.trace->earlier.size() > kTracedProcessesMax) {
+    return problem("the hello lists too many earlier processes");
   }
   const bool lacks_id = hello.list.exists() && hello.ring_id() == 0;
   if (lacks_id || (!hello.list.members.empty() && !is_well_formed(hello.list))) {

@@ -9,20 +9,22 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <vector>
 
 #include "core/base/result.h"
 #include "ring/members/profile.h"
 #include "ring/model/client_ports.h"
 #include "ring/model/environment.h"
 #include "ring/model/member_list.h"
+#include "ring/model/store_trace.h"
 
 namespace kvferry::convergence::members {
 
 /// Marks the Envelope of a Hello. No ring reaches this epoch, and an earlier release refuses a
 /// message of another epoch without a complaint.
 inline constexpr Stamp kHelloEpoch{.time = std::numeric_limits<std::uint64_t>::max()};
-/// A later format may only append fields. A node of protocol 4 sends format 2, and appends its
-/// Profile for a receiver that has sent that format too.
+/// A later format may only append fields. A node of protocol 4 sends format 2, which ends with its
+/// HelloTrace, and then with its Profile for a receiver that has sent that format too.
 inline constexpr std::uint8_t kHelloFormat = 2;
 inline constexpr std::uint8_t kFirstHelloFormat = 1;
 
@@ -33,6 +35,32 @@ enum class Role : std::uint8_t {
   Unconfirmed,  // Its name is that of a member, but it and the members have not reached each other.
   Replaced,     // Another host has its place.
   Foreign,      // Its store belongs to another ring than its seeds do.
+};
+
+/// What the receiver needs to tell whether the two stores have one history; see traces.h.
+struct HelloTrace {
+  bool has_data = false;   // The sender votes for some keys.
+  bool is_intact = false;  // Its store owes the marks of its incarnation, and of any later one.
+  bool is_outvoted = false;
+  std::vector<Stamp> earlier{};       // The last mark of each earlier process on it, oldest first.
+  std::uint32_t forced_failover = 0;  // Its generation, if the last failover was forced.
+  Mark seen{};                        // The last one of the receiver's store.
+
+  // The rest is set only while the two are in dispute.
+  bool has_evidence = false;  // The sender has found the dispute itself.
+  /// The processes of the members that have the sender's history, its own included.
+  std::vector<std::uint32_t> supporters{};
+  std::uint32_t majority = 0;  // Of the sender's list.
+  /// An operator has chosen that history. The Hello then lists the members, and the marks that the
+  /// sender has seen of them.
+  bool is_chosen = false;
+  std::vector<PeerMark> chosen_marks{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.has_data, self.is_intact, self.is_outvoted, self.earlier,
+                    self.forced_failover, self.seen, self.has_evidence, self.supporters,
+                    self.majority, self.is_chosen, self.chosen_marks);
+  }
 };
 
 /// Request and reply alike. It is the first message on a connection, and is repeated after changes.
@@ -61,14 +89,16 @@ struct Hello {
   std::string dialed{};            // In a request, the address to which the sender has connected.
   std::uint32_t seen_process = 0;  // The process that answers for the receiver's name, or 0.
   bool admits = false;             // The sender would answer the receiver's Status.
+  std::optional<HelloTrace> trace{};
   std::optional<Profile> profile{};
 
   RingId ring_id() const noexcept { return list.version.ring_id; }
   std::uint32_t process() const noexcept { return clock.origin; }
   bool is_excluded() const noexcept { return role > Role::Outside; }
+  bool is_outvoted() const noexcept { return trace && trace->is_outvoted; }
 
   static auto fields(auto& self) {
-    return std::tuple_cat(first_fields(self), std::tie(self.profile));
+    return std::tuple_cat(first_fields(self), std::tie(self.trace, self.profile));
   }
   /// Returns the fields of format 1.
   static auto first_fields(auto& self) {

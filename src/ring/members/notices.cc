@@ -56,6 +56,9 @@ std::optional<Notice> Notices::about_self() const {
     return notice_of(kind, name_of(context_.own), context_.own_address, text);
   };
   const ListedMember* const listed = context_.list().find(context_.self);
+  if (traces_.is_outvoted() && context_.role == Role::Foreign) {
+    return own(Kind::ForeignStore, traces_.describe_dispute(true));
+  }
   switch (context_.role) {
     case Role::Foreign:
       return own(Kind::ForeignStore, foreign_store_text(context_.settings.store_name));
@@ -103,6 +106,9 @@ std::optional<Notice> Notices::about(const Contact& contact) const {
   if (answer == nullptr) {
     return std::nullopt;
   }
+  if ((traces_.refuses(*answer) || answer->is_outvoted()) && answer->role != Role::Replaced) {
+    return there(Kind::ForeignStore, traces_.describe_dispute(false));
+  }
   if (answer->role == Role::Foreign) {
     return there(Kind::ForeignStore, foreign_store_text(answer->store));
   }
@@ -133,6 +139,9 @@ std::optional<Notice> Notices::about(const Hello& caller) const {
   const auto there = [&](Kind kind, std::string_view text) {
     return notice_of(kind, name_of(caller.entry), caller.address, text);
   };
+  if (traces_.refuses(caller) && caller.role != Role::Replaced) {
+    return there(Kind::ForeignStore, traces_.describe_dispute(false));
+  }
   if (caller.role == Role::Foreign) {
     return there(Kind::ForeignStore, foreign_store_text(caller.store));
   }

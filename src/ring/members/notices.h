@@ -18,8 +18,12 @@ class Notices {
  public:
   /// All references must outlive the object.
   Notices(const Context& context, const Contacts& contacts, const Identity& identity,
-          const Changes& changes) noexcept
-      : context_(context), contacts_(contacts), identity_(identity), changes_(changes) {}
+          const Changes& changes, const Traces& traces) noexcept
+      : context_(context),
+        contacts_(contacts),
+        identity_(identity),
+        changes_(changes),
+        traces_(traces) {}
 
   std::vector<Notice> all() const;
   /// Explains why this node, or a member that it reaches, cannot take part; empty if all can.
@@ -42,6 +46,7 @@ class Notices {
   const Contacts& contacts_;
   const Identity& identity_;
   const Changes& changes_;
+  const Traces& traces_;
 };
 
 }  // namespace kvferry::convergence::members

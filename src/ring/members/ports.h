@@ -30,7 +30,10 @@ struct LocalFacts {
   bool is_solo = false;       // As in NodeState.
   bool is_overdue = false;    // The node has waited long enough for its first answers.
   bool has_records = false;
-  Profile profile{};  // Without the fields that this module knows itself.
+  Profile profile{};      // Without the fields that this module knows itself.
+  bool has_data = false;  // As in HelloTrace.
+  std::uint32_t failovers = 0;
+  bool is_failover_forced = false;
 };
 
 struct HelloResult {
@@ -67,6 +70,11 @@ class Host {
   virtual void reconnect_now(NodeId link) = 0;
   /// Writes Context::state to the store. `done` may be empty, and may run before this returns.
   virtual void save(base::Callback<void(bool)> done) = 0;
+
+  /// The store is older than it claims, so the node must recover.
+  virtual void lose_data(std::string_view reason) = 0;
+  /// Removes all keys, and forgets the flushes and the failovers. It follows lose_data().
+  virtual void empty_store() = 0;
 
   /// Context::state has a new list.
   virtual void on_list() = 0;

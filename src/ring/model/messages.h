@@ -46,15 +46,28 @@ struct Incarnation {
   static auto fields(auto& self) { return std::tie(self.node, self.stamp, self.is_volatile); }
 };
 
-/// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
+/// What protocol 4 adds to a RangeStatus.
+struct RangeTail {
+  std::uint64_t shape = 0;
+  std::string history{};  // An encoded log::History of the announced log, or empty.
+  NodeId rival = 0;       // That node's replica has another history than the sender's.
+
+  static auto fields(auto& self) { return std::tie(self.shape, self.history, self.rival); }
+};
+
 /// The fields that protocol 4 adds to a Status.
 struct StatusTail {
   bool needs_purge = false;  // Tombstones are about to fill the sender's store.
   Stamp saved_synced{};      // NodeState::synced, as far as the sender's store has recorded it.
+  Mark mark{};               // The latest that the sender's store has confirmed to this process.
+  std::vector<RangeTail> ranges{};
 
-  static auto fields(auto& self) { return std::tie(self.needs_purge, self.saved_synced); }
+  static auto fields(auto& self) {
+    return std::tie(self.needs_purge, self.saved_synced, self.mark, self.ranges);
+  }
 };
 
+/// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
 struct Status {
   using Reply = Status;
   static constexpr MessageType kType = MessageType::Status;
@@ -420,10 +433,12 @@ struct SurveyReply {
   bool is_leader = false;
   bool is_busy = false;  // A promise now would leave the outcome of some requests unknown.
   std::vector<StoredReplica> replicas{};
+  /// Only in protocol 4: the store was empty, and has since taken keys only from other replicas.
+  std::optional<bool> is_refilled{};
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.promise, self.is_complete, self.is_leader, self.is_busy,
-                    self.replicas);
+                    self.replicas, self.is_refilled);
   }
 };
 

@@ -70,6 +70,10 @@ enum class Safeguard : std::uint8_t {
   ListWitnesses,
   RemovalWitnesses,
   RemovedVoter,
+  // Against stores that were copied or rolled back.
+  KnownCommits,
+  StoreMarks,
+  LoneForce,
 };
 
 /// The times and limits of the ranges' logs.

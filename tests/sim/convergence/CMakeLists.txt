@@ -11,6 +11,7 @@ add_executable(convergence_sim_test
   fake_store_log.cc
   fake_store_pieces.cc
   faults.cc
+  forks.cc
   history.cc
   log_scenarios.cc
   log_stage.cc
@@ -32,6 +33,7 @@ add_executable(convergence_sim_test
   convergence_sim_test.cc
   failover_test.cc
   files_test.cc
+  fork_test.cc
   history_test.cc
   members_test.cc
   hard_requests_test.cc

@@ -320,7 +320,7 @@ TEST_P(LogAvailability, ACopyTakesNothingFromALeaderThatHasLostItsStore) {
   layout.settings.log.tail_bytes_max = 1;
   LogStage stage(GetParam(), layout);
   stage.forge(0, 1, log::LeaderTransfer{static_cast<log::Term>(stage.report(0).ranges.at(0).term)});
-  stage.run_for(Millis(50));
+  stage.run_for(Millis(300));  // Without a tail, the slower follower may have to copy.
   std::optional<log::Message> delayed;
   stage.drops = [&](const Sent& sent) {
     delayed = sent.is<log::Heartbeat>() && sent.to == 2 ? sent.message : delayed;

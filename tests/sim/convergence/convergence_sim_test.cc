@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/sim/convergence/forks.h"
 #include "tests/sim/convergence/log_scenarios.h"
 #include "tests/sim/convergence/member_scenarios.h"
 #include "tests/sim/convergence/random_run.h"
@@ -117,6 +118,20 @@ TEST_P(ConvergenceSim, KeepsThePromisesDespiteOneMistake) {
   }
 }
 
+TEST_P(ConvergenceSim, KeepsThePromisesDespiteOneForkedStore) {
+  constexpr std::uint64_t kStride = 3;
+  Statistics statistics;
+  const std::uint64_t passed = kvferry::sim::run_seeds(GetParam(), [&](std::uint64_t seed) {
+    if (seed % kStride == 0) {
+      EXPECT_EQ(run_random_fork(seed, statistics), "");
+    }
+  });
+  for (const std::string_view event : {"histories chosen", "stores rolled back", "stores cut"}) {
+    std::cout << "  " << event << ": " << statistics[event] << "\n";
+    EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 
@@ -202,8 +217,11 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"ListWitnesses", Safeguard::ListWitnesses, 1, run_forgotten_acceptance},
     {"RemovalWitnesses", Safeguard::RemovalWitnesses, 1, run_removal_of_last_witness},
     {"RemovedVoter", Safeguard::RemovedVoter, 1, run_loss_after_removal},
+    {"KnownCommits", Safeguard::KnownCommits, 1, run_stale_majority},
+    {"StoreMarks", Safeguard::StoreMarks, 1, run_drill_with_flush},
+    {"LoneForce", Safeguard::LoneForce, 1, run_drill_with_force},
 });
-static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::RemovedVoter));
+static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::LoneForce));
 
 class ConvergenceSafeguard : public ::testing::TestWithParam<Removal> {};
 

@@ -25,6 +25,12 @@ struct StoreImage {
   std::map<std::uint64_t, std::string> hard_state{};  // By slot.
   std::string state{};
   bool is_intact = false;
+  /// By the origin of a term's versions, the time up to which a hard state has called them
+  /// committed.
+  std::map<std::uint32_t, std::uint64_t> committed{};
+
+  bool knows_committed(const Version& version) const;
+  void set_hard_state(std::uint64_t slot, std::string_view bytes);
 };
 
 /// What a store cannot do, or does slowly. The defaults set no limit.

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "ring/engine/ranges/founding/stored_replicas.h"
+#include "ring/engine/ranges/replica/replay_plan.h"
 #include "tests/sim/convergence/fake_store.h"
 
 namespace kvferry::convergence::sim {
@@ -54,6 +56,21 @@ bool needs_memory(const LogRequest& request) {
 
 }  // namespace
 
+bool StoreImage::knows_committed(const Version& version) const {
+  const auto until = committed.find(version.stamp.origin);
+  return version.is_logged() && until != committed.end() && version.stamp.time <= until->second;
+}
+
+void StoreImage::set_hard_state(std::uint64_t slot, std::string_view bytes) {
+  hard_state[slot] = bytes;
+  const log::HardState saved = parse_hard_state(bytes);
+  const log::Span known = saved.provenance ? saved.provenance->committed : log::Span();
+  if (saved.standing == log::Standing::Current && known.last != 0 &&
+      saved.position == log::Position{known.name.term, known.last}) {
+    committed[origin_of(known.name.ballot, known.name.term)] = saved.time;
+  }
+}
+
 bool FakeStore::changes_keys(const LogWork& work) {
   return std::ranges::any_of(work.steps, [](const LogStep& step) {
     return !step.version.is_zero() && !step.bytes.empty();
@@ -80,7 +97,7 @@ LogExecuted FakeStore::execute_now(const LogWork& work) {
     store_staged();
   }
   if (!work.hard_state.empty()) {
-    server_.image.hard_state[work.slot] = work.hard_state;
+    server_.image.set_hard_state(work.slot, work.hard_state);
   }
   return executed;
 }
@@ -144,7 +161,7 @@ LogApplied FakeStore::apply_now(const LogWork& work) {
     }));
     store_staged();
   }
-  server_.image.hard_state[work.slot] = work.hard_state;
+  server_.image.set_hard_state(work.slot, work.hard_state);
   return applied;
 }
 

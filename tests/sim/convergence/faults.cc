@@ -181,6 +181,7 @@ void Faults::restart_store(Machine& machine, Fault fault) {
     if (cluster_.layout().keeps_records) {
       run_.count("stores restarted with all data");
       cluster_.has_restarted_majority |= !cluster_.may_lose_data(machine);
+      cluster_.ledger().guards_commits &= !cluster_.has_restarted_majority;
       interrupt_store(machine);
       cluster_.restart_store(machine, machine.server.image);
     }

@@ -172,6 +172,14 @@ void Process::on_change(const std::string& key, const Entry& before, const Entry
     run_.fail(machine_.node.name + " lowers the version of " + key + " from " +
               describe(before.version) + " to " + describe(after.version));
   }
+  // A follower lowers only the version of a key that an effect has missed, so that it is fetched.
+  const bool is_rolled_back =
+      !after.version.is_zero() && after.version < before.version && after.content != before.content;
+  if (ledger_.guards_commits && is_rolled_back &&
+      machine_.server.image.knows_committed(before.version)) {
+    run_.fail(machine_.node.name + " discards version " + describe(before.version) + " of " + key +
+              ", which it knew to be committed");
+  }
   if (after.version.is_zero() || is_volatile(key)) {
     return;
   }

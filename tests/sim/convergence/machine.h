@@ -24,6 +24,9 @@ struct Ledger {
   std::map<std::pair<std::string, Version>, Content> contents{};  // Of each key and version.
   std::map<Element, std::vector<Execution>> executions{};         // Of each request.
   std::uint64_t execution_count = 0;
+  /// Whether a replica that discards a write which it knew to be committed fails the run. Only
+  /// `force`, and a majority of stores that forget, may make one do that.
+  bool guards_commits = false;
 };
 
 struct Machine {

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/sim/convergence/forks.h"
 #include "tests/sim/convergence/mistakes.h"
 #include "tests/sim/convergence/simulation.h"
 #include "tests/sim/convergence/traps.h"
@@ -70,7 +71,9 @@ class RandomRun {
         simulation_(run, std::move(layout), keys),
         cluster_(simulation_.cluster()),
         traps_(run, cluster_, simulation_.faults()),
-        workload_(run, simulation_) {}
+        workload_(run, simulation_) {
+    cluster_.ledger().guards_commits = true;
+  }
 
   void play(Protocols protocols) {
     if (run_.chance(0.25)) {
@@ -130,6 +133,34 @@ class RandomRun {
     }
     run_.count("mistakes made", is_made ? 1 : 0);
     mistakes.correct();
+    simulation_.settle();
+    if (!run_.has_failed()) {
+      check_lists(run_, cluster_);
+    }
+    simulation_.probe();
+    simulation_.stop_all();
+  }
+
+  /// One host gets a store of another history, amid the faults that lose no data.
+  void play_fork(Fork fork) {
+    const auto disturb_gently = [this](Millis length) {
+      workload_.choose_mixture();
+      faults_ = {any_fault_without_loss(run_), any_fault_without_loss(run_)};
+      disturb(length, 6);
+    };
+    simulation_.start_all();
+    simulation_.await_serving();
+    disturb_gently(Millis(200));
+    Forks forks(run_, simulation_);
+    forks.take_snapshots();
+    disturb_gently(Millis(400));
+    forks.make(fork, cluster_.any_member());
+    // A node that has no majority obeys a forced decision, so the members must meet once.
+    run_.world().run_for(Millis(fork == Fork::DrillWithForce ? 500 : 0));
+    if (fork != Fork::DrillWithForce) {
+      disturb_gently(Millis(700));
+    }
+    forks.resolve();
     simulation_.settle();
     if (!run_.has_failed()) {
       check_lists(run_, cluster_);
@@ -400,6 +431,18 @@ std::string run_random_mistake(std::uint64_t seed, Statistics& statistics, Safeg
   const std::vector<std::string> keys = random_keys(run);
   RandomRun(run, std::move(layout), keys)
       .play_mistake(static_cast<Mistake>(run.below(kMistakeCount)));
+  return run.violation();
+}
+
+std::string run_random_fork(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
+  Run run(seed, statistics);
+  Layout layout = random_layout(run, removed, Protocols::Any);
+  layout.settings.protocol = kTailProtocol;
+  layout.keeps_records = true;
+  std::vector<std::size_t>& racks = layout.datacenters.front();
+  racks.resize(std::max<std::size_t>(racks.size(), 3), 1);
+  const std::vector<std::string> keys = random_keys(run);
+  RandomRun(run, std::move(layout), keys).play_fork(static_cast<Fork>(run.below(kForkCount)));
   return run.violation();
 }
 

@@ -24,6 +24,9 @@ std::string run_random(std::uint64_t seed, Statistics& statistics,
 /// The same for a ring with an id, whose operator makes one mistake (mistakes.h).
 std::string run_random_mistake(std::uint64_t seed, Statistics& statistics,
                                Safeguard removed = Safeguard::None);
+/// The same for a ring in which one store is a copy, or was put back (forks.h).
+std::string run_random_fork(std::uint64_t seed, Statistics& statistics,
+                            Safeguard removed = Safeguard::None);
 /// As run_random(), with several nodes in each rack, so that most nodes rarely exchange a status.
 std::string run_random_sparse(std::uint64_t seed, Statistics& statistics);
 

@@ -75,6 +75,20 @@ NodeId LogDirectory::last_leader_of(const LogRange& range) const {
   return found == last_leaders_.end() ? 0 : found->second;
 }
 
+const RangeTail* LogDirectory::tail_of(NodeId id, const LogRange& range) const {
+  const NodeStatus* const status = node_.peers.status(id);
+  if (status == nullptr || !status->tail || status->state.epoch != node_.state.epoch()) {
+    return nullptr;
+  }
+  const std::vector<RangeTail>& tails = status->tail->ranges;
+  const auto found = std::ranges::find(tails, range.shape, &RangeTail::shape);
+  return found == tails.end() ? nullptr : &*found;
+}
+
+bool LogDirectory::guards_commits(const LogConfig& config) const {
+  return node_.state.get().tail.has_value() && config.voters.size() > 2;
+}
+
 bool LogDirectory::has_majority(std::span<const NodeId> voters) const {
   return 2 * std::ranges::count_if(voters,
                                    [this](NodeId id) { return node_.peers.is_responsive(id); }) >

@@ -64,6 +64,26 @@ bool has_sound_content(const auto& /*message*/) {
   return true;
 }
 
+/// Returns the message as a release without protocol 4 knows it, or nothing if it is the same.
+std::optional<log::Message> without_provenance(const log::Message& message) {
+  return std::visit(
+      []<typename Body>(const Body& body) -> std::optional<log::Message> {
+        if constexpr (requires { body.provenance; }) {
+          Body plain = body;
+          plain.provenance.reset();
+          return plain;
+        }
+        return std::nullopt;
+      },
+      message);
+}
+
+/// A peer that this node does not reach itself had protocol 4 when the ring began to use it.
+bool lacks_tail(const NodeContext& node, NodeId id) {
+  const Peer* const peer = node.peers.find(id);
+  return peer != nullptr && !peer->offers_tail && peer->status.has_value();
+}
+
 }  // namespace
 
 std::optional<LogFrame> parse_log_frame(std::string_view payload) {
@@ -153,7 +173,10 @@ void LogTransport::send(const Stamp& ballot, NodeId to, const log::Message& mess
   header.suspects_link = hop != to && !is_prompt(to);
   bytes_.clear();
   Encoder(bytes_).put(header);
-  log::append_message(bytes_, message);
+  const std::optional<log::Message> plain =
+      lacks_tail(node_, hop) || (hop != to && lacks_tail(node_, to)) ? without_provenance(message)
+                                                                     : std::nullopt;
+  log::append_message(bytes_, plain ? *plain : message);
   const auto* const submission = std::get_if<log::Submission>(&message);
   if ((hop == 0 || !node_.network.post(hop, channel, bytes_)) && submission != nullptr) {
     send(ballot, node_.self(),

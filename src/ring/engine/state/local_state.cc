@@ -49,6 +49,8 @@ void LocalState::on_store_opened(StoreOpening opening) {
   const bool is_own = stored && stored->owner == state_.owner;
   const bool had_id = members_.list().version.ring_id != 0;
   opening.is_intact = opening.is_intact || (is_own && has_kept_all_writes(*stored, opening));
+  // Another volume may have taken the store's place while this process ran.
+  opening.is_intact = opening.is_intact && (!is_own || members_.traces().is_latest(*stored));
   const bool is_intact = is_own && opening.is_intact;
   if (!members_.on_store_opened(stored ? &*stored : nullptr, is_own, is_intact,
                                 opening.has_records)) {
@@ -96,9 +98,12 @@ void LocalState::load(const NodeState& stored) {
   const Phase phase = state_.phase;
   const LogPhase log_phase = std::max(state_.log.phase, stored.log.phase);
   state_ = stored;
-  // Other parts have these two, and each Status would copy them.
+  // Other parts have these, and each Status would copy them.
   state_.roster.clear();
   state_.members = {};
+  if (state_.tail) {
+    state_.tail->trace = {};
+  }
   state_.log.phase = log_phase;
   state_.phase = phase;
   for (const Stamp& stamp : {stored.incarnation, stored.epoch, stored.synced, stored.ceiling}) {
@@ -190,6 +195,9 @@ NodeState LocalState::stored_form() const {
   NodeState stored = state_;
   stored.roster = node_.roster.entries();
   stored.members = members_.state();
+  if (stored.tail) {
+    stored.tail->trace = members_.traces().next_trace();
+  }
   return stored;
 }
 
@@ -203,15 +211,29 @@ void LocalState::write_state() {
   is_dirty_ = false;
   is_saving_ = true;
   state_.ceiling = std::max(state_.ceiling, promised_);
-  node_.store.save(serialize(stored_form()),
-                   [this, ceiling = state_.ceiling, generation = generation_,
+  const NodeState stored = stored_form();
+  const Mark mark = stored.tail ? Mark{stored.incarnation, stored.tail->trace.own.back()} : Mark();
+  node_.store.save(serialize(stored),
+                   [this, mark, ceiling = state_.ceiling, generation = generation_,
                     waiters = std::exchange(save_waiters_, {})](StoreOutcome outcome) mutable {
                      is_saving_ = false;
                      const bool is_saved = outcome == StoreOutcome::Done && is_current(generation);
                      saved_ceiling_ = is_saved ? ceiling : saved_ceiling_;
+                     if (is_saved) {
+                       on_marked(mark);
+                     }
                      finish(waiters, is_saved);
                      write_state();
                    });
+}
+
+/// The peers learn of a process's first mark at once, and of later ones with the next status.
+void LocalState::on_marked(const Mark& mark) {
+  const bool is_first = members_.traces().saved().stamp.origin != mark.stamp.origin;
+  members_.traces().on_saved(mark);
+  if (is_first) {
+    node_.announce();
+  }
 }
 
 /// The new incarnation voids this replica's earlier votes, which its store may no longer back up.
@@ -232,6 +254,15 @@ void LocalState::lose_data(std::string_view reason) {
   state.is_solo = false;
   host_.on_new_incarnation({node_.self(), state.incarnation, opening_.is_volatile});
   node_.announce();
+}
+
+void LocalState::start_empty() {
+  KVF_CHECK(is_ready() && state_.complete.empty());
+  epoch_ = state_.synced = {};
+  state_.log.phase = LogPhase::Off;
+  flushed_by_ = 0;
+  was_told_to_flush_ = false;
+  wipe();
 }
 
 void LocalState::discard_logs() {
@@ -326,7 +357,9 @@ void LocalState::enter_epoch(const Stamp& epoch, NodeId peer) {
 }
 
 void LocalState::wipe() {
-  node_.log(base::LogLevel::Warning, "the ring was flushed, so the node empties its store",
+  node_.log(base::LogLevel::Warning,
+            epoch_.is_zero() ? "the node empties its store"
+                             : "the ring was flushed, so the node empties its store",
             {{"peer", flushed_by_ == 0 ? "none" : node_.name(flushed_by_)},
              {"records", std::to_string(host_.record_count())}});
   stage_ = Stage::Wiping;

@@ -76,6 +76,8 @@ class LocalState final : public StoreListener {
   void lose_data(std::string_view reason);
   /// Forgets all logs and promises, so that the replicas copy from the leaders of later logs.
   void discard_logs();
+  /// Empties the store after lose_data(), and forgets its epoch, so that it takes its peers' again.
+  void start_empty();
   void follow_layout(const Layout& layout, const PlaceSet& missed);
   /// Draws the consequences of a member's status for this node's epoch and completeness.
   void review(NodeId id, const NodeStatus& peer);
@@ -107,6 +109,7 @@ class LocalState final : public StoreListener {
   void become_ready();
   NodeState stored_form() const;
   void write_state();
+  void on_marked(const Mark& mark);
   static void finish(std::vector<Done>& waiters, bool is_done);
 
   NodeRuntime& node_;

@@ -369,6 +369,9 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
       node_.announce();
     }
   }
+  if (status.tail) {
+    node_.members.on_mark(sender, status.tail->mark);
+  }
   status.state.roster = std::vector<RosterEntry>();
   peer.heard_at = node_.environment.now();
   peer.last_synced = status.state.synced;
@@ -440,7 +443,12 @@ void StatusExchange::step_format() {
     return;
   }
   const auto offers_tail = [this](NodeId id) { return node_.peers.at(id).offers_tail; };
-  if (std::ranges::all_of(node_.roster.others(), offers_tail)) {
+  const auto has_switched = [this](NodeId id) {
+    const NodeStatus* const status = node_.peers.status(id);
+    return status != nullptr && status->tail && !status->tail->mark.stamp.is_zero();
+  };
+  if (std::ranges::all_of(node_.roster.others(), offers_tail) ||
+      std::ranges::any_of(node_.roster.others(), has_switched)) {
     node_.state.edit().tail.emplace();
   }
 }

@@ -55,6 +55,7 @@ class StatusExchange final : public StatusSender {
 
   /// Reports to the peers whether this node is stopping and should lead no more updates.
   void set_stopping(bool is_stopping);
+  bool is_stopping() const noexcept { return is_stopping_; }
   /// Whether the node is stopping, or has just started and some peer has not connected to it yet.
   bool avoids_leading() const noexcept { return is_stopping_ || is_arriving_; }
   bool has_announced_drain() const;

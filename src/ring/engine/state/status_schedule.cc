@@ -27,6 +27,7 @@ std::uint64_t hash_news(NodeStatus status) {
   status.item_bytes_max.reset();
   if (status.tail) {
     status.tail->saved_synced = {};
+    status.tail->mark = {};
   }
   if (status.log) {
     status.log->latest_unordered = 0;

@@ -29,5 +29,20 @@ TEST(HardState, ReadsAndWritesTheFixtureOfFormatTwo) {
   EXPECT_TRUE(HardState::fields(read) == HardState::fields(expected));
 }
 
+TEST(HardState, ReadsAndWritesTheFixtureOfFormatFour) {
+  const std::ifstream file(test::tests_folder() + "/data/convergence/log_marks_format_4.bin",
+                           std::ios::binary);
+  std::ostringstream bytes;
+  bytes << file.rdbuf();
+  HardState expected{.standing = Standing::Current, .term = 7, .provenance = Provenance()};
+  const TermName name{.ballot = {21, 22}, .term = 5};
+  expected.provenance->history.begin(name, 23);
+  EXPECT_TRUE(expected.commit(name, 24));
+  EXPECT_EQ(encode(expected), bytes.str());
+  HardState read;
+  ASSERT_TRUE(decode(bytes.str(), read) && read.is_well_formed());
+  EXPECT_TRUE(HardState::fields(read) == HardState::fields(expected));
+}
+
 }  // namespace
 }  // namespace kvferry::convergence::log::entry_test

@@ -66,6 +66,11 @@ class FakeHost final : public Host, public Environment {
       saves.push_back(std::move(done));
     }
   }
+  void lose_data(std::string_view /*reason*/) override {
+    local.has_data = false;
+    local.incarnation = next_stamp(local.incarnation);
+  }
+  void empty_store() override { is_emptied = true; }
   void on_list() override {}
   void on_discovered(const RosterEntry& entry) override { discovered.insert(id_of(entry)); }
   void on_open_changed(NodeId /*id*/) override {}
@@ -100,6 +105,7 @@ class FakeHost final : public Host, public Environment {
   std::deque<SentProposal> proposals;
   std::deque<base::Callback<void(bool)>> saves;
   std::set<NodeId> discovered;
+  bool is_emptied = false;
 
  private:
   Stamp clock_;

@@ -38,6 +38,7 @@ TEST(Hello, OnlyALaterFormatMayAppendFields) {
   EXPECT_THAT(problem_of(encode(hello) + "x"), HasSubstr("length"));
   hello.format = kHelloFormat;
   hello.profile.emplace();
+  hello.trace.emplace();
   EXPECT_THAT(problem_of(encode(hello) + "x"), HasSubstr("length"));
   ++hello.format;
   EXPECT_EQ(problem_of(encode(hello) + "x"), "");
@@ -45,6 +46,7 @@ TEST(Hello, OnlyALaterFormatMayAppendFields) {
 
 TEST(Hello, AProfileHasLimits) {
   Hello hello = sound_hello();
+  hello.trace.emplace();
   Profile& profile = hello.profile.emplace();
   profile.servers.resize(kProfileServersMax);
   EXPECT_EQ(parse_hello(encode(hello)).value().profile, hello.profile);

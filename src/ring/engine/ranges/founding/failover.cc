@@ -178,6 +178,11 @@ void Failover::adopt(Ordering next) {
   node_.announce();
 }
 
+void Failover::forget() {
+  directory_.set_ordering({.datacenter = node_.settings.options.ordering_datacenter});
+  store();
+}
+
 void Failover::store() {
   NodeState& state = node_.state.edit();
   if ((!state.log.replicas.empty() || !state.log.promises.empty()) &&

@@ -42,6 +42,8 @@ class Failover {
   bool tolerates(const NodeStatus& peer) const;
   /// Takes in the ordering of a peer with equal settings.
   void absorb(const Ordering& theirs);
+  /// Returns to the ordering of the file, so that the node takes that of its peers.
+  void forget();
   void step();
 
   /// Whether the abandoned datacenters have had the time to stop, so that new logs may begin.

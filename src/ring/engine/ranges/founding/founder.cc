@@ -45,6 +45,11 @@ void Founder::force() {
   retry_at_ = {};
 }
 
+void Founder::choose() {
+  is_chosen_ = true;
+  retry_at_ = {};
+}
+
 void Founder::cancel() {
   is_cancelled_ = true;
   if (copy_ != nullptr) {
@@ -79,6 +84,9 @@ std::optional<base::Millis> Founder::patience() const {
         node_.peers.status(owner.id)->state.complete.contains(range_.range->places);
     rank += goes_first && !is_forced_ ? 1 : 0;
   }
+  if (is_chosen_) {
+    return base::Millis(0);
+  }
   if (!led.is_zero() && led >= promise) {
     return std::nullopt;
   }
@@ -105,6 +113,7 @@ void Founder::step() {
   if (!delay) {
     needed_since_.reset();
     obstacle_.clear();
+    rival_ = 0;
     retry_.reset();
     has_awaited_election_ = false;
     // A leader that cannot bring this replica back is about to step down, and the operator's
@@ -137,6 +146,31 @@ std::vector<NodeId> Founder::find_holders() const {
     }
   }
   return holders;
+}
+
+/// A replica of another history counts as absent, because the founder might otherwise copy from it,
+/// and discard committed entries. After an operator's choice it counts as one that has no data.
+void Founder::set_rivals_aside(SurveyResult& result) {
+  rival_ = 0;
+  result.is_chosen = is_chosen_;
+  const auto own = result.replies.find(node_.self());
+  if (own == result.replies.end() || !node_.settings.has(Safeguard::KnownCommits)) {
+    return;
+  }
+  std::vector<NodeId> rivals;
+  for (const auto& [id, reply] : result.replies) {
+    if (id != node_.self() && are_forked(own->second.replicas, reply.replicas)) {
+      rivals.push_back(id);
+    }
+  }
+  for (const NodeId id : rivals) {
+    rival_ = id;
+    if (is_chosen_) {
+      result.replies[id].replicas.clear();
+    } else {
+      result.replies.erase(id);
+    }
+  }
 }
 
 void Founder::complete(SurveyResult& result) const {
@@ -176,6 +210,7 @@ void Founder::survey(const Stamp& ballot, Next next) {
   const auto result = std::make_shared<SurveyResult>(SurveyResult{
       .founder = node_.self(), .places = range_.range->places, .voters = range_.voters});
   const auto proceed = [this, self = shared_from_this(), result, next] {
+    set_rivals_aside(*result);
     complete(*result);
     if (is_valid()) {
       (this->*next)(*result);
@@ -227,7 +262,7 @@ void Founder::on_trial(const SurveyResult& result) {
     }
   }
   const base::SteadyTime now = node_.environment.now();
-  const bool can_elect = !existing.is_zero() && existing >= promise;
+  const bool can_elect = !existing.is_zero() && existing >= promise && !is_chosen_;
   plan_ = plan_founding(result, node_.settings);
   if (is_busy && now - needed_since_.value_or(now) < tuning.election_timeout) {
     retry_after(kAnnounceIntervalMin);
@@ -309,12 +344,16 @@ void Founder::on_checked(const SurveyResult& result) {
 void Founder::finish() {
   // A log that begins without a voter's acknowledged writes would lose them.
   KVF_CHECK(plan_.awaited == 0 && stage_ == Stage::Founding);
-  on_founded_(range_, {.ballot = ballot_,
-                       .shape = range_.shape,
-                       .voters = range_.voters,
-                       .heirs = std::move(plan_.heirs),
-                       .is_merged = plan_.is_merged});
+  on_founded_(range_,
+              {.ballot = ballot_,
+               .shape = range_.shape,
+               .voters = range_.voters,
+               .heirs = std::move(plan_.heirs),
+               .is_merged = plan_.is_merged},
+              is_forced_ ? log::History() : plan_.history);
   obstacle_.clear();
+  rival_ = 0;
+  is_chosen_ = false;
   has_awaited_election_ = false;
   is_forced_ = false;
   retry_after(node_.settings.log.election_timeout);

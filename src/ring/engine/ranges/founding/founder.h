@@ -38,8 +38,8 @@ class Founder : public std::enable_shared_from_this<Founder> {
     const ProtocolSwitch& protocol;
   };
 
-  /// Receives the configuration of the new log, which this node must then join.
-  using OnFounded = std::function<void(const LogRange&, const LogConfig&)>;
+  /// Receives the configuration and the history of the new log, which this node must then join.
+  using OnFounded = std::function<void(const LogRange&, const LogConfig&, const log::History&)>;
 
   /// `range` is part of `layout`.
   Founder(NodeContext& node, const Collaborators& collaborators,
@@ -49,12 +49,16 @@ class Founder : public std::enable_shared_from_this<Founder> {
   void step();
   /// Lets the next attempts do without the members that cannot be reached.
   void force();
+  /// Founds a log with this node's history, which the replicas of other histories then follow.
+  void choose();
   void cancel();
 
   /// Whether an attempt has begun to end the old logs.
   bool is_founding() const noexcept { return stage_ == Stage::Founding; }
   /// Explains why the last attempt has failed, or is empty.
   const std::string& obstacle() const noexcept { return obstacle_; }
+  /// Returns a node whose replica had another history than this node's in the last survey, or 0.
+  NodeId rival() const noexcept { return rival_; }
 
  private:
   ///   Idle --step()--> Trial --it can succeed--> Founding      (retry_after() returns to Idle)
@@ -65,6 +69,7 @@ class Founder : public std::enable_shared_from_this<Founder> {
   /// Returns how long the need for a log must last before this node acts, or nothing without one.
   std::optional<base::Millis> patience() const;
   std::vector<NodeId> find_holders() const;
+  void set_rivals_aside(SurveyResult& result);
   /// Adds what this node knows about the members to their replies.
   void complete(SurveyResult& result) const;
   void survey(const Stamp& ballot, Next next);
@@ -94,7 +99,9 @@ class Founder : public std::enable_shared_from_this<Founder> {
   FoundingPlan plan_;
   std::shared_ptr<LogCopy> copy_;
   std::string obstacle_;
+  NodeId rival_ = 0;
   bool is_cancelled_ = false;
+  bool is_chosen_ = false;
   bool is_forced_ = false;
   bool has_awaited_election_ = false;
 };

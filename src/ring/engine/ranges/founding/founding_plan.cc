@@ -49,15 +49,18 @@ class PiecePlanner {
           remembered_[node] = {stored.config.ballot, parse_hard_state(stored.hard_state).position};
         } else if (stored.places.overlaps(piece)) {
           const log::HardState hard_state = parse_hard_state(stored.hard_state);
-          claims_[node] = {{stored.config.ballot, hard_state.position}, hard_state.standing};
+          claims_[node] = {{stored.config.ballot, hard_state.position},
+                           hard_state.standing,
+                           hard_state.provenance.value_or(log::Provenance()).history};
           configs_[stored.config.ballot] = &stored.config;
         }
       }
     }
   }
 
-  void add_to(FoundingPlan& plan) const {
-    const std::optional<Rank> best = find_best();
+  /// Returns the history of the piece's data.
+  log::History add_to(FoundingPlan& plan) const {
+    const std::optional<Rank> best = result_.is_chosen ? find_chosen() : find_best();
     const auto is_exact = [&](NodeId node) {
       const auto claim = claims_.find(node);
       return claim != claims_.end() && claim->second.rank == best &&
@@ -73,9 +76,14 @@ class PiecePlanner {
                   [&](NodeId node) { return node != result_.founder && !is_exact(node); });
     if (source == claims_.end()) {
       merge(plan, best);
-    } else if (!is_exact(result_.founder) && settings_.has(Safeguard::FoundFromBest)) {
+      return {};
+    }
+    if (!is_exact(result_.founder) && settings_.has(Safeguard::FoundFromBest)) {
       plan.sources.push_back({.node = source->first, .places = piece_, .is_exact = true});
     }
+    log::History history = source->second.history;
+    history.cut(source->second.rank.first, source->second.rank.second);
+    return history;
   }
 
  private:
@@ -84,6 +92,7 @@ class PiecePlanner {
   struct Claim {
     Rank rank{};
     log::Standing standing = log::Standing::Lost;
+    log::History history{};
   };
 
   bool is_witness(NodeId node) const {
@@ -146,10 +155,22 @@ class PiecePlanner {
     return std::nullopt;
   }
 
+  /// Returns the highest rank at which some replica has its data. The operator has given up the
+  /// entries beyond it.
+  std::optional<Rank> find_chosen() const {
+    std::optional<Rank> best;
+    for (const auto& [node, claim] : claims_) {
+      if (claim.standing == log::Standing::Current) {
+        best = std::max(best.value_or(Rank()), claim.rank);
+      }
+    }
+    return best;
+  }
+
   /// Returns the node with the highest position, which has every committed entry of the lower ones
   /// and no partial entry. It returns nothing unless each node that has answered knows its
-  /// position. Some of them may have joined the log of a competing founder already, or may not have
-  /// restarted at all.
+  /// position, or has only the keys of the others. Some of them may have joined the log of a
+  /// competing founder already, or may not have restarted at all.
   std::optional<NodeId> find_highest_position() const {
     std::vector<std::tuple<Rank, bool, bool, NodeId>> known;
     known.reserve(result_.replies.size());
@@ -162,7 +183,11 @@ class PiecePlanner {
                            node == result_.founder, node);
       }
     }
-    if (remembered_.empty() || known.size() != result_.replies.size()) {
+    const auto is_refilled = [](const auto& one) {
+      return one.second.is_refilled.value_or(false) && one.second.replicas.empty();
+    };
+    const auto refilled = std::ranges::count_if(result_.replies, is_refilled);
+    if (remembered_.empty() || std::ssize(known) + refilled != std::ssize(result_.replies)) {
       return std::nullopt;
     }
     const auto [rank, is_exact, is_founder, node] = std::ranges::max(known);
@@ -221,8 +246,14 @@ FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings)
     return plan;
   }
   std::ranges::copy(std::views::keys(result.replies), std::back_inserter(plan.heirs));
+  std::optional<log::History> history;
   for (const PlaceSet& piece : pieces_of(result)) {
-    PiecePlanner(result, settings, piece).add_to(plan);
+    const log::History part = PiecePlanner(result, settings, piece).add_to(plan);
+    history = history.value_or(part);
+    history->merge(part);
+  }
+  if (history && !result.is_chosen && result.abandoned.empty()) {
+    plan.history = std::move(*history);
   }
   return plan;
 }

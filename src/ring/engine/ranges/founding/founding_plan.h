@@ -3,8 +3,8 @@
 // At each place, that is the data of the highest position in the latest earlier log. Enough of that
 // log's voters must have answered, so that one of them has every committed entry, and the rest can
 // commit no more. If too many stores have restarted from their files for that, it is the highest
-// position of all replicas. If one has no position, the founder merges the highest version of each
-// key. That loses nothing, but may revive part of a failed write.
+// position of all replicas. If one has keys of its own but no position, the founder merges the
+// highest version of each key. That loses nothing, but may revive part of a failed write.
 //
 // Threads: pure functions.
 #pragma once
@@ -13,6 +13,7 @@
 #include <set>
 #include <vector>
 
+#include "ring/log/history.h"
 #include "ring/model/messages.h"
 #include "ring/model/settings.h"
 
@@ -32,6 +33,8 @@ struct SurveyResult {
   /// By datacenter, the owners that may be running a log of which no other datacenter knows.
   std::map<std::uint32_t, std::vector<NodeId>> former_voters{};
   std::set<NodeId> abandoned{};  // The entries that only these members have are given up.
+  /// An operator has chosen the founder's history, and the replies show no replica of another.
+  bool is_chosen = false;
 };
 
 struct FoundingPlan {
@@ -45,6 +48,9 @@ struct FoundingPlan {
   std::vector<Source> sources{};
   std::vector<NodeId> heirs{};
   bool is_merged = false;
+  /// That of the data. It is unknown if the log may go without committed entries by design, so that
+  /// no replica refuses it.
+  log::History history{};
 };
 
 FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings);

@@ -23,6 +23,32 @@ void take_places(std::vector<Holder>& holders, const PlaceSet& places) {
   std::erase_if(holders, [](const Holder& holder) { return holder.places.empty(); });
 }
 
+/// Returns nothing for a store that is known to have lost data, which keeps no promise.
+std::optional<log::Provenance> provenance_of(const StoredReplica& stored) {
+  log::HardState hard_state = parse_hard_state(stored.hard_state);
+  return hard_state.standing == log::Standing::Lost ? std::nullopt
+                                                    : std::move(hard_state.provenance);
+}
+
+log::Span committed_at(const LogState& state, const PlaceSet& places) {
+  log::Span latest;
+  for (const StoredReplica& stored : state.replicas) {
+    const std::optional<log::Provenance> provenance = provenance_of(stored);
+    if (provenance && stored.places.overlaps(places)) {
+      latest = std::max(latest, provenance->committed);
+    }
+  }
+  return latest;
+}
+
+bool lack_commit_of(std::span<const StoredReplica> replicas, std::span<const StoredReplica> other) {
+  return std::ranges::any_of(replicas, [other](const StoredReplica& stored) {
+    const std::optional<log::Provenance> provenance = provenance_of(stored);
+    return provenance &&
+           lacks_commit(provenance->history, stored.config.ballot, stored.places, other);
+  });
+}
+
 }  // namespace
 
 log::HardState parse_hard_state(std::string_view bytes) {
@@ -79,6 +105,19 @@ bool is_remembered(const StoredReplica& stored) {
   return hard_state.standing == log::Standing::Lost && hard_state.position != log::Position{};
 }
 
+bool lacks_commit(const log::History& history, const Stamp& ballot, const PlaceSet& places,
+                  std::span<const StoredReplica> replicas) {
+  return std::ranges::any_of(replicas, [&](const StoredReplica& stored) {
+    const std::optional<log::Provenance> provenance = provenance_of(stored);
+    return provenance && stored.places.overlaps(places) &&
+           history.refutes(provenance->committed, ballot);
+  });
+}
+
+bool are_forked(std::span<const StoredReplica> one, std::span<const StoredReplica> other) {
+  return lack_commit_of(one, other) || lack_commit_of(other, one);
+}
+
 Stamp promise_at(const LogState& state, const PlaceSet& places) {
   Stamp highest;
   for (const Promise& promise : state.promises) {
@@ -104,7 +143,8 @@ bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& pl
 
 /// A loss of data removes all promises and stored replicas. So a node that still has the founder's
 /// promise, or an intact replica of an earlier log, cannot have forgotten a vote in this one.
-void join_log(LogState& state, NodeId self, StoredReplica stored) {
+void join_log(LogState& state, NodeId self, StoredReplica stored,
+              std::optional<log::History> history) {
   const LogConfig& config = stored.config;
   // The node has promised to take no part in a log with a lower ballot.
   KVF_CHECK(config.ballot >= promise_at(state, stored.places));
@@ -120,6 +160,9 @@ void join_log(LogState& state, NodeId self, StoredReplica stored) {
     hard_state.standing = log::Standing::Copying;
   } else if (std::ranges::count(config.voters, self) == 0) {
     hard_state.standing = log::Standing::Emptied;
+  }
+  if (history) {
+    hard_state.provenance = {std::move(*history), committed_at(state, stored.places)};
   }
   stored.hard_state = encode(hard_state);
   raise_promise(state, stored.places, config.ballot);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 
 #include "ring/log/entry.h"
@@ -25,6 +26,13 @@ void remember_positions(LogState& state, std::vector<StoredReplica> reloaded,
 /// Such a stored replica has no slot, and the standing Lost with a position. It counts for no vote.
 bool is_remembered(const StoredReplica& stored);
 
+/// Whether `history`, of the log with `ballot`, lacks an entry that one of `replicas` knows to be
+/// committed at some of `places`.
+bool lacks_commit(const log::History& history, const Stamp& ballot, const PlaceSet& places,
+                  std::span<const StoredReplica> replicas);
+/// Whether the replicas of either node lack an entry that the other one knows to be committed.
+bool are_forked(std::span<const StoredReplica> one, std::span<const StoredReplica> other);
+
 /// Returns the highest ballot of a promise at any of `places`.
 Stamp promise_at(const LogState& state, const PlaceSet& places);
 /// `ballot` must be at least promise_at().
@@ -33,7 +41,9 @@ void raise_promise(LogState& state, const PlaceSet& places, const Stamp& ballot)
 /// Whether the node has neither joined this log before nor promised to stay out of it.
 bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& places);
 /// Replaces the stored replicas at `places`, whose replicas must have ended, by one of the new log.
-void join_log(LogState& state, NodeId self, StoredReplica stored);
+/// With the log's `history`, the new replica keeps the committed position of the earlier ones.
+void join_log(LogState& state, NodeId self, StoredReplica stored,
+              std::optional<log::History> history = std::nullopt);
 
 /// Declares that the data at `places`, whose replicas must have ended, is about to change.
 /// An exact copy keeps a remembered position, because the data has that position's committed

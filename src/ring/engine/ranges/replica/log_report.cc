@@ -1,6 +1,7 @@
 #include "ring/engine/ranges/replica/log_report.h"
 
 #include <algorithm>
+#include <fmt/format.h>
 
 #include "ring/engine/ranges/founding/protocol_switch.h"
 #include "ring/engine/ranges/log_directory.h"
@@ -66,6 +67,23 @@ std::vector<RangeReport> report_ranges(const NodeContext& node, const LogDirecto
     reports.push_back(report_range(node, directory, logs, directory.layout()->ranges[i]));
   }
   return reports;
+}
+
+std::string fork_obstacle(const NodeContext& node, const LogDirectory& directory,
+                          const RangeLogs& logs) {
+  for (const LogRange& range : directory.layout()->ranges) {
+    for (const Owner& owner : range.members) {
+      if (const NodeId rival = logs.rival_of(owner.id, range)) {
+        return fmt::format(
+            "the range {} has two histories, one on {} and one on {}, as after a volume was put "
+            "back; each may have acknowledged writes that the other lacks, and both keep their "
+            "data. Run `kvferry ring force` on the voter whose history should stay, which discards "
+            "the writes that only the other history has",
+            name_of(range.range->places), node.name(owner.id), node.name(rival));
+      }
+    }
+  }
+  return {};
 }
 
 std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,

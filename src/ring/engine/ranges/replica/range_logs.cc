@@ -26,6 +26,24 @@ void remove_slot(NodeContext& node, std::uint64_t slot) {
   });
 }
 
+/// A missing or malformed history proves nothing.
+log::History history_in(const RangeTail* tail) {
+  log::History history;
+  const bool is_sound =
+      tail != nullptr && decode(tail->history, history) && history.is_well_formed();
+  return is_sound ? history : log::History();
+}
+
+/// Removes what a release without protocol 4 cannot read.
+void remove_tail(SurveyReply& reply) {
+  reply.is_refilled.reset();
+  for (StoredReplica& stored : reply.replicas) {
+    log::HardState hard_state = parse_hard_state(stored.hard_state);
+    hard_state.provenance.reset();
+    stored.hard_state = encode(hard_state);
+  }
+}
+
 }  // namespace
 
 RangeLogs::RangeLogs(NodeContext& node, LogDirectory& directory,
@@ -53,6 +71,7 @@ RangeReplica* RangeLogs::find(const Stamp& ballot) const {
 
 void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states,
                                 std::vector<StoredReplica> reloaded) {
+  is_refilled_ = !node_.state.opening().has_records;
   load_hard_states(node_.state.edit().log, hard_states);
   remember_positions(node_.state.edit().log, std::move(reloaded), hard_states);
   for (const StoredHardState& stored : hard_states) {
@@ -93,6 +112,7 @@ void RangeLogs::follow_changes() {
 void RangeLogs::step() {
   follow_changes();
   std::vector<RangeStatus> statuses;
+  std::map<std::uint64_t, NodeId> rivals;
   if (has_logs() && node_.state.is_ready()) {
     resume_replicas();
     answer_surveys();
@@ -101,12 +121,15 @@ void RangeLogs::step() {
       if (!range.range->is_own) {
         continue;
       }
-      join_announced(range);
+      const NodeId refused = join_announced(range);
       if (layout()->is_local && !founders_.contains(range.shape)) {
         founders_[range.shape] = std::make_shared<Founder>(
             node_, for_founders_, layout(), range, std::bind_front(&RangeLogs::join_founded, this));
       }
       statuses.push_back(compose_status(range));
+      if (const NodeId rival = refused != 0 ? refused : find_rival(range, statuses.back())) {
+        rivals[range.shape] = rival;
+      }
     }
     save();
   }
@@ -114,12 +137,16 @@ void RangeLogs::step() {
     directory_.set_own_statuses(std::move(statuses));
     node_.announce();
   }
+  set_rivals(std::move(rivals));
   tick();
 }
 
 void RangeLogs::tick() {
   follow_changes();
   for (const auto& [ballot, replica] : replicas_) {
+    if (directory_.guards_commits(replica->config())) {
+      replica->log().guard_commits();
+    }
     replica->review();
   }
   for (const auto& [shape, founder] : founders_) {
@@ -221,34 +248,53 @@ void RangeLogs::resume_replicas() {
   }
 }
 
-void RangeLogs::join(const LogRange& range, const LogConfig& config) {
+void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::History& history) {
   const PlaceSet& places = range.range->places;
   if (may_join(state(), config, places) && end_replicas(places, config.ballot)) {
     node_.clock.observe(config.ballot);
+    is_refilled_ = false;
     join_log(edit(), node_.self(),
-             {.config = config, .places = places, .slot = node_.environment.random() | 1U});
+             {.config = config, .places = places, .slot = node_.environment.random() | 1U},
+             directory_.guards_commits(config) ? std::optional(history) : std::nullopt);
   }
 }
 
-void RangeLogs::join_announced(const LogRange& range) {
+/// A replica that joins a log replaces its data by that of the log's leader.
+bool RangeLogs::would_discard_commit(const LogRange& range, const LogConfig& config,
+                                     const log::History& history) const {
+  const PlaceSet& places = range.range->places;
+  return node_.settings.has(Safeguard::KnownCommits) &&
+         lacks_commit(history, config.ballot, places, replicas_at(places));
+}
+
+NodeId RangeLogs::join_announced(const LogRange& range) {
   const LogConfig* latest = nullptr;
+  NodeId announcer = 0;
   for (const Owner& owner : std::span(range.range->owners).subspan(1)) {
     const RangeStatus* const status = directory_.status_of(owner.id, range);
     if (status != nullptr && status->config.voters == range.voters &&
         (latest == nullptr || status->config.ballot > latest->ballot)) {
       latest = &status->config;
+      announcer = owner.id;
     }
   }
-  if (latest != nullptr) {
-    join(range, *latest);
+  if (latest == nullptr || !may_join(state(), *latest, range.range->places)) {
+    return 0;
   }
+  const log::History history = history_in(directory_.tail_of(announcer, range));
+  if (would_discard_commit(range, *latest, history)) {
+    return announcer;
+  }
+  join(range, *latest, history);
+  return 0;
 }
 
-void RangeLogs::join_founded(const LogRange& range, const LogConfig& config) {
+void RangeLogs::join_founded(const LogRange& range, const LogConfig& config,
+                             const log::History& history) {
   if (may_join(state(), config, range.range->places)) {
     ++node_.counters.logs_founded;
     founded_.insert(config.ballot);
-    join(range, config);
+    join(range, config, history);
   }
 }
 
@@ -292,8 +338,18 @@ void RangeLogs::start_replicas() {
   }
 }
 
-void RangeLogs::serve(Survey request, Respond<SurveyReply> respond) {
+void RangeLogs::serve(NodeId sender, Survey request, Respond<SurveyReply> respond) {
   follow_changes();
+  const Peer* const peer = node_.peers.find(sender);
+  const bool reads_tail = sender == node_.self() || (peer != nullptr && peer->offers_tail);
+  if (!reads_tail || node_.settings.protocol < kTailProtocol) {
+    respond = [finish = std::move(respond)](SurveyReply* reply) mutable {
+      if (reply != nullptr) {
+        remove_tail(*reply);
+      }
+      finish(reply);
+    };
+  }
   const bool is_trial = request.ballot.is_zero();
   if (!has_logs() || !node_.state.is_ready() ||
       (!is_trial && request.ring_hash != layout()->hash)) {
@@ -329,19 +385,28 @@ log::HardState RangeLogs::hard_state_of(const StoredReplica& stored) const {
   return is_live ? replica->second->log().hard_state() : parse_hard_state(stored.hard_state);
 }
 
+std::vector<StoredReplica> RangeLogs::replicas_at(const PlaceSet& places) const {
+  std::vector<StoredReplica> found;
+  for (const StoredReplica& stored : state().replicas) {
+    if (stored.places.overlaps(places)) {
+      found.emplace_back(stored).hard_state = encode(hard_state_of(stored));
+    }
+  }
+  return found;
+}
+
 SurveyReply RangeLogs::describe(const Survey& request) const {
   SurveyReply reply{.clock = node_.clock.next(),
                     .promise = promise_at(state(), request.places),
                     .is_complete = node_.state.get().complete.contains(request.places),
-                    .is_busy = request.ring_hash != layout()->hash};
-  for (const StoredReplica& stored : state().replicas) {
-    if (stored.places.overlaps(request.places)) {
-      reply.is_complete = reply.is_complete && !is_remembered(stored);
-      reply.replicas.emplace_back(stored).hard_state = encode(hard_state_of(stored));
-      const RangeReplica* const replica = find(stored.config.ballot);
-      reply.is_leader = reply.is_leader || (replica != nullptr && replica->log().is_leader());
-      reply.is_busy = reply.is_busy || (replica != nullptr && replica->log().is_busy());
-    }
+                    .is_busy = request.ring_hash != layout()->hash,
+                    .replicas = replicas_at(request.places),
+                    .is_refilled = is_refilled_};
+  for (const StoredReplica& stored : reply.replicas) {
+    reply.is_complete = reply.is_complete && !is_remembered(stored);
+    const RangeReplica* const replica = find(stored.config.ballot);
+    reply.is_leader = reply.is_leader || (replica != nullptr && replica->log().is_leader());
+    reply.is_busy = reply.is_busy || (replica != nullptr && replica->log().is_busy());
   }
   return reply;
 }
@@ -368,8 +433,9 @@ bool RangeLogs::may_install_logged(std::string_view key, RepairCause cause, bool
   if (!is_for_request && !is_recovery) {
     return false;
   }
-  const auto founder = founders_.find(layout()->ranges[node_.layout().range_of(key).index].shape);
-  if (founder != founders_.end() && founder->second->is_founding()) {
+  const std::uint64_t shape = layout()->ranges[node_.layout().range_of(key).index].shape;
+  const auto founder = founders_.find(shape);
+  if (rivals_.contains(shape) || (founder != founders_.end() && founder->second->is_founding())) {
     return false;
   }
   const std::uint64_t place = node_.layout().place_of(key);

@@ -38,15 +38,23 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   void on_node_down(NodeId id);
   /// Lets the requests that are blocked on `key` try again, because it has changed outside a log.
   void on_unordered_write(std::string_view key);
-  void serve(Survey request, Respond<SurveyReply> respond);
+  void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
   /// See Founder::force().
   void force();
+  /// Keeps this node's history in each range of which it has one of two, and may found a log.
+  /// Returns whether there is such a range.
+  bool choose();
 
   /// Returns null unless this node takes part in that log.
   RangeReplica* find(const Stamp& ballot) const;
 
   /// As of the last step(), but with the present lags.
   std::vector<RangeStatus> statuses() const;
+  std::vector<RangeTail> tails() const;
+  /// Returns a node whose replica of `range` has another history than that of `id`, or 0.
+  NodeId rival_of(NodeId id, const LogRange& range) const;
+  /// Whether some replica is about to save its committed position.
+  bool has_unsaved_commit() const;
   /// Whether the node has yet to be up to date since it started or recovered, and waiting will do.
   bool is_catching_up() const noexcept { return is_catching_up_; }
   /// Whether this node leads a range that another voter could take over.
@@ -71,9 +79,16 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool end_replicas(const PlaceSet& places, const Stamp& ballot);
   void resume_replicas();
   void check_catching_up();
-  void join(const LogRange& range, const LogConfig& config);
-  void join_announced(const LogRange& range);
-  void join_founded(const LogRange& range, const LogConfig& config);
+  void join(const LogRange& range, const LogConfig& config, const log::History& history);
+  /// Returns the node whose log this one refuses to join, or 0.
+  NodeId join_announced(const LogRange& range);
+  void join_founded(const LogRange& range, const LogConfig& config, const log::History& history);
+  bool would_discard_commit(const LogRange& range, const LogConfig& config,
+                            const log::History& history) const;
+  NodeId find_rival(const LogRange& range, const RangeStatus& status) const;
+  void set_rivals(std::map<std::uint64_t, NodeId> rivals);
+  /// Returns the stored replicas at `places`, with their present hard states.
+  std::vector<StoredReplica> replicas_at(const PlaceSet& places) const;
   void on_fetched(const Stamp& ballot) const;
   void save();
   void start_replicas();
@@ -93,11 +108,13 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   std::set<std::uint64_t> slots_;                                 // Those that the store may have.
   /// Replicas that were dropped during a read, which keeps them alive and still uses their slot.
   std::vector<std::weak_ptr<RangeReplica>> abandoned_;
-  std::set<Stamp> founded_;  // This node starts their first election.
+  std::map<std::uint64_t, NodeId> rivals_;  // By shape.
+  std::set<Stamp> founded_;                 // This node starts their first election.
   std::uint64_t edits_ = 0;
   std::uint64_t saved_edits_ = 0;
   bool is_saving_ = false;
   bool is_catching_up_ = true;
+  bool is_refilled_ = false;  // As in SurveyReply.
 };
 
 }  // namespace kvferry::convergence

@@ -47,7 +47,8 @@ RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators
             .self = range.group.find(node.self()).value_or(0),
             .tuning = tuning,
             .hard_state = parse_hard_state(stored.hard_state),
-            .seed = node.environment.random()},
+            .seed = node.environment.random(),
+            .ballot = config_.ballot},
            *this, *this, node.counters, node.environment.now()),
       applier_(node, collaborators.replica, collaborators.unrepairable, config_.ballot, slot_,
                std::move(on_fetched)),
@@ -156,7 +157,8 @@ void RangeReplica::step() {
   // Clients may cache keys again as soon as the workers know.
   const bool has_caught_up =
       !std::exchange(was_up_to_date_, log_.is_up_to_date()) && was_up_to_date_;
-  if (std::exchange(announced_, state) != state || has_caught_up) {
+  const bool has_new_rival = std::exchange(rival_, log_.rival()) != log_.rival();
+  if (std::exchange(announced_, state) != state || has_caught_up || has_new_rival) {
     node_.wake();
   }
 }
@@ -184,6 +186,7 @@ bool RangeReplica::may_miss_unordered_writes() const {
 
 void RangeReplica::review() {
   is_forced_ = needs_full_stores();
+  log_.set_stopping(status_exchange_.is_stopping());
   log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&
                     !may_miss_unordered_writes());
   continue_copy();

@@ -125,6 +125,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   base::LogThrottle copy_throttle_;
 
   std::pair<NodeId, log::Standing> announced_{};
+  NodeId rival_ = 0;         // As of the last step().
   bool is_checked_ = false;  // The replica can become current without a further round.
   bool is_forced_ = false;
   bool is_touched_ = false;

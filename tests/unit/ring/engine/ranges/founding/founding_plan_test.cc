@@ -61,6 +61,16 @@ TEST_F(LogFounding, ContinuesFromTheHighestRememberedPosition) {
   EXPECT_FALSE(plan().sources.front().is_exact);
 }
 
+TEST_F(LogFounding, MergesNoKeysBecauseOfAStoreThatWasEmpty) {
+  reply(1, 5, log::Standing::Lost);
+  reply(2, 7, log::Standing::Lost);
+  result_.replies[3] = {.is_complete = true, .is_refilled = true};
+  result_.absent.clear();
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 2U);
+  EXPECT_TRUE(plan().sources.front().is_exact);
+}
+
 TEST_F(LogFounding, ContinuesFromALogThatOnlyACompetingFounderHasJoined) {
   reply(1, 7, log::Standing::Lost);
   reply(2, 7, log::Standing::Lost);

@@ -1,0 +1,79 @@
+// How Members acts on what Traces finds out about the histories of the stores.
+#include <utility>
+
+#include "ring/members/members.h"
+
+namespace kvferry::convergence::members {
+
+void Members::note_trace(const Hello& hello) {
+  traces_.on_hello(hello);
+  if (traces_.needs_review(hello)) {
+    review_traces();
+  }
+  if (traces_.must_yield_to(hello)) {
+    chosen_ = hello;
+  }
+}
+
+/// A later mark of the same process waits for the next save, or the members would make each other
+/// save forever.
+void Members::on_mark(NodeId member, const Mark& mark) {
+  if (traces_.note(member, mark)) {
+    context_.host.save({});
+    touch();
+  }
+}
+
+void Members::review_traces() {
+  traces_.review();
+  for (auto& [link, contact] : contacts_.all()) {
+    const Hello* const answer = contact.answer();
+    if (answer != nullptr && (answer->is_outvoted() || traces_.refuses(*answer))) {
+      contact.forget_offer();
+    }
+  }
+}
+
+void Members::step_history() {
+  review_traces();
+  const std::optional<Hello> chosen = std::exchange(chosen_, std::nullopt);
+  // A host whose place another one has taken lacks that one's marks, and must not outbid it.
+  if (!context_.facts.is_store_ready || identity_.is_displaced() || role() == Role::Replaced) {
+    return;
+  }
+  if (chosen) {
+    give_up_history(*chosen);
+  } else if (traces_.take_rollback()) {
+    context_.state.remembers_votes = false;
+    context_.host.lose_data("its peers have seen a later state of the store, so it was put back");
+  } else {
+    return;
+  }
+  context_.facts = context_.host.facts();
+  review_traces();
+}
+
+/// The store counts as lost before anything else changes, and keeps the peers' marks until it is
+/// empty. After a crash at any step, it therefore cannot pass for a store of the chosen history.
+void Members::give_up_history(const Hello& chosen) {
+  context_.host.lose_data("an operator has chosen another history than that of its store");
+  // The chosen list may be the earlier one, which take() would refuse.
+  context_.state = {.list = chosen.list, .held_address = state().held_address};
+  context_.host.on_list();
+  // With the chosen marks, the node refuses the members of its old history that have yet to yield.
+  traces_.set_seen(chosen.trace.value_or(HelloTrace()).chosen_marks);
+  context_.host.empty_store();
+}
+
+void Members::choose_own_history() {
+  context_.environment.log(base::LogLevel::Warning,
+                           "an operator has chosen this node's history, so the members with "
+                           "another one empty their stores",
+                           {{"members", std::to_string(traces_.rivals().size())}});
+  traces_.choose();
+  review_traces();
+  identity_.review();
+  touch();
+}
+
+}  // namespace kvferry::convergence::members
