@@ -1,5 +1,6 @@
 #include "ring/log/replica.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -61,7 +62,18 @@ NodeId Replica::rival() const {
 /// The replica takes neither entries nor a term from such a history, and gives it no vote.
 bool Replica::is_from_fork(MemberIndex from, const Message& message) {
   if (const auto* const heartbeat = std::get_if<Heartbeat>(&message)) {
-    return !guard_.admits(from, *heartbeat);
+    if (!guard_.admits(from, *heartbeat)) {
+      return true;
+    }
+    // The versions of two terms with one number look alike, so a copy would keep those of the other
+    // one. The replica therefore ends the term, and copies in the next.
+    const std::optional<Provenance>& own = hard_state().provenance;
+    if (own && heartbeat->provenance &&
+        own->history.differs_in({context_.ballot, heartbeat->term},
+                                heartbeat->provenance->history)) {
+      observe(std::min(heartbeat->term + 1, kTermMax));
+    }
+    return false;
   }
   if (const auto* const request = std::get_if<VoteRequest>(&message)) {
     return guard_.refuses(request->provenance);

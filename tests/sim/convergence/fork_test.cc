@@ -87,6 +87,19 @@ TEST_P(Histories, TheOperatorMayChooseTheStaleMajority) {
   EXPECT_FALSE(all_ask_for_a_choice(stage.cluster));
 }
 
+TEST_P(Histories, ACopyReplacesTheWritesOfAnotherTermWithTheSameNumber) {
+  // Without the safeguard, the returning replica acts as if its entries had not been committed.
+  Layout layout = real_layout();
+  layout.settings.removed_for_test = Safeguard::KnownCommits;
+  LogStage stage(GetParam(), layout);
+  form_stale_majority(stage);
+  stage.cluster.ledger().guards_commits = false;
+  stage.cluster.start(stage.node(0));
+  stage.run_for(Millis(3'000));
+  ASSERT_TRUE(stage.simulation.await_serving()) << stage.run.violation();
+  EXPECT_TRUE(stage.stored(0) == stage.stored(1) && stage.stored(0) == stage.stored(2));
+}
+
 TEST_P(Histories, TheLastRightStoreIsKeptAndCanBeChosen) {
   LogStage stage(GetParam(), real_layout());
   Forks forks(stage.run, stage.simulation);
