@@ -343,6 +343,7 @@ PROBLEMS = [
     ("convergence.content_mismatches", 1, "differ"),
     ("ring_peers.0.state", "foreign", "1 of 2 ring nodes cannot serve"),
     ("ring_peers.0.state", "stranger", "1 of 2 ring nodes cannot serve"),
+    ("ring_peers.0.state", "mismatched", "1 of 2 ring nodes cannot serve"),
     ("ring_peers.0.refuses_writes", True, "dc/b/0 refuses writes"),
     ("ring_peers.0.synced_age_seconds", 301, "not compared"),
     ("ring_peers.0.clock_offset_seconds", -2, "clock of dc/b/0"),

@@ -29,7 +29,7 @@ export const BEHIND_ENTRIES_MAX = 1000;
 
 export const SLOT_COUNT = 16384;
 const DOWN_RING_STATES = ["down", "store_down"];
-export const FAILED_RING_STATES = [...DOWN_RING_STATES, "foreign", "stranger"];
+export const FAILED_RING_STATES = [...DOWN_RING_STATES, "foreign", "stranger", "mismatched"];
 /** @type {Record<string, string | undefined>} The states in which this node is outside its ring. */
 const OUTSIDE_TITLES = {
   foreign: "This node's store belongs to another ring.",

@@ -12,7 +12,7 @@ import { code, failures, muted, note, share, stateBadge, table } from "./widgets
 /** @typedef {{place: string, state: string, node?: Ring["nodes"][number], member?: Member}} Row */
 
 // A member in one of these states reports no figures to this node.
-const SILENT_STATES = ["down", "foreign", "stranger"];
+const SILENT_STATES = ["down", "foreign", "stranger", "mismatched"];
 const SETTLED_STATES = ["serving", "left"];
 
 /** @type {Member[]} From the latest report. */

@@ -19,7 +19,7 @@ import { count, percent } from "./format.js";
 /** @type {Record<string, Tone>} The states of backends and ring nodes. Any other state is a transition. */
 const STATE_TONES = {
   up: "good", serving: "good", down: "bad", ejected: "bad", store_down: "bad", left: "muted", unknown: "muted",
-  foreign: "bad", stranger: "bad", replaced: "bad",
+  foreign: "bad", stranger: "bad", replaced: "bad", mismatched: "bad",
 };
 
 /**
