@@ -199,6 +199,18 @@ std::vector<SerialRequest> Clients::serial_requests(std::string_view tag) {
 }
 
 void Clients::check_serial_order(bool are_replicas_equal) {
+  // A write whose node has died gets no review at its end. A sole replica may have run it without
+  // its log all the same.
+  for (const Request& request : requests_ | std::views::drop(checked_requests_)) {
+    const auto is_unordered_change = [](const Execution& one) {
+      return !one.is_logged && one.has_changed();
+    };
+    if (!request.outcome && cluster_.rack_count(0) == 1 &&
+        std::ranges::any_of(cluster_.ledger().executions[request.command.element],
+                            is_unordered_change)) {
+      unordered_tags_.emplace(tag_of(request.command.keys.front()));
+    }
+  }
   std::map<std::string_view, std::map<std::string, Elements>> baselines_by_tag;
   for (const std::string& key : keys_) {
     const std::vector<Elements>& values = history_.baselines(key);
