@@ -13,6 +13,7 @@
 #include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 #include "ring/stores/server_group.h"
+#include "ring/stores/strings/peer_limit.h"
 #include "ring/stores/strings/refusals.h"
 
 namespace kvferry::convergence {
@@ -79,15 +80,23 @@ class DividedRequests : public DividedWork<LogExecuted> {
   DividedRequests(const KeyLayout& key_layout, const LogWork& whole, std::string_view ban)
       : DividedWork(key_layout, whole) {
     std::optional<std::size_t> previous;
-    refusals_ = find_refusals(work.steps, [&](const StepCursor<LogRequest>& at) {
-      const LogRequest& part = at.element();
-      const std::optional<std::size_t> server = server_of_all(layout, part.keys);
-      const bool is_apart = std::exchange(previous, server) != server || !server;
-      if (part.is_joined && is_apart) {
-        return kApartTransactionError;
-      }
-      return part.kind == LogRequest::Kind::Read ? std::string_view() : ban;
-    });
+    std::string error;
+    refusals_ =
+        find_refusals(work.steps, [&](const StepCursor<LogRequest>& at) -> std::string_view {
+          const LogRequest& part = at.element();
+          const std::optional<std::size_t> server = server_of_all(layout, part.keys);
+          const bool is_apart = std::exchange(previous, server) != server || !server;
+          if (part.is_joined && is_apart) {
+            return kApartTransactionError;
+          }
+          // Each server would refuse only its own part of a divided write, and the others would
+          // run.
+          error = server ? "" : peer_limit_error(part, work.peer_item_bytes_max, /*is_redis=*/true);
+          if (!error.empty()) {
+            return error;
+          }
+          return part.kind == LogRequest::Kind::Read ? std::string_view() : ban;
+        });
     LogRequest request;
     for (std::size_t step = 0; step < work.steps.size(); ++step) {
       for_each_in(work.steps[step].bytes, request, [&] { divide(step, request); });

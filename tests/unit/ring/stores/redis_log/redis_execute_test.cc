@@ -321,6 +321,15 @@ TEST_P(RedisLog, APoolDividesCommandsWithKeysOnSeveralServers) {
   EXPECT_THAT(pool.lead_one("SUNION a b c d e f"), StartsWith("-CROSSSLOT"));
 }
 
+TEST_P(RedisLog, APoolRefusesAllOfAWriteThatAnotherNodeCouldNotStore) {
+  LogNode pool(rig::kRedisPool);
+  pool.peer_item_bytes_max = 1000;
+  Line write("MSET a 1 b 2 c 3 d 4 e 5 f");
+  write.emplace_back(1000, 'x');
+  EXPECT_THAT(pool.lead({write, "EXISTS a b c d e f"}),
+              ElementsAre(HasSubstr("on another node"), ":0\r\n"));
+}
+
 TEST_P(RedisLog, APoolClosesIfOnlySomeServersTakeTheWork) {
   LogNode pool(rig::kRedisPool);
   pool.lead({});

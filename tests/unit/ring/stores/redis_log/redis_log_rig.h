@@ -86,9 +86,9 @@ class LogNode : public rig::StoreRig {
     batch_ = batch_of(lines);
     step_ = {batch_, rig::version(++step_count, kLoggedCount)};
     hard_state_ = only_reads ? "" : std::to_string(step_count);
-    store->execute(
-        {kSlot, hard_state_, provisional_state, {&step_, 1}, is_forced, has_other_ranges},
-        std::move(done));
+    LogWork work{kSlot, hard_state_, provisional_state, {&step_, 1}, is_forced, has_other_ranges};
+    work.peer_item_bytes_max = peer_item_bytes_max;
+    store->execute(work, std::move(done));
   }
   /// Returns the replies, and sets `executed` and `effects`.
   std::vector<std::string> lead(const std::vector<Line>& lines) {
@@ -126,6 +126,7 @@ class LogNode : public rig::StoreRig {
   bool is_forced = false;
   bool has_other_ranges = false;
   bool only_reads = false;
+  std::uint64_t peer_item_bytes_max = 0;
   std::uint64_t step_count = 0;
   LogExecuted executed;
   std::vector<Effect> effects;
