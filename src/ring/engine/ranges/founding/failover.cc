@@ -282,7 +282,7 @@ bool Failover::awaits_unordered() const {
     return node_.peers.at(id).is_local && node_.peers.is_up(id) &&
            anti_entropy_.synced_at(id) < adopted_at_ + settings.local_timeout;
   };
-  return ordering().generation != 0 && node_.state.get().horizon < ordering().stamp &&
+  return ordering().generation != 0 && node_.settled() < ordering().stamp &&
          ordering().datacenter == node_.roster.own().entry.datacenter &&
          std::ranges::any_of(node_.layout().partners(), is_awaited);
 }
