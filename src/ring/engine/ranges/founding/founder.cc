@@ -19,6 +19,8 @@ namespace {
 /// A founder waits this many election timeouts for an election, and again for each voter that is
 /// preferred to it.
 constexpr int kTimeoutsPerTurn = 3;
+/// An operator's `force` outlasts a working leader for this many election timeouts.
+constexpr int kTimeoutsOfForceMax = 10;
 
 bool holds(const NodeStatus& status, const PlaceSet& places) {
   return status.state.owned.overlaps(places) || status.state.outgoing.overlaps(places);
@@ -42,6 +44,7 @@ Founder::Founder(NodeContext& node, const Collaborators& collaborators,
 
 void Founder::force() {
   is_forced_ = true;
+  forced_at_ = node_.environment.now();
   retry_at_ = {};
 }
 
@@ -117,8 +120,10 @@ void Founder::step() {
     retry_.reset();
     has_awaited_election_ = false;
     // A leader that cannot bring this replica back is about to step down, and the operator's
-    // command must outlast it.
-    is_forced_ = is_forced_ && directory_.lags_behind_log(*range_.range);
+    // command must outlast it. It must not cover the writes of a leader that goes on serving.
+    const bool is_recent = node_.environment.now() - forced_at_ <
+                           node_.settings.log.election_timeout * kTimeoutsOfForceMax;
+    is_forced_ = is_forced_ && is_recent && directory_.lags_behind_log(*range_.range);
     return;
   }
   const base::SteadyTime now = node_.environment.now();

@@ -92,6 +92,7 @@ class Founder : public std::enable_shared_from_this<Founder> {
   const LogRange& range_;
   std::uint64_t generation_;
   std::optional<base::SteadyTime> needed_since_;
+  base::SteadyTime forced_at_{};
   base::SteadyTime retry_at_{};
   RetryTimer retry_;
   Stage stage_ = Stage::Idle;
