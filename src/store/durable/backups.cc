@@ -20,7 +20,8 @@ base::Error explain_backup_failure(Shared& shared, const base::Error& error) {
   }
   note_damage(shared, error.text());
   return {error.code(),
-          "the store's data is damaged (" + error.text() + "); restore an earlier backup"};
+          "the store's data is damaged (" + error.text() + "); " +
+              (shared.options.is_replica ? shared.damage_remedy() : "restore an earlier backup")};
 }
 
 }  // namespace

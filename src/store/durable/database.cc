@@ -32,6 +32,58 @@ void refuse_as_closed(std::vector<QueuedJob>& jobs) {
   jobs.clear();
 }
 
+void move_data_aside(Shared& shared) {
+  const auto directory = Directory::open(shared.options.path);
+  const base::Result<std::string> moved =
+      directory ? (*directory)->set_aside(shared.options.now_ms()) : directory.error();
+  if (!moved) {
+    shared.log.write(base::LogLevel::Error, "durable",
+                     "cannot set its damaged data aside; repair the disk, or replace the node",
+                     {{"path", shared.options.path}, {"error", moved.error().text()}});
+    return;
+  }
+  shared.is_damaged = false;
+  shared.log.write(base::LogLevel::Warning, "durable",
+                   "has set its damaged data aside until the other replicas have refilled it",
+                   {{"path", *moved}});
+}
+
+/// Carries out a request to set the data aside, and returns the storage with which to go on. It
+/// returns null if there is no such request, or if the database is released first.
+std::unique_ptr<Storage> start_anew(Shared& shared) {
+  constexpr base::Seconds kReopenDelay{5};
+  std::unique_lock lock(shared.mutex);
+  if (!std::exchange(shared.should_set_aside, false)) {
+    return nullptr;
+  }
+  lock.unlock();
+  move_data_aside(shared);
+  for (;;) {
+    auto storage = Storage::open(shared);
+    if (storage) {
+      return std::move(storage).value();
+    }
+    shared.log.write(base::LogLevel::Error, "durable",
+                     "cannot open again; free disk space, or repair the disk",
+                     {{"path", shared.options.path}, {"error", storage.error().text()}});
+    lock.lock();
+    if (shared.wakes_executor.wait_for(lock, kReopenDelay, [&] { return shared.should_stop; })) {
+      return nullptr;
+    }
+    lock.unlock();
+  }
+}
+
+/// A replica gets its data back from the ring, and an old backup of its directory would be wrong.
+std::string with_remedy_for_replica(const std::string& error) {
+  const std::size_t advice = error.rfind("; restore ");
+  return advice == std::string::npos
+             ? error
+             : error.substr(0, advice) +
+                   "; if the other replicas serve, move the directory away, and the ring refills "
+                   "this node at its next start";
+}
+
 void serve_database(Shared& shared, std::promise<base::Result<void>> opened) {
   auto storage = Storage::open(shared);
   if (!storage) {
@@ -40,9 +92,15 @@ void serve_database(Shared& shared, std::promise<base::Result<void>> opened) {
   }
   // Name the thread only now, so that RocksDB's threads do not inherit the name.
   static_cast<void>(pthread_setname_np(pthread_self(), "kvf-durable"));
-  const auto executor = std::make_unique<Executor>(shared, std::move(storage).value());
+  auto executor = std::make_unique<Executor>(shared, std::move(storage).value());
   opened.set_value({});
-  executor->run();
+  while (executor != nullptr) {
+    executor->run();
+    executor.reset();
+    if (std::unique_ptr<Storage> next = start_anew(shared)) {
+      executor = std::make_unique<Executor>(shared, std::move(next));
+    }
+  }
 }
 
 }  // namespace
@@ -65,8 +123,10 @@ base::Result<void> Database::open() {
   const base::Result<void> opened = outcome.get();
   if (!opened) {
     thread_.join();
+    const std::string& text = opened.error().text();
     return base::Error(opened.error().code(),
-                       "durable store " + path() + ": " + opened.error().text());
+                       "durable store " + path() + ": " +
+                           (shared_->options.is_replica ? with_remedy_for_replica(text) : text));
   }
   return {};
 }
@@ -120,6 +180,19 @@ std::future<base::Result<std::string>> Database::back_up() {
   return outcome;
 }
 
+void Database::set_aside() {
+  {
+    const std::lock_guard lock(shared_->mutex);
+    shared_->should_set_aside = true;
+    shared_->should_remove_set_aside = false;
+  }
+  shared_->wakes_executor.notify_one();
+}
+
+void Database::remove_set_aside() {
+  shared_->should_remove_set_aside = true;
+}
+
 bool Database::try_read(Job& job) {
   const std::lock_guard lock(shared_->mutex);
   Executor* const executor = shared_->sleeping_executor;
@@ -164,6 +237,10 @@ std::size_t Database::item_bytes_max() const noexcept {
 
 bool Database::is_writable() const noexcept {
   return shared_->is_writable && !shared_->refuses_new_data;
+}
+
+bool Database::is_damaged() const noexcept {
+  return shared_->is_damaged;
 }
 
 Figures Database::figures() const {

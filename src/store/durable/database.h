@@ -78,6 +78,9 @@ struct DatabaseOptions {
   std::size_t item_bytes_max = std::size_t{1} << 20;
   /// What the same configuration means to release 0.3.0, whose default was lower.
   std::size_t earlier_item_bytes_max = std::size_t{1} << 20;
+  /// Other nodes of a ring have its data too. It then verifies its checksums in the background, and
+  /// advises no backup for damage.
+  bool is_replica = false;
   Policy policy{};
   /// Returns the Unix time in milliseconds, on any thread. If empty, the system's clock is used.
   std::function<std::int64_t()> now_ms{};
@@ -106,6 +109,12 @@ class Database {
   /// database through hard links.
   std::future<base::Result<std::string>> back_up();
 
+  /// Moves the data into a new directory below `damaged/`, which is a store itself, and goes on
+  /// empty. Jobs that have not begun run afterwards. If the move fails, the data stays in use.
+  void set_aside();
+  /// Deletes `damaged/` within a second.
+  void remove_set_aside();
+
   void set_policy(const Policy& policy);
   Policy policy() const;
   const std::string& path() const noexcept;
@@ -114,6 +123,8 @@ class Database {
   bool is_open() const noexcept;
   /// Returns whether the database is open and accepts all kinds of writes.
   bool is_writable() const noexcept;
+  /// As in Figures, but it takes no lock.
+  bool is_damaged() const noexcept;
   Figures figures() const;
   /// Restarts `commands` and `stored_items` of the figures from zero.
   void reset_command_counts();

@@ -30,6 +30,7 @@ constexpr const char* kMarkerName = "KVFERRY";
 constexpr const char* kNewMarkerName = "KVFERRY.new";
 constexpr const char* kLastCommitName = "LAST_COMMIT";
 constexpr const char* kProbeName = "PROBE";
+constexpr const char* kSetAsideName = "damaged";
 constexpr std::string_view kDataName = "data";
 constexpr std::size_t kMarkerBytesMax = 4096;
 /// Each backup keeps files alive that compaction would delete, so their number is limited.
@@ -364,6 +365,38 @@ base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms
     return std::move(step).error();
   }
   return copy.string();
+}
+
+/// The marker changes first. After a crash at any later step, a start takes the directory for one
+/// whose creation was interrupted, and completes it with the old data or without.
+base::Result<std::string> Directory::set_aside(std::int64_t now_ms) const {
+  const fs::path parent = fs::path(path_) / kSetAsideName;
+  const fs::path aside = parent / backup_name(now_ms);
+  base::Result<void> step = make_directory(parent);
+  if (step) {
+    step = make_directory(aside);
+  }
+  if (step) {
+    step = write_marker(aside / kMarkerName, kLayoutVersion);
+  }
+  if (!step) {
+    return std::move(step).error();
+  }
+  if (::renameat(lock_.get(), kMarkerName, lock_.get(), kNewMarkerName) != 0 ||
+      ::fsync(lock_.get()) != 0 ||
+      ::rename(data_path().c_str(), (aside / kDataName).c_str()) != 0 ||
+      ::unlinkat(lock_.get(), kLastCommitName, 0) != 0) {
+    return base::Error::from_errno("cannot move the data to " + aside.string(), errno);
+  }
+  if (step = sync_directory(aside); !step) {
+    return std::move(step).error();
+  }
+  return aside.string();
+}
+
+void Directory::remove_set_aside() const {
+  std::error_code ignored;
+  fs::remove_all(fs::path(path_) / kSetAsideName, ignored);
 }
 
 }  // namespace kvferry::durable

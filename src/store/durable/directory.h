@@ -4,6 +4,7 @@
 //   LAST_COMMIT   the number of a commit that was on disk, which reveals a log that lost its end
 //   data/         RocksDB's files and the journal
 //   backups/      copies, each of which is such a directory itself
+//   damaged/      the same, for the earlier data of a ring node that is refilling itself
 //
 // Threads: one at a time, except that another thread may call check_present() and note_commit().
 #pragma once
@@ -58,6 +59,10 @@ class Directory {
   DiskUsage usage() const;
   /// Returns the path of the new copy, which is named after `now_ms`.
   base::Result<std::string> back_up(Engine& engine, std::int64_t now_ms) const;
+  /// Moves the data below `damaged/`, and returns its new path. No engine may be open, and the next
+  /// open() finds a new directory.
+  base::Result<std::string> set_aside(std::int64_t now_ms) const;
+  void remove_set_aside() const;
 
  private:
   Directory(std::string path, net::Fd lock) : path_(std::move(path)), lock_(std::move(lock)) {}

@@ -66,6 +66,9 @@ Executor::Executor(Shared& shared, std::unique_ptr<Storage> storage)
   if (const std::optional<base::Error>& error = storage_->start_error()) {
     refuse_writes(*error);
   }
+  if (shared_.options.is_replica) {
+    verifier_.emplace(shared_);
+  }
   const std::lock_guard lock(shared_.mutex);
   shared_.close_error.reset();
   shared_.figures.items = state.items;
@@ -138,11 +141,14 @@ void Executor::wait_for_work() {
     shared_.wakes_executor.wait_until(lock, end, [this] {
       const bool has_jobs = !waiting_.empty() || (!is_stopping_ && !shared_.inbox.empty());
       return (has_jobs && can_run_jobs()) || committer_.is_done() ||
-             shared_.should_stop != is_stopping_ || !shared_.wanted_backups.empty();
+             (shared_.should_stop || shared_.should_set_aside) != is_stopping_ ||
+             !shared_.wanted_backups.empty();
     });
     shared_.sleeping_executor = nullptr;
     // Jobs that arrive after the request to stop wait for the next open().
-    if (!std::exchange(is_stopping_, shared_.should_stop)) {
+    const bool was_stopping =
+        std::exchange(is_stopping_, shared_.should_stop || shared_.should_set_aside);
+    if (!was_stopping && !shared_.should_set_aside) {
       arrived_.swap(shared_.inbox);
     }
     std::ranges::move(shared_.wanted_backups, std::back_inserter(wanted_backups_));
@@ -225,7 +231,7 @@ bool Executor::end_job(Verdict& verdict) {
       }
       if (read_error_throttle_.allows(std::chrono::steady_clock::now())) {
         shared_.log.write(base::LogLevel::Error, "durable",
-                          "cannot read stored data; check the disk, and restore a backup",
+                          "cannot read stored data; check the disk, and " + shared_.damage_remedy(),
                           {{"path", shared_.options.path},
                            {"error", workspace_.fault_detail()},
                            {"suppressed", std::to_string(read_error_throttle_.suppressed())}});
@@ -271,6 +277,9 @@ void Executor::keep_house(base::SteadyTime now) {
   needs_fsync_ =
       needs_fsync_ || (has_unsynced_commits_ && workspace_.policy().fsync != Fsync::Never);
   workspace_.trim();
+  if (shared_.should_remove_set_aside.exchange(false)) {
+    storage_->directory().remove_set_aside();
+  }
   if (refusal_ != nullptr && now >= next_resume_) {
     try_to_resume();
   }

@@ -27,6 +27,7 @@
 #include "store/durable/shared.h"
 #include "store/durable/storage.h"
 #include "store/durable/upkeep.h"
+#include "store/durable/verifier.h"
 #include "store/durable/workspace.h"
 
 namespace kvferry::durable {
@@ -36,7 +37,8 @@ class Executor {
   /// `shared` must outlive the executor.
   Executor(Shared& shared, std::unique_ptr<Storage> storage);
 
-  /// Serves jobs until Shared::should_stop is set and the jobs before that have finished.
+  /// Serves jobs until Shared::should_stop or should_set_aside is set, and the jobs before that
+  /// have finished.
   void run();
 
   // Another thread may call these if it has locked Shared::mutex and found the executor asleep.
@@ -77,6 +79,7 @@ class Executor {
   Committer committer_;
   Upkeep upkeep_;
   Backups backups_;
+  std::optional<Verifier> verifier_;
 
   std::vector<QueuedJob> arrived_;
   std::deque<QueuedJob> waiting_;

@@ -2,7 +2,8 @@
 //
 // Lifetime: The Database owns it, and the log must outlive it.
 // Threads:  `mutex` guards the fields after it. Notify `wakes_executor`, on which the thread that
-//           runs jobs waits, after changing `inbox`, `wanted_backups` or `should_stop`.
+//           runs jobs waits, after changing `inbox`, `wanted_backups`, `should_stop` or
+//           `should_set_aside`.
 #pragma once
 
 #include <atomic>
@@ -31,11 +32,18 @@ struct Shared {
   Shared(DatabaseOptions given, base::Log& given_log)
       : options(std::move(given)), log(given_log), policy(options.policy) {}
 
+  /// Returns what an operator can do about damaged data.
+  std::string damage_remedy() const {
+    return options.is_replica ? "see `kvferry ring status` for its refill from the other replicas"
+                              : "restore a backup";
+  }
+
   const DatabaseOptions options;
   base::Log& log;
   std::atomic<bool> is_writable{false};
   std::atomic<bool> refuses_new_data{false};
   std::atomic<bool> is_damaged{false};
+  std::atomic<bool> should_remove_set_aside{false};
   EngineGate gate;
 
   std::mutex mutex;
@@ -46,6 +54,7 @@ struct Shared {
   std::vector<BackupPromise> wanted_backups;
   std::optional<base::Error> close_error;
   bool should_stop = false;
+  bool should_set_aside = false;
   bool is_closed = false;
   Figures figures;
   /// Their counts must be added to `figures.commands`.

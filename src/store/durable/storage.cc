@@ -29,7 +29,8 @@ void note_damage(Shared& shared, std::string_view error_text) {
   if (!shared.is_damaged.exchange(true)) {
     shared.log.write(base::LogLevel::Error, "durable",
                      "its data is damaged, so commands that need the damaged part fail; check the "
-                     "disk, and restore a backup",
+                     "disk, and " +
+                         shared.damage_remedy(),
                      {{"path", shared.options.path}, {"error", error_text}});
   }
 }

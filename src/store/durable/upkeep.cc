@@ -36,7 +36,8 @@ Upkeep::Upkeep(Shared& shared, Storage& storage)
           "the durable store has no room for this write on its volume; delete keys, or free or "
           "add disk space")),
       damage_refusal_(std::make_shared<const std::string>(
-          "the durable store refuses writes because its data is damaged; restore a backup")) {
+          "the durable store refuses writes because its data is damaged; " +
+          shared.damage_remedy())) {
   measure();
   publish();
 }
@@ -191,7 +192,8 @@ void Upkeep::publish() {
   if (!std::exchange(has_too_many_tables_, has_too_many) && has_too_many) {
     shared_.log.write(base::LogLevel::Error, "durable",
                       "serves only reads and deletions, because it cannot compact its damaged "
-                      "data; restore a backup",
+                      "data; " +
+                          shared_.damage_remedy(),
                       {{"path", shared_.options.path}});
   }
   const bool is_full = account_.is_full();

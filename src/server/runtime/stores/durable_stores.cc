@@ -27,18 +27,22 @@ std::string canonical_directory(const std::string& path) {
   return error ? path : (canonical / "").string();
 }
 
+bool has_versions(const config::PoolConfig& pool, const Configuration& configuration) {
+  const std::optional<ring::NodeConfig>& node = configuration.node;
+  return node && node->convergence.is_on && node->store_name() == pool.name;
+}
+
 durable::Policy policy_of(const config::PoolConfig& pool, const Configuration& configuration) {
   static_assert(static_cast<int>(config::FsyncPolicy::EverySecond) ==
                     static_cast<int>(durable::Fsync::EverySecond) &&
                 static_cast<int>(config::FsyncPolicy::Never) ==
                     static_cast<int>(durable::Fsync::Never));
   const config::StoreOptions& store = configuration.model.process.store;
-  const std::optional<ring::NodeConfig>& node = configuration.node;
-  const bool has_versions = node && node->convergence.is_on && node->store_name() == pool.name;
   return {.fsync = static_cast<durable::Fsync>(pool.durable.fsync),
           .allows_flush = store.allows_flush,
           .allows_dump = store.allows_dump,
-          .on_command_change = has_versions ? convergence::forget_disk_version : nullptr};
+          .on_command_change =
+              has_versions(pool, configuration) ? convergence::forget_disk_version : nullptr};
 }
 
 http::Response make_backup(const DurablePlans& databases, const http::Request& request) {
@@ -86,6 +90,7 @@ base::Result<void> DurableStores::prepare(const Configuration& wanted, bool has_
                                    .memory_bytes = pool.durable.memory_bytes,
                                    .item_bytes_max = model.process.store.item_limit_of(pool),
                                    .earlier_item_bytes_max = model.process.store.item_bytes_max,
+                                   .is_replica = has_versions(pool, wanted),
                                    .policy = policy_of(pool, wanted),
                                    .now_ms =
                                        [&store = store_] {
